@@ -42,9 +42,8 @@ fn arrives_late(count: usize, call: impl Fn(Lock) -> Forcing) {
     }
     let proxies: Vec<_> = servers.iter().map(Proxy::to).collect();
     let client = Client::connect(&behind(&proxies)).unwrap();
-    // The client has been greeted.
-    let warm = client.lock("warm").with_options(LockOptions::new().ttl(LONG));
-    block_on(async { warm.acquire().await.unwrap().release().await }).unwrap();
+    // The client has been greeted. A lock would be watched, with commands of its own.
+    block_on(client.lock("warm").inspect()).unwrap();
     proxies.iter().for_each(|proxy| proxy.delay_requests(LIMIT * 10));
     let mut forcing =
         call(client.lock(KEY).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT)));

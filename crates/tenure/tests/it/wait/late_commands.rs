@@ -119,9 +119,9 @@ impl<'a> LateCommand<'a> {
         let proxy = Proxy::to(server);
         let holder = blocking::Client::connect(&server.url()).unwrap();
         let waiter = Client::connect(&proxy.url()).unwrap();
-        // The client was greeted, and is subscribed to its channel.
-        let warm = waiter.lock("warm").with_options(LockOptions::new().ttl(LONG));
-        block_on(async { warm.acquire().await.unwrap().release().await }).unwrap();
+        // The client has been greeted, and is subscribed to its channel. A lock would be watched,
+        // with commands of its own.
+        block_on(waiter.lock("warm").inspect()).unwrap();
         let guard = match meets {
             Meets::AFreeLock => None,
             Meets::AHeldLock => {
