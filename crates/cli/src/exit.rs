@@ -56,7 +56,7 @@ struct Meaning {
 }
 
 /// The table in the help, the manual and `docs/exit-codes.md`.
-const TABLE: [Meaning; 22] = [
+const TABLE: [Meaning; 23] = [
     of(0, &["acquire", "steal", "extend", "release", "init"], "done"),
     of(0, &["once"], "CMD succeeded, now or earlier in this period"),
     of(0, &["status"], "the lock is held"),
@@ -67,9 +67,10 @@ const TABLE: [Meaning; 22] = [
     of(USAGE, &[], "bad usage: nothing was acquired and nothing changed"),
     of(
         NOT_A_LOCK,
-        &["run", "once", "acquire", "steal", "release", "wait"],
+        &["run", "once", "acquire", "steal", "wait"],
         "the value at KEY cannot be a lock, such as a hash",
     ),
+    of(NOT_A_LOCK, &["release"], "with --force: the value at KEY cannot be a lock, such as a hash"),
     of(
         UNKNOWN,
         &[],

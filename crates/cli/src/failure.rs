@@ -146,21 +146,19 @@ fn nodes_errors<'a>(error: &'a (dyn Error + 'static)) -> Vec<&'a NodeError> {
     errors.map(|errors| errors.iter().collect()).unwrap_or_default()
 }
 
-/// What to try, in terms of the command's options. Waiting does not help as long as one of the
+/// What to try, in terms of the command's options. Trying again does not help as long as one of the
 /// servers needs a change.
 fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static str> {
     use NodeErrorKind as Kind;
     let error = errors.min_by_key(|error| error.is_retryable())?;
     match error.kind() {
-        Kind::TimedOut if error.is_store() => Some("try again, or wait longer with --wait"),
+        Kind::TimedOut if error.is_store() => Some("try again"),
         Kind::TooFar => Some("use a longer --ttl"),
-        Kind::Loading | Kind::Busy | Kind::Down => {
-            Some("try again later, or wait longer with --wait")
-        }
+        Kind::Loading | Kind::Busy | Kind::Down => Some("try again later"),
         Kind::DiskFull => {
             Some("free space on that disk, or use another file with --server file:///path")
         }
-        Kind::Restarted | Kind::ClockStepped => Some("wait longer with --wait: it will vote later"),
+        Kind::Restarted | Kind::ClockStepped => Some("try again later: it will vote then"),
         Kind::UnfitStore => Some("to use another file: --server file:///path"),
         _ => error.hint(),
     }

@@ -88,12 +88,12 @@ const fn only_in_table(name: &'static str, better: Better, title: Bilingual) -> 
 }
 
 const PAIRS: Measure =
-    measure("pairs_per_s", Better::High, Bilingual("locks a second", "每秒加锁释放次数"));
+    measure("pairs_per_s", Better::High, Bilingual("locks per second", "每秒加锁释放次数"));
 
 const CYCLE: Measure = measure("p50_us", Better::Low, Bilingual("median, µs", "中位数，µs"));
 
 const HOT_KEY: [Measure; 7] = [
-    measure("holds_per_s", Better::High, Bilingual("holds a second", "每秒持锁次数")),
+    measure("holds_per_s", Better::High, Bilingual("holds per second", "每秒持锁次数")),
     only_in_table("wait_p50_ms", Better::Low, Bilingual("wait p50, ms", "等待 p50，ms")),
     measure("wait_p99_ms", Better::Low, Bilingual("wait p99, ms", "等待 p99，ms")),
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms")),
@@ -102,13 +102,13 @@ const HOT_KEY: [Measure; 7] = [
     measure(
         "server_ms",
         Better::Low,
-        Bilingual("server CPU a hold, ms", "每次持锁的服务器 CPU，ms"),
+        Bilingual("server CPU per hold, ms", "每次持锁的服务器 CPU，ms"),
     ),
 ];
 
 const LEASES: [Measure; 2] = [
     measure("server_percent", Better::Low, Bilingual("server CPU, %", "服务器 CPU，%")),
-    measure("commands_per_s", Better::Low, Bilingual("commands a second", "每秒命令数")),
+    measure("commands_per_s", Better::Low, Bilingual("commands per second", "每秒命令数")),
 ];
 
 const CRASH: Measure =

@@ -8,16 +8,11 @@ use super::table::{range, shown};
 
 /// Tenure beside the range of all other libraries.
 pub(super) fn summary(record: &Record, language: Language) -> String {
-    let others = record.versions.len().saturating_sub(1);
-    let head = match language {
-        Language::English => {
-            format!("[measured](docs/performance.md) | tenure | {others} other libraries")
-        }
-        Language::Chinese => {
-            format!("[测量结果](docs/performance.zh-CN.md) | tenure | 其他 {others} 个库")
-        }
-    };
-    let mut lines = vec![format!("| {head} |"), "|---|---:|---:|".to_owned()];
+    let head = language.of(Bilingual(
+        "| [measured](docs/performance.md) | tenure | other libraries |",
+        "| [测量结果](docs/performance.zh-CN.md) | tenure | 其他库 |",
+    ));
+    let mut lines = vec![head.to_owned(), "|---|---:|---:|".to_owned()];
     for (row, name, unit, title) in LINES {
         let measure = row.measures().iter().find(|measure| measure.name == name);
         let Some((figures, measure)) = record.row(row).zip(measure) else { continue };
@@ -37,7 +32,7 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
         "wait_p99_ms",
         " ms",
         Bilingual(
-            "16 workers at one lock: 99 % of the waits, up to",
+            "16 workers contend for one lock: 99 % of the waits are shorter than",
             "16 个 worker 争一把锁：99 % 的等待不超过",
         ),
     ),

@@ -41,8 +41,10 @@ fn line(cells: &[String]) -> String {
 }
 
 fn failures(record: &RowRecord, language: Language) -> Vec<String> {
-    let no_figures = language.of(Bilingual("has no figures", "没有数据"));
-    let one = |(side, why): (&String, &String)| format!("* {side} {no_figures}: {why}");
+    let one = |(side, why): (&String, &String)| match language {
+        Language::English => format!("* {side} has no figures: {why}"),
+        Language::Chinese => format!("* {side} 没有数据（{why}）。"),
+    };
     record.failures.iter().map(one).collect()
 }
 

@@ -281,8 +281,8 @@ fn manners() -> [Arg; 4] {
             .conflicts_with("verbose")
             .help("Say nothing if CMD is skipped; failures are still reported")
             .long_help(
-                "Say nothing if CMD is skipped because another holds the lock; failures are still \
-                 reported",
+                "Say nothing if CMD is skipped because another holds the lock or, with tenure \
+                 once, because it has failed in this period; other failures are still reported",
             ),
         Arg::new("no-env")
             .long("no-env")
@@ -348,7 +348,7 @@ resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server that
 tenure run inside CMD. Ignored and blocked signals are inherited, too.
 
 Signals: CMD runs in its own process group, which owns the terminal if tenure did. SIGTERM,
-SIGINT and all other signals with a name that would end tenure are forwarded to that group,
+SIGINT and every other standard signal that would end tenure are forwarded to that group,
 except SIGKILL and those for faults, such as SIGSEGV. If Ctrl-C ended CMD, tenure's own group
 is interrupted as well, as it would be without tenure. When CMD ends, the lock is released;
 processes that CMD left in the background keep running without it.

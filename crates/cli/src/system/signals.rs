@@ -7,8 +7,8 @@ use rustix::process::{Signal, kill_current_process_group};
 
 use super::found::is_ignored;
 
-/// All signals with a name that end a process by default, except those for its own faults, and
-/// those that Rust or the tool ignores.
+/// All standard signals that end a process by default, except those for its own faults, and those
+/// that Rust or the tool ignores.
 pub(crate) const ENDING: &[i32] = &[
     libc::SIGINT,
     libc::SIGTERM,

@@ -130,7 +130,7 @@ fn a_server_that_refuses_writes_exits_69_and_is_not_busy() {
         (disk.url(), ["No space left on device", "check the server's disk"]),
         (full.url(), ["is out of memory", "maxmemory"]),
         (replica.url(), ["read-only replica", "address of the primary"]),
-        (loading.url(), ["still loading", "--wait"]),
+        (loading.url(), ["still loading", "try again later"]),
     ] {
         for options in [&[][..], &["-n"], &["--wait", "200ms"]] {
             let run = Tenure::new().url(&url).args(options).args(["k"]).sh("echo ran");

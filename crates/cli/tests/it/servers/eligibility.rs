@@ -51,7 +51,13 @@ fn max_ttl_sets_how_long_a_server_is_ineligible() {
         run.args([&key]).sh("echo ran").run()
     };
     let ran = run(&["--max-ttl", "1h", "-n"]).code(69).stdout("");
-    ran.mentions(&[&names[1], "does not vote yet", "`tenure init`", "cannot be reached", "--wait"]);
+    ran.mentions(&[
+        &names[1],
+        "does not vote yet",
+        "`tenure init`",
+        "cannot be reached",
+        "try again later",
+    ]);
     // Without this option the tool waits, and names the reason. It is killed, and may leave a key
     // for its TTL.
     let other = crate::tool::key();

@@ -91,8 +91,8 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
     let crontab = host.adapted(blocks(DOCUMENT, "crontab")[0]).replace("10s", "10ms");
     let (variables, commands) = read_crontab(&crontab);
     assert_eq!(commands.len(), 3);
-    let run_all = |expected| {
-        for command in &commands {
+    let run_all = |expected: [i32; 3]| {
+        for (command, expected) in commands.iter().zip(expected) {
             let mut cron = in_a_session();
             cron.env_clear().envs([("HOME", "/"), ("LOGNAME", "root"), ("SHELL", "/bin/sh")]);
             cron.envs(variables.iter().copied()).args(["/bin/sh", "-c", command]);
@@ -107,10 +107,11 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
         Tenure::to(verb).server(&host.server).args(options.iter().copied()).args([key]).run()
     };
     keys.iter().for_each(|key| _ = to("acquire", &["--ttl", "60"], *key).code(0));
-    assert_eq!(run_all(75), [0; 4]);
+    assert_eq!(run_all([75; 3]), [0; 4]);
     keys.iter().for_each(|key| _ = to("release", &["--force", "--yes"], *key).code(0));
-    assert_eq!(run_all(0), [1; 4]);
-    assert_eq!(run_all(0), [1, 2, 2, 1], "the periods are done");
+    assert_eq!(run_all([0; 3]), [1; 4]);
+    // The periods are done, and `run` keeps its lock for a minute.
+    assert_eq!(run_all([0, 75, 0]), [1; 4]);
 }
 
 /// Runs cron itself for three minutes, with each line of the crontab in every minute. Nobody else
