@@ -22,6 +22,9 @@ const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
 pub struct LockKey(Arc<[u8]>);
 
 impl LockKey {
+    pub(crate) const FENCE: &str = "fence";
+    pub(crate) const QUEUE: &str = "queue";
+
     /// The maximum length, in bytes.
     ///
     /// Servers accept up to 512 MiB, but a key of that size is a mistake, and each request would
@@ -65,36 +68,33 @@ impl LockKey {
 
     /// The key of this lock's fencing counter, in the same Cluster slot if possible.
     pub(crate) fn fence(&self) -> Vec<u8> {
-        self.derived("fence")
+        self.derived(Self::FENCE).concat()
     }
 
     /// The key of this lock's wait queue, in the same Cluster slot if possible.
     pub(crate) fn queue(&self) -> Vec<u8> {
-        self.derived("queue")
+        self.derived(Self::QUEUE).concat()
     }
 
     /// The pattern of the keys of all records of this lock.
     pub(crate) fn records(&self) -> Vec<u8> {
-        self.derived("run.*")
+        self.derived("run.*").concat()
     }
 
     /// The key of the record of a run, in the same Cluster slot wherever one exists.
     pub(crate) fn record(&self, name: &RecordName) -> Self {
-        Self(self.derived(&format!("run.{}", name.as_str())).into())
+        Self(self.derived(&format!("run.{}", name.as_str())).concat().into())
     }
 
-    /// `key:tenure:part` when the key has a hash tag, else `{key}:tenure.part`.
+    /// The slices of `key:tenure:part` when the key has a hash tag, else `{key}:tenure.part`.
     ///
     /// The two forms have different separators, so `foo` and `{foo}` never share a derived key. A
     /// few keys, such as `a}b`, have no derived key in their slot: Cluster hashes the whole key,
     /// and no name that wraps it in braces has the same hash.
-    fn derived(&self, part: &str) -> Vec<u8> {
-        let key = &self.0;
-        if self.has_hash_tag() {
-            [key, &b":tenure:"[..], part.as_bytes()].concat()
-        } else {
-            [b"{", &key[..], b"}:tenure.", part.as_bytes()].concat()
-        }
+    pub(crate) fn derived<'a>(&'a self, part: &'a str) -> [&'a [u8]; 4] {
+        let (before, after) =
+            if self.has_hash_tag() { ("", ":tenure:") } else { ("{", "}:tenure.") };
+        [before.as_bytes(), &self.0, after.as_bytes(), part.as_bytes()]
     }
 
     /// Whether Cluster hashes only a part of the key: the non-empty text between the first `{` and

@@ -97,8 +97,17 @@ impl Entry {
     /// The member of the sorted set: `token SP channel SP grant_ttl_ms`.
     #[must_use]
     pub fn member(&self, token: &Token) -> Vec<u8> {
-        let Self { channel, grant_ttl } = self;
-        format!("{} {channel} {}", token.as_str(), grant_ttl.as_millis()).into_bytes()
+        self.member_slices(token, &mut itoa::Buffer::new()).concat()
+    }
+
+    /// The slices that together are the member.
+    pub(crate) fn member_slices<'a>(
+        &'a self,
+        token: &'a Token,
+        digits: &'a mut itoa::Buffer,
+    ) -> [&'a [u8]; 5] {
+        let grant_ttl = digits.format(self.grant_ttl.as_millis());
+        [token.as_bytes(), b" ", self.channel.as_bytes(), b" ", grant_ttl.as_bytes()]
     }
 }
 

@@ -54,9 +54,9 @@ impl Relay {
     fn send(&mut self, op: &Op) -> Result<(), Trouble> {
         self.request += 1;
         let call = Call::new(op, self.request);
-        let count = call.keys.len().to_string();
-        let mut parts = vec![&b"EVALSHA"[..], call.script.sha1.as_bytes(), count.as_bytes()];
-        parts.extend(call.keys.iter().chain(&call.args).map(Vec::as_slice));
+        let words = call.to_words();
+        let mut parts = vec![&b"EVALSHA"[..], call.script.sha1.as_bytes()];
+        parts.extend(words.iter().map(Vec::as_slice));
         self.wire.send(&parts)
     }
 

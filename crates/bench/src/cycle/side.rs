@@ -156,10 +156,7 @@ impl Scripts {
     fn call(&mut self, op: &Op, request: u64) -> Result<Reply, Trouble> {
         let call = Call::new(op, request);
         let mut command = redis::cmd("EVALSHA");
-        command.arg(call.script.sha1).arg(call.keys.len());
-        for part in call.keys.iter().chain(&call.args) {
-            command.arg(part);
-        }
+        command.arg(call.script.sha1).arg(call.to_words());
         let value: Value = command.query(&mut self.connection)?;
         Ok(script::read(op, request, answer(value))?)
     }

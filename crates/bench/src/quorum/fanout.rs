@@ -140,9 +140,9 @@ impl Fanout {
         mut is_enough: impl FnMut(Reply) -> Result<bool, Trouble>,
     ) -> Result<(), Trouble> {
         let call = Call::new(op, request);
-        let count = call.keys.len().to_string();
-        let mut parts = vec![&b"EVALSHA"[..], call.script.sha1.as_bytes(), count.as_bytes()];
-        parts.extend(call.keys.iter().chain(&call.args).map(Vec::as_slice));
+        let words = call.to_words();
+        let mut parts = vec![&b"EVALSHA"[..], call.script.sha1.as_bytes()];
+        parts.extend(words.iter().map(Vec::as_slice));
         self.ask(&parts, |answer| is_enough(script::read(op, request, answer)?))
     }
 }

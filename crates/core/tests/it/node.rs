@@ -135,10 +135,9 @@ impl Node {
     }
 
     /// The command of a call.
-    pub(crate) fn command(&self, call: &Call) -> Command {
-        let head = ["EVALSHA", &self.shas[call.script.name], &call.keys.len().to_string()];
-        let head = head.map(|word| word.as_bytes().to_vec());
-        head.into_iter().chain(call.keys.clone()).chain(call.args.clone()).collect()
+    pub(crate) fn command(&self, call: &Call<'_>) -> Command {
+        let head = ["EVALSHA", &self.shas[call.script.name]].map(|word| word.as_bytes().to_vec());
+        head.into_iter().chain(call.to_words()).collect()
     }
 
     /// The contents of the lock and fence key of each lock, and the number of keys.

@@ -18,9 +18,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
                     put(&mut node, &before);
                 }
                 let kept = node.read_keys(&[lock()]);
-                let mut call = Call::new(&op, 1);
-                call.args[2] = ttl.into();
-                let command = node.command(&call);
+                let command = with_ttl(&node, &op, ttl);
                 let reply = node.cmd(&command);
                 assert!(reply.error().is_some(), "{kind}: {op:?} with TTL {ttl:?}: {reply:?}");
                 assert_eq!(node.read_keys(&[lock()]), kept, "{kind}: {op:?} with TTL {ttl:?}");
@@ -35,9 +33,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
                 keeps_number: true,
             };
             let op = Op::Renew(vec![good.clone(), good]);
-            let mut call = Call::new(&op, 1);
-            call.args[2] = ttl.into();
-            let command = node.command(&call);
+            let command = with_ttl(&node, &op, ttl);
             let reply = node.cmd(&command);
             let Ok(Reply::Renewed(answers)) = crate::node::read(&op, 1, reply) else {
                 panic!("{kind}: TTL {ttl:?}: no renewals");
@@ -49,9 +45,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
         // either.
         for ttl in ["1e3", "1.5", "inf"] {
             node.reset();
-            let mut call = Call::new(&acquire(10), 1);
-            call.args[2] = ttl.into();
-            let command = node.command(&call);
+            let command = with_ttl(&node, &acquire(10), ttl);
             let reply = node.cmd(&command);
             assert!(reply.error().is_some(), "{kind}: TTL {ttl:?}: {reply:?}");
             assert_eq!(node.read_keys(&[lock()]).0[0], nothing(), "{kind}: TTL {ttl:?}");
@@ -220,4 +214,12 @@ fn a_demoted_primary_confirms_no_lease() {
 /// Requests more than the last number of these tables.
 fn confirm() -> Op {
     Op::Confirm { key: lock(), token: ours(), ttl: ttl(1_000), number: number(9) }
+}
+
+/// The command of an op whose first TTL is replaced by this text.
+fn with_ttl(node: &Node, op: &Op, ttl: &str) -> Vec<Vec<u8>> {
+    let mut command = node.command(&Call::new(op, 1));
+    let token = command.iter().position(|word| word == ours().as_bytes()).unwrap();
+    command[token + 1] = ttl.into();
+    command
 }

@@ -160,7 +160,7 @@ impl Connection {
     fn send(&mut self, request: Request) {
         let mut call = Call::new(&request.op, request.number);
         let proves_rights = !self.has_rights && call.prove_rights();
-        let Call { mut script, keys, args, .. } = call;
+        let mut script = call.script;
         if self.shared.features.refuses_messages() {
             script = script.without_messages();
         }
@@ -168,19 +168,11 @@ impl Connection {
             Some(refused) => refused.form == Form::Sha1,
             None => !self.sent_scripts.contains(&script.sha1),
         };
-        let count = keys.len().to_string();
-        let mut parts: Vec<&[u8]> = Vec::with_capacity(3 + keys.len() + args.len());
-        if in_full {
-            if !self.sent_scripts.contains(&script.sha1) {
-                self.sent_scripts.push(script.sha1);
-            }
-            parts.extend([&b"EVAL"[..], script.text.as_bytes()]);
-        } else {
-            parts.extend([&b"EVALSHA"[..], script.sha1.as_bytes()]);
+        if in_full && !self.sent_scripts.contains(&script.sha1) {
+            self.sent_scripts.push(script.sha1);
         }
-        parts.push(count.as_bytes());
-        parts.extend(keys.iter().chain(&args).map(Vec::as_slice));
-        resp::encode(&mut self.out, &parts);
+        let head = if in_full { ["EVAL", script.text] } else { ["EVALSHA", script.sha1] };
+        resp::encode_call(&mut self.out, head, &call);
         request.sent.set(true);
         let sent = clock::now();
         self.in_flight.push(Expected::Op { request, in_full, proves_rights, sent });

@@ -3,7 +3,7 @@
 mod decoder;
 
 use bytes::{BufMut as _, BytesMut};
-use tenure_core::script::Answer;
+use tenure_core::script::{Answer, Call};
 
 pub(super) use self::decoder::Decoder;
 
@@ -27,17 +27,28 @@ pub(super) struct NotResp(&'static str);
 
 /// Appends a command: an array of strings.
 pub(super) fn encode(out: &mut BytesMut, parts: &[&[u8]]) {
-    let header = |out: &mut BytesMut, kind: u8, length: usize| {
-        out.put_u8(kind);
-        out.put_slice(length.to_string().as_bytes());
-        out.put_slice(b"\r\n");
-    };
-    header(out, b'*', parts.len());
-    for part in parts {
-        header(out, b'$', part.len());
-        out.put_slice(part);
-        out.put_slice(b"\r\n");
-    }
+    put_header(out, b'*', parts.len());
+    parts.iter().for_each(|part| put_string(out, &[part]));
+}
+
+/// Appends the command for a call. `head` is `EVAL` and the script, or `EVALSHA` and its hash.
+pub(super) fn encode_call(out: &mut BytesMut, head: [&str; 2], call: &Call<'_>) {
+    put_header(out, b'*', head.len() + call.word_count());
+    head.iter().for_each(|part| put_string(out, &[part.as_bytes()]));
+    call.for_each_word(|slices| put_string(out, slices));
+}
+
+/// Appends the string that consists of these slices.
+fn put_string(out: &mut BytesMut, slices: &[&[u8]]) {
+    put_header(out, b'$', slices.iter().map(|slice| slice.len()).sum());
+    slices.iter().for_each(|slice| out.put_slice(slice));
+    out.put_slice(b"\r\n");
+}
+
+fn put_header(out: &mut BytesMut, kind: u8, length: usize) {
+    out.put_u8(kind);
+    out.put_slice(itoa::Buffer::new().format(length).as_bytes());
+    out.put_slice(b"\r\n");
 }
 
 #[cfg(test)]

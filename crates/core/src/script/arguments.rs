@@ -1,0 +1,108 @@
+//! The keys and arguments of each op, in the order that the header of its script gives.
+
+use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue};
+use crate::{
+    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RecordName, RenewRequest,
+    Token, Ttl, fence_ttl,
+};
+
+/// Receives the next words of a request.
+pub(super) type WordSink<'a> = &'a mut dyn FnMut(&[CallWord<'_>]);
+
+/// Lists all keys that the op touches. Servers and Cluster proxies refuse undeclared ones.
+pub(super) fn keys(op: &Op, add: WordSink<'_>) {
+    match op {
+        Op::Acquire { key, .. }
+        | Op::Resume { key, .. }
+        | Op::Steal { key, .. }
+        | Op::Confirm { key, .. }
+        | Op::Release { key, .. }
+        | Op::ForceRelease { key, .. }
+        | Op::Inspect { key, .. } => add(&[key.into(), Fence(key), Queue(key)]),
+        Op::ReadRecord { key, name } => add(&[(&key.record(name)).into()]),
+        Op::WriteRecord { key, name, .. } => {
+            add(&[key, &key.record(name), &key.record(&RecordName::last())].map(CallWord::from));
+        }
+        // Some proxies accept no script without a key.
+        Op::Clock => add(&[Bytes(MARKER_KEY)]),
+        Op::Renew(leases) => {
+            leases.iter().for_each(|RenewRequest { key, .. }| add(&[key.into(), Fence(key)]));
+        }
+        Op::Poll(polls) => polls.iter().for_each(|Poll { key, .. }| add(&[key.into(), Queue(key)])),
+        Op::Checked { op, .. } => {
+            keys(op, add);
+            add(&[Bytes(MARKER_KEY)]);
+        }
+    }
+}
+
+/// Lists the op's own arguments, without the request number and those of a check.
+pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
+    match op {
+        Op::Acquire { token, ttl, proposal, place, .. } => {
+            add(&of_lease(token, ttl));
+            add(&[proposal.as_ref().into()]);
+            place.iter().for_each(|place| add(&of_place(place, token)));
+        }
+        Op::Resume { token, ttl, .. } => add(&of_lease(token, ttl)),
+        Op::Steal { token, ttl, any, .. } => {
+            add(&of_lease(token, ttl));
+            add(&[any.into()]);
+        }
+        Op::Confirm { token, ttl, number, .. } => {
+            add(&[token.into(), number.into(), Number(fence_ttl(*ttl))]);
+        }
+        Op::Release { token, entries, leave_tombstone, cool_down, number, .. } => {
+            let value = cool_down.as_ref().and_then(|cool_down| cool_down.token.as_ref());
+            let time = cool_down.as_ref().map(|cool_down| Number(cool_down.ms));
+            add(&[token.into(), leave_tombstone.into(), number.as_ref().into()]);
+            add(&[value.into(), time.into()]);
+            entries.iter().for_each(|entry| add(&[Member(entry, token)]));
+        }
+        Op::ForceRelease { token, any, .. } => add(&[token.into(), any.into()]),
+        Op::Inspect { allow_stale, .. } => {
+            add(&[Number(Inspection::MAX_WAITERS as u64), allow_stale.into()]);
+        }
+        Op::WriteRecord { token, record, keep, keep_last, .. } => {
+            add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);
+        }
+        Op::ReadRecord { .. } | Op::Clock => {}
+        Op::Renew(leases) => {
+            for RenewRequest { token, ttl, keeps_number, .. } in leases {
+                let fence_ttl = keeps_number.then(|| Number(fence_ttl(*ttl)));
+                add(&[token.into(), ttl.into(), fence_ttl.into()]);
+            }
+        }
+        Op::Poll(polls) => {
+            for Poll { token, entry, .. } in polls {
+                add(&[token.into(), Member(entry, token)]);
+            }
+        }
+        Op::Checked { op, .. } => of_op(op, add),
+    }
+}
+
+/// The arguments of a check, which `marker.lua` removes.
+pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
+    let MarkerCheck { span_ms, client_ms, database, is_durable, mode } = check;
+    let mode: &[u8] = match mode {
+        MarkerMode::Check => b"check",
+        MarkerMode::Peek => b"peek",
+        MarkerMode::Open => b"open",
+    };
+    [Number(*span_ms), Number(*client_ms), Number(*database), is_durable.into(), Bytes(mode)]
+}
+
+fn of_lease<'a>(token: &'a Token, ttl: &Ttl) -> [CallWord<'a>; 3] {
+    [token.into(), ttl.into(), Number(fence_ttl(*ttl))]
+}
+
+/// The arguments of a caller that waits: entry, ticket, earlier entry, suspect.
+fn of_place<'a>(place: &'a Place, token: &'a Token) -> [CallWord<'a>; 4] {
+    [
+        Member(&place.entry, token),
+        place.ticket.map(|ticket| Number(ticket.get())).into(),
+        place.previous.as_ref().map(|entry| Member(entry, token)).into(),
+        place.suspect.as_ref().map(|channel| Bytes(channel.as_bytes())).into(),
+    ]
+}

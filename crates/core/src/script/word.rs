@@ -1,0 +1,67 @@
+//! One key or argument of a script.
+
+use crate::{Entry, FencingToken, LockKey, Token, Ttl};
+
+/// A key or an argument. It borrows from its op, so a request allocates nothing.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum CallWord<'a> {
+    Bytes(&'a [u8]),
+    Number(u64),
+    /// The key of a lock's fencing counter.
+    Fence(&'a LockKey),
+    /// The key of a lock's queue.
+    Queue(&'a LockKey),
+    /// A waiter's member of the queue.
+    Member(&'a Entry, &'a Token),
+}
+
+impl CallWord<'_> {
+    /// Calls `write` with slices that together are the word.
+    pub(super) fn with_slices(self, write: impl FnOnce(&[&[u8]])) {
+        let mut digits = itoa::Buffer::new();
+        match self {
+            Self::Bytes(bytes) => write(&[bytes]),
+            Self::Number(number) => write(&[digits.format(number).as_bytes()]),
+            Self::Fence(key) => write(&key.derived(LockKey::FENCE)),
+            Self::Queue(key) => write(&key.derived(LockKey::QUEUE)),
+            Self::Member(entry, token) => write(&entry.member_slices(token, &mut digits)),
+        }
+    }
+}
+
+impl<'a> From<&'a LockKey> for CallWord<'a> {
+    fn from(key: &'a LockKey) -> Self {
+        Self::Bytes(key.as_bytes())
+    }
+}
+
+impl<'a> From<&'a Token> for CallWord<'a> {
+    fn from(token: &'a Token) -> Self {
+        Self::Bytes(token.as_bytes())
+    }
+}
+
+impl From<&Ttl> for CallWord<'_> {
+    fn from(ttl: &Ttl) -> Self {
+        Self::Number(ttl.as_millis())
+    }
+}
+
+impl From<&FencingToken> for CallWord<'_> {
+    fn from(number: &FencingToken) -> Self {
+        Self::Number(number.get())
+    }
+}
+
+impl From<&bool> for CallWord<'_> {
+    fn from(flag: &bool) -> Self {
+        Self::Number(u64::from(*flag))
+    }
+}
+
+/// Scripts get an empty string for a missing value.
+impl<T: Into<Self>> From<Option<T>> for CallWord<'_> {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Bytes(b""), Into::into)
+    }
+}
