@@ -30,6 +30,12 @@ impl FencingToken {
     pub const fn get(self) -> u64 {
         self.0
     }
+
+    /// Parses a number as servers store it: positive, without a sign or leading zeros.
+    pub(crate) fn parse(digits: &[u8]) -> Option<Self> {
+        let [b'1'..=b'9', ..] = digits else { return None };
+        Self::new(std::str::from_utf8(digits).ok()?.parse().ok()?)
+    }
 }
 
 impl fmt::Display for FencingToken {

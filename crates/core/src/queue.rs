@@ -189,8 +189,7 @@ impl Notification {
         let notification = match (words.next()?, words.next()) {
             ("f", None) => Self::Free { to },
             ("g", Some(token)) => {
-                let number = words.next()?.parse().ok().filter(|number| *number > 0);
-                let number = number.and_then(FencingToken::new)?;
+                let number = FencingToken::parse(words.next()?.as_bytes())?;
                 Self::Grant { to, token: token.into(), number }
             }
             ("w", Some(token)) => Self::SuccessorWatch {

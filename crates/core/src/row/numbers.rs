@@ -119,11 +119,7 @@ impl Row {
         let StoredValue::Bytes(bytes) = &stored.value else { return Err(FenceFault::Type) };
         // Only digits, as scripts write them, and few enough for a double to represent the number
         // exactly.
-        let is_short = (1..=16).contains(&bytes.len()) && !bytes.starts_with(b"0");
-        let digits = is_short && bytes.iter().all(u8::is_ascii_digit);
-        let text = std::str::from_utf8(bytes).ok().filter(|_| digits);
-        let number = text.and_then(|text| text.parse().ok()).and_then(FencingToken::new);
-        number.map(Some).ok_or(FenceFault::Value)
+        FencingToken::parse(bytes).map(Some).ok_or(FenceFault::Value)
     }
 }
 

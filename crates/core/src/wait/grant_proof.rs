@@ -2,7 +2,7 @@
 
 use crate::{FencingToken, Timestamp, Ttl};
 
-/// What an answered acquisition proves about later grants: a grant with a larger number was made
+/// What an answered request proves about later grants: a grant with a larger number was made
 /// after that request was sent, and its TTL began after that too.
 ///
 /// So a waiter that counts the TTL from before the request may stop too early, but never too late.
@@ -15,8 +15,8 @@ pub struct GrantProof {
 }
 
 impl GrantProof {
-    /// Creates the proof of an acquisition that was queued at `sent`. The reply named this number
-    /// as the last one of the lock.
+    /// Creates the proof of a request that was queued at `sent`. The reply named this number as
+    /// the last one of the lock.
     #[must_use]
     pub const fn new(sent: Timestamp, last_number: Option<FencingToken>) -> Self {
         Self { sent, last_number }
@@ -33,10 +33,25 @@ impl GrantProof {
         Some(number) > self.last_number && now < self.sent + grant_ttl.validity() / 2
     }
 
-    /// The end of validity of a provisional grant that the proof covers.
+    /// The time from which the TTL of a covered grant counts.
     #[must_use]
-    pub fn validity_end(&self, grant_ttl: Ttl) -> Timestamp {
-        self.sent + grant_ttl.validity()
+    pub const fn sent(&self) -> Timestamp {
+        self.sent
+    }
+
+    /// Whether a waiter that is next should read the last number again. A younger proof lasts for
+    /// at least three quarters of the time that a new one would.
+    #[must_use]
+    pub fn is_stale(&self, now: Timestamp, grant_ttl: Ttl) -> bool {
+        now >= self.sent + grant_ttl.validity() / 8
+    }
+
+    /// The proof after a later request has read this value of the fence key. A value that is
+    /// missing, invalid or smaller proves nothing, since the server has then lost data.
+    #[must_use]
+    pub fn updated(self, sent: Timestamp, value: &[u8]) -> Self {
+        let number = FencingToken::parse(value).filter(|number| Some(*number) >= self.last_number);
+        number.map_or(self, |number| Self::new(sent, Some(number)))
     }
 }
 
@@ -62,8 +77,19 @@ mod tests {
             let proof = GrantProof::new(sent, last_number);
             let covers = proof.covers(sent + ms(after), number, ttl);
             assert_eq!(covers, expected, "{last_number:?}, {after} ms, {number}");
-            // 12 ms are the allowance for the rates of clocks.
-            assert_eq!(proof.validity_end(ttl), sent + ms(988));
+        }
+    }
+
+    #[test]
+    fn only_a_valid_number_that_is_not_smaller_updates_a_proof() {
+        let [sent, later] = [1, 2].map(Timestamp::from_nanos);
+        let proof = GrantProof::new(sent, FencingToken::new(7));
+        for number in [7, 8] {
+            let expected = GrantProof::new(later, FencingToken::new(number));
+            assert_eq!(proof.updated(later, number.to_string().as_bytes()), expected);
+        }
+        for value in ["", "6", "0", "08", "+8", "8 ", "x", "9007199254740992"] {
+            assert_eq!(proof.updated(later, value.as_bytes()), proof, "{value:?}");
         }
     }
 }

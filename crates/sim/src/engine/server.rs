@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tenure_core::{
     Channel, LockKey, MarkerCheck, MarkerFound, MarkerMode, NodeTime, Reply, ServerIdentity,
-    Stored, StoredValue, Table,
+    Stored, StoredValue, Table, wire,
 };
 
 use super::{
@@ -227,6 +227,11 @@ impl SimulatedServer {
                 ServerValue::Int(i64::from(is_known))
             }
             ["CLIENT", ..] => ServerValue::text("OK"),
+            ["GETRANGE", key, ..] if key.ends_with("tenure.fence") => {
+                let row = self.table.rows().find(|(lock, _)| wire::fence_key(lock) == command[1]);
+                let fence = row.and_then(|(_, row)| row.fence.as_ref());
+                ServerValue::Bytes(fence.map(bytes).unwrap_or_default())
+            }
             ["GETRANGE", ..] => {
                 session.tracked.insert(command[1].clone());
                 let key = LockKey::new(&command[1]).expect("a key");

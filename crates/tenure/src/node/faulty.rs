@@ -83,6 +83,12 @@ impl Node for FaultyNode {
         self.node.name()
     }
 
+    fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
+        if FAULT.get().is_none() {
+            self.node.update_proof(key, waiter);
+        }
+    }
+
     fn notifies_waiters(&self) -> bool {
         self.node.notifies_waiters()
     }

@@ -70,6 +70,10 @@ pub(crate) trait Node: fmt::Debug {
         limit: Duration,
     ) -> PendingReply;
 
+    /// Updates the waiter's proof in the background. Does nothing if the node does not support
+    /// that; the waiter then confirms its grant.
+    fn update_proof(&self, _key: &LockKey, _waiter: &Rc<QueueWaiter>) {}
+
     /// Whether waiters are notified of their turn. If not, they poll.
     fn notifies_waiters(&self) -> bool;
 

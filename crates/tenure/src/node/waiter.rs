@@ -6,7 +6,10 @@ use std::{
     rc::{Rc, Weak},
 };
 
-use tenure_core::{Channel, Entry, FencingToken, Notification, Op, Place, Ticket, Token, Ttl};
+use tenure_core::{
+    Channel, Entry, FencingToken, GrantProof, Notification, Op, Place, Ticket, Timestamp, Token,
+    Ttl,
+};
 use tokio::sync::Notify;
 
 use super::release_listener::ReleaseListeners;
@@ -43,6 +46,8 @@ pub(crate) struct QueueWaiter {
     /// A connection ended before it answered a request with this token, so the request may still be
     /// executed.
     ambiguous: Cell<bool>,
+    /// What the latest reply proves about a provisional grant. `None` during an attempt.
+    pub(crate) proof: Cell<Option<GrantProof>>,
     event: RefCell<Option<WaiterEvent>>,
     changed: Notify,
 }
@@ -55,6 +60,7 @@ impl QueueWaiter {
             grant_ttl,
             entries: RefCell::default(),
             ambiguous: Cell::new(false),
+            proof: Cell::default(),
             event: RefCell::default(),
             changed: Notify::new(),
         })
@@ -109,6 +115,14 @@ impl QueueWaiter {
 
     pub(crate) fn set_ambiguous(&self) {
         self.ambiguous.set(true);
+    }
+
+    /// Updates the proof with the value of the fence key. If a grant has arrived first, only the
+    /// earlier proof can cover it.
+    pub(super) fn update_proof(&self, sent: Timestamp, value: &[u8]) {
+        if !matches!(*self.event.borrow(), Some(WaiterEvent::Granted(_))) {
+            self.proof.update(|proof| Some(proof?.updated(sent, value)));
+        }
     }
 
     /// Waits for an event.

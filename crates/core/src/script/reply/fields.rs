@@ -304,12 +304,12 @@ impl Fields {
     }
 
     fn number(&mut self) -> Option<FencingToken> {
-        self.bytes().and_then(|digits| number(&digits))
+        self.bytes().and_then(|digits| FencingToken::parse(&digits))
     }
 
     fn number_or_none(&mut self) -> Option<Option<FencingToken>> {
         let digits = self.bytes()?;
-        if digits.is_empty() { Some(None) } else { number(&digits).map(Some) }
+        if digits.is_empty() { Some(None) } else { FencingToken::parse(&digits).map(Some) }
     }
 
     pub(super) fn whole(&mut self) -> Option<u64> {
@@ -325,11 +325,6 @@ fn fault(word: &str) -> Option<FenceFault> {
         "queue" => Some(FenceFault::Queue),
         _ => None,
     }
-}
-
-/// The number of a grant: 1 to 2^53 - 1.
-fn number(digits: &[u8]) -> Option<FencingToken> {
-    whole(digits).filter(|number| *number > 0).and_then(FencingToken::new)
 }
 
 /// A whole number without sign or leading zeros.

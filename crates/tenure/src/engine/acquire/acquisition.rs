@@ -31,11 +31,10 @@ pub(super) struct Acquisition<'a> {
     pub(super) waiter: Rc<QueueWaiter>,
     /// A node may have a key or a queue entry for this token.
     open: bool,
-    /// The latest attempt was answered, and left the waiter in the queue.
-    was_queued: bool,
+    /// The lease relies on a provisional grant, whose TTL counts from `sent`.
+    is_provisional: bool,
     pub(super) sent: Timestamp,
-    /// The last number that the node reported to a waiter. With several nodes: the largest number
-    /// that any of them reported.
+    /// The largest number that any of several nodes reported.
     pub(super) seen: Option<FencingToken>,
     /// The votes of several nodes. Boxed, since most acquisitions use one node.
     round: Option<Box<QuorumRound<'a>>>,
@@ -59,9 +58,9 @@ impl<'a> Acquisition<'a> {
         };
         let grant_ttl = grant_ttl(request.settings.ttl, parts.nodes.first().round_trip());
         let waiter = QueueWaiter::new(token, grant_ttl);
-        let (open, was_queued, sent) = (false, false, Timestamp::default());
+        let (open, is_provisional, sent) = (false, false, Timestamp::default());
         let (round, holds) = (None, Vec::new());
-        Ok(Self { parts, request, waiter, open, was_queued, sent, seen, round, holds })
+        Ok(Self { parts, request, waiter, open, is_provisional, sent, seen, round, holds })
     }
 
     /// One attempt, or none after a provisional grant with this number, if it is safe to rely on
@@ -71,7 +70,10 @@ impl<'a> Acquisition<'a> {
         waiting: &mut Waiting,
         granted: Option<FencingToken>,
     ) -> AttemptResult {
-        if let Some(number) = granted.filter(|number| self.may_rely_on(*number)) {
+        if let Some((proof, number)) = self.waiter.proof.take().zip(granted)
+            && self.may_rely_on(proof, number)
+        {
+            (self.sent, self.is_provisional) = (proof.sent(), true);
             let hold = NodeHold::granted(self.waiter.residue_as_holder(), clock::now());
             self.holds = vec![hold];
             return AttemptResult::Acquired(number);
@@ -111,7 +113,7 @@ impl<'a> Acquisition<'a> {
         let spare = if *wait == ONE_ATTEMPT { MAX_LIMIT } else { Duration::ZERO };
         let patience = waiting.deadline() + spare;
         let is_resumed = matches!(how, How::Resume(_));
-        (self.sent, self.was_queued) = (clock::now(), false);
+        self.sent = clock::now();
         // The token of a resumed lease holds the lock already, so its requests are never undone.
         self.open = !is_resumed;
         let answer = self.call(waiting, limit.span).await;
@@ -137,7 +139,7 @@ impl<'a> Acquisition<'a> {
             }
             Ok(Reply::Held(held)) => AttemptResult::Held(held),
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
-                (self.was_queued, self.seen) = (true, last_number);
+                self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
                 return AttemptResult::Queued { held, ticket, position };
             }
             Ok(Reply::More) if now < patience => return AttemptResult::Again,
@@ -160,17 +162,11 @@ impl<'a> Acquisition<'a> {
         result
     }
 
-    /// What the latest attempt proves about a provisional grant.
-    fn proof(&self) -> Option<GrantProof> {
-        self.was_queued.then(|| GrantProof::new(self.sent, self.seen))
-    }
-
     /// Whether the lease may begin with the short TTL of a provisional grant. A lease that is not
     /// renewed needs its own TTL at once.
-    fn may_rely_on(&self, number: FencingToken) -> bool {
+    fn may_rely_on(&self, proof: GrantProof, number: FencingToken) -> bool {
         let AcquireRequest { settings, min_validity, .. } = self.request;
-        let (now, grant_ttl) = (clock::now(), self.waiter.grant_ttl());
-        self.proof().is_some_and(|proof| proof.covers(now, number, grant_ttl))
+        proof.covers(clock::now(), number, self.waiter.grant_ttl())
             && !self.waiter.is_ambiguous()
             && settings.renewed
             && min_validity.is_none()
@@ -242,15 +238,12 @@ impl<'a> Acquisition<'a> {
         let Parts { leases, renewals, inbox, .. } = self.parts;
         let token = self.waiter.token().clone();
         let placement = Placement::new(std::mem::take(&mut self.holds), clock::now());
-        let settings = self.request.settings;
-        let lease = match self.proof() {
-            // The lease relies on a provisional grant.
-            Some(proof) => {
-                let grant_ttl = self.waiter.grant_ttl();
-                let end = proof.validity_end(grant_ttl);
-                LeaseState::provisional(clock::now(), end, grant_ttl, settings)
-            }
-            None => LeaseState::new(self.sent, settings),
+        let (settings, grant_ttl) = (self.request.settings, self.waiter.grant_ttl());
+        let lease = if self.is_provisional {
+            let end = self.sent + grant_ttl.validity();
+            LeaseState::provisional(clock::now(), end, grant_ttl, settings)
+        } else {
+            LeaseState::new(self.sent, settings)
         };
         let (id, cell) = leases.insert(lease, self.request, token, number, placement);
         if let Some(round) = self.round.take() {

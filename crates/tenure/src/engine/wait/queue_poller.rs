@@ -150,6 +150,9 @@ impl QueuePoller {
                         drop(turn_of_others.replace(watch));
                     }
                     let now = clock::now();
+                    if waiter.proof.get().is_some_and(|it| it.is_stale(now, waiter.grant_ttl())) {
+                        self.nodes.first().update_proof(key, waiter);
+                    }
                     until =
                         waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
                 }

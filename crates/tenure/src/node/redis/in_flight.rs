@@ -1,10 +1,11 @@
 //! The unanswered requests of a connection, in order.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, rc::Weak};
 
 use tenure_core::{Channel, LockKey, Op, Timestamp};
 
 use super::{Request, tracking::TrackingCommand};
+use crate::node::QueueWaiter;
 
 /// The request that the next reply answers.
 pub(super) enum Expected {
@@ -17,6 +18,8 @@ pub(super) enum Expected {
         proves_rights: bool,
         sent: Timestamp,
     },
+    /// A read of a lock's last number, which updates the waiter's proof.
+    LastNumber { waiter: Weak<QueueWaiter>, sent: Timestamp },
     /// A login with new credentials.
     Login,
     /// The subscription to the connection's own channel. The server confirms it by a push message,

@@ -119,6 +119,11 @@ impl Node for RedisNode {
         self.enqueue(op, Some((Rc::clone(waiter), context)), limit)
     }
 
+    fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
+        self.shared.stale_proofs.borrow_mut().push((key.clone(), Rc::downgrade(waiter)));
+        self.shared.wake();
+    }
+
     fn notifies_waiters(&self) -> bool {
         self.shared.features.notifications() != Feature::Unavailable
     }

@@ -3,7 +3,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeSet, VecDeque},
-    rc::Rc,
+    rc::{Rc, Weak},
     sync::Arc,
     task::{Poll, Waker},
     time::Duration,
@@ -24,7 +24,7 @@ use crate::{
     address::ServerAddress,
     clock::Timers,
     error::{NodeError, NodeErrorKind},
-    node::{ServerInstance, instance::ServerInfo, waiter::Waiters, watch::Watches},
+    node::{QueueWaiter, ServerInstance, instance::ServerInfo, waiter::Waiters, watch::Watches},
 };
 
 /// State shared by the node's handle, its task and its connections.
@@ -72,6 +72,8 @@ pub(super) struct Shared {
     /// Set if a caller asked for the server's level: features must be tried, with a key that the
     /// user may access.
     pub(super) to_probe: RefCell<Option<Option<LockKey>>>,
+    /// Waiters whose proof is stale, each with its lock.
+    pub(super) stale_proofs: RefCell<Vec<(LockKey, Weak<QueueWaiter>)>>,
     /// Lock channels whose subscription may have to change.
     pub(super) to_listen: RefCell<Vec<Channel>>,
     /// Whether the last attempt to connect failed, and the next one is not due yet.
@@ -111,6 +113,7 @@ impl Shared {
             watches: Watches::default(),
             to_track: RefCell::default(),
             to_probe: RefCell::default(),
+            stale_proofs: RefCell::default(),
             to_listen: RefCell::default(),
             is_pausing: Cell::new(false),
         })

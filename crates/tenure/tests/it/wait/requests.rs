@@ -3,7 +3,8 @@
 use std::{thread, time::Instant};
 
 use tenure::{LockOptions, blocking::Client};
-use tenure_testkit::{Proxy, Server, ServerKind, TempDir, scale};
+use tenure_core::script;
+use tenure_testkit::{Proxy, Server, ServerKind, TempDir, eventually, scale};
 
 use super::line::{self, Line, figure, nothing_is_left};
 use crate::{LIMIT, LONG, ms, secs, servers::scripts};
@@ -106,6 +107,36 @@ fn a_release_wakes_one_waiter_however_many_there_are() {
     // Each releases, and confirms its grant if it has waited long. It joined before.
     let asked = scripts(&server) - before;
     assert!((1 + 50..=1 + 50 * 2).contains(&asked), "{asked}");
+}
+
+/// A waiter that joined long ago reads the last number while its predecessor holds the lock.
+#[test]
+fn a_long_wait_needs_no_confirmation() {
+    const WAITERS: usize = 20;
+    let server = Server::start(ServerKind::Redis88);
+    let lock = |client: &Client| client.lock("k").with_options(LockOptions::new().ttl(LONG));
+    let clients = [(); WAITERS].map(|()| verified(&server.url()));
+    let first = lock(&clients[0]);
+    let guard = first.acquire().unwrap();
+    let monitor = thread::scope(|scope| {
+        for client in &clients {
+            scope.spawn(|| {
+                let guard = lock(client).acquire().unwrap();
+                thread::sleep(ms(50));
+                guard.release().unwrap();
+            });
+        }
+        eventually(LIMIT, "all wait", || first.inspect().unwrap().waiting == Some(WAITERS as u64));
+        // After this time, the requests with which they joined cover no grant.
+        thread::sleep(ms(500));
+        let monitor = server.monitor();
+        guard.release().unwrap();
+        monitor
+    });
+    let acquire = script::ALL.iter().find(|script| script.name == "acquire").unwrap();
+    let confirmed = monitor.stop().iter().filter(|line| line.contains(acquire.sha1)).count();
+    // Nobody announces the turn of the first waiter. On a busy machine, some reads are too late.
+    assert!((1..WAITERS).contains(&confirmed), "{confirmed}");
 }
 
 /// A waiter that joined a moment ago relies on the message that it has the lock.

@@ -56,6 +56,16 @@ impl Connection {
                 self.has_rights |= proves_rights && matches!(incoming, Incoming::Reply(_));
                 self.reply(request, in_full, incoming)
             }
+            Some(Expected::LastNumber { waiter, sent }) => match incoming {
+                Incoming::Error(_) => Ok(()),
+                Incoming::Reply(Answer::Bytes(value)) => {
+                    if let Some(waiter) = waiter.upgrade() {
+                        waiter.update_proof(sent, &value);
+                    }
+                    Ok(())
+                }
+                _ => Err(self.protocol("a reply of another kind than a key's value")),
+            },
             Some(Expected::Login) => {
                 if let Incoming::Error(words) = incoming {
                     self.login.refused(&self.shared, &words);

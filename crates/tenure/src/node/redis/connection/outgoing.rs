@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use tenure_core::{Channel, LockKey, Op, script::Call};
+use tenure_core::{Channel, LockKey, Op, script::Call, wire};
 
 use super::{
     super::tracking::TrackingCommand, Connection, Expected, Feature, Listener, Request, resp,
@@ -61,7 +61,19 @@ impl Connection {
         watched.iter().for_each(|key| self.track(key));
         self.take_channels();
         if is_greeted {
+            self.read_last_numbers();
             self.probe();
+        }
+    }
+
+    /// Reads the last numbers for waiters whose proof is stale. A server without RESP3 may be a
+    /// proxy that sends reads to a replica, whose number would prove nothing.
+    fn read_last_numbers(&mut self) {
+        let stale = self.shared.stale_proofs.take();
+        for (key, waiter) in stale.into_iter().filter(|_| self.greeting.has_resp3()) {
+            // A valid number has at most 16 digits, and this reads one more.
+            resp::encode(&mut self.out, &[b"GETRANGE", &wire::fence_key(&key), b"0", b"16"]);
+            self.in_flight.push(Expected::LastNumber { waiter, sent: clock::now() });
         }
     }
 
