@@ -4,6 +4,7 @@
 //! cargo xtask bench cycle [--server URL | [--tcp] [--anywhere]] [--rounds N] [--cycles N]
 //! cargo xtask bench cycle --tls [--anywhere] [--rounds N] [--cycles N]
 //! cargo xtask bench renewal [--server URL | [--tcp] [--anywhere]] [--leases N,N,…] [--ttls N]
+//!                           [--ttl SECONDS] [--processes N]
 //! cargo xtask bench contended [--server URL | [--tcp] [--anywhere]] [--rounds N] [--secs S]
 //!                             [--clients N,N,…] [--judge SIDE]
 //! cargo xtask bench quorum [--anywhere] [--rounds N] [--cycles N] [--part NAME]
