@@ -155,6 +155,7 @@ compile_error!(
 
 mod address;
 pub mod blocking;
+mod busy_poll;
 mod client;
 mod clock;
 #[cfg(doctest)]

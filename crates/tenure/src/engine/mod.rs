@@ -44,6 +44,7 @@ use self::{
 };
 use crate::{
     address::Address,
+    busy_poll,
     error::{ConfigError, InspectError},
     quiet::Work,
     report::NodeReport,
@@ -224,6 +225,8 @@ impl Setup {
             let (resumed, rested) = (Arc::clone(work), Arc::clone(work));
             builder.on_thread_unpark(move || resumed.resume());
             builder.on_thread_park(move || rested.rest());
+        } else {
+            builder.on_thread_park(busy_poll::before_sleep);
         }
         let runtime = match builder.enable_all().build() {
             Ok(runtime) => runtime,
@@ -239,7 +242,7 @@ impl Setup {
             tokio::select! {
                 biased;
                 () = task::given_up() => {}
-                () = parts.run(commands) => {}
+                () = busy_poll::during(parts.run(commands)) => {}
             }
         });
         // Marks the engine as ended before the leases are dropped one by one. So no handle reports

@@ -13,7 +13,7 @@ use super::{
     parts::Parts,
     status::OpenRelease,
 };
-use crate::{clock, task};
+use crate::{busy_poll, clock, task};
 
 impl Parts {
     /// Executes commands until [`Command::Stop`] or [`Command::Close`].
@@ -29,6 +29,7 @@ impl Parts {
         task::spawn(Rc::clone(&self.renewals).watch_keys());
         task::spawn(Rc::clone(&self.poller).run());
         while let Some(command) = commands.recv().await {
+            busy_poll::command_received();
             match command {
                 // All callers are gone, so acquisitions undo themselves, and only the releases
                 // remain to be written.

@@ -137,12 +137,11 @@ pub(crate) trait Node: fmt::Debug {
     }
 }
 
-/// Opens the node at an address; `is_sole` says whether it is the engine's only one. Sends nothing.
-/// `work` counts the engine's work, for tables in memory.
+/// Opens the node at an address. Sends nothing. `work` counts the engine's work, for tables in
+/// memory.
 pub(crate) fn open(
     address: &Address,
     timers: &Rc<Timers>,
-    is_sole: bool,
     work: Option<&Arc<Work>>,
 ) -> Rc<dyn Node> {
     let node: Rc<dyn Node> = match address {
@@ -153,7 +152,7 @@ pub(crate) fn open(
         Address::File(location) => {
             Rc::new(file::FileNode::open(address.to_string(), location.clone(), timers))
         }
-        Address::Server(server) => redis::RedisNode::open(server, timers, is_sole),
+        Address::Server(server) => redis::RedisNode::open(server, timers),
     };
     #[cfg(feature = "testing")]
     let node = faulty::FaultyNode::before(node, timers);

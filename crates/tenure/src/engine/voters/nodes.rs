@@ -37,8 +37,7 @@ impl Nodes {
         timers: &Rc<Timers>,
         work: Option<&Arc<Work>>,
     ) -> Option<Self> {
-        let is_sole = addresses.len() == 1;
-        let open = |address| node::open(address, timers, is_sole, work);
+        let open = |address| node::open(address, timers, work);
         let nodes: Vec<_> = addresses.iter().map(open).collect();
         let record = |(node, of): (&Rc<dyn Node>, &Address)| {
             VoterRecord::new(Rc::clone(node), of.database(), of.is_durable())

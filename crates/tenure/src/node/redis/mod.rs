@@ -53,12 +53,8 @@ pub(super) struct RedisNode {
 }
 
 impl RedisNode {
-    pub(super) fn open(
-        address: &Arc<ServerAddress>,
-        timers: &Rc<Timers>,
-        is_sole: bool,
-    ) -> Rc<dyn Node> {
-        let shared = Shared::new(address, timers, is_sole);
+    pub(super) fn open(address: &Arc<ServerAddress>, timers: &Rc<Timers>) -> Rc<dyn Node> {
+        let shared = Shared::new(address, timers);
         task::spawn(run(Rc::clone(&shared)));
         Rc::new(Self { shared })
     }

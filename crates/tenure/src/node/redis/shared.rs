@@ -33,8 +33,6 @@ pub(super) struct Shared {
     pub(super) address: Arc<ServerAddress>,
     pub(super) name: Arc<str>,
     pub(super) timers: Rc<Timers>,
-    /// Whether the engine has no other node.
-    pub(super) is_sole: bool,
     pub(super) accepts_replica: Cell<bool>,
     pub(super) login_thread: LoginThread,
     /// How the next connection starts.
@@ -82,16 +80,11 @@ pub(super) struct Shared {
 
 impl Shared {
     /// Creates the state of a node without a connection.
-    pub(super) fn new(
-        address: &Arc<ServerAddress>,
-        timers: &Rc<Timers>,
-        is_sole: bool,
-    ) -> Rc<Self> {
+    pub(super) fn new(address: &Arc<ServerAddress>, timers: &Rc<Timers>) -> Rc<Self> {
         Rc::new(Self {
             address: Arc::clone(address),
             name: address.to_string().into(),
             timers: Rc::clone(timers),
-            is_sole,
             accepts_replica: Cell::default(),
             login_thread: LoginThread::default(),
             opening: Cell::default(),

@@ -1,6 +1,5 @@
 //! One connection to a server: writes requests, and reads the replies in order.
 
-mod busy_poll;
 mod incoming;
 mod outgoing;
 
@@ -18,7 +17,7 @@ use bytes::{Buf, BytesMut};
 use tenure_core::Timestamp;
 use tokio::io::ReadBuf;
 
-use self::{busy_poll::MIN_BACKOFF, outgoing::RefusedForm};
+use self::outgoing::RefusedForm;
 use super::{
     Feature, OldConnections, Request, Shared,
     greeting::{self, Greeting},
@@ -34,7 +33,7 @@ use super::{
 };
 use crate::{
     address::Endpoint,
-    clock,
+    busy_poll, clock,
     error::{NodeError, NodeErrorKind, is_shortage},
 };
 
@@ -55,10 +54,6 @@ pub(super) struct Connection {
     listener: Option<Listener>,
     in_flight: InFlight,
     silence: SilenceWatch,
-    /// The number of writes until the next busy poll: see [`Connection::busy_poll`].
-    writes_until_busy_poll: u32,
-    /// The number of writes to skip after the next unsuccessful busy poll.
-    busy_poll_backoff: u32,
     tracking: Tracking,
     subscriptions: Subscriptions,
     /// The SHA-1 of each script that was sent over this connection.
@@ -117,8 +112,6 @@ impl Connection {
             pubsub: PubSubChannel::new(),
             listener: None,
             in_flight: InFlight::default(),
-            writes_until_busy_poll: 0,
-            busy_poll_backoff: MIN_BACKOFF,
             tracking: Tracking::default(),
             subscriptions: Subscriptions::default(),
             sent_scripts: Vec::new(),
@@ -204,7 +197,6 @@ impl Connection {
     /// Reads and writes until the socket would block, or until the limit of one turn.
     fn poll_turn(&mut self, cx: &mut Context<'_>, old: &mut OldConnections) -> Poll<TurnEnd> {
         self.shared.task.replace(Some(cx.waker().clone()));
-        let mut wrote_last = false;
         let mut left = MAX_READ;
         loop {
             if self.shared.hang_up.take() {
@@ -217,17 +209,15 @@ impl Connection {
                 self.take_requests();
                 self.poll_listener(cx);
                 match self.poll_flush(cx) {
-                    Ok(wrote) => Ok((read, wrote)),
+                    Ok(wrote) => Ok(read || wrote),
                     // A server that closed the connection may have sent the reason.
                     Err(error) => self.poll_replies(cx, old, &mut left).and(Err(error)),
                 }
             });
             match moved {
                 Ok(_) if left == 0 => return Poll::Ready(TurnEnd::More),
-                Ok((false, false)) if !(wrote_last && self.busy_poll()) => {
-                    return Poll::Pending;
-                }
-                Ok((_, wrote)) => wrote_last = wrote,
+                Ok(false) => return Poll::Pending,
+                Ok(true) => {}
                 Err(error) => return Poll::Ready(TurnEnd::Over(error)),
             }
         }
@@ -302,6 +292,7 @@ impl Connection {
             match self.stream.poll_write(cx, &self.out) {
                 Poll::Ready(Ok(count)) => {
                     self.out.advance(count);
+                    busy_poll::request_written();
                     wrote = true;
                 }
                 Poll::Ready(Err(error)) => return Err(self.disconnected(error)),
@@ -352,6 +343,7 @@ impl Connection {
         ready!(self.stream.poll_read(cx, &mut buffer))?;
         self.input.extend_from_slice(buffer.filled());
         self.silence.heard();
+        busy_poll::reply_read();
         Poll::Ready(Ok(buffer.filled().len()))
     }
 

@@ -80,18 +80,6 @@ impl Stream {
         }
     }
 
-    /// Reads the available data without waiting for the runtime's readiness.
-    pub(super) fn read_now(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self {
-            Self::Tcp(stream) => Ok(rustix::io::read(&*stream, buffer)?),
-            Self::Unix(stream) => Ok(rustix::io::read(&*stream, buffer)?),
-            #[cfg(feature = "tls")]
-            Self::Tls(stream) => tls::read_now(stream, buffer),
-            #[cfg(feature = "simulation")]
-            Self::Simulated(_) => Err(io::ErrorKind::WouldBlock.into()),
-        }
-    }
-
     pub(super) fn poll_write(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,7 +1,7 @@
 //! TLS: the handshake, reading, and the meaning of errors.
 
 use std::{
-    io::{self, Read as _},
+    io,
     pin::Pin,
     rc::Rc,
     sync::Arc,
@@ -48,30 +48,11 @@ pub(super) fn poll_read(
     cx: &mut Context<'_>,
     buffer: &mut ReadBuf<'_>,
 ) -> Poll<io::Result<()>> {
-    // Returns an error again that `read_now` may already have found.
-    stream.get_mut().1.process_new_packets().map_err(io::Error::other)?;
     match Pin::new(stream).poll_read(cx, buffer) {
         Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
             Poll::Ready(Ok(()))
         }
         polled => polled,
-    }
-}
-
-/// Reads the available data without waiting for the runtime's readiness.
-pub(super) fn read_now(stream: &mut TlsStream, buffer: &mut [u8]) -> io::Result<usize> {
-    let (socket, session) = stream.get_mut();
-    session.read_tls(&mut Unasked(socket))?;
-    session.process_new_packets().map_err(io::Error::other)?;
-    session.reader().read(buffer)
-}
-
-/// Reads a socket directly, without the runtime.
-struct Unasked<'a>(&'a TcpStream);
-
-impl io::Read for Unasked<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        Ok(rustix::io::read(self.0, buffer)?)
     }
 }
 

@@ -1,0 +1,153 @@
+//! Keeps the engine's thread awake for a moment while it expects an event.
+//!
+//! Waking a thread takes about as long as a round trip to a nearby server. So after a request the
+//! thread polls for the reply, and after a reply it polls for the caller's next command. Each poll
+//! yields the processor, so that the server or the caller can run on it. Timers and all sockets are
+//! served as usual. Where events come too late, polling becomes rare.
+
+use std::{
+    cell::RefCell,
+    future::poll_fn,
+    task::{Poll, Waker},
+    thread,
+    time::Duration,
+};
+
+use tenure_core::Timestamp;
+
+use crate::clock;
+
+thread_local! {
+    /// `None` on all threads but those of engines.
+    static BUSY_POLL: RefCell<Option<BusyPoll>> = const { RefCell::new(None) };
+}
+
+struct BusyPoll {
+    /// Once this is woken, the runtime polls its sockets without sleeping.
+    runtime: Waker,
+    reply: PollWindow,
+    command: PollWindow,
+}
+
+/// Enables busy polling while the work runs. The runtime must block on this future.
+pub(crate) async fn during(work: impl Future<Output = ()>) {
+    let runtime = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+    let [reply, command] = [FOR_REPLY, FOR_COMMAND].map(PollWindow::new);
+    BUSY_POLL.set(Some(BusyPoll { runtime, reply, command }));
+    work.await;
+    // The waker would keep the runtime's descriptors open.
+    BUSY_POLL.set(None);
+}
+
+/// Records that a request was written to a server.
+pub(crate) fn request_written() {
+    update(|poll, now| poll.reply.open(now));
+}
+
+/// Records that a server has sent something.
+pub(crate) fn reply_read() {
+    update(|poll, now| {
+        poll.reply.close(now);
+        poll.command.open(now);
+    });
+}
+
+/// Records that a caller has sent a command.
+pub(crate) fn command_received() {
+    update(|poll, now| poll.command.close(now));
+}
+
+/// Called when the runtime is idle. Keeps it from sleeping if an event is expected.
+pub(crate) fn before_sleep() {
+    update(|poll, now| {
+        if poll.reply.is_open(now) || poll.command.is_open(now) {
+            // In this order, since a command for a runtime that is awake needs no system call.
+            poll.runtime.wake_by_ref();
+            thread::yield_now();
+        }
+    });
+}
+
+fn update(change: impl FnOnce(&mut BusyPoll, Timestamp)) {
+    BUSY_POLL.with_borrow_mut(|poll| poll.as_mut().map(|poll| change(poll, clock::now())));
+}
+
+/// The time in which the thread polls for one kind of event.
+///
+/// After a window without its event, some windows are skipped. Their number doubles with each miss
+/// and halves with each hit, so a moment of contention changes little.
+struct PollWindow {
+    length: Duration,
+    end: Option<Timestamp>,
+    /// The number of windows that remain to be skipped.
+    to_skip: u32,
+    /// The number of windows to skip after the next miss.
+    backoff: u32,
+}
+
+impl PollWindow {
+    const fn new(length: Duration) -> Self {
+        Self { length, end: None, to_skip: 0, backoff: 1 }
+    }
+
+    /// Begins a window, unless one is open or this one is skipped.
+    fn open(&mut self, now: Timestamp) {
+        if !self.is_open(now) {
+            self.end = (self.to_skip == 0).then(|| now + self.length);
+            self.to_skip = self.to_skip.saturating_sub(1);
+        }
+    }
+
+    /// Records the event.
+    fn close(&mut self, now: Timestamp) {
+        if self.is_open(now) {
+            (self.end, self.backoff) = (None, self.backoff.div_ceil(2));
+        }
+    }
+
+    /// Whether to poll. Counts a window that has ended as a miss.
+    fn is_open(&mut self, now: Timestamp) -> bool {
+        if self.end.take_if(|end| *end <= now).is_some() {
+            (self.to_skip, self.backoff) = (self.backoff, (2 * self.backoff).min(MAX_BACKOFF));
+        }
+        self.end.is_some()
+    }
+}
+
+/// Two round trips on one host. One takes 20 to 50 µs.
+const FOR_REPLY: Duration = Duration::from_micros(100);
+
+/// Enough to wake a caller. Twice as long was no faster: see `docs/decisions.md`.
+const FOR_COMMAND: Duration = Duration::from_micros(50);
+
+/// At this limit, misses cost less than 1 µs per request.
+const MAX_BACKOFF: u32 = 256;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Expects an event every millisecond, which arrives after these microseconds. Returns the
+    /// indices of those that the thread polled for.
+    fn polled(delays: impl IntoIterator<Item = u64>) -> Vec<u64> {
+        let mut window = PollWindow::new(FOR_REPLY);
+        let expect = |(index, delay): (u64, u64)| {
+            let now = Timestamp::from_nanos(index * 1_000_000);
+            window.open(now);
+            let is_open = window.is_open(now);
+            window.close(now + Duration::from_micros(delay));
+            is_open.then_some(index)
+        };
+        (0..).zip(delays).filter_map(expect).collect()
+    }
+
+    #[test]
+    fn a_distant_server_is_rarely_polled() {
+        assert_eq!(polled([100; 800]), [0, 2, 5, 10, 19, 36, 69, 134, 263, 520, 777]);
+    }
+
+    #[test]
+    fn a_single_late_reply_skips_one_window() {
+        assert_eq!(polled([99, 500, 99, 99, 500, 99, 99, 99]), [0, 1, 3, 4, 6, 7]);
+    }
+}
