@@ -26,6 +26,17 @@ async function unlessRefused(action) {
   }
 }
 
+// Between its own retries, redlock keeps the keys that it got on a minority of several servers, so
+// its clients block each other. A failed call deletes these keys. The pause is redlock's default.
+async function acquire(key) {
+  if (clients.length === 1) return patient.acquire([key], Number(ttl));
+  for (;;) {
+    const lock = await unlessRefused(() => once.acquire([key], Number(ttl)));
+    if (lock) return lock;
+    await sleep(100 + 200 * Math.random());
+  }
+}
+
 const orders = {
   async try(key) {
     const lock = await unlessRefused(() => once.acquire([key], Number(ttl)));
@@ -33,7 +44,7 @@ const orders = {
     return lock ? "held" : "busy";
   },
   async acquire(key) {
-    held.set(key, await patient.acquire([key], Number(ttl)));
+    held.set(key, await acquire(key));
     return "held";
   },
   async extend(key) {
@@ -71,7 +82,7 @@ async function work(key, use, end) {
   const times = [];
   for (;;) {
     const asked = performance.now();
-    const lock = await patient.acquire([key], Number(ttl));
+    const lock = await acquire(key);
     const acquired = performance.now();
     if (acquired < end) await use();
     const used = performance.now();

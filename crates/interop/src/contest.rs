@@ -39,6 +39,20 @@ pub(crate) fn mixed(
     Ok(both)
 }
 
+/// Fails unless each side had at least a fifth of the holds, and never long without one.
+pub(crate) fn check_progress(sides: [Figures; 2]) -> Result<(), Trouble> {
+    let all: usize = sides.iter().map(|side| side.holds).sum();
+    for Figures { holds, longest_gap, .. } in sides {
+        if 5 * holds < all {
+            return Err(format!("one side had only {holds} of {all} holds").into());
+        }
+        if longest_gap > MAX_GAP {
+            return Err(format!("one side waited for {longest_gap:.1?}").into());
+        }
+    }
+    Ok(())
+}
+
 /// Sums up the holds of each worker. The last one is none: it began after the time.
 fn figures(workers: &[Vec<Hold>]) -> Figures {
     let waits = workers.iter().flatten().map(|hold| hold.acquire);
@@ -70,9 +84,25 @@ fn longest_gap(workers: &[Vec<Hold>]) -> Duration {
 /// As long as a short transaction.
 const HOLD_MS: u32 = 2;
 
+/// The longest pause between two turns of other libraries.
+const MAX_GAP: Duration = Duration::from_secs(2);
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_side_that_starves_fails_the_contest() {
+        let side = |holds, gap| {
+            let longest_gap = Duration::from_millis(gap);
+            Figures { holds, longest_wait: longest_gap, longest_gap }
+        };
+        assert!(check_progress([side(80, 2_000), side(20, 2_000)]).is_ok());
+        for starved in [side(19, 0), side(80, 2_001)] {
+            assert!(check_progress([side(80, 0), starved]).is_err());
+            assert!(check_progress([starved, side(80, 0)]).is_err());
+        }
+    }
 
     #[test]
     fn a_side_waits_while_none_of_its_workers_has_the_lock() {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_testkit::{Server, ServerKind};
 
 use crate::Trouble;
-use crate::contest::mixed;
+use crate::contest::{check_progress, mixed};
 use crate::exclusion::{End, hand_over, late_calls};
 use crate::foreign_format::refused;
 use crate::pair::{Pair, Side};
@@ -22,6 +22,8 @@ struct Extent {
     /// The number of contenders on each side.
     contenders: &'static [u32],
     time: Duration,
+    /// Whether that time is long enough to check the shares.
+    checks_progress: bool,
     ttl: Duration,
 }
 
@@ -30,6 +32,7 @@ const FULL: Extent = Extent {
     quorums: true,
     contenders: &[4, 8],
     time: Duration::from_secs(5),
+    checks_progress: true,
     ttl: Duration::from_secs(3),
 };
 
@@ -38,6 +41,7 @@ const QUICK: Extent = Extent {
     quorums: false,
     contenders: &[4],
     time: Duration::from_millis(500),
+    checks_progress: false,
     ttl: Duration::from_secs(1),
 };
 
@@ -73,7 +77,8 @@ late calls  extension and release by a side that has lost the lock; the other's 
             libraries do not say that they were refused
 crash       milliseconds until the waiting side has the lock, after the TTL of a killed holder
 contenders  our share of the holds; for each side, the longest time without the lock and the longest
-            wait of one worker, in milliseconds";
+            wait of one worker, in milliseconds. On one server, a full run requires a fifth of the
+            holds for each side, and at most 2 s without the lock, except for python-redis-lock";
 
 fn print_header(kind: ServerKind, extent: Extent) {
     let sides = |width| format!("{:>width$}{:>width$}", "ours", "theirs");
@@ -129,6 +134,10 @@ fn cells(peer: Peer, servers: &[Server], extent: Extent) -> Result<(), Trouble> 
         for side in [ours, theirs] {
             let (gap, wait) = (side.longest_gap.as_millis(), side.longest_wait.as_millis());
             cell(&format!("{:>12}", format!("{gap}/{wait}")))?;
+        }
+        // Only a queue gives turns, and several servers have none.
+        if extent.checks_progress && servers.len() == 1 && peer.kind != PeerKind::OwnList {
+            check_progress([ours, theirs])?;
         }
     }
     Ok(())

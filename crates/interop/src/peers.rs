@@ -55,6 +55,8 @@ pub enum PeerKind {
     Single,
     /// The same, or on a majority of several servers.
     Quorum,
+    /// Sets a string on one server, but waits on a list that only its own releases write.
+    OwnList,
     /// Its lock is a hash, and no string.
     Hash,
 }
@@ -69,7 +71,7 @@ const PEERS: [Peer; 13] = [
     peer("redlock", Toolchain::Node, PeerKind::Quorum, "redlock"),
     peer("sesamecare-redlock", Toolchain::Node, PeerKind::Single, "@sesamecare-oss/redlock"),
     peer("redis-py", Toolchain::Python, PeerKind::Single, "redis"),
-    peer("python-redis-lock", Toolchain::Python, PeerKind::Single, "python-redis-lock"),
+    peer("python-redis-lock", Toolchain::Python, PeerKind::OwnList, "python-redis-lock"),
     peer("redis-rs", Toolchain::Rust, PeerKind::Single, "redis"),
     peer("rlock", Toolchain::Rust, PeerKind::Single, "rlock").renewing(),
     peer("rslock", Toolchain::Rust, PeerKind::Quorum, "rslock"),
