@@ -16,24 +16,25 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 25 minutes.
+    /// All rows together take about 25 minutes. The speed of a machine changes within seconds, so
+    /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
-        let (rounds, seconds) = match row {
-            BenchRow::Pairs => (5, 3),
-            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (5, 2),
-            BenchRow::HotKey => (3, 8),
-            BenchRow::Leases => (3, 12),
+        let (rounds, millis) = match row {
+            BenchRow::Pairs => (15, 1_000),
+            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (25, 300),
+            BenchRow::HotKey => (3, 8_000),
+            BenchRow::Leases => (3, 12_000),
             BenchRow::Crash => (5, 0),
         };
-        let time = Duration::from_secs(seconds);
+        let time = Duration::from_millis(millis);
         Self { rounds, time, warm_up: Duration::from_secs(1), leases: 10_000 }
     }
 
     /// All rows together take a few minutes.
     pub(super) fn quick(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
-            BenchRow::Pairs => (3, 500),
-            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (3, 300),
+            BenchRow::Pairs => (7, 300),
+            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKey => (1, 1_000),
             BenchRow::Leases => (1, 3_000),
             BenchRow::Crash => (1, 0),

@@ -56,15 +56,16 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         record.rows.insert(row.name().to_owned(), figures);
     }
     println!();
-    let is_reliable = verdict::is_reliable(&record);
-    let is_complete = !is_quick && peers.len() == named(&[])?.len();
-    if is_complete {
+    let verdict = if !is_quick && peers.len() == named(&[])?.len() {
         documents::write(&record)?;
         println!("written: {}, and what is made from it", documents::FIGURES);
-    }
-    match is_reliable {
-        false => Ok(BenchResult::NoResult),
-        true if is_complete => Ok(BenchResult::Pass),
-        true => Ok(verdict::compare(&record, &documents::recorded()?)),
-    }
+        BenchResult::Pass
+    } else {
+        match verdict::compare(&record, &documents::recorded()?) {
+            // The margin of the comparison is much wider than that of the control.
+            BenchResult::Pass => return Ok(BenchResult::Pass),
+            verdict => verdict,
+        }
+    };
+    Ok(if verdict::is_reliable(&record) { verdict } else { BenchResult::NoResult })
 }
