@@ -201,10 +201,11 @@ impl Proxy {
         self.shared.lock().links.values().filter(|link| !link.requests.ended).count()
     }
 
-    /// The number of writes from clients that have not reached the server yet.
+    /// The number of writes with scripts that have not reached the server yet. Other writes do not
+    /// count, since a client probes the server whenever a reply is late.
     #[must_use]
-    pub fn requests_on_the_way(&self) -> usize {
-        self.shared.lock().links.values().map(Link::requests_on_the_way).sum()
+    pub fn scripts_on_the_way(&self) -> usize {
+        self.shared.lock().links.values().map(Link::scripts_on_the_way).sum()
     }
 
     /// The number of connections accepted so far, including those that could not reach the server.

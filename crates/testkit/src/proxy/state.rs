@@ -176,8 +176,12 @@ impl Link {
         Self { client, server, requests: Lane::default(), replies: Lane::default() }
     }
 
-    pub(super) fn requests_on_the_way(&self) -> usize {
-        self.requests.chunks.len()
+    pub(super) fn scripts_on_the_way(&self) -> usize {
+        let has_script = |(_, chunk): &&(_, Chunk)| match chunk {
+            Chunk::Bytes(bytes) => bytes.windows(5).any(|word| word == b"\nEVAL"),
+            Chunk::End => false,
+        };
+        self.requests.chunks.iter().filter(has_script).count()
     }
 
     /// The server's side, and the first data that has not reached it.

@@ -172,8 +172,9 @@ fn late_requests_arrive_when_they_are_delivered() {
     let mut raw = proxy.raw();
     raw.cmd(&["PING"]);
     proxy.delay_requests(LIMIT * 10);
-    raw.send(&["INCR", &key]);
-    eventually(LIMIT, "it is on its way", || proxy.requests_on_the_way() == 1);
+    proxy.raw().send(&["PING"]);
+    raw.send(&["EVAL", "redis.call('INCR', KEYS[1])", "1", &key]);
+    eventually(LIMIT, "it is on its way", || proxy.scripts_on_the_way() == 1);
     proxy.half_open();
     assert_eq!(raw.try_receive().unwrap_err().kind(), ErrorKind::ConnectionReset);
     assert!(server.cmd(&["GET", &key]).is_nil());

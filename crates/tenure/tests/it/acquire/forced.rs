@@ -9,6 +9,7 @@ use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use crate::{
     LIMIT, LONG,
+    nodes::no_one_is_late,
     servers::{any, behind, exists, get, open, pttl, quorum, scripts},
 };
 
@@ -42,13 +43,14 @@ fn arrives_late(count: usize, call: impl Fn(Lock) -> Forcing) {
     }
     let proxies: Vec<_> = servers.iter().map(Proxy::to).collect();
     let client = Client::connect(&behind(&proxies)).unwrap();
-    // The client has been greeted. A lock would be watched, with commands of its own.
-    block_on(client.lock("warm").inspect()).unwrap();
+    // A call is repeated if a connection ends before its first reply.
+    let reports = || block_on(client.nodes()).unwrap();
+    eventually(LIMIT, "all servers have answered", || no_one_is_late(&reports()));
     proxies.iter().for_each(|proxy| proxy.delay_requests(LIMIT * 10));
     let mut forcing =
         call(client.lock(KEY).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT)));
     assert!(block_on(poll_once(&mut forcing)).is_none());
-    let on_the_way = || proxies.iter().all(|proxy| proxy.requests_on_the_way() > 0);
+    let on_the_way = || proxies.iter().all(|proxy| proxy.scripts_on_the_way() > 0);
     eventually(LIMIT, "it is on its way", on_the_way);
     for proxy in &proxies {
         proxy.half_open();

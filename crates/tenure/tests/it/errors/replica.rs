@@ -124,9 +124,9 @@ fn a_stale_read_outlasts_a_connection_that_a_replica_refuses() {
             proxy.delay_requests(LONG);
             thread::scope(|scope| {
                 let refused = scope.spawn(|| lock.inspect());
-                eventually(LIMIT, "it is sent", || proxy.requests_on_the_way() == 1);
+                eventually(LIMIT, "it is sent", || proxy.scripts_on_the_way() == 1);
                 let stale = scope.spawn(|| lock.inspect_stale());
-                eventually(LIMIT, "so is the other", || proxy.requests_on_the_way() == 2);
+                eventually(LIMIT, "so is the other", || proxy.scripts_on_the_way() == 2);
                 proxy.heal();
                 let Err(InspectError::Unanswered(errors)) = refused.join().unwrap() else {
                     panic!("answered by a replica")

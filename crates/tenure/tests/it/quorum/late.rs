@@ -179,9 +179,9 @@ fn a_request_that_arrives_after_the_release_is_undone() {
     all_catch_up(&lock);
     proxies[2].delay_requests(LIMIT * 10);
     let guard = lock.acquire().unwrap();
-    eventually(LIMIT, "its request is on its way", || proxies[2].requests_on_the_way() == 1);
+    eventually(LIMIT, "its request is on its way", || proxies[2].scripts_on_the_way() == 1);
     guard.release().unwrap();
-    eventually(LIMIT, "and its release", || proxies[2].requests_on_the_way() == 2);
+    eventually(LIMIT, "and its release", || proxies[2].scripts_on_the_way() == 2);
     let before = scripts(third);
     proxies[2].half_open();
     proxies[2].delay_requests(Duration::ZERO);

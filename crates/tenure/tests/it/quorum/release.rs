@@ -131,7 +131,7 @@ fn a_resumed_lease_is_released_on_a_node_that_was_unreachable() {
     let proxies = nodes.proxies();
     proxies[2].black_hole();
     let client = Client::connect(&behind(&proxies)).unwrap();
-    let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(ms(100)));
+    let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(ms(1_000)));
     lock.resume(token).unwrap().expect("two of three have it").release().unwrap();
     // Until then the release failed.
     let before = proxies[2].accepted();
@@ -151,7 +151,7 @@ fn given_back_elsewhere(give_back: impl Fn(&Lock, Token)) {
     all_catch_up(&lock);
     proxies[2].delay_requests(LIMIT * 10);
     let token = lock.acquire().unwrap().detach();
-    let is_asked = |proxy: &Proxy| proxy.requests_on_the_way() > 0;
+    let is_asked = |proxy: &Proxy| proxy.scripts_on_the_way() > 0;
     eventually(LIMIT, "its request is on its way", || is_asked(&proxies[2]));
     assert!(!exists(&nodes.0[2], &key));
     let other = nodes.client();

@@ -8,7 +8,7 @@ use tenure_testkit::{Gated, Proxy, eventually, scale, unique_key};
 
 use crate::{
     LIMIT, LONG, ms,
-    nodes::{Nodes, all_catch_up},
+    nodes::{Nodes, all_catch_up, warm},
     program::{self, Program},
     secs,
     servers::{self, behind},
@@ -66,11 +66,7 @@ fn a_lock_that_is_granted_too_late_is_undone_everywhere() {
     let (nodes, key) = (Nodes::start(3), unique_key("too-late"));
     let proxies = nodes.proxies();
     // 600 s, less 1 % and 2 ms: 198 ms are left for the replies.
-    let lock = Client::connect(&behind(&proxies))
-        .unwrap()
-        .lock(&key)
-        .with_options(LockOptions::new().ttl(LONG));
-    lock.acquire_within(LIMIT).unwrap().release().unwrap();
+    let lock = warm(&proxies).lock(&key).with_options(LockOptions::new().ttl(LONG));
     let late =
         lock.with_options(lock.options().clone().min_validity(ms(593_800)).node_limit(secs(5)));
     proxies.iter().for_each(|proxy| proxy.delay_replies(ms(500)));
@@ -135,7 +131,7 @@ fn a_client_stopped_between_grants_gets_an_error_and_no_lease() {
 /// The client: it is stopped during an acquisition, and prints its result.
 pub(super) fn acquirer() {
     let client = Client::connect(&program::setting("SERVERS")).unwrap();
-    client.lock(unique_key("warm")).acquire_within(LIMIT).unwrap().release().unwrap();
+    all_catch_up(&client.lock(unique_key("warm")));
     program::print_line("ready");
     program::read_command();
     let lock = client

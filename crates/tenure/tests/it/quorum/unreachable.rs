@@ -10,7 +10,7 @@ use tenure_testkit::{Proxy, eventually, unique_key};
 
 use crate::{
     LIMIT, LONG, ms,
-    nodes::{Nodes, warm},
+    nodes::{Nodes, all_catch_up, warm},
     secs, servers,
 };
 
@@ -22,6 +22,7 @@ fn two_behind(nodes: &Nodes, key: &str) -> ([Proxy; 2], Lock) {
     // A missing reply never ends an attempt here.
     let lock = client.unwrap().lock(key).with_options(LockOptions::new().node_limit(secs(600)));
     lock.acquire().unwrap().release().unwrap();
+    all_catch_up(&lock);
     (proxies, lock)
 }
 

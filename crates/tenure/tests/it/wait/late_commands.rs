@@ -121,7 +121,7 @@ impl<'a> LateCommand<'a> {
         let waiter = Client::connect(&proxy.url()).unwrap();
         // The client has been greeted, and is subscribed to its channel. A lock would be watched,
         // with commands of its own.
-        block_on(waiter.lock("warm").inspect()).unwrap();
+        block_on(waiter.nodes()).unwrap();
         let guard = match meets {
             Meets::AFreeLock => None,
             Meets::AHeldLock => {
@@ -133,13 +133,13 @@ impl<'a> LateCommand<'a> {
         let mut acquiring: Acquiring =
             Box::pin(async move { lock.acquire_within(LIMIT * 3).await });
         assert!(block_on(poll_once(&mut acquiring)).is_none());
-        eventually(LIMIT, "its command is on its way", || proxy.requests_on_the_way() == 1);
+        eventually(LIMIT, "its command is on its way", || proxy.scripts_on_the_way() == 1);
         let monitor = RefCell::new((server.monitor(), Vec::new()));
         let late = Self { server, proxy, holder, guard, monitor, _waiter: waiter };
         match gone {
             Gone::Before => {
                 drop(acquiring);
-                let on_the_way = || late.proxy.requests_on_the_way() == 2;
+                let on_the_way = || late.proxy.scripts_on_the_way() == 2;
                 eventually(LIMIT, "its undoing is on its way, too", on_the_way);
                 late.come_back();
             }
