@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure::{LockOptions, Wait, blocking::Client};
-use tenure_testkit::{Proxy, Server, ServerKind, scale, unique_key};
+use tenure_testkit::{Proxy, Server, ServerKind, eventually, scale, unique_key};
 
 use super::line::{Line, figure};
 use crate::{
@@ -104,27 +104,18 @@ fn a_parked_waiter_backs_off_when_its_connection_is_killed_repeatedly() {
         let waiter = scope.spawn(|| {
             client.lock(&key).with_options(LockOptions::new().wait(Wait::Within(LIMIT))).acquire()
         });
-        let connections = || {
-            let info = server.cmd(&["INFO", "stats"]);
-            let field = "total_connections_received:";
-            let made = info.text().unwrap().lines().find_map(|line| line.strip_prefix(field));
-            made.unwrap().parse::<u32>().unwrap()
-        };
-        let before = connections();
         let mut killer = server.raw();
         let began = Instant::now();
         let mut killed = 0;
         while began.elapsed() < ms(2_500) {
-            for kind in ["normal", "pubsub"] {
-                let kill = ["CLIENT", "KILL", "TYPE", kind, "SKIPME", "yes"];
-                killed += killer.cmd(&kill).int();
-            }
-            thread::sleep(ms(1));
+            // A connection that ends before its first reply is opened again without a pause.
+            let is_greeted =
+                || killer.cmd(&["CLIENT", "LIST", "TYPE", "pubsub"]).text() != Some("");
+            eventually(LIMIT, "it has subscribed", is_greeted);
+            killed += killer.cmd(&["CLIENT", "KILL", "TYPE", "pubsub"]).int();
         }
-        let made = connections() - before;
-        assert!(killed > 2, "its connections were killed");
-        // Five pauses below 250 ms, and after that at least 125 ms each.
-        assert!(made <= 30, "{made} connections in 2.5 s");
+        // Six pauses below 250 ms, and after that at least 125 ms each.
+        assert!((3..=30).contains(&killed), "{killed} connections in 2.5 s");
         held.release().unwrap();
         waiter.join().unwrap().unwrap().release().unwrap();
     });
