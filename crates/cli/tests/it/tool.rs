@@ -205,18 +205,21 @@ impl Drop for Running {
 
 /// Kills the remaining processes of a session, in whatever groups they are.
 pub(crate) fn end_session(leader: Pid) {
-    for process in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let stat = std::fs::read_to_string(process.path().join("stat")).unwrap_or_default();
-        // "PID (name) STATE PARENT GROUP SESSION …", where the name may contain any character.
-        let session = stat.rsplit(") ").next().and_then(|rest| rest.split(' ').nth(3));
-        let pid = process.file_name().to_str().and_then(|name| name.parse().ok());
-        if session.is_some_and(|session| session.parse() == Ok(leader.as_raw_nonzero().get()))
-            && let Some(pid) = pid.and_then(Pid::from_raw)
-        {
-            // It may have exited just now.
-            _ = kill_process(pid, Signal::KILL);
-        }
+    for (pid, _) in session(leader) {
+        // It may have exited just now.
+        _ = kill_process(pid, Signal::KILL);
     }
+}
+
+/// The processes of a session, each with its line in `/proc/PID/stat`.
+pub(crate) fn session(leader: Pid) -> impl Iterator<Item = (Pid, String)> {
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(move |process| {
+        let pid = Pid::from_raw(process.file_name().to_str()?.parse().ok()?)?;
+        let stat = std::fs::read_to_string(process.path().join("stat")).ok()?;
+        // "PID (name) STATE PARENT GROUP SESSION …", where the name may contain any character.
+        let session = stat.rsplit(") ").next()?.split(' ').nth(3)?;
+        (session.parse() == Ok(leader.as_raw_nonzero().get())).then_some((pid, stat))
+    })
 }
 
 /// How the tool ended, and what it and its command printed.

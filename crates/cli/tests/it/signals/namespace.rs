@@ -23,6 +23,7 @@ fn a_command_reads_a_terminal_that_belongs_to_an_outer_job() {
     shell.shows("started");
     shell.types(CTRL_Z);
     shell.shows("Stopped");
+    shell.wait_until_stopped("sh");
     shell.types("fg\n");
     shell.shows("sh reader\r\n");
     shell.types("that\n");

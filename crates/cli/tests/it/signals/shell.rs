@@ -15,7 +15,7 @@ use rustix::{
 };
 use tenure_testkit::{TempDir, eventually};
 
-use crate::tool::{PATIENCE, TENURE, end_session, shared};
+use crate::tool::{PATIENCE, TENURE, end_session, session, shared};
 
 /// An interactive shell on its own terminal.
 pub(super) struct Shell {
@@ -69,6 +69,14 @@ impl Shell {
     /// Types this line.
     pub(super) fn types(&mut self, keys: &str) {
         self.keyboard.write_all(keys.as_bytes()).unwrap();
+    }
+
+    /// Waits until a process of this name is stopped. The shell reports a job as stopped once its
+    /// own child is, while other processes of the job may still read the next key.
+    pub(super) fn wait_until_stopped(&self, name: &str) {
+        let (leader, stopped) = (Pid::from_child(&self.shell), format!("({name}) T "));
+        let is_stopped = || session(leader).any(|(_, stat)| stat.contains(&stopped));
+        eventually(PATIENCE, "it is stopped", is_stopped);
     }
 
     /// Waits until this text appears below the part that the test has read.
