@@ -147,6 +147,10 @@ async fn report_waiting(lock: &Lock, reporting: WaitReporting<'_>, timer: &Repor
     if settings.verbose {
         nodes.iter().filter_map(below_best).for_each(|words| print_message(&words));
     }
+    // A store has no outages, and the checks of hundreds of waiters would keep it busy.
+    if nodes.iter().any(|node| node.is_store) {
+        return;
+    }
     loop {
         timer.pause(CHECK_INTERVAL).await;
         if let Err(error) = lock.inspect().await {

@@ -11,6 +11,8 @@ use crate::error::NodeError;
 pub struct NodeReport {
     /// The server's address, without user and password.
     pub node: String,
+    /// Whether it is an embedded store, not a server.
+    pub is_store: bool,
     /// Whether this call opened the server: see [`Client::open_new`](crate::Client::open_new).
     pub is_opened: bool,
     /// Why the server would not vote; `None` if it would.

@@ -156,8 +156,8 @@ impl Parts {
                     marked.and_then(|marked| this.nodes.judge_checked(id, max_ttl, marked));
                 let of_key = key.as_ref().zip(look);
                 let of_key = of_key.and_then(|(key, look)| this.key_trouble(id, key, look));
-                let (node, trouble) = (node.name().to_string(), judged.err().or(of_key));
-                NodeReport { node, is_opened, trouble, level }
+                let (is_store, trouble) = (node.is_store(), judged.err().or(of_key));
+                NodeReport { node: node.name().to_string(), is_store, is_opened, trouble, level }
             });
             reports.collect()
         }

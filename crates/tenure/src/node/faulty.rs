@@ -89,6 +89,10 @@ impl Node for FaultyNode {
         }
     }
 
+    fn is_store(&self) -> bool {
+        self.node.is_store()
+    }
+
     fn notifies_waiters(&self) -> bool {
         self.node.notifies_waiters()
     }

@@ -51,6 +51,11 @@ pub(crate) trait Node: fmt::Debug {
     /// The name in errors and logs: the address without user and password.
     fn name(&self) -> &Arc<str>;
 
+    /// Whether it is an embedded store.
+    fn is_store(&self) -> bool {
+        false
+    }
+
     /// Carries out one atomic step.
     ///
     /// The op is queued before this returns, so ops are executed in the order of the calls. After

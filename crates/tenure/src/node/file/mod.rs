@@ -132,6 +132,10 @@ impl Node for FileNode {
         self.enqueue(op, limit)
     }
 
+    fn is_store(&self) -> bool {
+        true
+    }
+
     fn notifies_waiters(&self) -> bool {
         true
     }
