@@ -25,14 +25,16 @@ if ARGV[#ARGV] ~= 'prove' and string.find(ARGV[3], '^[1-9]%d*$') then
   keys = redis.call('EXISTS', KEYS[1], KEYS[3])
   if keys == 0 then
     local last, time = redis.pcall('GET', KEYS[2]), redis.call('TIME')
-    local clock = time[1] .. string.format('%06d', time[2])
+    -- To format a number would take longer.
+    local clock = time[1] .. string.sub('00000', #time[2]) .. time[2]
     local text, number = clock, tonumber(clock)
-    local is_exact = number <= 9007199254740991
+    local is_usual = number <= 9007199254740991
     if proposal ~= '' then
-      number = math.max(number - 3600000000, math.min(tonumber(proposal), number + 3600000000))
-      text = string.format('%.0f', number)
+      local proposed = tonumber(proposal)
+      is_usual = is_usual and math.abs(proposed - number) <= 3600000000
+      text, number = proposal, proposed
     end
-    if is_exact and (not last or type(last) == 'string' and string.find(last, '^[1-9]%d*$')
+    if is_usual and (not last or type(last) == 'string' and string.find(last, '^[1-9]%d*$')
       and tonumber(last) < number) then
       redis.call('SET', KEYS[2], text, 'PX', ARGV[4])
       redis.call('SET', KEYS[1], token, 'PX', ARGV[3])

@@ -1,5 +1,5 @@
 -- Acquire, second part: all other cases. A lock without a holder and a queue is settled here, too,
--- if its last number is unusual, or if the user's permissions had to be checked first.
+-- if a number is unusual, or if the user's permissions had to be checked first.
 local ttl, fence_ttl = ARGV[3], ARGV[4]
 local entry, ticket, previous, suspect = ARGV[6], ARGV[7], ARGV[8], ARGV[9]
 

@@ -2,8 +2,8 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue};
 use crate::{
-    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RecordName, RenewRequest,
-    Token, Ttl, fence_ttl,
+    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RenewRequest, Token, Ttl,
+    fence_ttl, wire,
 };
 
 /// Receives the next words of a request.
@@ -20,8 +20,9 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         | Op::ForceRelease { key, .. }
         | Op::Inspect { key, .. } => add(&[key.into(), Fence(key), Queue(key)]),
         Op::ReadRecord { key, name } => add(&[(&key.record(name)).into()]),
-        Op::WriteRecord { key, name, .. } => {
-            add(&[key, &key.record(name), &key.record(&RecordName::last())].map(CallWord::from));
+        Op::WriteRecord { key, name, keep, keep_last, .. } => {
+            let [(of_period, _), (of_last, _)] = wire::records(key, name, *keep, *keep_last);
+            add(&[key, &of_period, &of_last].map(CallWord::from));
         }
         // Some proxies accept no script without a key.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),

@@ -7,6 +7,7 @@
 --         long (ms) or '': without a value, the lock stays free for other libraries, unless they
 --         get turns in any case, 7... the token's entries
 -- Replies {request, 'released', token, next}
+--         request alone: released, and nobody is next. A table would take as long as a command.
 --         {request, 'free', next}
 --         {request, 'already', next}: an earlier release did it
 --         {request, 'held', value at the lock}
@@ -24,5 +25,5 @@ if value == token and ARGV[3] == '0' and cooling == ''
   and redis.pcall('EXISTS', KEYS[3]) == 0 then
   redis.call('DEL', KEYS[1])
   if number ~= '' then notify_all() end
-  return {request, 'released', token, 'nobody'}
+  return request
 end

@@ -67,8 +67,8 @@ macro_rules! both {
 
 both! {
     ACQUIRE, CHECKED_ACQUIRE, "acquire",
-    "6167682fb5b6e657a27d23c506676b8a19c4e8a4",
-    "115363d65223877bdb4efb7491e7a59faf9ad57a",
+    "90976029fd3a7e5b0f8ee09a90e8c6d53cfbfd80",
+    "61e0996eaded8b6220805d5bd772ba31fe050eae",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/notify" "lib/serve" "acquire_queue"
 }
@@ -80,8 +80,8 @@ both! {
 }
 both! {
     RENEW, CHECKED_RENEW, "renew",
-    "c1e217975d0a8b861cfbab3e6d5da06ced1b5495",
-    "6530942c03deb59a5c26299c2692473730fdc951",
+    "a679b8c1484bc720235f61444187fc39c337d573",
+    "093029cb6b10de89e21bd5839b9dbc32703c8f0b",
     "lib/values" "lib/time" "lib/raise" "lib/primary" "renew"
 }
 both! {
@@ -105,7 +105,7 @@ both! {
     "lib/time" "clock"
 }
 pub(super) static RELEASE: Script = script! {
-    "release", "768d42486cebb6ebde2497e0e3d77f388a21ff4b",
+    "release", "a5e9d7f455a2dd50d7b0295948fce110328fc4dc",
     "lib/notify" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
     "lib/queue" "lib/serve" "release_queue"
 };
@@ -134,14 +134,14 @@ pub(super) static WRITE_RECORD: Script = script! {
 // The same for services that refuse scripts with messages.
 both! {
     MUTE_ACQUIRE, MUTE_CHECKED_ACQUIRE, "mute acquire",
-    "ab703bb2aa3d274244a3db063f7ffa07dc8843ec",
-    "e5443e1aa9f4409dd4614f1625e37b6da8c8664c",
+    "11f42365ff46eb8633208a15eb44548464477522",
+    "482ae45230d59a639a07a1b6cbad7bea38b48639",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/no_messages" "lib/serve"
     "acquire_queue"
 }
 pub(super) static MUTE_RELEASE: Script = script! {
-    "mute release", "8d4e66feaa66eb5fc9cc37c0623f82a7327d3bbb",
+    "mute release", "86dd065855b63bb0dec5e370b488a174e12c7fa7",
     "lib/no_messages" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
     "lib/queue" "lib/serve" "release_queue"
 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Answer;
 use crate::{
     Confirmation, FenceFault, FencingToken, Held, Holder, Inspection, JobRecord, Next, PollAnswer,
-    Recorded, Release, RenewalAnswer, Reply, Source, Ticket, Token, TtlLeft, Waiter,
+    Recorded, Release, RenewRequest, RenewalAnswer, Reply, Source, Ticket, Token, TtlLeft, Waiter,
 };
 
 /// The remaining fields of a reply.
@@ -153,7 +153,14 @@ impl Fields {
         asked.iter().map(answer).collect()
     }
 
-    pub(super) fn renewal(&mut self, token: &Token) -> Option<RenewalAnswer> {
+    pub(super) fn renewals(&mut self, leases: &[RenewRequest]) -> Option<Vec<RenewalAnswer>> {
+        if let [Answer::Bytes(_)] = self.0.as_slice() {
+            return (self.text()? == "renewed").then(|| vec![RenewalAnswer::Renewed; leases.len()]);
+        }
+        self.each(leases, |fields, lease| fields.renewal(&lease.token))
+    }
+
+    fn renewal(&mut self, token: &Token) -> Option<RenewalAnswer> {
         match self.text()?.as_str() {
             "renewed" => Some(RenewalAnswer::Renewed),
             "gone" => Some(RenewalAnswer::Gone),

@@ -9,7 +9,7 @@ mod fields;
 mod tests;
 
 use self::fields::Fields;
-use crate::{Op, Reply};
+use crate::{Holder, Next, Op, Release, Reply};
 
 /// A reply of a server, independent of any protocol library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,15 @@ pub enum Misread {
 ///
 /// [`Misread`] if this cannot be that reply. It is then unknown whether the op was applied.
 pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
-    let Answer::Array(mut fields) = answer else { return Err(Misread::WrongRequest { request }) };
+    let is_request = |digits: &[u8]| digits == itoa::Buffer::new().format(request).as_bytes();
+    let mut fields = match (answer, op) {
+        (Answer::Array(fields), _) => fields,
+        (Answer::Bytes(digits), Op::Release { token, .. }) if is_request(&digits) => {
+            let release = Release::Released(Holder::from_value(token.as_bytes()));
+            return Ok(Reply::Released { release, next: Next::Nobody });
+        }
+        _ => return Err(Misread::WrongRequest { request }),
+    };
     let malformed = || Misread::Malformed { script: super::script_of(op).name };
     if let Op::Checked { op: inner, .. } = op {
         let eligibility = eligibility::take(&mut fields).ok_or_else(malformed)?;
@@ -57,7 +65,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         return Ok(Reply::Checked { eligibility, reply });
     }
     let mut fields = Fields::new(fields);
-    if fields.bytes().as_deref() != Some(request.to_string().as_bytes()) {
+    if !fields.bytes().as_deref().is_some_and(is_request) {
         return Err(Misread::WrongRequest { request });
     }
     let reply = match op {
@@ -72,10 +80,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         Op::Inspect { allow_stale, .. } => fields.inspection(*allow_stale).map(Reply::Inspected),
         Op::ReadRecord { .. } => fields.record(),
         Op::WriteRecord { token, .. } => fields.recorded(token).map(Reply::Recorded),
-        Op::Renew(leases) => {
-            let answers = fields.each(leases, |fields, lease| fields.renewal(&lease.token));
-            answers.map(Reply::Renewed)
-        }
+        Op::Renew(leases) => fields.renewals(leases).map(Reply::Renewed),
         Op::Poll(polls) => {
             let answers = fields.each(polls, |fields, poll| fields.poll(&poll.token));
             answers.map(Reply::Polled)

@@ -109,7 +109,18 @@ fn a_reply_to_another_request_is_rejected() {
         assert_eq!(read(&op, 7, other), wrong);
         assert_eq!(read(&op, 7, Answer::Array(Vec::new())), wrong);
         assert_eq!(read(&op, 7, Answer::Int(7)), wrong);
-        assert_eq!(read(&op, 7, Answer::Bytes(b"7".to_vec())), wrong);
+        assert_eq!(read(&op, 7, Answer::Bytes(b"8".to_vec())), wrong);
+    }
+}
+
+#[test]
+fn only_a_release_is_answered_by_its_request_number_alone() {
+    for op in ops() {
+        let expected = match op {
+            Op::Release { .. } => read(&op, 7, answer(&format!("released {OURS} nobody"))),
+            _ => Err(Misread::WrongRequest { request: 7 }),
+        };
+        assert_eq!(read(&op, 7, Answer::Bytes(b"7".to_vec())), expected);
     }
 }
 
@@ -157,6 +168,8 @@ fn each_op_takes_the_forms_of_its_own_script_and_no_others() {
         ("9 replica 5 '' :0 [ ] free", ""),
         ("9 primary '' '' :0 [ ] held x :5", "inspect"),
         ("[ renewed ]", "renew"),
+        ("renewed", "renew"),
+        ("gone", ""),
         ("[ gone ]", "renew"),
         ("[ held x ]", "renew"),
         ("[ error NOPERM ]", "renew"),

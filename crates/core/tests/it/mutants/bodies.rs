@@ -61,7 +61,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "return {'gone'}",
         "redis.call('SET', KEYS[lock], token, 'PX', ttl) return {'renewed'}",
     ),
-    Mutant("renew raises another's lock", &["renew"], "if value ~= token then", "if false then"),
+    Mutant("renew raises another's lock", &["renew"], "if value == token then", "if value then"),
+    Mutant("renew answers for its last lease only", &["renew"], "raised and reply", "reply"),
     Mutant("renew lowers", &["renew"], RAISES, "redis.call('PEXPIRE', KEYS[lock], ttl)"),
     Mutant("renew raises nothing", &["renew"], RAISES, ""),
     Mutant("renew lowers at once", &["renew"], "ttl, 'GT') == 0", "ttl) == 0"),
@@ -171,13 +172,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "release without a queue notifies nobody",
         &["release"],
         NOTIFIES_AT_ONCE,
-        "return {request,",
+        "return request",
     ),
     Mutant(
         "an undone attempt without a queue notifies all",
         &["release"],
         NOTIFIES_AT_ONCE,
-        "notify_all() return {request,",
+        "notify_all() return request",
     ),
     Mutant(
         "release without a queue deletes another's lock",
@@ -297,4 +298,4 @@ pub(super) const MUTANTS: &[Mutant] = &[
 const DELETES: &str = "redis.call('DEL', KEYS[1]) end";
 const DELETES_AT_ONCE: &str = "redis.call('DEL', KEYS[1])\n  if number";
 const FORCES: &str = "waiter' then\n  redis.call('DEL', KEYS[1])\n";
-const NOTIFIES_AT_ONCE: &str = "if number ~= '' then notify_all() end\n  return {request,";
+const NOTIFIES_AT_ONCE: &str = "if number ~= '' then notify_all() end\n  return request";

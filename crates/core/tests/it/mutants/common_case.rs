@@ -21,7 +21,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "string.find(last, '^[1-9]%d*$')",
         "tonumber(last)",
     ),
-    Mutant("a free lock gets a rounded number", ACQUIRE, "is_exact and (not last", "(not last"),
+    Mutant("a free lock gets a rounded number", ACQUIRE, "is_usual and (not last", "(not last"),
     Mutant(
         "a free lock has no number",
         ACQUIRE,
@@ -42,18 +42,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     Mutant("a free lock has no end", ACQUIRE, "KEYS[1], token, 'PX', ARGV[3]", "KEYS[1], token"),
     Mutant("a free lock ignores proposals", ACQUIRE, "if proposal ~= '' then", "if false then"),
-    Mutant(
-        "a free lock accepts any proposal",
-        ACQUIRE,
-        "math.min(tonumber(proposal), number + 3600000000)",
-        "tonumber(proposal)",
-    ),
-    Mutant(
-        "a free lock accepts proposals of long ago",
-        ACQUIRE,
-        "math.max(number - 3600000000, ",
-        "math.max(0, ",
-    ),
+    Mutant("a free lock accepts any proposal", ACQUIRE, DISTANCE, "number - proposed"),
+    Mutant("a free lock accepts proposals of long ago", ACQUIRE, DISTANCE, "proposed - number"),
+    Mutant("a free lock's clock lacks zeros", ACQUIRE, "string.sub('00000', #time[2])", "''"),
     Mutant(
         "a free lock reports its number as the clock",
         ACQUIRE,
@@ -63,3 +54,4 @@ pub(super) const MUTANTS: &[Mutant] = &[
 ];
 
 const ACQUIRE: &[&str] = &["acquire"];
+const DISTANCE: &str = "math.abs(proposed - number)";
