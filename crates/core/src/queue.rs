@@ -231,7 +231,7 @@ pub(crate) const MIN_REST_US: u64 = 100_000;
 
 /// The pause between two invitations, however many clients send them. They cost a busy queue about
 /// one percent of its time.
-pub(crate) const INVITATION_REST_US: u64 = 15_000_000;
+pub(crate) const INVITATION_REST_US: u64 = 20_000_000;
 
 /// The longest time that waiters get before the next turn of other libraries, which kept the lock
 /// from them for as long.

@@ -67,8 +67,8 @@ macro_rules! both {
 
 both! {
     ACQUIRE, CHECKED_ACQUIRE, "acquire",
-    "90976029fd3a7e5b0f8ee09a90e8c6d53cfbfd80",
-    "61e0996eaded8b6220805d5bd772ba31fe050eae",
+    "9f004120c7df2c8a4cf9a1d181277dda1062a553",
+    "ff6df396a3db0aaeccaad4d286e03de82a7370dd",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/notify" "lib/serve" "acquire_queue"
 }
@@ -105,12 +105,12 @@ both! {
     "lib/time" "clock"
 }
 pub(super) static RELEASE: Script = script! {
-    "release", "a5e9d7f455a2dd50d7b0295948fce110328fc4dc",
+    "release", "a854a4df7a54b11659c782236c51df820fa6352d",
     "lib/notify" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
     "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static FORCE_RELEASE: Script = script! {
-    "force_release", "fea347def2d80545186d49fd8f5d16f28c0308b5",
+    "force_release", "4a378019058654f59c0855eaa42c78144d30be06",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/notify" "lib/serve" "force_release"
 };
@@ -134,19 +134,19 @@ pub(super) static WRITE_RECORD: Script = script! {
 // The same for services that refuse scripts with messages.
 both! {
     MUTE_ACQUIRE, MUTE_CHECKED_ACQUIRE, "mute acquire",
-    "11f42365ff46eb8633208a15eb44548464477522",
-    "482ae45230d59a639a07a1b6cbad7bea38b48639",
+    "f60fcd16d7562882a7d6c83cb453e529669ae572",
+    "d8db9e68ddfffe1b99fed0bc913b3774a7f355d6",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/no_messages" "lib/serve"
     "acquire_queue"
 }
 pub(super) static MUTE_RELEASE: Script = script! {
-    "mute release", "86dd065855b63bb0dec5e370b488a174e12c7fa7",
+    "mute release", "b4adb63b65d96f3d72b7076c6b6a59ff1cb04b3b",
     "lib/no_messages" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
     "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static MUTE_FORCE_RELEASE: Script = script! {
-    "mute force_release", "e0faefd7337b716fc32878eac5e7541bea785c5c",
+    "mute force_release", "675b9ceab72385d23175551c428bd365e5472d1c",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/no_messages" "lib/serve" "force_release"
 };

@@ -62,7 +62,7 @@ local function turn_of_others(me, score)
     local pause = math.max(100000, math.min(age * 1000, 2000000))
     if age >= TOMBSTONE_MS then
       redis.call('ZREM', KEYS[3], '!' .. OTHERS)
-      pause = 15000000
+      pause = 20000000
     end
     local next = wall_us() + pause
     redis.call('ZADD', KEYS[3], digits(math.min(next, TOMBSTONES - 1)), OTHERS)

@@ -91,7 +91,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant("their next turn comes after a second", HANDING, ", 2000000)", ", 1000000)"),
     Mutant("their next turn never comes soon", HANDING, "age * 1000, 2000000", "2000000, 2000000"),
     Mutant("their next turn comes at once", HANDING, "math.max(100000", "math.max(0"),
-    Mutant("invitations follow soon", HANDING, "pause = 15000000", ""),
+    Mutant("invitations follow soon", HANDING, "pause = 20000000", ""),
     Mutant("a pause ends with a turn", HANDING, "if not seen then return end", ""),
     Mutant(
         "their entry is a dead successor watch",

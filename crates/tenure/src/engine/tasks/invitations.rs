@@ -10,40 +10,29 @@ use tenure_core::{LockKey, Timestamp};
 /// The server also keeps a pause between the invitations of all processes.
 #[derive(Debug, Default)]
 pub(super) struct Invitations {
-    busy: RefCell<HashMap<LockKey, BusyLock>>,
-}
-
-/// A lock that releases have handed to waiters.
-#[derive(Clone, Copy, Debug)]
-struct BusyLock {
-    /// From this time on, a release invites other libraries.
-    due: Timestamp,
-    last_hand_over: Timestamp,
+    /// For each lock that was handed to a waiter: from when on a release invites them.
+    busy: RefCell<HashMap<LockKey, Timestamp>>,
 }
 
 impl Invitations {
-    /// How long a release leaves this lock free, if it does at all.
-    pub(super) fn next(&self, key: &LockKey, now: Timestamp) -> Option<Duration> {
-        let mut busy = self.busy.borrow_mut();
-        let lock = busy.get_mut(key).filter(|lock| now >= lock.due)?;
-        lock.due = now + BETWEEN;
-        Some(LENGTH)
+    /// Until when a release leaves this lock free, if it does at all.
+    pub(super) fn next(&self, key: &LockKey, now: Timestamp) -> Option<Timestamp> {
+        *self.busy.borrow_mut().get_mut(key).filter(|due| now >= **due)? = now + BETWEEN;
+        Some(now + LENGTH)
     }
 
     /// Counts a release after which the lock was free, or not.
     pub(super) fn released(&self, key: &LockKey, was_handed_over: bool, now: Timestamp) {
         let mut busy = self.busy.borrow_mut();
-        if let Some(lock) = busy.get_mut(key) {
-            if was_handed_over {
-                lock.last_hand_over = now;
-            } else {
-                lock.due = lock.due.max(now + BUSY_FOR);
+        match busy.get_mut(key) {
+            Some(due) if !was_handed_over => *due = (now + BUSY_FOR).max(*due),
+            None if was_handed_over => {
+                if busy.len() == busy.capacity() {
+                    busy.retain(|_, due| now.since(*due) < FORGOTTEN_AFTER);
+                }
+                busy.insert(key.clone(), now + BUSY_FOR);
             }
-        } else if was_handed_over {
-            if busy.len() == busy.capacity() {
-                busy.retain(|_, lock| now.since(lock.last_hand_over) < FORGOTTEN_AFTER);
-            }
-            busy.insert(key.clone(), BusyLock { due: now + BUSY_FOR, last_hand_over: now });
+            _ => {}
         }
     }
 }
@@ -51,12 +40,12 @@ impl Invitations {
 /// A lock that was never free for this long is busy.
 const BUSY_FOR: Duration = Duration::from_millis(100);
 
-/// Longer than most other libraries pause between two polls. Several short invitations would delay
-/// more waits, and miss clients that all poll at the same moment.
-const LENGTH: Duration = Duration::from_millis(150);
+/// The mean pause of redlock, which polls least often. Several short invitations would delay more
+/// waits, and miss clients that all poll at the same moment.
+const LENGTH: Duration = Duration::from_millis(200);
 
 /// Invitations cost a busy queue at most one percent of its time.
-const BETWEEN: Duration = Duration::from_secs(15);
+const BETWEEN: Duration = Duration::from_secs(20);
 
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
@@ -84,8 +73,8 @@ mod tests {
 
     #[test]
     fn a_busy_lock_invites_others_soon_and_then_rarely() {
-        let always = (0..40_000).step_by(2).map(|ms| (ms, true));
-        assert_eq!(invited(always), [100, 15_100, 30_100]);
+        let always = (0..50_000).step_by(2).map(|ms| (ms, true));
+        assert_eq!(invited(always), [100, 20_100, 40_100]);
     }
 
     #[test]
@@ -101,6 +90,7 @@ mod tests {
             let key = LockKey::new(format!("k{n}")).unwrap();
             invitations.released(&key, true, at(n * 1_000));
         }
-        assert!(invitations.busy.borrow().len() < 200);
+        // A minute has 60, and the table grows in steps that depend on its random hashes.
+        assert!(invitations.busy.borrow().len() < 500);
     }
 }

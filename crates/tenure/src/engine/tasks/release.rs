@@ -51,10 +51,9 @@ struct PendingRelease {
     residue: Residue,
     /// With several nodes: the number to write to the counter, so that all grant the same one next.
     number: Option<FencingToken>,
-    /// Keeps the lock under this token until this time.
-    cool_down: Option<(Token, Timestamp)>,
-    /// Leaves the lock free for so long, in case clients of other libraries poll for it.
-    invites_for: Option<Duration>,
+    /// Keeps waiters from the lock until this time. The token holds it meanwhile. Without one it is
+    /// free, in case clients of other libraries poll for it.
+    cool_down: Option<(Option<Token>, Timestamp)>,
     /// The key has expired by this time, so there is nothing left to release.
     until: Timestamp,
 }
@@ -108,16 +107,8 @@ impl Reaper {
         until: Timestamp,
     ) {
         let until = until + LATEST_ARRIVAL;
-        let pending = PendingRelease {
-            node,
-            key,
-            token,
-            residue,
-            number: None,
-            cool_down: None,
-            invites_for: None,
-            until,
-        };
+        let pending =
+            PendingRelease { node, key, token, residue, number: None, cool_down: None, until };
         // Queued now, so that it follows the attempt's own request on the same connection.
         let first = self.ask_release(&pending);
         let (reaper, job) = (Rc::clone(self), self.begin_job(false));
@@ -163,7 +154,8 @@ impl Reaper {
         // With several nodes there is no queue, so there is no hand-over. Other libraries only use
         // servers, not the store or memory.
         let is_server = self.nodes.first().instance().is_some();
-        let invites_for = self.invitations.next(&key, clock::now()).filter(|_| is_server);
+        let invitation = self.invitations.next(&key, clock::now()).filter(|_| is_server);
+        let cool_down = cool_down.or_else(|| Some((None, invitation?)));
         let release = ReleaseJob {
             cell: Arc::clone(&entry.cell),
             class: entry.class.clone(),
@@ -180,8 +172,7 @@ impl Reaper {
             let cool_down = cool_down.clone();
             // A request that is still under way could set the key again after its expiry.
             let until = if hold.may_have_late_requests() { expiry.max(latest) } else { expiry };
-            let pending =
-                PendingRelease { node, key, token, residue, number, cool_down, invites_for, until };
+            let pending = PendingRelease { node, key, token, residue, number, cool_down, until };
             self.release_on_node(pending, hold, Rc::clone(&release));
         }
         entry.settle();
@@ -260,26 +251,16 @@ impl Reaper {
         &self,
         pending: &PendingRelease,
     ) -> impl Future<Output = Result<Answered, NodeError>> + use<> {
-        let Residue { entries, ambiguous } = pending.residue.clone();
-        let (key, token) = (pending.key.clone(), pending.token.clone());
-        let now = clock::now();
-        let cool_down = pending.cool_down.clone().filter(|(_, until)| *until > now);
-        let op = Op::Release {
-            key,
-            token,
-            entries,
-            leave_tombstone: ambiguous,
-            cool_down: match cool_down {
-                Some((token, until)) => {
-                    Some(CoolDown { token: Some(token), ms: in_ms(until.since(now)) })
-                }
-                None => pending.invites_for.map(|span| CoolDown { token: None, ms: in_ms(span) }),
-            },
-            number: pending.number,
-        };
+        let Residue { entries, ambiguous: leave_tombstone } = pending.residue.clone();
+        let (key, token, number) = (pending.key.clone(), pending.token.clone(), pending.number);
+        let cool_down = pending.cool_down.clone().and_then(|(token, until)| {
+            let ms = in_ms(until.since(clock::now()));
+            (ms > 0).then_some(CoolDown { token, ms })
+        });
+        let op = Op::Release { key, token, entries, leave_tombstone, cool_down, number };
         // An undo must reach the node that got the failed request, even if that is a second address
         // of a server.
-        let answer = match pending.number {
+        let answer = match number {
             Some(_) => self.nodes.call(pending.node, op, MAX_LIMIT),
             None => self.nodes.get(pending.node).call(op, MAX_LIMIT),
         };
@@ -294,13 +275,13 @@ impl Reaper {
 }
 
 /// The token that keeps a lock until its minimum hold is over, and that time. `None` if it is over.
-fn cool_down(entry: &LeaseEntry) -> Option<(Token, Timestamp)> {
+fn cool_down(entry: &LeaseEntry) -> Option<(Option<Token>, Timestamp)> {
     let granted = entry.lease.granted();
     let until = granted + entry.min_hold.filter(|least| granted + *least > clock::now())?;
     let holder = wire::holder(entry.cell.token().as_bytes());
     let label = HolderLabel::new(&format!("{holder}, cooling down"));
     let label = label.or_else(|_| HolderLabel::new("cooling down")).unwrap_or_default();
-    Some((wire::token(random::token().ok()?, &label), until))
+    Some((Some(wire::token(random::token().ok()?, &label)), until))
 }
 
 /// Milliseconds, rounded up.

@@ -200,7 +200,7 @@ fn a_turn_that_nobody_takes_ends_and_the_next_comes_later() {
             free(&[others(over), first.clone(), seen(60_000)]),
             join(with_ticket(NOW - 5)),
             granted(NOW),
-            taken(queue(&[others(NOW + 15_000_000)], 70_000)),
+            taken(queue(&[others(NOW + 20_000_000)], 70_000)),
             vec![],
         ),
         Case(
