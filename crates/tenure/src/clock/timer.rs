@@ -47,6 +47,19 @@ impl Timers {
         Sleep { timers: Rc::clone(self), at, id, queued: false }
     }
 
+    /// Awaits a future until `end`; `None` if it is not ready by then.
+    pub(crate) async fn timeout_at<F: Future>(
+        self: &Rc<Self>,
+        end: Timestamp,
+        future: F,
+    ) -> Option<F::Output> {
+        tokio::select! {
+            biased;
+            output = future => Some(output),
+            () = self.sleep_until(end) => None,
+        }
+    }
+
     /// Wakes the sleepers, for as long as the engine runs.
     ///
     /// # Errors

@@ -6,7 +6,6 @@ use tenure_core::{Held, Holder, LockKey, MarkerMode, Op, Reply, Token, Ttl};
 use tokio::sync::oneshot;
 
 use super::{
-    flush::Flush,
     inbox::Inbox,
     lease::{LeaseCell, LeaseId, Leased},
     request::AcquireRequest,
@@ -46,7 +45,7 @@ pub(crate) enum Command {
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
     Close { reply: oneshot::Sender<usize> },
     /// Report when every release is written.
-    Flush(Flush),
+    Flush { reply: oneshot::Sender<()> },
     /// Let all nodes fail from now on, or work again.
     #[cfg(feature = "testing")]
     SetFault(Option<crate::node::Fault>),

@@ -10,9 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tokio::sync::oneshot::{self, error::TryRecvError};
+
 use super::{
     command::Command,
-    flush::{EXIT_FLUSH, EXIT_GRACE, Flush},
     inbox::{Inbox, WeakInbox},
 };
 
@@ -46,15 +47,17 @@ extern "C" fn flush() {
             && engine.status.has_open_releases()
             && let Some(inbox) = engine.upgrade()
         {
-            let (flush, done) = Flush::new();
-            inbox.send(Command::Flush(flush));
+            let (reply, done) = oneshot::channel();
+            inbox.send(Command::Flush { reply });
             flushed.push(done);
             // It may have become the last handle, and dropping it would stop the engine now.
             mem::forget(inbox);
         }
     }
-    for done in flushed {
-        done.wait_until(end);
+    for mut done in flushed {
+        while done.try_recv() == Err(TryRecvError::Empty) && Instant::now() < end {
+            thread::sleep(FLUSH_POLL);
+        }
     }
 }
 
@@ -64,10 +67,17 @@ fn engines(end: Instant) -> Vec<WeakInbox<Command>> {
         match ENGINES.try_lock() {
             Ok(mut engines) => return mem::take(&mut engines),
             Err(TryLockError::Poisoned(engines)) => return mem::take(&mut engines.into_inner()),
-            Err(TryLockError::WouldBlock) if Instant::now() < end => {
-                thread::sleep(Duration::from_millis(1));
-            }
+            Err(TryLockError::WouldBlock) if Instant::now() < end => thread::sleep(FLUSH_POLL),
             Err(TryLockError::WouldBlock) => return Vec::new(),
         }
     }
 }
+
+/// How long the drop of the last handle waits for queued releases to be written.
+pub(super) const EXIT_FLUSH: Duration = Duration::from_millis(250);
+
+/// The engine ends the flush by itself. This much longer is for a thread that gets no CPU time.
+pub(super) const EXIT_GRACE: Duration = Duration::from_millis(50);
+
+/// How often a flush checks whether it is done.
+pub(super) const FLUSH_POLL: Duration = Duration::from_micros(200);

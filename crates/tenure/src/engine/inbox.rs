@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tokio::sync::mpsc::{self, error::TryRecvError};
+use tokio::sync::mpsc;
 
 use super::status::EngineStatus;
 
@@ -62,19 +62,15 @@ impl<C> WeakInbox<C> {
 
 impl<C> Commands<C> {
     pub(super) async fn recv(&mut self) -> Option<C> {
-        let command = self.commands.recv().await;
-        self.arrived(command.is_some());
-        command
+        self.commands.recv().await.inspect(|_| self.arrived())
     }
 
-    pub(super) fn try_recv(&mut self) -> Result<C, TryRecvError> {
-        let command = self.commands.try_recv();
-        self.arrived(command.is_ok());
-        command
+    pub(super) fn try_recv(&mut self) -> Option<C> {
+        self.commands.try_recv().ok().inspect(|_| self.arrived())
     }
 
-    fn arrived(&self, is_one: bool) {
-        if is_one && let Some(work) = &self.status.work {
+    fn arrived(&self) {
+        if let Some(work) = &self.status.work {
             work.arrived();
         }
     }

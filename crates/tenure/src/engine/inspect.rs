@@ -14,6 +14,7 @@ use super::{
     records,
     voters::{
         Answering, Answers, Checked, KeyState, MajorityCount, QuorumResult, each, each_until,
+        errors_of,
     },
 };
 use crate::{
@@ -212,14 +213,11 @@ const fn released(release: Release) -> Reply {
 /// The state of the lock on a majority of all nodes. It is reported as free if no holder can have a
 /// majority: a client with fewer nodes is about to release them, or to lose them.
 fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<NodeErrors>> {
-    let (mut inspections, mut failed) = (Vec::<Inspection>::new(), Vec::new());
-    for answer in answers {
-        match answer {
-            Ok(Reply::Inspected(inspection)) => inspections.push(inspection),
-            Ok(_) => {}
-            Err(error) => failed.push(error),
-        }
-    }
+    let inspections = answers.iter().filter_map(|answer| match answer {
+        Ok(Reply::Inspected(inspection)) => Some(inspection.clone()),
+        _ => None,
+    });
+    let mut inspections: Vec<_> = inspections.collect();
     if quorum == Quorum::ONE
         && let Some(only) = inspections.pop()
     {
@@ -231,7 +229,7 @@ fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<Node
     let silent = quorum.nodes() - inspections.len();
     let holder = most.filter(|_| count >= quorum.needed());
     if holder.is_none() && count + silent >= quorum.needed() {
-        return Err(NodeErrors::of(failed));
+        return Err(errors_of(answers));
     }
     let spare = quorum.nodes() - quorum.needed();
     let fault = inspections.iter().filter_map(|one| one.fault).nth(spare);
@@ -270,24 +268,18 @@ fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<Node
 /// The holder whose keys were deleted on most nodes, once a majority has answered. Or the foreign
 /// value that was left alone, if a majority has it or nothing was deleted.
 fn forced(quorum: Quorum, answers: Answers) -> Result<Release, Option<NodeErrors>> {
-    let (mut holders, mut answered, mut failed) = (Vec::new(), 0, Vec::new());
-    let mut left = Vec::new();
-    for answer in answers {
-        match answer {
-            Ok(Reply::Released { release, .. }) => {
-                answered += 1;
-                match release {
-                    Release::Released(holder) => holders.push(holder),
-                    Release::Other(holder) => left.push(holder),
-                    Release::Free | Release::AlreadyReleased => {}
-                }
-            }
-            Ok(_) => {}
-            Err(error) => failed.push(error),
+    let (mut holders, mut left, mut answered) = (Vec::new(), Vec::new(), 0);
+    for answer in &answers {
+        let Ok(Reply::Released { release, .. }) = answer else { continue };
+        answered += 1;
+        match release.clone() {
+            Release::Released(holder) => holders.push(holder),
+            Release::Other(holder) => left.push(holder),
+            Release::Free | Release::AlreadyReleased => {}
         }
     }
     if answered < quorum.needed() {
-        return Err(NodeErrors::of(failed));
+        return Err(errors_of(answers));
     }
     if left.len() >= quorum.needed() || holders.is_empty() {
         let left = left.into_iter().next();

@@ -51,25 +51,18 @@ impl Limit {
     /// Adds this limit to the error of a node that exceeded it.
     pub(super) fn explain(self, error: NodeError) -> NodeError {
         let is_bare = std::error::Error::source(&error).is_none();
-        if error.kind() == NodeErrorKind::TimedOut && is_bare {
-            error.with_source(self.words())
-        } else {
-            error
+        if error.kind() != NodeErrorKind::TimedOut || !is_bare {
+            return error;
         }
-    }
-
-    fn words(self) -> String {
-        let span = self.span;
-        match self.source {
-            LimitSource::Setting => {
-                format!("no answer within {span:?}, the configured node limit")
-            }
+        let source = match self.source {
+            LimitSource::Setting => "the configured node limit",
             LimitSource::Ttl { ttl, grows } => {
                 let hint = if grows { "; use a longer TTL or node limit" } else { "" };
-                format!("no answer within {span:?}, the limit for a TTL of {:?}{hint}", ttl.get())
+                &format!("the limit for a TTL of {:?}{hint}", ttl.get())
             }
-            LimitSource::Wait => format!("no answer within {span:?}, the rest of the wait"),
-        }
+            LimitSource::Wait => "the rest of the wait",
+        };
+        error.with_source(format!("no answer within {:?}, {source}", self.span))
     }
 }
 

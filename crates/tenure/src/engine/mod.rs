@@ -8,7 +8,6 @@ mod command;
 mod count;
 mod due_times;
 mod exit;
-mod flush;
 mod inbox;
 mod inspect;
 mod lease;
@@ -37,7 +36,7 @@ pub(crate) use self::{
     request::{AcquireRequest, How, ONE_ATTEMPT},
 };
 use self::{
-    flush::{EXIT_FLUSH, EXIT_GRACE},
+    exit::{EXIT_FLUSH, EXIT_GRACE},
     inbox::{Commands, Inbox, WeakInbox},
     parts::Parts,
     status::EngineStatus,

@@ -2,7 +2,7 @@
 
 use std::{io, rc::Rc};
 
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
 use super::{
     command::Command,
@@ -28,8 +28,8 @@ pub(super) struct Parts {
     pub(super) inbox: WeakInbox<Command>,
     /// Acquisitions in progress.
     pub(super) acquiring: OpenCount,
-    /// Set when the client is being closed, so that acquisitions undo themselves.
-    pub(super) closing: watch::Sender<bool>,
+    /// Notified when the client is being closed, so that acquisitions undo themselves.
+    pub(super) closing: Notify,
 }
 
 impl Parts {
@@ -44,7 +44,7 @@ impl Parts {
         let reaper = Rc::new(Reaper::new(&nodes, &timers, status));
         let renewals = Rc::new(Renewals::new(&nodes, &timers, &leases));
         let poller = Rc::new(QueuePoller::new(&nodes, &timers));
-        let (acquiring, closing) = (OpenCount::default(), watch::Sender::new(false));
+        let (acquiring, closing) = (OpenCount::default(), Notify::new());
         let parts =
             Self { nodes, timers, leases, reaper, renewals, poller, inbox, acquiring, closing };
         Ok(Rc::new(parts))

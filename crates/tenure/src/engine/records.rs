@@ -7,7 +7,7 @@ use tenure_core::{JobRecord, Op, Quorum, Recorded, Reply};
 use super::{
     limits::MAX_LIMIT,
     parts::Parts,
-    voters::{Answers, KeyState, MajorityCount, QuorumResult},
+    voters::{Answers, KeyState, MajorityCount, QuorumResult, errors_of},
 };
 use crate::{
     clock,
@@ -41,24 +41,15 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// early would run again in its own period.
 pub(super) fn newest(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
     let are_all = answers.len() == quorum.nodes();
-    let (mut newest, mut clocks, mut failed) = (None::<JobRecord>, Vec::new(), Vec::new());
-    for answer in answers {
-        match answer {
-            Ok(Reply::Record { record, wall_us }) => {
-                clocks.push(wall_us);
-                let is_newer = |record: &JobRecord| {
-                    newest.as_ref().is_none_or(|newest| record.is_newer_than(newest))
-                };
-                if let Some(record) = record.filter(is_newer) {
-                    newest = Some(record);
-                }
-            }
-            Ok(_) => {}
-            Err(error) => failed.push(error),
-        }
+    let (mut newest, mut clocks) = (None::<JobRecord>, Vec::new());
+    for answer in &answers {
+        let Ok(Reply::Record { record, wall_us }) = answer else { continue };
+        clocks.push(*wall_us);
+        let is_newer = |one: &JobRecord| newest.as_ref().is_none_or(|it| one.is_newer_than(it));
+        newest = record.clone().filter(is_newer).or(newest);
     }
     if clocks.len() < quorum.needed() {
-        return Err(NodeErrors::of(failed));
+        return Err(errors_of(answers));
     }
     clocks.sort_unstable();
     let apart_us = clocks.last().zip(clocks.first()).map_or(0, |(last, first)| last - first);
@@ -83,15 +74,12 @@ pub(super) fn written(quorum: Quorum, answers: Answers) -> Result<Reply, Option<
             Err(error) => KeyState::<NodeError>::Indeterminate(error),
         });
     }
-    match majority.result() {
-        Some(QuorumResult::Ours) => Ok(Reply::Recorded(Recorded::Written)),
-        Some(QuorumResult::Gone | QuorumResult::AlreadyReleased) => {
-            Ok(Reply::Recorded(Recorded::Gone))
-        }
-        Some(QuorumResult::Other(holder)) => Ok(Reply::Recorded(Recorded::Other(holder))),
-        Some(QuorumResult::Indeterminate(errors)) => Err(Some(errors)),
-        None => Err(None),
-    }
+    Ok(Reply::Recorded(match majority.result().ok_or(None)? {
+        QuorumResult::Ours => Recorded::Written,
+        QuorumResult::Gone | QuorumResult::AlreadyReleased => Recorded::Gone,
+        QuorumResult::Other(holder) => Recorded::Other(holder),
+        QuorumResult::Indeterminate(errors) => return Err(Some(errors)),
+    }))
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! The loop that hands commands to the parts of the engine.
 
-use std::{rc::Rc, time::Duration};
+use std::rc::Rc;
 
 use tenure_core::Op;
 use tokio::sync::oneshot;
 
 use super::{
     command::{Command, ReleaseReply},
-    flush::EXIT_FLUSH,
+    exit::{EXIT_FLUSH, FLUSH_POLL},
     inbox::Commands,
     lease::LeaseId,
     parts::Parts,
@@ -35,7 +35,7 @@ impl Parts {
                 // remain to be written.
                 Command::Stop => {
                     let is_done = || {
-                        while let Ok(command) = commands.try_recv() {
+                        while let Some(command) = commands.try_recv() {
                             self.handle(command);
                         }
                         self.acquiring.get() == 0 && self.is_written()
@@ -46,7 +46,7 @@ impl Parts {
                     self.end_acquisitions().await;
                     // A caller may have stopped waiting just when it got the lock. Its release was
                     // queued after `Close`.
-                    while let Ok(command) = commands.try_recv() {
+                    while let Some(command) = commands.try_recv() {
                         if let Command::Release { lease, reply, open } = command {
                             self.release(lease, reply, &open);
                         }
@@ -72,12 +72,9 @@ impl Parts {
                 answer(reply, Rc::clone(&self.renewals).proved(lease));
             }
             Command::Release { lease, reply, open } => self.release(lease, reply, &open),
-            Command::Flush(flush) => {
+            Command::Flush { reply } => {
                 let this = Rc::clone(self);
-                task::spawn(async move {
-                    this.flush(|| this.is_written()).await;
-                    drop(flush);
-                });
+                answer(reply, async move { this.flush(|| this.is_written()).await });
             }
             Command::Detach { lease, open } => self.renewals.detach(lease, open),
             Command::Ask { op: op @ Op::WriteRecord { .. }, reply, .. } => {
@@ -132,6 +129,3 @@ fn answer<T: 'static>(reply: oneshot::Sender<T>, result: impl Future<Output = T>
     // Sending fails if the caller has stopped waiting; the servers' changes remain.
     task::spawn(async move { _ = reply.send(result.await) });
 }
-
-/// How often a flush checks whether it is done.
-const FLUSH_POLL: Duration = Duration::from_micros(200);

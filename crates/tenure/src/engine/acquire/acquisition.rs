@@ -265,13 +265,9 @@ impl Drop for Acquisition<'_> {
             let (key, token) = (self.request.key.clone(), self.waiter.token().clone());
             self.parts.reaper.undo(node, key, token, residue, until);
         };
-        match &mut self.round {
-            None => undo(NodeId(0), self.waiter.residue()),
-            Some(round) => {
-                while let Some((node, residue)) = round.poll_undo() {
-                    undo(node, residue);
-                }
-            }
+        let Some(round) = &mut self.round else { return undo(NodeId(0), self.waiter.residue()) };
+        while let Some((node, residue)) = round.poll_undo() {
+            undo(node, residue);
         }
     }
 }

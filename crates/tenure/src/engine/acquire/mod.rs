@@ -28,16 +28,11 @@ use crate::{
 impl Parts {
     /// Ends all acquisitions, which then undo themselves. Their callers get `EngineStopped`.
     pub(super) async fn end_acquisitions(&self) {
-        self.closing.send_replace(true);
         while self.acquiring.get() > 0 {
+            // Repeated, since a task that has not run yet does not listen.
+            self.closing.notify_waiters();
             tokio::task::yield_now().await;
         }
-    }
-
-    /// Resolves when the client is being closed.
-    async fn closed(&self) {
-        // The sender lives as long as `self`, so this cannot fail.
-        _ = self.closing.subscribe().wait_for(|closing| *closing).await;
     }
 
     /// Starts an acquisition for a caller.
@@ -62,7 +57,7 @@ impl Parts {
             biased;
             result = self.until_settled(&request) => result,
             () = reply.closed() => return,
-            () = self.closed() => return,
+            () = self.closing.notified() => return,
         };
         // If the caller is gone, this drops the holding, which releases the lock.
         drop(reply.send(result));
@@ -205,6 +200,6 @@ mod tests {
     #[test]
     fn an_acquisition_at_one_node_is_small() {
         let size = size(Parts::acquire);
-        assert!(size <= 1_056, "{size} bytes");
+        assert!(size <= 992, "{size} bytes");
     }
 }

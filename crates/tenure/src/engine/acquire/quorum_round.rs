@@ -103,14 +103,9 @@ impl<'a> QuorumRound<'a> {
             }
             let patience = if is_short { patience } else { Timestamp::MAX };
             let timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
-            tokio::select! {
-                biased;
-                response = self.responses.recv() => {
-                    if let Some(response) = response {
-                        self.take(response);
-                    }
-                }
-                () = timers.sleep_until(timer.min(patience)) => {
+            match timers.timeout_at(timer.min(patience), self.responses.recv()).await.flatten() {
+                Some(response) => self.take(response),
+                None => {
                     if clock::now() >= patience {
                         self.skip_unreachable(|_| true);
                     }

@@ -51,6 +51,9 @@ pub(in crate::engine) enum Purpose {
     Extension(Ttl),
     /// The holder wants to know whether the key has existed since the grant.
     Proof,
+    /// The node reported a change of the key. This does not extend the lease: one that its holder
+    /// renews by hand must end on time.
+    Check,
 }
 
 /// A lease. Dropping it reports to the holder that nothing renews it any longer.
@@ -351,7 +354,7 @@ impl Leases {
                     cell.renewal_ended(sent, Some(errors.clone()));
                     return lease.handle_unknown(now, random::jitter());
                 }
-                (QuorumResult::Indeterminate(_), _) => return,
+                (QuorumResult::Indeterminate(_), _) | (_, Purpose::Check) => return,
             }
             cell.renewal_ended(sent, None);
         });

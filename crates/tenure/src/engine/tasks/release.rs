@@ -84,11 +84,7 @@ impl Reaper {
     pub(in crate::engine) async fn answers(&self) -> usize {
         let end = clock::now() + MAX_LIMIT;
         while self.jobs.get() > 0 && clock::now() < end {
-            tokio::select! {
-                biased;
-                () = self.jobs.one_ended() => {}
-                () = self.timers.sleep_until(end) => {}
-            }
+            self.timers.timeout_at(end, self.jobs.one_ended()).await;
         }
         self.jobs.get()
     }
@@ -234,11 +230,8 @@ impl Reaper {
                     self.timers.sleep_until(clock::now() + pause).await;
                     // If a node is down, many releases may be waiting for it. They wait until it is
                     // reachable, instead of all retrying.
-                    tokio::select! {
-                        biased;
-                        () = self.nodes.get(pending.node).reachable() => {}
-                        () = self.timers.sleep_until(pending.until) => {}
-                    }
+                    let reachable = self.nodes.get(pending.node).reachable();
+                    self.timers.timeout_at(pending.until, reachable).await;
                 }
                 Ok(_) | Err(_) => return result,
             }

@@ -96,10 +96,7 @@ impl Renewals {
     async fn pause_between_batches(&self) {
         tokio::task::yield_now().await;
         if self.rounds.get() >= MAX_OPEN_ROUNDS {
-            tokio::select! {
-                () = self.rounds.one_ended() => {}
-                () = self.timers.sleep_until(clock::now() + MAX_PAUSE) => {}
-            }
+            self.timers.timeout_at(clock::now() + MAX_PAUSE, self.rounds.one_ended()).await;
         }
     }
 
@@ -112,11 +109,8 @@ impl Renewals {
             task::spawn(async move {
                 // Ends before the request's own time limit, since the renewal itself detects a hung
                 // node.
-                let end = clock::now() + MAX_LIMIT;
-                tokio::select! {
-                    biased;
-                    _ = clock => {}
-                    () = this.timers.sleep_until(end) => return,
+                if this.timers.timeout_at(clock::now() + MAX_LIMIT, clock).await.is_none() {
+                    return;
                 }
                 // `Nodes::call` has recorded the clock. Judging it logs a step.
                 for max_ttl in renewals.iter().filter_map(|(id, _)| this.leases.max_ttl(*id)) {
@@ -273,11 +267,15 @@ impl Renewals {
         }
     }
 
-    /// Asks the nodes for a holder to raise the TTL of a lease. `None` if the lease was released in
-    /// the meantime.
-    async fn ask_for(self: &Rc<Self>, id: LeaseId, purpose: Purpose) -> Option<QuorumResult> {
+    /// Asks the nodes to raise the TTL of one lease. `None` if it was released in the meantime.
+    pub(super) async fn ask_for(
+        self: &Rc<Self>,
+        id: LeaseId,
+        purpose: Purpose,
+    ) -> Option<QuorumResult> {
         let ttl = match purpose {
             Purpose::Extension(ttl) => ttl,
+            Purpose::Check => Ttl::MIN_TTL,
             Purpose::Renewal | Purpose::Proof => self.leases.ttl(id)?,
         };
         let renewal = self.leases.renewal(id, ttl)?;
@@ -286,7 +284,7 @@ impl Renewals {
 
     /// Asks one node to raise the TTLs of a batch. Returns the states of the keys there, and why
     /// "ours" is no vote, if that is so.
-    pub(super) async fn ask_renewals(
+    async fn ask_renewals(
         &self,
         node: NodeId,
         batch: &[LeaseRenewal],

@@ -4,14 +4,11 @@
 
 use std::rc::Rc;
 
-use tenure_core::{NodeId, Ttl};
-
 use super::renew::Renewals;
 use crate::{
-    clock,
     engine::{
         lease::{LeaseId, Purpose},
-        voters::{KeyState, QuorumResult},
+        voters::QuorumResult,
     },
     node::{Awaited, Watch, Watched},
     task,
@@ -40,20 +37,10 @@ impl Renewals {
         self.leases.with(id, |entry| entry.watch = is_watched.then_some(watch));
     }
 
-    /// Checks whether a lease still has its key, without extending it: a lease that its holder
-    /// renews by hand must end on time.
+    /// Checks whether a lease still has its key. Without an answer, the next renewal finds out.
     async fn check(self: Rc<Self>, id: LeaseId) {
-        let Some(renewal) = self.leases.renewal(id, Ttl::MIN_TTL) else { return };
-        // If there is no answer, the next renewal will find out.
-        let Ok((mut states, _)) = self.ask_renewals(NodeId(0), &[(id, renewal)]).await else {
-            return;
-        };
-        let result = match states.pop() {
-            Some(KeyState::Ours) => return self.watch(id),
-            Some(KeyState::Gone) => QuorumResult::Gone,
-            Some(KeyState::Other(holder)) => QuorumResult::Other(holder),
-            _ => return,
-        };
-        self.leases.answer(id, clock::now(), Purpose::Renewal, &result);
+        if let Some(QuorumResult::Ours) = self.ask_for(id, Purpose::Check).await {
+            self.watch(id);
+        }
     }
 }

@@ -21,5 +21,5 @@ mod tests;
 
 pub(super) use self::{
     majority::{KeyState, MajorityCount, QuorumResult},
-    nodes::{Answering, Answers, Checked, Nodes, each, each_until},
+    nodes::{Answering, Answers, Checked, Nodes, each, each_until, errors_of},
 };

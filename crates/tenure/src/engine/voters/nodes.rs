@@ -13,7 +13,7 @@ use super::record::{VoterRecord, ahead_us, meet};
 use crate::{
     address::Address,
     clock::{self, Timers},
-    error::{NodeError, NodeErrorKind},
+    error::{NodeError, NodeErrorKind, NodeErrors},
     node::{self, Node, PendingReply},
     quiet::Work,
 };
@@ -257,10 +257,15 @@ pub(in crate::engine) struct Checked {
 }
 
 /// A pending [`Checked`] answer.
-type CheckedCall = Pin<Box<dyn Future<Output = Result<Checked, NodeError>>>>;
+type CheckedCall = Answering<Result<Checked, NodeError>>;
 
 /// The answers of several nodes.
 pub(in crate::engine) type Answers = Vec<Result<Reply, NodeError>>;
+
+/// The errors among the answers, if there are any.
+pub(in crate::engine) fn errors_of(answers: Answers) -> Option<NodeErrors> {
+    NodeErrors::of(answers.into_iter().filter_map(Result::err))
+}
 
 /// Awaits all calls at the same time. Returns their results in the order of the calls.
 pub(in crate::engine) async fn each<T: Clone>(calls: Vec<Answering<T>>) -> Vec<T> {

@@ -31,14 +31,8 @@ impl ReleaseSubscription {
     /// Sleeps until it is time to try again. A notification can shorten the pause.
     pub(in crate::engine) async fn pause(&self, waiting: &mut Waiting, next: Timestamp) {
         let mut until = next;
-        loop {
-            tokio::select! {
-                biased;
-                () = self.timers.sleep_until(until) => return,
-                () = self.listener.notified() => {
-                    until = waiting.handle_notification(clock::now(), until, random::jitter());
-                }
-            }
+        while self.timers.timeout_at(until, self.listener.notified()).await.is_some() {
+            until = waiting.handle_notification(clock::now(), until, random::jitter());
         }
     }
 }

@@ -44,14 +44,9 @@ pub(super) async fn renew(shared: &Shared) -> Result<(), NodeError> {
 /// Asks the source for the credentials of all further logins.
 async fn ask(shared: &Shared, limit: Duration) -> Result<(), NodeError> {
     let Some((login, source)) = shared.address.changing_login() else { return Ok(()) };
-    let answer = tokio::select! {
-        biased;
-        answer = shared.login_thread.ask(&shared.name, source) => answer,
-        () = shared.timers.sleep_until(clock::now() + limit) => {
-            Err(format!("no answer within {limit:?}").into())
-        }
-    };
-    match answer {
+    let answer = shared.login_thread.ask(&shared.name, source);
+    let answer = shared.timers.timeout_at(clock::now() + limit, answer).await;
+    match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {
         Ok(credentials) => {
             login.set(Some(credentials));
             Ok(())

@@ -82,14 +82,10 @@ impl RedisNode {
         shared.push(request);
         let deadline = clock::now() + limit;
         Box::pin(async move {
-            tokio::select! {
-                biased;
-                result = answered => {
-                    result.unwrap_or_else(|_| Err(shared.error(NodeErrorKind::Disconnected)))
-                }
-                () = shared.timers.sleep_until(deadline) => {
-                    Err(shared.time_out(sent.get(), most_time_outs))
-                }
+            match shared.timers.timeout_at(deadline, answered).await {
+                Some(Ok(result)) => result,
+                Some(Err(_)) => Err(shared.error(NodeErrorKind::Disconnected)),
+                None => Err(shared.time_out(sent.get(), most_time_outs)),
             }
         })
     }
@@ -182,11 +178,7 @@ impl Node for RedisNode {
         Box::pin(async move {
             // The connection may have been reopened in another way, without the answers.
             let _waiting = shared.begin_waiting();
-            tokio::select! {
-                biased;
-                level = shared.features.level() => Some(level),
-                () = shared.timers.sleep_until(end) => None,
-            }
+            shared.timers.timeout_at(end, shared.features.level()).await
         })
     }
 

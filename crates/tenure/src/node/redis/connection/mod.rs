@@ -72,13 +72,9 @@ impl Connection {
     /// When there are no credentials, or the server cannot be reached within [`CONNECT_LIMIT`].
     pub(super) async fn open(shared: &Rc<Shared>, old: &OldConnections) -> Result<Self, NodeError> {
         login::renew(shared).await?;
-        let limit = shared.timers.sleep_until(clock::now() + CONNECT_LIMIT);
-        let stream = tokio::select! {
-            biased;
-            stream = Stream::connect(&shared.address, &shared.timers) => stream,
-            () = limit => Err(io::ErrorKind::TimedOut.into()),
-        };
-        let stream = stream.map_err(|error| {
+        let stream = Stream::connect(&shared.address, &shared.timers);
+        let stream = shared.timers.timeout_at(clock::now() + CONNECT_LIMIT, stream).await;
+        let stream = stream.unwrap_or(Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
             let kind = match stream::kind_of(&error, &shared.address) {
                 Some(kind) => kind,
                 None if is_shortage(&error) => NodeErrorKind::NoResources,

@@ -44,13 +44,9 @@ pub(in super::super) async fn answers(address: &ServerAddress, timers: &Rc<Timer
 /// Whether a server that closed a plain connection answers a TLS handshake.
 pub(in super::super) async fn expects_tls(host: &str, port: u16, timers: &Rc<Timers>) -> bool {
     let hello = client_hello();
-    tokio::select! {
-        biased;
-        answer = first_bytes(socket::connect(host, port, timers), &hello) => {
-            matches!(answer, Ok([ALERT | HANDSHAKE, MAJOR_VERSION]))
-        }
-        () = timers.sleep_until(clock::now() + SILENCE) => false,
-    }
+    let answer = first_bytes(socket::connect(host, port, timers), &hello);
+    let answer = timers.timeout_at(clock::now() + SILENCE, answer).await;
+    matches!(answer, Some(Ok([ALERT | HANDSHAKE, MAJOR_VERSION])))
 }
 
 async fn first_bytes(
