@@ -74,8 +74,7 @@ impl Listener {
     /// Whether the test message was lost. It may arrive later than the reply on the first
     /// connection, so this allows for some time.
     pub(super) fn is_mute(&self) -> bool {
-        let is_late = |since| clock::now().since(since) >= CONNECT_LIMIT;
-        self.state.subscribed.get().is_some_and(is_late) && self.state.pubsub.borrow().is_mute()
+        self.state.pubsub.borrow().is_mute(CONNECT_LIMIT)
     }
 
     /// Sends the verification over the first connection, once. Returns whether an answer will

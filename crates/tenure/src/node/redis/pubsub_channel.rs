@@ -1,10 +1,12 @@
 //! The channel over which a connection is notified of its waiters' turns.
 
+use std::time::Duration;
+
 use bytes::BytesMut;
-use tenure_core::{Channel, LockKey, Notification, script::Answer};
+use tenure_core::{Channel, LockKey, Notification, Timestamp, script::Answer};
 
 use super::resp;
-use crate::random;
+use crate::{clock, random};
 
 /// The channel of one connection, subscribed when the first waiter comes.
 #[derive(Debug)]
@@ -14,8 +16,8 @@ pub(super) struct PubSubChannel {
     is_verifying: bool,
     /// Whether the connection has received its own test message.
     receives: bool,
-    /// Whether the server has confirmed that it sent the test message.
-    counted: bool,
+    /// When the server confirmed that it sent the test message.
+    counted: Option<Timestamp>,
 }
 
 /// The meaning of a message on the channel.
@@ -39,7 +41,7 @@ impl PubSubChannel {
             is_subscribed: false,
             is_verifying: false,
             receives: false,
-            counted: false,
+            counted: None,
         }
     }
 
@@ -56,7 +58,7 @@ impl PubSubChannel {
         is_new
     }
 
-    /// Verifies once that notifications work: the server must count one subscriber of this channel
+    /// Verifies once that notifications work: the server must count a subscriber of this channel
     /// and none of an unused one, and the test message must arrive. This fails behind some proxies,
     /// and for users without access to channels. Returns whether an answer will follow.
     ///
@@ -77,19 +79,23 @@ impl PubSubChannel {
     /// Handles the answer to [`PubSubChannel::verify`]; returns whether the server counted
     /// correctly.
     pub(super) fn is_counted(&mut self, answer: &Answer) -> bool {
-        self.counted = *answer == Answer::Array(vec![Answer::Int(1), Answer::Int(0)]);
-        self.counted
+        // Subscribers of patterns receive the message, too.
+        let is_right = matches!(answer, Answer::Array(counts)
+            if matches!(counts[..], [Answer::Int(1..), Answer::Int(0)]));
+        self.counted = is_right.then(clock::now);
+        is_right
     }
 
     /// Whether notifications are known to work.
     pub(super) fn is_verified(&self) -> bool {
-        self.counted && self.receives
+        self.counted.is_some() && self.receives
     }
 
-    /// Whether the test message was lost. Called when the answer to a later command has arrived:
-    /// servers send the message before the answer to its command, or right after it.
-    pub(super) fn is_mute(&self) -> bool {
-        self.counted && !self.receives
+    /// Whether the test message was lost, if it may be this late. Called when the answer to a later
+    /// command has arrived: servers send the message before the answer to its command, or right
+    /// after it.
+    pub(super) fn is_mute(&self, delay: Duration) -> bool {
+        !self.receives && self.counted.is_some_and(|sent| clock::now().since(sent) >= delay)
     }
 
     /// Parses a message.
@@ -154,11 +160,12 @@ mod tests {
             if message_first {
                 assert_eq!(pubsub.receive(&message), ChannelMessage::Own);
             }
-            assert!(!pubsub.is_verified() && !pubsub.is_mute());
+            assert!(!pubsub.is_verified() && !pubsub.is_mute(Duration::ZERO));
             assert!(pubsub.is_counted(&good));
-            assert_eq!(pubsub.is_mute(), !message_first);
+            assert_eq!(pubsub.is_mute(Duration::ZERO), !message_first);
+            assert!(!pubsub.is_mute(Duration::MAX), "the message may still arrive");
             assert_eq!(pubsub.receive(&message), ChannelMessage::Own);
-            assert!(pubsub.is_verified() && !pubsub.is_mute());
+            assert!(pubsub.is_verified() && !pubsub.is_mute(Duration::ZERO));
         }
         assert!(
             !PubSubChannel::new().is_counted(&Answer::Array(vec![Answer::Int(0), Answer::Int(0)]))

@@ -21,6 +21,18 @@ fn each_service_is_reported_with_its_level() {
     }
 }
 
+/// Tools that monitor a server subscribe to all channels.
+#[test]
+fn a_subscriber_of_all_channels_does_not_lower_the_level() {
+    let server = Server::start(ServerKind::Redis70);
+    let mut monitor = server.raw();
+    monitor.cmd(&["PSUBSCRIBE", "*"]);
+    let proxy = Restriction::OldProtocol.before(&server);
+    for (url, level) in [(server.url(), Level::A), (proxy.url(), Level::B)] {
+        assert_eq!(connect(&url).nodes().unwrap()[0].level, Some(level));
+    }
+}
+
 #[test]
 fn a_level_below_the_best_is_logged_once() {
     let url = Restriction::OldProtocol.shared(ServerKind::Redis70).url();

@@ -1,5 +1,7 @@
 //! Handles the messages that a server sends over a connection.
 
+use std::time::Duration;
+
 use tenure_core::{
     Op, Reply,
     script::{self, Answer},
@@ -13,7 +15,7 @@ use super::{
         subscriptions::{self, Message},
         tracking::{self, Changed, TrackingCommand},
     },
-    Connection, Expected, Feature, Listener, NodeError, OldConnections, Request, Tracking,
+    Connection, Expected, Feature, NodeError, OldConnections, Request, Tracking,
     outgoing::{Form, RefusedForm},
 };
 use crate::clock;
@@ -47,8 +49,10 @@ impl Connection {
         match self.in_flight.pop() {
             None => Err(self.protocol("a reply to no request")),
             Some(Expected::Op { request, in_full, proves_rights, sent }) => {
-                let is_mute =
-                    self.listener.as_ref().map_or_else(|| self.pubsub.is_mute(), Listener::is_mute);
+                let is_mute = match &self.listener {
+                    Some(listener) => listener.is_mute(),
+                    None => self.pubsub.is_mute(Duration::ZERO),
+                };
                 if is_mute && self.shared.features.notifications() == Feature::Assumed {
                     self.mark_unavailable();
                 }
