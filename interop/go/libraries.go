@@ -186,9 +186,21 @@ func (l *rueidisLock) try() (held bool, err error) {
 	l.held, l.cancel, err = l.locker.TryWithContext(ctx, l.name)
 	return unless(rueidislock.ErrNotLocked, err)
 }
+
+// A waiter of this library can miss the release and wait forever, so it starts again each second.
+// A deadline would also end the hold.
 func (l *rueidisLock) acquire() (err error) {
-	l.held, l.cancel, err = l.locker.WithContext(ctx, l.name)
-	return err
+	for {
+		waiting, giveUp := context.WithCancel(ctx)
+		timer := time.AfterFunc(time.Second, giveUp)
+		l.held, l.cancel, err = l.locker.WithContext(waiting, l.name)
+		if timer.Stop() {
+			return err
+		}
+		if err == nil {
+			l.cancel()
+		}
+	}
 }
 
 // The library renews by itself, and cancels the context when the lock is lost.
