@@ -80,8 +80,8 @@ pub(crate) struct ServerCounts {
 impl ServerCounter {
     /// The current counts.
     ///
-    /// A server counts both kinds of calls together, by name. No side sends a command of
-    /// [`IN_SCRIPTS`] itself, so all other commands come from clients.
+    /// A server counts both kinds of calls together, by name. So all of [`IN_SCRIPTS`] count as
+    /// calls inside scripts, even the one `GETRANGE` that a client sends after a long wait.
     pub(crate) fn counts(&mut self) -> Result<ServerCounts, Trouble> {
         let stats: String = redis::cmd("INFO").arg("commandstats").query(&mut self.0)?;
         Ok(counts(&stats))

@@ -132,10 +132,10 @@ fn ratio(of: &CellSeries, to: &CellSeries, figure: impl Fn(&Cell) -> f64) -> f64
     median(of.cells.iter().zip(&to.cells).map(|(of, to)| figure(of) / figure(to)))
 }
 
-/// Join, confirm and release, plus a margin.
-const MAX_COMMANDS: f64 = 3.1;
+/// Join and release, plus a margin.
+const MAX_COMMANDS: f64 = 2.1;
 
-/// The calls inside these three scripts.
+/// The calls inside these two scripts.
 const MAX_INNER: f64 = 26.0;
 
 /// Close to 1, since the lock is granted in arrival order.
