@@ -61,9 +61,9 @@ impl ClientProcess {
             let program =
                 ClientProgram { index, client, wires: Rc::clone(wires), claims: Rc::clone(claims) };
             tasks.spawn_local(engine);
-            let (holds, done) = (plan.holds.clone(), Rc::clone(&is_done));
+            let (plan, done) = (plan.clone(), Rc::clone(&is_done));
             tasks.spawn_local(async move {
-                program.run(holds).await;
+                Rc::new(program).run(plan).await;
                 done.set(true);
             });
         });

@@ -1,13 +1,14 @@
-//! A client's program: it holds locks, one after the other, through the public API.
+//! A client's program: its tasks hold locks through the public API.
 
 use std::{cell::RefCell, future::poll_fn, rc::Rc, task::Poll, time::Duration};
 
 use tenure::{Client, Lease, Lock, LockGuard, LockOptions, LossReason, Renewal, Wait};
+use tokio::task::JoinSet;
 
 use super::{
     agenda::Happening,
     network::Wires,
-    scenario::{HoldEnd, PlannedHold, Scenario},
+    scenario::{ClientPlan, HoldEnd, PlannedHold, Scenario},
     story,
 };
 
@@ -62,14 +63,23 @@ pub(super) fn key_name(key: usize) -> String {
 
 impl ClientProgram {
     /// Holds all planned locks, and closes the client.
-    pub(super) async fn run(self, holds: Vec<PlannedHold>) {
-        for hold in &holds {
-            self.sleep(hold.pause_ms).await;
-            self.hold(hold).await;
+    pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
+        let mut others = JoinSet::new();
+        for _ in 1..plan.tasks {
+            others.spawn_local(Rc::clone(&self).hold_all(plan.holds.clone()));
         }
+        Rc::clone(&self).hold_all(plan.holds).await;
+        others.join_all().await;
         match self.client.clone().close().await {
             Ok(()) => self.log(|| "has ended".to_owned()),
             Err(error) => self.stays(|| format!("has ended: {error}")),
+        }
+    }
+
+    async fn hold_all(self: Rc<Self>, holds: Vec<PlannedHold>) {
+        for hold in &holds {
+            self.sleep(hold.pause_ms).await;
+            self.hold(hold).await;
         }
     }
 

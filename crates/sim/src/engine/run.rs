@@ -41,7 +41,8 @@ fn first_breach(world: &mut EngineWorld<'_>) -> Option<Breach> {
         if let Some(breach) = invariants::at_each_moment(world) {
             return Some(breach);
         }
-        let is_over = world.clients.iter().all(ClientProcess::is_over) || world.now() > LAST_NS;
+        let is_late = world.now() > world.scenario.end_ms * 1_000_000;
+        let is_over = is_late || world.clients.iter().all(ClientProcess::is_over);
         if is_over || !world.advance(next_end(world)) {
             return settle(world);
         }
@@ -75,9 +76,6 @@ fn next_end(world: &EngineWorld<'_>) -> Option<u64> {
     let left = u64::try_from(left.as_nanos()).unwrap_or(u64::MAX);
     (left > 0).then(|| world.now() + left)
 }
-
-/// No scenario takes longer: every wait ends with the TTL of a lease, or with a fault.
-const LAST_NS: u64 = 180_000_000_000;
 
 /// The largest difference between two measurements of 4 s by clocks that are 500 ppm apart.
 const BEFORE_END: Duration = Duration::from_micros(2_100);

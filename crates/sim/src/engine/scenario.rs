@@ -15,12 +15,16 @@ pub struct Scenario {
     pub(super) has_resp3: bool,
     pub(super) clients: Vec<ClientPlan>,
     pub(super) faults: Vec<PlannedFault>,
+    /// When all clients must have finished.
+    pub(super) end_ms: u64,
 }
 
 /// The holds of one client, one after the other.
 #[derive(Clone, Debug)]
 pub(super) struct ClientPlan {
     pub(super) drift_ppm: i64,
+    /// So many tasks share the client, and each makes all holds.
+    pub(super) tasks: usize,
     pub(super) holds: Vec<PlannedHold>,
 }
 
@@ -37,6 +41,20 @@ pub(super) struct PlannedHold {
     pub(super) cancelled_after_ms: Option<u64>,
     pub(super) hold_ms: u64,
     pub(super) end: HoldEnd,
+}
+
+impl PlannedHold {
+    /// Waits as long as necessary, and releases the lock soon.
+    pub(super) const BRIEF: Self = Self {
+        pause_ms: 1,
+        key: 0,
+        ttl_ms: Scenario::MAX_TTL_MS,
+        is_renewed: true,
+        wait_ms: None,
+        cancelled_after_ms: None,
+        hold_ms: 5,
+        end: HoldEnd::Release,
+    };
 }
 
 /// How a hold ends.
@@ -112,24 +130,32 @@ impl Scenario {
         if draw.chance(6) {
             return stopped_holder(seed, &mut draw);
         }
+        if seed.is_multiple_of(100) {
+            return stopped_waiters(seed, &mut draw);
+        }
+        let tasks = if seed % 10 == 3 { 2 } else { 1 };
         let servers = draw.one_of(&[1, 1, 3, 3, 5]);
         let clients = draw.between(2, 4);
         let is_calm = draw.chance(10);
         let is_slow = draw.chance(25);
         let permits_kill = draw.chance(60);
         let keys = draw.between(1, 2);
-        let clients_plans = (0..clients).map(|_| client(&mut draw, keys, servers)).collect();
+        let clients_plans = (0..clients).map(|_| client(&mut draw, tasks, keys, servers)).collect();
         let count = if is_calm { 0 } else { draw.between(1, 8) };
         let stepped = draw.below(servers);
         let mut faults: Vec<_> =
             (0..count).map(|_| fault(&mut draw, clients, servers, keys, stepped)).collect();
         faults.sort_by_key(|fault| fault.at_ms);
         let has_resp3 = draw.chance(75);
-        Self { seed, servers, is_slow, permits_kill, has_resp3, clients: clients_plans, faults }
+        let (clients, end_ms) = (clients_plans, Self::LATEST_END_MS);
+        Self { seed, servers, is_slow, permits_kill, has_resp3, clients, faults, end_ms }
     }
 
     /// The longest TTL that any client uses.
     pub(super) const MAX_TTL_MS: u64 = 4_000;
+
+    /// No scenario takes longer: every wait ends with the TTL of a lease, or with a fault.
+    pub(super) const LATEST_END_MS: u64 = 180_000;
 
     /// The scenarios that result from removing one part, the largest parts first.
     pub(super) fn smaller(&self) -> Vec<Self> {
@@ -207,16 +233,37 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Scenario {
     }
     kinds.sort_by_key(|(at_ms, _)| *at_ms);
     let faults = kinds.into_iter().map(|(at_ms, kind)| PlannedFault { at_ms, kind }).collect();
-    let client = |drift_ppm, holds| ClientPlan { drift_ppm, holds };
+    let client = |drift_ppm, holds| ClientPlan { drift_ppm, tasks: 1, holds };
     let clients = vec![client(200, vec![one]), client(-200, vec![first, second])];
     let (is_slow, permits_kill) = (draw.chance(50), draw.chance(30));
-    Scenario { seed, servers, is_slow, permits_kill, has_resp3: true, clients, faults }
+    let end_ms = Scenario::LATEST_END_MS;
+    Scenario { seed, servers, is_slow, permits_kill, has_resp3: true, clients, faults, end_ms }
 }
 
-fn client(draw: &mut Draw, keys: usize, servers: usize) -> ClientPlan {
+/// A process with several waiters is stopped during its turn, so the queue skips all of them. They
+/// must get the lock soon after the process continues, and not only at their next polls.
+fn stopped_waiters(seed: u64, draw: &mut Draw) -> Scenario {
+    let client = |tasks, pause_ms, hold_ms| {
+        let hold = PlannedHold { pause_ms, hold_ms, ..PlannedHold::BRIEF };
+        ClientPlan { drift_ppm: 0, tasks, holds: vec![hold] }
+    };
+    let (at_ms, ms) = (draw.between_ms(100, 200), draw.between_ms(800, 2_000));
+    Scenario {
+        seed,
+        servers: 1,
+        is_slow: false,
+        permits_kill: true,
+        has_resp3: draw.chance(75),
+        clients: vec![client(1, 1, 200), client(draw.between(2, 4), 50, 5), client(1, 100, 5)],
+        faults: vec![PlannedFault { at_ms, kind: PlannedFaultKind::Pause { client: 1, ms } }],
+        end_ms: at_ms + ms + 2_000,
+    }
+}
+
+fn client(draw: &mut Draw, tasks: usize, keys: usize, servers: usize) -> ClientPlan {
     let holds = draw.between(1, 4);
     let drift_ppm = i64::try_from(draw.below(1_001)).expect("small") - 500;
-    ClientPlan { drift_ppm, holds: (0..holds).map(|_| hold(draw, keys, servers)).collect() }
+    ClientPlan { drift_ppm, tasks, holds: (0..holds).map(|_| hold(draw, keys, servers)).collect() }
 }
 
 fn hold(draw: &mut Draw, keys: usize, servers: usize) -> PlannedHold {
