@@ -30,3 +30,22 @@ fn a_grant_that_nobody_waits_for_is_released_before_a_client_closes() {
         assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
     }
 }
+
+/// The first reply is slow, so the client measures the distance. Meanwhile it is stopped.
+#[test]
+fn a_wait_continues_if_its_grant_expires_while_the_distance_is_measured() {
+    for seed in 0..400 {
+        let holds = vec![PlannedHold { ttl_ms: 800, ..PlannedHold::BRIEF }];
+        let freeze = PlannedFaultKind::Freeze { server: 0, ms: 450 };
+        let pause = PlannedFaultKind::Pause { client: 0, ms: 500 };
+        let faults = [(0, freeze), (450 + seed % 4, pause)];
+        let scenario = Scenario {
+            servers: 1,
+            clients: vec![ClientPlan { drift_ppm: 0, tasks: 1, holds }],
+            faults: faults.map(|(at_ms, kind)| PlannedFault { at_ms, kind }).into(),
+            ..stopped_at_a_grant(seed)
+        };
+        let run = run_engine(&scenario, true);
+        assert!(run.holds == 1 && run.breach.is_none(), "{seed}:\n{}", run.story.join("\n"));
+    }
+}

@@ -163,13 +163,17 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Whether the lease may begin with the short TTL of a provisional grant. A lease that is not
-    /// renewed needs its own TTL at once.
+    /// renewed, or not in time, needs its own TTL at once.
     fn may_rely_on(&self, proof: GrantProof, number: FencingToken) -> bool {
         let AcquireRequest { settings, min_validity, .. } = self.request;
         proof.covers(clock::now(), number, self.waiter.grant_ttl())
             && !self.waiter.is_ambiguous()
             && settings.renewed
             && min_validity.is_none()
+            && limits::can_be_renewed(
+                self.waiter.grant_ttl(),
+                self.parts.nodes.first().round_trip(),
+            )
     }
 
     /// Measures the distance to the nodes if renewals might not arrive in time. The future returns

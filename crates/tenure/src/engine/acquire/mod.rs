@@ -74,10 +74,7 @@ impl Parts {
         let mut granted = None;
         loop {
             if std::mem::take(&mut was_slow) {
-                // This opens the connections and measures the distance. An attempt on a far server
-                // with a short TTL has no time for that.
-                let left = waiting.left(clock::now()).unwrap_or(MAX_LIMIT);
-                Box::pin(nodes.measure(left.min(MAX_LIMIT))).await;
+                Box::pin(self.connect(&waiting)).await;
             }
             let result = acquisition.attempt(&mut waiting, granted.take()).await;
             let now = clock::now();
@@ -92,7 +89,11 @@ impl Parts {
                     if let Some(measured) = acquisition.too_far()
                         && let Some(error) = measured.await
                     {
-                        return Err(acquisition.decline(error));
+                        if !error.is_retryable() || clock::now() >= waiting.deadline() {
+                            return Err(acquisition.decline(error));
+                        }
+                        acquisition = Acquisition::begin(self, request, acquisition.seen)?;
+                        continue;
                     }
                     event::acquired(key, class, number, now.since(began));
                     return Ok(Acquired::Yes(acquisition.hold(number)?));
@@ -144,14 +145,19 @@ impl Parts {
                 }
             };
             if nodes.sole().is_some() {
-                let waiter = &acquisition.waiter;
-                granted = poller.pause(key, waiter, &mut waiting, next, parked).await;
+                granted = poller.pause(key, &acquisition.waiter, &mut waiting, next, parked).await;
             } else {
                 let subscription = subscription
                     .get_or_insert_with(|| ReleaseSubscription::begin(nodes, timers, key));
                 subscription.pause(&mut waiting, next).await;
             }
         }
+    }
+
+    /// Opens the connections and measures the distance. An attempt on a far server with a short TTL
+    /// has no time for that.
+    async fn connect(&self, waiting: &Waiting) {
+        self.nodes.measure(waiting.deadline().since(clock::now()).min(MAX_LIMIT)).await;
     }
 
     /// Whether the same attempt may succeed later without a change of settings.
