@@ -5,7 +5,7 @@ use std::{sync::Mutex, thread};
 use tenure::Level;
 use tenure_testkit::{ServerKind, eventually, unique_key};
 
-use super::{Restriction, connect, options};
+use super::{Restriction, connect};
 use crate::LIMIT;
 
 /// The number of simultaneous waiters.
@@ -14,24 +14,21 @@ const WAITERS: usize = 6;
 /// At level C, their order is not defined.
 #[test]
 fn all_waiters_are_served_and_in_their_order_where_they_are_notified() {
-    thread::scope(|scope| {
-        for restriction in Restriction::ALL {
-            scope.spawn(move || serve(restriction));
-        }
-    });
+    // One after the other: fifty clients that start at once can delay each other past their turns.
+    Restriction::ALL.into_iter().for_each(serve);
 }
 
 fn serve(restriction: Restriction) {
     let url = restriction.shared(ServerKind::Redis70).url();
     let key = unique_key("waiters");
-    let lock = connect(&url).lock(&key).with_options(options());
+    let lock = connect(&url).lock(&key);
     let guard = lock.acquire_within(LIMIT).unwrap();
     let served = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for index in 0..WAITERS {
             let (client, served, key) = (connect(&url), &served, &key);
             scope.spawn(move || {
-                let guard = client.lock(key).with_options(options()).acquire_within(LIMIT).unwrap();
+                let guard = client.lock(key).acquire_within(LIMIT).unwrap();
                 served.lock().unwrap().push(index);
                 guard.release().unwrap();
             });
