@@ -242,19 +242,22 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Scenario {
 
 /// A process with several waiters is stopped during its turn, so the queue skips all of them. They
 /// must get the lock soon after the process continues, and not only at their next polls.
-fn stopped_waiters(seed: u64, draw: &mut Draw) -> Scenario {
+pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Scenario {
+    let wait_ms = draw.chance(50).then_some(4_500);
     let client = |tasks, pause_ms, hold_ms| {
-        let hold = PlannedHold { pause_ms, hold_ms, ..PlannedHold::BRIEF };
+        let hold = PlannedHold { pause_ms, wait_ms, hold_ms, ..PlannedHold::BRIEF };
         ClientPlan { drift_ppm: 0, tasks, holds: vec![hold] }
     };
-    let (at_ms, ms) = (draw.between_ms(100, 200), draw.between_ms(800, 2_000));
+    let (at_ms, ms) = (draw.between_ms(50, 320), draw.between_ms(800, 2_000));
+    let stopped = client(draw.between(2, 4), 50, 5);
+    let other = client(1, draw.between_ms(20, 80), 5);
     Scenario {
         seed,
         servers: 1,
         is_slow: false,
         permits_kill: true,
         has_resp3: draw.chance(75),
-        clients: vec![client(1, 1, 200), client(draw.between(2, 4), 50, 5), client(1, 100, 5)],
+        clients: vec![client(1, 1, 320), stopped, other, client(1, 100, 5)],
         faults: vec![PlannedFault { at_ms, kind: PlannedFaultKind::Pause { client: 1, ms } }],
         end_ms: at_ms + ms + 2_000,
     }

@@ -1,8 +1,11 @@
 //! Scenarios that have broken an invariant before.
 
 use super::{
+    random::Draw,
     run_engine,
-    scenario::{ClientPlan, PlannedFault, PlannedFaultKind, PlannedHold, Scenario},
+    scenario::{
+        ClientPlan, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, stopped_waiters,
+    },
 };
 
 /// A client that has held the lock before is stopped at about the time of its next grant. Its
@@ -47,5 +50,13 @@ fn a_wait_continues_if_its_grant_expires_while_the_distance_is_measured() {
         };
         let run = run_engine(&scenario, true);
         assert!(run.holds == 1 && run.breach.is_none(), "{seed}:\n{}", run.story.join("\n"));
+    }
+}
+
+#[test]
+fn all_waiters_of_a_stopped_process_get_the_lock_soon_after_it_continues() {
+    for seed in 0..2_000 {
+        let run = run_engine(&stopped_waiters(seed, &mut Draw::new(seed)), true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
     }
 }

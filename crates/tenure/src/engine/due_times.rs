@@ -31,7 +31,12 @@ impl<I: Copy + Ord> DueTimes<I> {
         if due != Timestamp::MAX {
             self.due.borrow_mut().insert((due, id));
         }
-        if due < self.sleeping_until.get() {
+        self.wake_by(due);
+    }
+
+    /// Ends the task's sleep if it would last beyond this time.
+    pub(super) fn wake_by(&self, time: Timestamp) {
+        if time < self.sleeping_until.get() {
             self.sooner.notify_one();
         }
     }

@@ -46,14 +46,28 @@ struct Parked {
     waiter: Rc<QueueWaiter>,
     /// When the wait ends. The waiter makes the last attempt itself.
     deadline: Timestamp,
-    /// When the waiter last learned the state of its lock.
-    known_at: Timestamp,
+    /// When the latest request for the waiter was sent.
+    asked: Timestamp,
     due: Timestamp,
+    /// The poll repeats a request whose reply was late.
+    repeats: bool,
     /// For the head of the queue: notifies it as soon as the key is gone.
     watch: Option<Rc<Watch>>,
 }
 
 impl Parked {
+    /// Sets and returns the time of the next poll, after a reply that suggests `next`.
+    fn plan(&mut self, next: Timestamp) -> Timestamp {
+        // If the reply is late, this process may have been stopped, and the waiter skipped. The
+        // request is repeated only once, since the node may be overloaded instead.
+        let now = clock::now();
+        self.repeats = !self.repeats && now.since(self.asked) > self.waiter.grant_ttl().get() / 2;
+        // The waiter has left by the later time, so only a stop of this process causes a poll.
+        let next = if next < self.deadline { next } else { self.deadline + 2 * MAX_AHEAD };
+        self.due = if self.repeats { now } else { next };
+        self.due
+    }
+
     /// Makes the node watch the key for the head of the queue, since no message reports that a lock
     /// was deleted by hand, or released by another library. Returns false if the head must poll
     /// often instead. `is_foreign`: a client of another library has the lock.
@@ -126,9 +140,17 @@ impl QueuePoller {
         parked: Option<bool>,
     ) -> Option<FencingToken> {
         let deadline = waiting.deadline();
-        let mut registration = parked
-            .filter(|_| next < deadline)
-            .map(|is_after_foreign| self.register(key, waiter, deadline, next, is_after_foreign));
+        let mut registration = parked.map(|is_after_foreign| {
+            let (key, waiter) = (key.clone(), Rc::clone(waiter));
+            let asked = waiter.proof.get().map_or_else(clock::now, |proof| proof.sent());
+            let mut parked =
+                Parked { key, waiter, deadline, asked, due: next, repeats: false, watch: None };
+            if is_after_foreign {
+                // It may hold the lock for a moment only, and others take it again at once.
+                parked.is_watched(true, &**self.nodes.first());
+            }
+            self.register(parked)
+        });
         let mut until = if registration.is_some() { deadline } else { next };
         let mut turn_of_others = None;
         loop {
@@ -160,31 +182,12 @@ impl QueuePoller {
         }
     }
 
-    /// Polls for a waiter from now on, first at `due`, and notifies it when it should acquire.
-    fn register(
-        &self,
-        key: &LockKey,
-        waiter: &Rc<QueueWaiter>,
-        deadline: Timestamp,
-        due: Timestamp,
-        is_after_foreign: bool,
-    ) -> Registration<'_> {
-        let id = self.next_id.get();
-        self.next_id.set(id + 1);
-        let mut parked = Parked {
-            key: key.clone(),
-            waiter: Rc::clone(waiter),
-            deadline,
-            known_at: clock::now(),
-            due,
-            watch: None,
-        };
-        if is_after_foreign {
-            // It may hold the lock for a moment only, and others take it again at once.
-            parked.is_watched(true, &**self.nodes.first());
-        }
+    /// Polls for a waiter from now on, and notifies it when it should acquire.
+    fn register(&self, mut parked: Parked) -> Registration<'_> {
+        let id = self.next_id.replace(self.next_id.get() + 1);
+        self.due.insert(parked.plan(parked.due), id);
         self.parked.borrow_mut().insert(id, parked);
-        self.due.insert(due, id);
+        self.due.wake_by(self.next(clock::now()));
         Registration { poller: self, id }
     }
 
@@ -210,16 +213,17 @@ impl QueuePoller {
     /// The polls to send now in one request: those that are due, and those that are due soon enough
     /// to join them.
     fn take_due(&self, now: Timestamp) -> Vec<(u64, Poll)> {
-        let parked = self.parked.borrow();
+        let mut parked = self.parked.borrow_mut();
         if self.due.first() > now {
             return Vec::new();
         }
         let goes_along = |at: Timestamp, id| {
-            parked.get(&id).is_none_or(|one| at <= now + ahead(at.since(one.known_at)))
+            parked.get(&id).is_none_or(|one| at <= now + ahead(at.since(one.asked)))
         };
         let taken = self.due.take_until(now + MAX_AHEAD, MAX_IN_A_BATCH, goes_along);
         let poll = |(_, id)| {
-            let Parked { key, waiter, .. } = parked.get(&id)?;
+            let Parked { key, waiter, asked, .. } = parked.get_mut(&id)?;
+            *asked = now;
             // A parked waiter has an entry in the queue.
             let (key, token, entry) = (key.clone(), waiter.token().clone(), waiter.entry()?);
             Some((id, Poll { key, token, entry }))
@@ -245,12 +249,7 @@ impl QueuePoller {
             }
         };
         match next {
-            Some(next) if next < one.deadline => {
-                (one.known_at, one.due) = (now, next);
-                drop(parked);
-                self.due.insert(next, id);
-            }
-            Some(_) => {}
+            Some(next) => self.due.insert(one.plan(next), id),
             None => one.waiter.notify(WaiterEvent::Acquire),
         }
     }
