@@ -7,6 +7,7 @@
 --         for a caller that waits: 6 its entry, 7 ticket or '', 8 its entry of an earlier
 --         connection or '', 9 suspect channel or ''
 -- Replies {request, 'granted', number}
+--         'request number': the same in one string. A table would take as long as a command.
 --         {request, 'held', value at the lock, ms left or -1}: the value of OTHERS during the turn
 --         of other libraries
 --         {request, 'type', type at the lock, ms left or -1}
@@ -38,7 +39,7 @@ if ARGV[#ARGV] ~= 'prove' and string.find(ARGV[3], '^[1-9]%d*$') then
       and tonumber(last) < number) then
       redis.call('SET', KEYS[2], text, 'PX', ARGV[4])
       redis.call('SET', KEYS[1], token, 'PX', ARGV[3])
-      if proposal == '' then return {request, 'granted', text} end
+      if proposal == '' then return request .. ' ' .. text end
       return {request, 'granted', text, text, clock}
     end
   end

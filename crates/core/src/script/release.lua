@@ -20,10 +20,10 @@ local request, token, number, cooling = ARGV[1], ARGV[2], ARGV[4], ARGV[5]
 -- several nodes vote, this one already has the lease's number. pcall: a user without permission for
 -- these commands must still release the lock.
 local value, other = redis.pcall('GETRANGE', KEYS[1], '0', '255')
-if value == token and ARGV[3] == '0' and cooling == ''
+local is_common = value == token and ARGV[3] == '0' and cooling == ''
   and (number == '' or redis.pcall('GETRANGE', KEYS[2], '0', '255') == number)
-  and redis.pcall('EXISTS', KEYS[3]) == 0 then
+  and redis.pcall('EXISTS', KEYS[3]) == 0
+if is_common then
   redis.call('DEL', KEYS[1])
-  if number ~= '' then notify_all() end
-  return request
+  if number == '' then return request end
 end

@@ -1,4 +1,4 @@
--- Release, second part: there is a queue, the token does not hold the lock, or several nodes vote.
+-- Release, third part: there is a queue, the token does not hold the lock, or several nodes vote.
 if token ~= value then value, other = read(1) end
 local released = '!' .. token .. ' released'
 local marked, is_already = 0, false

@@ -67,47 +67,47 @@ macro_rules! both {
 
 both! {
     ACQUIRE, CHECKED_ACQUIRE, "acquire",
-    "9f004120c7df2c8a4cf9a1d181277dda1062a553",
-    "ff6df396a3db0aaeccaad4d286e03de82a7370dd",
+    "e8a4340137cd9a866114db694f7eb50cba25d4f1",
+    "04cbda5b3efde0da2588e259a4474207e6778a1b",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/notify" "lib/serve" "acquire_queue"
 }
 both! {
     CONFIRM, CHECKED_CONFIRM, "confirm",
     "2f79727a7f1153ec38a24c7b405049a886af5cdc",
-    "f9e52ac4c43aa3af14987555f2a81a2e12f11e89",
+    "74140c41e6c5f49cba0b00ecfd36cbf4a20ed834",
     "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary" "confirm"
 }
 both! {
     RENEW, CHECKED_RENEW, "renew",
     "a679b8c1484bc720235f61444187fc39c337d573",
-    "093029cb6b10de89e21bd5839b9dbc32703c8f0b",
+    "bc3dc89f4ba5cfeea9213aaf9d509884219ace55",
     "lib/values" "lib/time" "lib/raise" "lib/primary" "renew"
 }
 both! {
     RESUME, CHECKED_RESUME, "resume",
     "8959dcc2f12b0756e541de9c5a72ddba7b40d47e",
-    "0725c81201765e552913263008131a6ca6db456d",
+    "10972030357d200968392e9218c7427503623927",
     "lib/values" "lib/time" "lib/numbers" "lib/raise" "lib/keep" "lib/primary" "lib/rights"
     "resume"
 }
 both! {
     STEAL, CHECKED_STEAL, "steal",
     "4427737bc7892754be298b9a2179d20263d3f4ec",
-    "e1515a4d1cf2ef368b05355b57e6affa96506e7e",
+    "1bd4ccd4528f5e7a86e9ec31c7e8c8735daee4b1",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/rights" "steal"
 }
 both! {
     CLOCK, CHECKED_CLOCK, "clock",
     "6f93642483496e51e1664bb0d3a9d8298f8a4a7b",
-    "b8ae53f926aee8182e333a0b2ec7cb93eacdfe24",
+    "a009063827e3c0d325e7738b50d8c2074b6255dd",
     "lib/time" "clock"
 }
 pub(super) static RELEASE: Script = script! {
-    "release", "a854a4df7a54b11659c782236c51df820fa6352d",
-    "lib/notify" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
-    "lib/queue" "lib/serve" "release_queue"
+    "release", "81135b806f9b796c7ebf54725ddc9465d9e3a8af",
+    "release" "lib/notify" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
+    "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static FORCE_RELEASE: Script = script! {
     "force_release", "4a378019058654f59c0855eaa42c78144d30be06",
@@ -134,16 +134,16 @@ pub(super) static WRITE_RECORD: Script = script! {
 // The same for services that refuse scripts with messages.
 both! {
     MUTE_ACQUIRE, MUTE_CHECKED_ACQUIRE, "mute acquire",
-    "f60fcd16d7562882a7d6c83cb453e529669ae572",
-    "d8db9e68ddfffe1b99fed0bc913b3774a7f355d6",
+    "33cddf11d312c4cf02af4f9c87c7bcd7423ef2b6",
+    "01a582515e82d9b99b264960a7774a78ac52714e",
     "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
     "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/no_messages" "lib/serve"
     "acquire_queue"
 }
 pub(super) static MUTE_RELEASE: Script = script! {
-    "mute release", "b4adb63b65d96f3d72b7076c6b6a59ff1cb04b3b",
-    "lib/no_messages" "release" "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary"
-    "lib/queue" "lib/serve" "release_queue"
+    "mute release", "6e57cadeaf673e3242bac7b2f780094cba3f7426",
+    "release" "lib/no_messages" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
+    "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static MUTE_FORCE_RELEASE: Script = script! {
     "mute force_release", "675b9ceab72385d23175551c428bd365e5472d1c",

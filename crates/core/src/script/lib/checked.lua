@@ -4,6 +4,8 @@
 local word, left = eligibility()
 KEYS[marker] = nil -- hidden from the op
 local reply = op()
+-- The short reply of a grant has no room for them.
+if type(reply) == 'string' then reply = {ARGV[1], 'granted', string.match(reply, ' (.*)')} end
 if reply.err then return reply end
 reply[#reply + 1] = word
 reply[#reply + 1] = left

@@ -9,7 +9,7 @@ mod fields;
 mod tests;
 
 use self::fields::Fields;
-use crate::{Holder, Next, Op, Release, Reply};
+use crate::{FencingToken, Holder, Next, Op, Release, Reply};
 
 /// A reply of a server, independent of any protocol library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,14 +49,14 @@ pub enum Misread {
 ///
 /// [`Misread`] if this cannot be that reply. It is then unknown whether the op was applied.
 pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
-    let is_request = |digits: &[u8]| digits == itoa::Buffer::new().format(request).as_bytes();
-    let mut fields = match (answer, op) {
-        (Answer::Array(fields), _) => fields,
-        (Answer::Bytes(digits), Op::Release { token, .. }) if is_request(&digits) => {
-            let release = Release::Released(Holder::from_value(token.as_bytes()));
-            return Ok(Reply::Released { release, next: Next::Nobody });
+    let mut buffer = itoa::Buffer::new();
+    let (digits, wrong) = (buffer.format(request).as_bytes(), Misread::WrongRequest { request });
+    let mut fields = match answer {
+        Answer::Array(fields) => fields,
+        Answer::Bytes(text) => {
+            return text.strip_prefix(digits).and_then(|rest| common(op, rest)).ok_or(wrong);
         }
-        _ => return Err(Misread::WrongRequest { request }),
+        _ => return Err(wrong),
     };
     let malformed = || Misread::Malformed { script: super::script_of(op).name };
     if let Op::Checked { op: inner, .. } = op {
@@ -65,8 +65,8 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         return Ok(Reply::Checked { eligibility, reply });
     }
     let mut fields = Fields::new(fields);
-    if !fields.bytes().as_deref().is_some_and(is_request) {
-        return Err(Misread::WrongRequest { request });
+    if fields.bytes().as_deref() != Some(digits) {
+        return Err(wrong);
     }
     let reply = match op {
         Op::Acquire { token, proposal: None, place, .. } => fields.acquired(token, place.is_some()),
@@ -87,4 +87,18 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         }
     };
     reply.filter(|_| fields.is_over()).ok_or_else(malformed)
+}
+
+/// Parses the short reply of a common case, after its request number.
+fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
+    match (op, rest) {
+        (Op::Acquire { proposal: None, .. }, [b' ', number @ ..]) => {
+            FencingToken::parse(number).map(Reply::Granted)
+        }
+        (Op::Release { token, .. }, []) => {
+            let release = Release::Released(Holder::from_value(token.as_bytes()));
+            Some(Reply::Released { release, next: Next::Nobody })
+        }
+        _ => None,
+    }
 }

@@ -114,13 +114,18 @@ fn a_reply_to_another_request_is_rejected() {
 }
 
 #[test]
-fn only_a_release_is_answered_by_its_request_number_alone() {
+fn a_short_reply_means_the_same_as_the_long_one() {
     for op in ops() {
-        let expected = match op {
-            Op::Release { .. } => read(&op, 7, answer(&format!("released {OURS} nobody"))),
-            _ => Err(Misread::WrongRequest { request: 7 }),
-        };
-        assert_eq!(read(&op, 7, Answer::Bytes(b"7".to_vec())), expected);
+        for text in ["7", "7 5", "75", "75 5", "7 ", "7 0", "7 05", "7 5 5", "8 5", ""] {
+            let expected = match (&op, text) {
+                (Op::Acquire { proposal: None, .. }, "7 5") => read(&op, 7, answer("granted 5")),
+                (Op::Release { .. }, "7") => {
+                    read(&op, 7, answer(&format!("released {OURS} nobody")))
+                }
+                _ => Err(Misread::WrongRequest { request: 7 }),
+            };
+            assert_eq!(read(&op, 7, Answer::Bytes(text.into())), expected, "{text}");
+        }
     }
 }
 

@@ -153,14 +153,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "release forgets the queue",
         &["release"],
-        "and redis.pcall('EXISTS', KEYS[3]) == 0 then",
-        "then",
+        "and redis.pcall('EXISTS', KEYS[3]) == 0",
+        "",
     ),
     Mutant(
         "release leaves no tombstone where it finds no queue",
         &["release"],
-        "if value == token and ARGV[3] == '0'",
-        "if value == token",
+        "value == token and ARGV[3] == '0'",
+        "value == token",
     ),
     Mutant(
         "release leaves no number where it finds no queue",
@@ -168,23 +168,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "redis.pcall('GETRANGE', KEYS[2], '0', '255') == number",
         "true",
     ),
-    Mutant(
-        "release without a queue notifies nobody",
-        &["release"],
-        NOTIFIES_AT_ONCE,
-        "return request",
-    ),
-    Mutant(
-        "an undone attempt without a queue notifies all",
-        &["release"],
-        NOTIFIES_AT_ONCE,
-        "notify_all() return request",
-    ),
+    Mutant("release without a queue notifies nobody", &["release"], ENDS_AT_ONCE, "return request"),
+    Mutant("an undone attempt without a queue notifies all", &["release"], ENDS_AT_ONCE, ""),
     Mutant(
         "release without a queue deletes another's lock",
         &["release"],
-        "if value == token and ARGV[3] == '0'",
-        "if value ~= '' and ARGV[3] == '0'",
+        "value == token and ARGV[3] == '0'",
+        "value ~= '' and ARGV[3] == '0'",
     ),
     Mutant("release deletes what it handed over", &["release"], "next ~= 'waiter'", "true"),
     Mutant(
@@ -298,4 +288,4 @@ pub(super) const MUTANTS: &[Mutant] = &[
 const DELETES: &str = "redis.call('DEL', KEYS[1]) end";
 const DELETES_AT_ONCE: &str = "redis.call('DEL', KEYS[1])\n  if number";
 const FORCES: &str = "waiter' then\n  redis.call('DEL', KEYS[1])\n";
-const NOTIFIES_AT_ONCE: &str = "if number ~= '' then notify_all() end\n  return request";
+const ENDS_AT_ONCE: &str = "if number == '' then return request end";

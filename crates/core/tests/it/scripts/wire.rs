@@ -33,7 +33,10 @@ fn every_reply_begins_with_the_number_of_its_request() {
             for op in &ops {
                 let command = node.command(&Call::new(op, request));
                 let reply = node.cmd(&command);
-                let echoed = reply.text().or_else(|| reply.array()[0].text());
+                let echoed = match reply.text() {
+                    Some(short) => short.split(' ').next(),
+                    None => reply.array()[0].text(),
+                };
                 assert_eq!(echoed, Some(request.to_string().as_str()), "{kind}: {op:?}");
             }
         }
