@@ -114,7 +114,7 @@ impl SimulatedServer {
         at.ttl_ms += u64::try_from(self.stepped_back_us / 1_000).expect("steps back are summed");
         let mut left = Vec::new();
         for (key, row) in self.table.rows() {
-            let mut row = row.clone();
+            let (mut row, is_released) = (row.clone(), row.lock.is_none());
             row.expire(at);
             if let Some(stored) = &row.lock {
                 left.push(format!(
@@ -122,7 +122,10 @@ impl SimulatedServer {
                     String::from_utf8_lossy(&bytes(stored))
                 ));
             }
-            let is_waiter = |(_, member): &&(u64, Vec<u8>)| !member.starts_with(b"!");
+            // Without a last release, the member of other libraries expires with the queue.
+            let is_waiter = |(_, member): &&(u64, Vec<u8>)| {
+                !member.starts_with(b"!") && (is_released || !member.starts_with(&[b'0'; 32]))
+            };
             if let Some(Stored { value: StoredValue::Sorted(members), .. }) = &row.queue
                 && let Some((_, member)) = members.iter().find(is_waiter)
             {
