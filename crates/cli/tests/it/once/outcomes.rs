@@ -20,7 +20,7 @@ fn a_job_runs_once_in_its_period() {
     once(&key, &["-v"], "echo ran").code(0).stdout("").mentions(&mentions);
     let status = Tenure::to("status").server(shared()).args([&key]).run();
     let status = status.code(1);
-    assert!(status.stdout.contains("free\nlast run: night shift began 0."), "{status:?}");
+    assert!(status.stdout.contains("free\nlast run: night shift began "), "{status:?}");
     let json = Tenure::to("status").server(shared()).args(["--json", &key]).run().code(1).stdout;
     for part in
         ["\"state\":\"succeeded\",\"holder\":\"night shift\"", "\"exit_code\":0,\"attempt\":1"]

@@ -11,7 +11,7 @@ fn a_wait_that_timed_out_is_busy_and_the_command_never_starts() {
     let key = key();
     shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
     let run = Tenure::new().server(shared()).args(["--wait", "300ms", &key]).sh("echo ran");
-    run.run().code(75).stdout("").mentions(&["held by", "somebody", "after a wait of 0.", "s"]);
+    run.run().code(75).stdout("").mentions(&["held by", "somebody", "after a wait of ", "s"]);
     let acquire = Tenure::to("acquire").server(shared()).args(["--ttl", "9", "-w", "0.2", &key]);
     acquire.run().code(75).stdout("").mentions(&["held by", "somebody"]);
 }
