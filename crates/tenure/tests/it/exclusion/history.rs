@@ -43,6 +43,8 @@ pub(crate) struct History {
     /// The periods in which each process was stopped.
     stops: Vec<(usize, u64, u64)>,
     given_up: usize,
+    /// The records of waits that ended with an error.
+    failed: Vec<String>,
 }
 
 impl History {
@@ -75,6 +77,7 @@ impl History {
                 "ended" => history.hold(words[1], number(2)).ended = number(3),
                 "stopped" => history.stops.push((place(1), number(2), number(3))),
                 "given-up" => history.given_up += 1,
+                "lost" => history.failed.push(line.to_owned()),
                 _ => panic!("{line}"),
             }
         }
@@ -85,12 +88,14 @@ impl History {
         self.locks.get_mut(lock).unwrap().get_mut(&number).unwrap()
     }
 
-    /// Nobody believed that it held a lock which another process held, and numbers grow.
+    /// Nobody believed that it held a lock which another process held, numbers grow, and no wait
+    /// failed.
     pub(crate) fn agrees(&self) {
         for (lock, holds) in &self.locks {
             nobody_overlaps(lock, holds);
             numbers_grow(lock, holds);
         }
+        assert!(self.failed.is_empty(), "the holds agree, but waits failed: {:#?}", self.failed);
     }
 
     /// Each acquisition leaves at least this much validity, unless its process was stopped in the

@@ -46,10 +46,10 @@ fn under_random_faults_holds_never_overlap_and_no_waiter_is_lost() {
     line.was_served_in_order();
 
     let history = History::read(&log);
+    history.agrees();
     let (holds, given_up) = (history.holds(), history.given_up());
     let what = format!("chaos: {holds} holds, {given_up} given up, {faults:?}; longest wait");
     figure(&what, history.longest_wait(), LOST);
-    history.agrees();
     assert!(holds > 100, "too few holds");
     eventually(LIMIT, "nothing is left", || nothing_is_left(&server, KEY));
     let keys = server.cmd(&["KEYS", "*"]);

@@ -57,11 +57,11 @@ fn with_random_faults_at_two_of_five_nodes_holds_never_overlap() {
     arena.close();
 
     let history = History::read(&log);
+    history.agrees();
     let holds = history.holds();
     let what = format!("{holds} holds, {} given up, {:?}", history.given_up(), arena.counts);
     figure(&format!("chaos: {what}; longest wait"), history.longest_wait(), MAX_WAIT);
     figure("chaos: longest pause of a lock", history.longest_pause(), MAX_PAUSE);
-    history.agrees();
     // The rest is for a machine that is too busy to report it at once.
     history.nobody_came_too_late(MIN_VALIDITY / 2);
     assert!(holds > 20, "too few holds");
