@@ -1,8 +1,8 @@
 //! The order in which waiters joined a lock's queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tenure_core::{LockKey, Op, Reply, Ticket};
+use tenure_core::{Channel, LockKey, Op, Reply, Ticket};
 
 /// A waiter may change its token between two requests, and keeps its place by its ticket. If its
 /// connection ends before it has learned its ticket, it joins again.
@@ -10,6 +10,8 @@ use tenure_core::{LockKey, Op, Reply, Ticket};
 pub(super) struct Arrivals {
     tokens: BTreeMap<Vec<u8>, usize>,
     tickets: BTreeMap<(LockKey, Ticket), usize>,
+    /// Tokens whose connection has ended, so that the queue took them for dead.
+    disconnected: BTreeSet<Vec<u8>>,
     requests: usize,
 }
 
@@ -19,10 +21,18 @@ impl Arrivals {
         self.tokens.get(token).copied()
     }
 
+    /// The same, unless the queue may have skipped the token.
+    pub(super) fn promised_order_of(&self, token: &[u8]) -> Option<usize> {
+        self.order_of(token).filter(|_| !self.disconnected.contains(token))
+    }
+
     /// Records an acquisition with its reply.
-    pub(super) fn record(&mut self, op: &Op, reply: &Reply) {
+    pub(super) fn record(&mut self, op: &Op, reply: &Reply, is_heard: impl Fn(&Channel) -> bool) {
         let Op::Acquire { key, token, place, .. } = op else { return };
         self.requests += 1;
+        if place.as_ref().is_some_and(|it| it.previous.is_some() || !is_heard(&it.entry.channel)) {
+            self.disconnected.insert(token.as_bytes().to_vec());
+        }
         let shown = place.as_ref().and_then(|place| place.ticket);
         let given = if let Reply::Queued { ticket, .. } = reply { Some(*ticket) } else { None };
         let ticket = |ticket| self.tickets.get(&(key.clone(), ticket)).copied();

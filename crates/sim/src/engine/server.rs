@@ -146,7 +146,7 @@ impl SimulatedServer {
             return Vec::new();
         };
         let tokens = members.iter().filter_map(|(_, member)| member.split(|b| *b == b' ').next());
-        tokens.filter_map(|token| self.arrivals.order_of(token)).collect()
+        tokens.filter_map(|token| self.arrivals.promised_order_of(token)).collect()
     }
 
     /// Lets another library acquire a free lock. Returns whether it was free.
@@ -300,7 +300,7 @@ impl SimulatedServer {
             self.sessions.values().flat_map(|session| session.channels.iter().cloned()).collect();
         let present = |channel: &Channel| channels.contains(channel.as_bytes());
         let (reply, notifications) = self.table.apply(at, &present, op);
-        self.arrivals.record(op, &reply);
+        self.arrivals.record(op, &reply, present);
         let after = values(self);
         for (key, _) in keys.iter().zip(before.iter().zip(&after)).filter(|(_, (a, b))| a != b) {
             self.invalidate(key, from, sent);

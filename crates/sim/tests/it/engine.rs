@@ -22,9 +22,10 @@ fn a_few_scenarios_break_no_rule() {
 /// Each of them is rare: it found a fault of the engine, or of a rule, among many thousands.
 #[test]
 fn scenarios_that_found_faults_break_no_rule() {
-    for seed in
-        [4_126, 42_263, 386_511, 431_987, 524_641, 726_520, 836_846, 883_792, 1_042_991, 1_868_035]
-    {
+    for seed in [
+        4_126, 42_263, 204_123, 386_511, 431_987, 524_641, 726_520, 836_846, 883_792, 1_042_991,
+        1_868_035,
+    ] {
         breaks_no_rule(seed);
     }
 }
