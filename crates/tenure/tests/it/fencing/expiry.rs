@@ -25,7 +25,9 @@ fn keys(node: &Server) -> i64 {
 }
 
 fn number(client: &Client, key: &str) -> FencingToken {
-    let lock = client.lock(key).with_options(LockOptions::new().ttl(TTL).max_ttl(TTL));
+    // A vote that times out leaves a tombstone, which is one more key.
+    let options = LockOptions::new().ttl(TTL).max_ttl(TTL).node_limit(LIMIT);
+    let lock = client.lock(key).with_options(options);
     let guard = lock.acquire_within(LIMIT).unwrap();
     let number = guard.fencing_token();
     guard.release().unwrap();
