@@ -30,6 +30,17 @@ fn short(at: &Place) -> Lock {
         .with_options(LockOptions::new().ttl(ms(400)).max_ttl(secs(60)).renewal(Renewal::Manual))
 }
 
+/// The first result of a revalidation that the servers answer. A short lease gives them only
+/// 100 ms, which a busy machine can exceed.
+fn first_answer(guard: &Guard) -> Result<(), RevalidateError> {
+    let mut proved = Ok(());
+    eventually(LIMIT, "the servers answer", || {
+        proved = guard.revalidate();
+        !matches!(proved, Err(RevalidateError::Unconfirmed(_)))
+    });
+    proved
+}
+
 pub(super) fn an_expired_lease_that_kept_its_key_is_revalidated(at: &Place) {
     let guard = kept_by_another(at);
     let (number, lease) = (guard.fencing_token(), guard.lease());
@@ -65,7 +76,7 @@ pub(super) fn an_expired_lease_that_lost_its_key_is_not_revalidated(at: &Place) 
         at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60)).label("other"));
     let other = lock.acquire().unwrap();
     at.all_catch_up(&lock);
-    let proved = guard.revalidate();
+    let proved = first_answer(&guard);
     let Err(RevalidateError::NotHeld(Loss { reason: LossReason::Taken { holder }, .. })) = proved
     else {
         panic!("{proved:?}")
@@ -74,7 +85,7 @@ pub(super) fn an_expired_lease_that_lost_its_key_is_not_revalidated(at: &Place) 
     assert_eq!(other.ensure_held().map_err(|loss| loss.reason), Ok(()));
     other.release().unwrap();
     at.all_catch_up(&lock);
-    let proved = guard.revalidate();
+    let proved = first_answer(&guard);
     assert!(
         matches!(proved, Err(RevalidateError::NotHeld(Loss { reason: LossReason::Gone, .. }))),
         "{proved:?}"
