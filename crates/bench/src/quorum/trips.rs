@@ -87,9 +87,10 @@ fn count(monitors: Vec<Monitor>) -> Count {
 
 impl Count {
     fn take(&mut self, line: &str, scripts: &[(&Script, String)]) {
+        // The script is the second word of the command.
+        let Some(words) = line.splitn(4, '"').nth(3) else { return };
         let called = scripts.iter().find_map(|(script, text)| {
-            let by_sha1 = line.split_once(script.sha1);
-            let (_, rest) = by_sha1.or_else(|| line.split_once(text.as_str()))?;
+            let rest = words.strip_prefix(script.sha1).or_else(|| words.strip_prefix(text))?;
             Some((script.name, rest))
         });
         let Some((name, rest)) = called else { return };
@@ -101,7 +102,8 @@ impl Count {
         match name.trim_start_matches("checked ") {
             "acquire" => _ = self.asked.insert(token),
             "confirm" => _ = self.confirmed.insert(token),
-            "release" if words.nth(2) != Some("0") => _ = self.held.insert(token),
+            // The undo of an attempt has no number.
+            "release" if words.nth(1) != Some("") => _ = self.held.insert(token),
             _ => {}
         }
     }
@@ -165,9 +167,9 @@ mod tests {
         take("acquire", false, r#""2" "b@" "1000""#);
         take("checked acquire", false, r#""3" "c@" "1000""#);
         take("confirm", true, r#""4" "b@" "7" "86400000""#);
-        take("release", false, r#""5" "a@" "0" "0" "6""#);
-        take("release", true, r#""6" "b@" "0" "0" "7""#);
-        take("release", false, r#""7" "c@" "1" "0" "0""#);
+        take("release", false, r#""5" "a@" "0" "6" "" """#);
+        take("release", true, r#""6" "b@" "0" "7" "" """#);
+        take("release", false, r#""7" "c@" "1" "" "" """#);
         count.take(r#"1.3 [0 lua] "GET" "k""#, &scripts);
         assert_eq!((count.asked.len(), count.confirmed.len(), count.held.len()), (3, 1, 2));
         assert!((count.share() - 0.5).abs() < f64::EPSILON);
