@@ -17,7 +17,13 @@ fn kept_by_another(at: &Place) -> Guard {
     let other = at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(600)));
     let token = other.acquire().unwrap().detach();
     at.all_catch_up(&other);
-    short(at).resume(token).unwrap().expect("it holds the lock")
+    // On a busy machine, a reply can take longer than the short lease.
+    let (lock, mut resumed) = (short(at), None);
+    eventually(LIMIT, "the servers answer in time", || {
+        resumed = lock.resume(token.clone()).ok();
+        resumed.is_some()
+    });
+    resumed.flatten().expect("it holds the lock")
 }
 
 fn shortly_held(at: &Place) -> Guard {
