@@ -124,7 +124,7 @@ impl SimulatedServer {
             }
             // Without a last release, the member of other libraries expires with the queue.
             let is_waiter = |(_, member): &&(u64, Vec<u8>)| {
-                !member.starts_with(b"!") && (is_released || !member.starts_with(&[b'0'; 32]))
+                !member.starts_with(b"!") && (is_released || member != wire::OTHERS.as_bytes())
             };
             if let Some(Stored { value: StoredValue::Sorted(members), .. }) = &row.queue
                 && let Some((_, member)) = members.iter().find(is_waiter)
