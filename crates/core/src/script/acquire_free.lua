@@ -1,7 +1,8 @@
 -- Acquire, second part: all other cases. A lock without a holder and a queue is settled here, too,
 -- if a number is unusual, or if the user's permissions had to be checked first.
 local ttl, fence_ttl = ARGV[3], ARGV[4]
-local entry, ticket, previous, suspect = ARGV[6], ARGV[7], ARGV[8], ARGV[9]
+local entry, ticket, previous, suspect = ARGV[6], ARGV[7] or '', ARGV[8] or '', ARGV[9]
+proposal = ARGV[5] or '' -- again, since 'prove' may have been in its place
 
 -- The reply, and the last number and the clock if several nodes vote.
 local function answer(reply, number)

@@ -3,22 +3,17 @@
 -- The place behind all others.
 local function last_place()
   local place = wall_us()
-  local below = '(' .. digits(TOMBSTONES)
-  local top = redis.call('ZREVRANGEBYSCORE', KEYS[3], below, '-inf', 'WITHSCORES', 'LIMIT', 0, 2)
+  local top =
+    redis.call('ZREVRANGEBYSCORE', KEYS[3], LAST_TICKET, '-inf', 'WITHSCORES', 'LIMIT', 0, 2)
   -- The next turn of other libraries may be two seconds ahead.
   local last = tonumber(top[top[1] == OTHERS and 4 or 2])
   if last and last >= place then place = last + 1 end
-  return math.min(place, TOMBSTONES - 1)
+  return place
 end
 
 -- Adds or moves the caller's entry, and returns its ticket: the lowest one that the caller has in
 -- the queue or in its request. The limits keep it valid, whatever scores others wrote.
 local function join()
-  if ticket == '' and previous == '' then
-    -- Most callers are new, and have no entry yet.
-    local place = digits(last_place())
-    if redis.call('ZADD', KEYS[3], 'NX', place, entry) == 1 then return place end
-  end
   local old, moved = tonumber(redis.call('ZSCORE', KEYS[3], entry)), nil
   if previous ~= '' and previous ~= entry then
     moved = tonumber(redis.call('ZSCORE', KEYS[3], previous))

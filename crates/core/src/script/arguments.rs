@@ -42,8 +42,9 @@ pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
     match op {
         Op::Acquire { token, ttl, proposal, place, .. } => {
             add(&of_lease(token, ttl));
-            add(&[proposal.as_ref().into()]);
-            place.iter().for_each(|place| add(&of_place(place, token)));
+            let [entry, ticket, previous, suspect] =
+                place.as_ref().map_or([Bytes(b""); 4], |place| of_place(place, token));
+            add(without_empty_end(&[proposal.as_ref().into(), entry, ticket, previous, suspect]));
         }
         Op::Resume { token, ttl, .. } => add(&of_lease(token, ttl)),
         Op::Steal { token, ttl, any, .. } => {
@@ -56,8 +57,9 @@ pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
         Op::Release { token, entries, leave_tombstone, cool_down, number, .. } => {
             let value = cool_down.as_ref().and_then(|cool_down| cool_down.token.as_ref());
             let time = cool_down.as_ref().map(|cool_down| Number(cool_down.ms));
-            add(&[token.into(), leave_tombstone.into(), number.as_ref().into()]);
-            add(&[value.into(), time.into()]);
+            let (number, tombstone) = (number.as_ref(), leave_tombstone.then_some(Number(1)));
+            let words = [token.into(), number.into(), tombstone.into(), value.into(), time.into()];
+            add(if entries.is_empty() { without_empty_end(&words) } else { &words });
             entries.iter().for_each(|entry| add(&[Member(entry, token)]));
         }
         Op::ForceRelease { token, any, .. } => add(&[token.into(), any.into()]),
@@ -92,6 +94,14 @@ pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
         MarkerMode::Open => b"open",
     };
     [Number(*span_ms), Number(*client_ms), Number(*database), is_durable.into(), Bytes(mode)]
+}
+
+/// Each argument takes some of the server's time, even an empty one.
+fn without_empty_end<'a>(mut words: &'a [CallWord<'a>]) -> &'a [CallWord<'a>] {
+    while let [rest @ .., Bytes([])] = words {
+        words = rest;
+    }
+    words
 }
 
 fn of_lease<'a>(token: &'a Token, ttl: &Ttl) -> [CallWord<'a>; 3] {

@@ -28,12 +28,11 @@ if refusal and ARGV[3] ~= '1' then return refusal end
 local number = last_number()
 number = number and digits(number) or ''
 local _, fault = next_number()
-local below = '(' .. digits(TOMBSTONES)
-local waiting = redis.pcall('ZCOUNT', KEYS[3], '-inf', below)
+local waiting = redis.pcall('ZCOUNT', KEYS[3], '-inf', LAST_TICKET)
 local waiters = {}
 if type(waiting) == 'number' then
   local found =
-    redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', below, 'WITHSCORES', 'LIMIT', 0, most + 1)
+    redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', LAST_TICKET, 'WITHSCORES', 'LIMIT', 0, most + 1)
   for i = 1, #found, 2 do
     if found[i] ~= OTHERS and #waiters < 2 * most then
       -- Others may have written long members, or scores that are not integers and so not tickets.

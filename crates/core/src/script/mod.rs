@@ -130,7 +130,7 @@ mod tests {
         let words = call.to_words();
         let words: Vec<_> = words.iter().map(|word| String::from_utf8_lossy(word)).collect();
         assert_eq!(words[..4], ["3", "k", "{k}:tenure.fence", "{k}:tenure.queue"]);
-        assert_eq!(words[4..], ["7", token.as_str(), "1000", "86401000", ""]);
+        assert_eq!(words[4..], ["7", token.as_str(), "1000", "86401000"]);
         assert_eq!(call.word_count(), words.len());
     }
 }

@@ -4,7 +4,7 @@ local released = '!' .. token .. ' released'
 local marked, is_already = 0, false
 -- pcall: no error here may prevent the release. ZREMRANGEBYSCORE comes first: after it, a server
 -- that is out of memory also accepts the tombstone.
-if ARGV[3] == '1' then
+if ARGV[4] == '1' then
   local now = wall_ms()
   local old = digits(TOMBSTONES + now - TOMBSTONE_MS)
   redis.pcall('ZREMRANGEBYSCORE', KEYS[3], digits(TOMBSTONES), old)
@@ -52,7 +52,7 @@ if value and cooling ~= '' then
   -- The next waiter polls when the key expires.
   name_successor_watch(nil, '-', ARGV[6])
   next = 'nobody'
-elseif value and ARGV[6] ~= '' and not redis.pcall('ZSCORE', KEYS[3], OTHERS)
+elseif value and (ARGV[6] or '') ~= '' and not redis.pcall('ZSCORE', KEYS[3], OTHERS)
   and name_successor_watch(nil, '-', ARGV[6]) then
   put_back({OTHERS, digits(wall_ms() + ARGV[6])})
   next = 'others'

@@ -67,10 +67,10 @@ macro_rules! both {
 
 both! {
     ACQUIRE, CHECKED_ACQUIRE, "acquire",
-    "e8a4340137cd9a866114db694f7eb50cba25d4f1",
-    "04cbda5b3efde0da2588e259a4474207e6778a1b",
-    "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
-    "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/notify" "lib/serve" "acquire_queue"
+    "12a2c1b939978fa0c188aa32dbf4dc792a92f904",
+    "c1ea6872ecc8915d6cde1bc978913ba56cb6d146",
+    "lib/queue" "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free"
+    "lib/raise" "lib/keep" "lib/given_up" "lib/notify" "acquire_held" "lib/serve" "acquire_queue"
 }
 both! {
     CONFIRM, CHECKED_CONFIRM, "confirm",
@@ -105,21 +105,21 @@ both! {
     "lib/time" "clock"
 }
 pub(super) static RELEASE: Script = script! {
-    "release", "81135b806f9b796c7ebf54725ddc9465d9e3a8af",
+    "release", "64f452182c6010bda3aa77be15ed11fd7760d052",
     "release" "lib/notify" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
     "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static FORCE_RELEASE: Script = script! {
-    "force_release", "4a378019058654f59c0855eaa42c78144d30be06",
+    "force_release", "5c3d16b3bd947b741eaf37ba4c9926c92f0b0148",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/notify" "lib/serve" "force_release"
 };
 pub(super) static INSPECT: Script = script! {
-    "inspect", "1f7834ef2b956ec2608c91a7cd75b2aacee93d1b",
+    "inspect", "045d42e36e391401eedd39b6d508ba7d9390bbbc",
     "lib/values" "lib/time" "lib/numbers" "lib/queue" "inspect"
 };
 pub(super) static POLL: Script = script! {
-    "poll", "c03119eb8dd6805629c98d155d9cf00da4138649",
+    "poll", "79067dfe62c80e2c22582ca2b7c21012511a2f15",
     "lib/values" "lib/queue" "lib/primary" "poll"
 };
 pub(super) static READ_RECORD: Script = script! {
@@ -134,19 +134,19 @@ pub(super) static WRITE_RECORD: Script = script! {
 // The same for services that refuse scripts with messages.
 both! {
     MUTE_ACQUIRE, MUTE_CHECKED_ACQUIRE, "mute acquire",
-    "33cddf11d312c4cf02af4f9c87c7bcd7423ef2b6",
-    "01a582515e82d9b99b264960a7774a78ac52714e",
-    "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free" "lib/raise"
-    "lib/keep" "lib/given_up" "lib/queue" "acquire_held" "lib/no_messages" "lib/serve"
+    "de966c8375f3d6613c137fe47e13cddb9a5549ea",
+    "bab450d45120afae68f41a5e10d2028a0d1b2751",
+    "lib/queue" "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free"
+    "lib/raise" "lib/keep" "lib/given_up" "lib/no_messages" "acquire_held" "lib/serve"
     "acquire_queue"
 }
 pub(super) static MUTE_RELEASE: Script = script! {
-    "mute release", "6e57cadeaf673e3242bac7b2f780094cba3f7426",
+    "mute release", "26313f05ea73540a21ce3deb4c38653922ce6b98",
     "release" "lib/no_messages" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
     "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static MUTE_FORCE_RELEASE: Script = script! {
-    "mute force_release", "675b9ceab72385d23175551c428bd365e5472d1c",
+    "mute force_release", "88f529632ba6c71dc41a85ff00aa476d48407c20",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/no_messages" "lib/serve" "force_release"
 };

@@ -40,13 +40,15 @@ pub(super) fn read(script: &[u8], keys: &[Vec<u8>], args: &[Vec<u8>]) -> Option<
 
 fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
     let key = || key(&keys[0]);
+    // Empty arguments at the end may be missing.
+    let arg = |index: usize| args.get(index).map_or(&[][..], Vec::as_slice);
     match name {
         "acquire" => Op::Acquire {
             key: key(),
             token: token(&args[0]),
             ttl: ttl(number(&args[1])),
-            proposal: optional(&args[3]).and_then(tenure_core::FencingToken::new),
-            place: (args.len() > 4).then(|| place(&args[4..])),
+            proposal: optional(arg(3)).and_then(tenure_core::FencingToken::new),
+            place: (args.len() > 4).then(|| place([4, 5, 6, 7].map(arg))),
         },
         "resume" => Op::Resume { key: key(), token: token(&args[0]), ttl: ttl(number(&args[1])) },
         "steal" => Op::Steal {
@@ -64,13 +66,13 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         "release" => Op::Release {
             key: key(),
             token: token(&args[0]),
-            leave_tombstone: args[1] == b"1",
-            cool_down: optional(&args[4]).map(|ms| tenure_core::CoolDown {
-                token: (!args[3].is_empty()).then(|| token(&args[3])),
+            leave_tombstone: arg(2) == b"1",
+            cool_down: optional(arg(4)).map(|ms| tenure_core::CoolDown {
+                token: (!arg(3).is_empty()).then(|| token(arg(3))),
                 ms,
             }),
-            number: optional(&args[2]).and_then(tenure_core::FencingToken::new),
-            entries: args[5..].iter().map(|member| entry(member)).collect(),
+            number: optional(arg(1)).and_then(tenure_core::FencingToken::new),
+            entries: args.iter().skip(5).map(|member| entry(member)).collect(),
         },
         "force_release" => {
             Op::ForceRelease { key: key(), token: token(&args[0]), any: args[1] == b"1" }
@@ -119,13 +121,12 @@ fn marker_check(args: &[Vec<u8>]) -> MarkerCheck {
     }
 }
 
-fn place(args: &[Vec<u8>]) -> Place {
-    let some = |bytes: &[u8]| !bytes.is_empty();
+fn place([member, ticket, previous, suspect]: [&[u8]; 4]) -> Place {
     Place {
-        entry: entry(&args[0]),
-        ticket: optional(&args[1]).and_then(wire::ticket),
-        previous: some(&args[2]).then(|| entry(&args[2])),
-        suspect: some(&args[3]).then(|| Channel::named(text(&args[3]))),
+        entry: entry(member),
+        ticket: optional(ticket).and_then(wire::ticket),
+        previous: (!previous.is_empty()).then(|| entry(previous)),
+        suspect: (!suspect.is_empty()).then(|| Channel::named(text(suspect))),
     }
 }
 

@@ -3,6 +3,7 @@
 -- the lock when it was released also has a member "!token released".
 
 local TOMBSTONES = 8e15 -- lower scores are tickets, higher ones tombstones (this + ms)
+local LAST_TICKET = '(8e15' -- as the end of a range
 local TOMBSTONE_MS = 60000
 local QUEUE_EXTRA_MS = 90000
 -- A member that stands for the clients of other libraries, which poll. Its score is a ticket, or

@@ -19,7 +19,7 @@ end
 -- is the caller, it gets the message, too, since it names the suspect. Returns whether there is
 -- one.
 local function name_successor_watch(me, granted, grant_ttl)
-  local index = 0
+  local index = '0' -- as text, which the server need not format
   for _ = 1, MAX_WATCH_CANDIDATES do
     local entry = redis.pcall('ZRANGE', KEYS[3], index, index, 'WITHSCORES')
     if entry.err or #entry == 0 or tonumber(entry[2]) >= TOMBSTONES then return false end

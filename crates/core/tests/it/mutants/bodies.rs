@@ -27,14 +27,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "acquire takes a lock that has no queue",
         &["acquire"],
-        "  keys = redis.call('EXISTS', KEYS[1], KEYS[3])",
-        "  keys = redis.call('EXISTS', KEYS[3])",
+        "proves and redis.call('EXISTS', KEYS[1], KEYS[3])",
+        "proves and redis.call('EXISTS', KEYS[3])",
     ),
     Mutant(
         "acquire takes a free lock ahead of the waiters",
         &["acquire"],
-        "  keys = redis.call('EXISTS', KEYS[1], KEYS[3])",
-        "  keys = redis.call('EXISTS', KEYS[1])",
+        "proves and redis.call('EXISTS', KEYS[1], KEYS[3])",
+        "proves and redis.call('EXISTS', KEYS[1])",
     ),
     Mutant(
         "acquire treats an empty value as no lock",
@@ -159,7 +159,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "release leaves no tombstone where it finds no queue",
         &["release"],
-        "value == token and ARGV[3] == '0'",
+        "value == token and ARGV[4] ~= '1'",
         "value == token",
     ),
     Mutant(
@@ -173,8 +173,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "release without a queue deletes another's lock",
         &["release"],
-        "value == token and ARGV[3] == '0'",
-        "value ~= '' and ARGV[3] == '0'",
+        "value == token and ARGV[4] ~= '1'",
+        "value ~= '' and ARGV[4] ~= '1'",
     ),
     Mutant("release deletes what it handed over", &["release"], "next ~= 'waiter'", "true"),
     Mutant(
@@ -261,20 +261,20 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "inspect counts tombstones",
         &["inspect"],
-        "redis.pcall('ZCOUNT', KEYS[3], '-inf', below)",
+        "redis.pcall('ZCOUNT', KEYS[3], '-inf', LAST_TICKET)",
         "redis.pcall('ZCARD', KEYS[3])",
     ),
     Mutant(
         "inspect lists tombstones",
         &["inspect"],
-        "redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', below",
+        "redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', LAST_TICKET",
         "redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', '+inf'",
     ),
     Mutant(
         "inspect lists the last",
         &["inspect"],
-        "redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', below",
-        "redis.call('ZREVRANGEBYSCORE', KEYS[3], below, '-inf'",
+        "redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', LAST_TICKET",
+        "redis.call('ZREVRANGEBYSCORE', KEYS[3], LAST_TICKET, '-inf'",
     ),
     Mutant("inspect lists all", &["inspect"], ", 'LIMIT', 0, most", ""),
     Mutant(

@@ -61,7 +61,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant("a last number ahead is ignored", AHEAD, "math.max(last or 0, wall_us())", "wall_us()"),
     // How much of a value is read.
     Mutant("one byte too few is read", READING, "'GETRANGE', KEYS[key], '0', '255')\n  if", FEWER),
-    Mutant("only as many bytes as a token has are read", READING, "'255')\n  if", "'37')\n  if"),
+    Mutant(
+        "only as many bytes as a token has are read",
+        READING,
+        "'255')\n  if value ~=",
+        "'37')\n  if value ~=",
+    ),
     Mutant(
         "an empty value is treated as no value",
         READING,

@@ -155,7 +155,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     // Invitations.
     Mutant("they are never invited", RELEASE, INVITES, "elseif false"),
-    Mutant("a free lock is left free for them", RELEASE, INVITES, "elseif ARGV[6] ~= ''"),
+    Mutant("a free lock is left free for them", RELEASE, INVITES, "elseif (ARGV[6] or '') ~= ''"),
     Mutant(
         "an invitation replaces their turn",
         RELEASE,
@@ -182,7 +182,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
 
 const ACQUIRE: &[&str] = &["acquire"];
 const RELEASE: &[&str] = &["release"];
-const INVITES: &str = "elseif value and ARGV[6] ~= ''";
+const INVITES: &str = "elseif value and (ARGV[6] or '') ~= ''";
 const HANDING: &[&str] = &["acquire", "release", "force_release"];
 const BEGINS: &str = "    if not name_successor_watch(me, '-', digits(TURN_MS)) then\n      \
                       redis.call('ZREM', KEYS[3], '!' .. OTHERS)\n      return\n    end\n";

@@ -120,29 +120,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "then place = last + 1 end",
         "then place = last end",
     ),
-    Mutant(
-        "tickets follow tombstones",
-        ACQUIRE,
-        "redis.call('ZREVRANGEBYSCORE', KEYS[3], below,",
-        "redis.call('ZREVRANGEBYSCORE', KEYS[3], '+inf',",
-    ),
+    Mutant("tickets follow tombstones", ACQUIRE, "LAST_TICKET, '-inf'", "'+inf', '-inf'"),
     Mutant(
         "a ticket that a waiter brings is not stored",
         ACQUIRE,
         "if place ~= old then",
         "if false then",
-    ),
-    Mutant(
-        "a queued waiter joins again",
-        ACQUIRE,
-        "'ZADD', KEYS[3], 'NX', place",
-        "'ZADD', KEYS[3], place",
-    ),
-    Mutant(
-        "a new place among the tombstones",
-        ACQUIRE,
-        "return math.min(place, TOMBSTONES - 1)",
-        "return place",
     ),
     Mutant(
         "an entry among the tombstones",
@@ -203,7 +186,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "redis.pcall('ZADD', KEYS[3], score, '!' .. token)",
         "0",
     ),
-    Mutant("a tombstone is left each time", RELEASE, "if ARGV[3] == '1' then", "if true then"),
+    Mutant("a tombstone is left each time", RELEASE, "if ARGV[4] == '1' then", "if true then"),
     Mutant(
         "a tombstone is placed among the entries",
         RELEASE,

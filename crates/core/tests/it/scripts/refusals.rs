@@ -11,12 +11,11 @@ fn an_invalid_ttl_is_refused_by_the_script() {
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let before = [token(&ours(), 500), fence(7, 500)];
-        for ttl in ["0", "-1", "", "x", "nan", "-inf", "0x0", "1s"] {
-            for (op, held) in [(acquire(10), false), (steal(10), true), (resume(10), true)] {
+        let invalid = ["0", "-1", "", "x", "nan", "-inf", "0x0", "1s", "1e3", "1.5", "inf"];
+        for ttl in invalid {
+            for op in [acquire(10), steal(10), resume(10)] {
                 node.reset();
-                if held {
-                    put(&mut node, &before);
-                }
+                put(&mut node, &before);
                 let kept = node.read_keys(&[lock()]);
                 let command = with_ttl(&node, &op, ttl);
                 let reply = node.cmd(&command);
@@ -41,9 +40,8 @@ fn an_invalid_ttl_is_refused_by_the_script() {
             assert!(matches!(answers[0], RenewalAnswer::Refused(_)), "{kind}: {ttl:?}");
             assert_eq!(answers[1], RenewalAnswer::Renewed, "{kind}: {ttl:?}");
         }
-        // Lua takes these for numbers above 0, but the server does not. No lock remains here
-        // either.
-        for ttl in ["1e3", "1.5", "inf"] {
+        // For a free lock, `SET` refuses them. That uses up a number, but leaves no lock.
+        for ttl in invalid {
             node.reset();
             let command = with_ttl(&node, &acquire(10), ttl);
             let reply = node.cmd(&command);
