@@ -53,6 +53,12 @@ end
 local function held(value, place, turn)
   local left = turn or redis.call('PTTL', KEYS[1])
   if not place then return answer({request, 'held', value, left}) end
+  if proves then
+    -- The first request of a connection also tests its channel, which saves a second script. Some
+    -- proxies count a subscriber for any channel.
+    local channel = string.match(entry, ' (%S+)')
+    if not is_heard(channel .. ':nobody') then notify(channel, '') end
+  end
   -- Our tokens have an `@` behind 32 digits.
   local is_foreign = string.sub(value, 33, 33) ~= '@'
   if is_foreign then plan_turn_of_others() end

@@ -42,8 +42,8 @@ impl<'a> Call<'a> {
     }
 
     /// Makes a script that begins a lease first check the permissions for all later steps. If one
-    /// is missing, it does nothing, and the server answers `NOPERM`. Returns whether the script
-    /// begins a lease.
+    /// is missing, it does nothing, and the server answers `NOPERM`. A caller that has to wait also
+    /// gets an empty test message on its channel. Returns whether the script begins a lease.
     #[must_use]
     pub fn prove_rights(&mut self) -> bool {
         self.proves_rights = matches!(

@@ -67,8 +67,8 @@ macro_rules! both {
 
 both! {
     ACQUIRE, CHECKED_ACQUIRE, "acquire",
-    "12a2c1b939978fa0c188aa32dbf4dc792a92f904",
-    "c1ea6872ecc8915d6cde1bc978913ba56cb6d146",
+    "62247228606433d111bc158de213d37bad13f213",
+    "04e02f5b672ef593a03d04d101dfc83d3a61b875",
     "lib/queue" "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free"
     "lib/raise" "lib/keep" "lib/given_up" "lib/notify" "acquire_held" "lib/serve" "acquire_queue"
 }
@@ -134,8 +134,8 @@ pub(super) static WRITE_RECORD: Script = script! {
 // The same for services that refuse scripts with messages.
 both! {
     MUTE_ACQUIRE, MUTE_CHECKED_ACQUIRE, "mute acquire",
-    "de966c8375f3d6613c137fe47e13cddb9a5549ea",
-    "bab450d45120afae68f41a5e10d2028a0d1b2751",
+    "9814b1dbdc4942ec36ecf2dbfe630c9167c87258",
+    "fc8ab390d1fd7e2cff1430a690bdf5217bb5f503",
     "lib/queue" "acquire" "lib/values" "lib/time" "lib/numbers" "lib/rights" "acquire_free"
     "lib/raise" "lib/keep" "lib/given_up" "lib/no_messages" "acquire_held" "lib/serve"
     "acquire_queue"

@@ -111,6 +111,10 @@ impl PubSubChannel {
             Some("subscribe") => ChannelMessage::Subscribed,
             Some("message") if text(2) == Some("") => {
                 self.receives = true;
+                if !std::mem::replace(&mut self.is_verifying, true) {
+                    // It is from the first acquisition, which has checked the counts itself.
+                    self.counted = Some(clock::now());
+                }
                 ChannelMessage::Own
             }
             Some("message") => {
@@ -157,6 +161,7 @@ mod tests {
             let mut pubsub = PubSubChannel::new();
             let own = pubsub.channel().to_string();
             let message = ["message", &own, ""].map(|word| Answer::Bytes(word.into()));
+            assert!(pubsub.verify(None, &mut BytesMut::new()));
             if message_first {
                 assert_eq!(pubsub.receive(&message), ChannelMessage::Own);
             }

@@ -13,9 +13,9 @@ use crate::{LIMIT, LONG, ms, servers::any};
 /// The server's replies to a waiter that gets the lock, in this order.
 const SAYS: [&str; 7] = [
     "it is subscribed",
+    "its place in the queue",
     "its own message",
     "the proof",
-    "its place in the queue",
     "it has the lock",
     "the confirmation",
     "the release",
@@ -71,8 +71,9 @@ impl Case {
         // A waiter that needs some validity confirms its grant, and that reply may be lost, too.
         let options = LockOptions::new().ttl(LONG).min_validity(LONG / 2);
         let lock = client.lock(&key).with_options(options);
-        // The client was greeted before, so the next reply is the first one above.
-        block_on(lock.inspect()).unwrap();
+        // The client was greeted before, and its permissions were checked. So the next reply is the
+        // first one above.
+        assert!(block_on(lock.try_acquire()).unwrap().is_none());
         // On a busy machine the waiter may poll in between, and that reply must not count.
         if self.reply < RELEASE {
             proxy.gate_replies(self.reply, self.fate);

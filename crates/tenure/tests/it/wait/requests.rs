@@ -164,6 +164,26 @@ fn a_short_wait_needs_no_confirmation() {
 
 const HOLDS: i64 = 50;
 
+/// `tenure run` connects for a single hold.
+#[test]
+fn a_first_request_that_waits_also_tests_the_channel() {
+    for kind in ServerKind::ALL {
+        let server = Server::start(kind);
+        let lock = |client: Client| client.lock("k").with_options(LockOptions::new().ttl(LONG));
+        let holder = lock(verified(&server.url()));
+        let guard = holder.acquire().unwrap();
+        let mut line = Line::before(holder);
+        let monitor = server.monitor();
+        line.join(&lock(Client::connect(&server.url()).unwrap()));
+        guard.release().unwrap();
+        line.was_served_in_order();
+        let commands = monitor.stop();
+        let count = |text| commands.iter().filter(|command| command.contains(text)).count();
+        assert_eq!(count(r#":nobody""#), 1, "{kind}: tests of the channel");
+        assert_eq!(count("ARGV[1] .. ':nobody'"), 0, "{kind}: scripts only for that");
+    }
+}
+
 /// Reproduces: a missing or expired TTL is taken for "no expiry", or for "ask again at once".
 #[test]
 fn a_waiter_neither_hangs_nor_spins_whatever_ttl_it_reads() {

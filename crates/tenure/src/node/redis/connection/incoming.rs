@@ -269,9 +269,8 @@ impl Connection {
             }
             Incoming::Reply(answer) => match script::read(&request.op, request.number, answer) {
                 Ok(reply) => {
-                    // Only a client that has to wait needs notifications.
                     if let (Reply::Queued { .. }, Op::Acquire { key, .. }) = (&reply, &request.op) {
-                        self.verify(Some(key));
+                        self.queued_for = Some(key.clone());
                     }
                     request.answer(Ok(reply));
                     Ok(())

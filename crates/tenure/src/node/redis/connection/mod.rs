@@ -14,7 +14,7 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
-use tenure_core::Timestamp;
+use tenure_core::{LockKey, Timestamp};
 use tokio::io::ReadBuf;
 
 use self::outgoing::RefusedForm;
@@ -50,6 +50,8 @@ pub(super) struct Connection {
     decoder: Decoder,
     chunk: Box<[u8]>,
     pubsub: PubSubChannel,
+    /// The lock for which a caller has just begun to wait, and so needs notifications.
+    queued_for: Option<LockKey>,
     /// With RESP2, a second connection that receives the notifications.
     listener: Option<Listener>,
     in_flight: InFlight,
@@ -106,6 +108,7 @@ impl Connection {
             decoder: Decoder::default(),
             chunk: vec![0; CHUNK].into(),
             pubsub: PubSubChannel::new(),
+            queued_for: None,
             listener: None,
             in_flight: InFlight::default(),
             tracking: Tracking::default(),

@@ -42,6 +42,10 @@ impl Connection {
         if !self.greeting.lets_ops_through() {
             return;
         }
+        // Not at once, since the acquisition's own test message may follow its reply.
+        if let Some(key) = self.queued_for.take() {
+            self.verify(Some(&key));
+        }
         let shared = Rc::clone(&self.shared);
         let is_greeted = self.greeting.is_over();
         let may_go = |request: &Request, is_first| is_greeted || request.may_follow_hello(is_first);
@@ -139,7 +143,7 @@ impl Connection {
 
     /// Verifies once that notifications arrive on the subscribed channel. The key is one that the
     /// user may access.
-    pub(super) fn verify(&mut self, key: Option<&LockKey>) {
+    fn verify(&mut self, key: Option<&LockKey>) {
         let verifies = match &self.listener {
             Some(listener) => listener.verify(key, &mut self.out),
             None => self.greeting.has_resp3() && self.pubsub.verify(key, &mut self.out),
