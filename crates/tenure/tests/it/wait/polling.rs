@@ -104,3 +104,21 @@ fn waiters_poll_where_messages_are_dropped() {
         figure("no messages: the next after the release", line.next().at - began, ms(300));
     }
 }
+
+/// Only the head of a queue sends another request soon. The others would miss their turn.
+#[test]
+fn a_waiter_behind_the_head_notices_that_messages_are_dropped() {
+    let server = Server::start(ServerKind::Valkey91);
+    let proxy = Proxy::to(&server);
+    proxy.drop_messages();
+    let options = LockOptions::new().ttl(LONG);
+    let lock = |url: &str| Client::connect(url).unwrap().lock("k").with_options(options.clone());
+    let guard = lock(&server.url()).acquire().unwrap();
+    let mut line = Line::before(lock(&server.url()));
+    line.join(&lock(&server.url()));
+    line.ask(&lock(&proxy.url()));
+    let before = scripts(&server);
+    eventually(LIMIT, "it polls", || scripts(&server) > before + 8);
+    guard.release().unwrap();
+    line.was_served_in_order();
+}

@@ -49,13 +49,7 @@ impl Connection {
         match self.in_flight.pop() {
             None => Err(self.protocol("a reply to no request")),
             Some(Expected::Op { request, in_full, proves_rights, sent }) => {
-                let is_mute = match &self.listener {
-                    Some(listener) => listener.is_mute(),
-                    None => self.pubsub.is_mute(Duration::ZERO),
-                };
-                if is_mute && self.shared.features.notifications() == Feature::Assumed {
-                    self.mark_unavailable();
-                }
+                self.check_test_message();
                 self.shared.measure(clock::now().since(sent));
                 self.has_rights |= proves_rights && matches!(incoming, Incoming::Reply(_));
                 self.reply(request, in_full, incoming)
@@ -193,7 +187,10 @@ impl Connection {
         }
         match subscriptions::read(fields) {
             Some(Message::Released(channel)) => self.shared.waiters.listeners.notify(channel),
-            Some(Message::Settled(channel)) => self.in_flight.settle(channel),
+            Some(Message::Settled(channel)) => {
+                self.in_flight.settle(channel);
+                self.check_test_message();
+            }
             None => {}
         }
         match self.pubsub.receive(fields) {
@@ -205,6 +202,17 @@ impl Connection {
                 }
             }
             ChannelMessage::Noise => {}
+        }
+    }
+
+    /// Called after an answer that the test message should have preceded.
+    pub(super) fn check_test_message(&self) {
+        let is_mute = match &self.listener {
+            Some(listener) => listener.is_mute(),
+            None => self.pubsub.is_mute(Duration::ZERO),
+        };
+        if is_mute && self.shared.features.notifications() == Feature::Assumed {
+            self.mark_unavailable();
         }
     }
 

@@ -271,7 +271,7 @@ impl Connection {
     fn poll_listener(&mut self, cx: &mut Context<'_>) {
         let Some(listener) = &mut self.listener else { return };
         if !listener.has_ended(cx) {
-            return;
+            return self.check_test_message();
         }
         if listener.has_lasted() {
             // The next waiter opens a new one.
