@@ -135,7 +135,8 @@ fn with_mode(url: &str, mode: &Arc<AtomicU32>) -> Client {
         match mode.load(SeqCst) {
             0 => {}
             1 => return Err("no token today".into()),
-            2 => panic!("the secret p0"),
+            // Without the panic hook, which can take seconds to print a backtrace.
+            2 => std::panic::resume_unwind(Box::new("the secret p0")),
             3 => pending().await,
             _ => thread::sleep(secs(3)),
         }
