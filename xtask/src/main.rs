@@ -68,7 +68,7 @@ usage: cargo xtask TASK
   tidy                           check what compilers and lints do not
   dist                           build the packages that users install, in target/dist
   bench [--install] NAME [ARGS]  run a benchmark: contended, cycle, peers, quorum, renewal,
-                                 startup, store or waiters
+                                 scripts, startup, store or waiters
   interop [--install] [--quick] [PEER...]
                                  run other lock libraries beside tenure, on the same keys
   services [--install]           emulate the services of docs/servers.md, and print what works

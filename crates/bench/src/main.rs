@@ -10,6 +10,7 @@
 //! cargo xtask bench quorum [--anywhere] [--rounds N] [--cycles N] [--part NAME]
 //! cargo xtask bench peers [--quick] [PEER…]
 //! cargo xtask bench peers --documents
+//! cargo xtask bench scripts [--server URL | [--tcp] [--anywhere]] [--rounds N]
 //! cargo xtask bench startup [--server URL | [--tcp | --tls] [--anywhere]] [--rounds N]
 //!                           [--tenure PATH]
 //! cargo xtask bench store [--hand-overs N] [--waiters N] [--seconds N] [--tenure PATH]
@@ -41,6 +42,7 @@ mod placement;
 mod process;
 mod quorum;
 mod renewal;
+mod scripts;
 mod series;
 mod server;
 mod startup;
@@ -86,6 +88,7 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         "contended" => contended::run(&mut options),
         "quorum" => quorum::run(&mut options),
         "renewal" => renewal::run(&mut options),
+        "scripts" => scripts::run(&mut options),
         "startup" => startup::run(&mut options),
         "store" => store::run(&mut options),
         "waiters" => waiters::run(&mut options),
@@ -100,4 +103,4 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
 }
 
-const NAMES: &str = "contended, cycle, peers, quorum, renewal, startup, store and waiters";
+const NAMES: &str = "contended, cycle, peers, quorum, renewal, scripts, startup, store and waiters";
