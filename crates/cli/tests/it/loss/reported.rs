@@ -49,7 +49,7 @@ fn a_command_for_losses_runs_after_the_other_has_ended() {
 fn a_command_for_losses_also_runs_if_only_the_release_finds_the_loss() {
     for _ in 0..5 {
         let (key, url) = (key(), shared().url());
-        let steal = format!("{TENURE} steal --yes --ttl 1 --server {url} {key} > /dev/null");
+        let steal = format!("{TENURE} steal --yes --ttl 30 --server {url} {key} > /dev/null");
         let run = Tenure::new().server(shared()).args(["--on-lost", "echo $TENURE_LOST", &key]);
         let ran = run.sh(&steal).run().code(70);
         assert!(ran.stdout.starts_with("another client holds"), "{ran:?}");

@@ -19,12 +19,14 @@ fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
 fn a_job_whose_host_dies_runs_again_only_with_retry() {
     let setups = Setups::start();
     for servers in &setups.urls {
-        let (key, options) = (key(), ["--ttl", "2"]);
-        assert_eq!(once(servers, &key, &options, "kill -9 $PPID; exec sleep 60").code, None);
+        // The tool makes a single attempt, and this TTL alone would give each vote 150 ms.
+        let (key, options) = (key(), ["--ttl", "3", "--node-limit", "2"]);
+        let killed = once(servers, &key, &options, "kill -9 $PPID; exec sleep 60");
+        assert_eq!(killed.code, None, "{killed:?}");
         // The lock expires with its TTL, but the record of the period remains.
         let next = Tenure::new().env("TENURE_SERVERS", servers).args([&key, "true"]);
         next.run().code(0);
-        once(servers, &key, &options, "echo ran").code(75).mentions(&["it has not ended"]);
+        once(servers, &key, &[], "echo ran").code(75).mentions(&["it has not ended"]);
         once(servers, &key, &["--retry", "1"], "echo ran").code(0).stdout("ran\n");
         once(servers, &key, &["--retry", "1"], "echo ran").code(0).stdout("");
     }
