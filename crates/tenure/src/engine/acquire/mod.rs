@@ -168,10 +168,12 @@ impl Parts {
     }
 }
 
-/// Whether the nodes that granted and the ineligible ones together are a majority.
+/// Whether there may be a majority once the ineligible nodes vote. That includes nodes without an
+/// answer, since the others may have decided the attempt before it arrived.
 fn may_agree(none: &NoQuorum) -> bool {
     let ineligible = none.failed.iter().filter(|error| error.is_ineligible()).count();
-    ineligible > 0 && none.granted + ineligible >= none.needed
+    let late = none.failed.iter().filter(|error| error.kind() == NodeErrorKind::TimedOut).count();
+    ineligible > 0 && none.granted + ineligible + late >= none.needed
 }
 
 /// Whether the only node is a store that other processes keep busy. It is on this host, so a wait

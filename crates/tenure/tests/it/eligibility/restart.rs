@@ -6,7 +6,7 @@ use tenure::{
     AcquireError, ExtendError, LockOptions, NoQuorum, NodeError, NodeErrorKind, RevalidateError,
     blocking::{Client, Lock},
 };
-use tenure_testkit::{FakeServer, Server, ServerKind, eventually, scale, unique_key};
+use tenure_testkit::{FakeServer, Proxy, Server, ServerKind, eventually, scale, unique_key};
 
 use crate::{
     LIMIT, LONG, fake, ms,
@@ -266,4 +266,16 @@ fn a_new_server_votes_once_every_lost_lock_has_expired() {
     // The client may have reached the third server slightly later than the two that decided.
     until_all_vote(&short);
     assert_eq!(indeterminate(&long).granted, 0);
+}
+
+/// An ineligible and an unreachable server decide each attempt before the third one has answered.
+#[test]
+fn an_endless_wait_for_a_new_server_continues_beside_a_distant_one() {
+    let [distant, new] = [(); 2].map(|()| Server::builder(ServerKind::Redis70).tcp().start());
+    servers::open([&distant]);
+    let proxy = Proxy::to(&distant);
+    proxy.delay_replies(ms(150));
+    let client = Client::connect(&format!("{},{},redis://127.0.0.1:1", proxy.url(), new.url()));
+    let options = LockOptions::new().ttl(secs(5)).max_ttl(secs(5)).node_limit(LIMIT);
+    client.unwrap().lock("k").with_options(options).acquire().unwrap().release().unwrap();
 }
