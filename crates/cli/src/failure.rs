@@ -147,10 +147,12 @@ fn nodes_errors<'a>(error: &'a (dyn Error + 'static)) -> Vec<&'a NodeError> {
 }
 
 /// What to try, in terms of the command's options. Trying again does not help as long as one of the
-/// servers needs a change.
+/// servers needs a change. A time-out comes last, since the other failures may have ended the
+/// request early.
 fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static str> {
     use NodeErrorKind as Kind;
-    let error = errors.min_by_key(|error| error.is_retryable())?;
+    let error =
+        errors.min_by_key(|error| (error.is_retryable(), error.kind() == Kind::TimedOut))?;
     match error.kind() {
         Kind::TimedOut if error.is_store() => Some("try again"),
         Kind::TooFar => Some("use a longer --ttl"),

@@ -59,9 +59,11 @@ fn unconfirmed(doing: &str, errors: &NodeErrors) -> String {
 }
 
 /// What to try, for one of the errors: waiting does not help as long as another one needs a change.
+/// A time-out comes last, since the other failures may have ended the request early.
 fn hint<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
     let hints = errors.into_iter().filter_map(|error| Some((error, error.hint()?)));
-    let first = hints.min_by_key(|(error, _)| error.is_retryable());
+    let first = hints
+        .min_by_key(|(error, _)| (error.is_retryable(), error.kind() == NodeErrorKind::TimedOut));
     first.map_or_else(String::new, |(_, hint)| format!("; {hint}"))
 }
 

@@ -98,6 +98,7 @@ mod tests {
         let [new, denied] = [NodeErrorKind::Restarted, NodeErrorKind::Denied].map(error);
         let advice = |errors: &[&NodeError]| crate::error::hint(errors.iter().copied());
         assert!(advice(&[&new]).contains("wait longer"));
+        assert!(advice(&[&error(NodeErrorKind::TimedOut), &new]).contains("wait longer"));
         assert!(advice(&[&new, &denied]).contains("check the user name and password"));
     }
 

@@ -156,3 +156,12 @@ fn nobody_is_told_to_wait_for_a_server_that_never_votes() {
     let ran = ran.code(69).stdout("");
     ran.mentions(&["does not vote yet", "has no vote of its own", "list each server once"]);
 }
+
+#[test]
+fn the_advice_is_not_about_a_server_whose_answer_would_change_nothing() {
+    let (servers, urls, _) = servers();
+    servers[2].kill();
+    let _frozen = servers[0].freeze_process();
+    let run = Tenure::new().env("TENURE_SERVERS", &urls).args(["-n", &key()]);
+    run.sh("echo ran").run().code(69).mentions(&["try again later: it will vote then"]);
+}
