@@ -42,11 +42,10 @@ const MIN_VALIDITY: Duration = secs(1);
 /// expires with its TTL.
 const MAX_PAUSE: Duration = TTL.saturating_mul(2).saturating_add(MAX_TROUBLE);
 
-/// The longest wait, if all other callers at the lock come first, each after such a pause.
-const MAX_WAIT: Duration = MAX_PAUSE.saturating_mul(OTHERS);
-
-/// Half of the callers of all processes use each lock.
-const OTHERS: u32 = 7;
+/// Several nodes keep no order, so only chance limits a wait. A lock changes hands in bursts
+/// between long holds, about twelve a minute, and a process misses half of them by its own faults.
+/// So a wait of one minute is to be expected in a soak, but one of three minutes is not.
+const MAX_WAIT: Duration = secs(180);
 
 #[test]
 fn with_random_faults_at_two_of_five_nodes_holds_never_overlap() {
@@ -61,7 +60,6 @@ fn with_random_faults_at_two_of_five_nodes_holds_never_overlap() {
     let holds = history.holds();
     let what = format!("{holds} holds, {} given up, {:?}", history.given_up(), arena.counts);
     figure(&format!("chaos: {what}; longest wait"), history.longest_wait(), MAX_WAIT);
-    figure("chaos: longest pause of a lock", history.longest_pause(), MAX_PAUSE);
     // The rest is for a machine that is too busy to report it at once.
     history.nobody_came_too_late(MIN_VALIDITY / 2);
     assert!(holds > 20, "too few holds");
@@ -75,6 +73,7 @@ fn with_random_faults_at_two_of_five_nodes_holds_never_overlap() {
         assert!(guard.fencing_token().get() > history.last_number(lock), "{lock}");
         guard.release().unwrap();
     }
+    figure("chaos: longest pause of a lock", history.longest_pause(), MAX_PAUSE);
 }
 
 /// The last number of each lock and the tombstones, which all expire, and the server's marker,
