@@ -11,6 +11,8 @@ mod places;
 mod polling;
 mod serving;
 
+use std::{sync::Mutex, thread};
+
 use proptest::test_runner::Config;
 use tenure_core::script;
 use tenure_testkit::ServerKind;
@@ -23,24 +25,38 @@ struct Mutant(&'static str, &'static [&'static str], &'static str, &'static str)
 
 #[test]
 fn every_broken_script_is_caught() {
-    let mut node = Node::start(ServerKind::Valkey91);
-    let mut survivors = Vec::new();
-    for Mutant(fault, scripts, sound, broken) in mutants() {
-        node.load(|script| {
-            if !scripts.contains(&script.name) {
-                return script.text.to_owned();
+    let untried = Mutex::new(mutants());
+    let next = || untried.lock().unwrap().next();
+    let survivors = || {
+        let mut node = Node::start(ServerKind::Valkey91);
+        let mut survivors = Vec::new();
+        while let Some(mutant @ Mutant(fault, ..)) = next() {
+            match caught_by(mutant, &mut node) {
+                Some(sequence) => println!("caught by sequence {sequence:4}: {fault}"),
+                None => survivors.push(fault),
             }
-            script.text.replace(sound, broken)
-        });
-        // The size of a counterexample does not matter here.
-        let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
-        let tried = try_sequences(&mut node, seeded(SEED, config));
-        match tried.difference {
-            Some(_) => println!("caught by sequence {:4}: {fault}", tried.sequences),
-            None => survivors.push(fault),
         }
-    }
+        survivors
+    };
+    let survivors: Vec<_> = thread::scope(|scope| {
+        let workers = [(); WORKERS].map(|()| scope.spawn(survivors));
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
     assert!(survivors.is_empty(), "not caught by {SEQUENCES} sequences: {survivors:#?}");
+}
+
+/// The number of the first sequence that shows a difference.
+fn caught_by(Mutant(_, scripts, sound, broken): &Mutant, node: &mut Node) -> Option<usize> {
+    node.load(|script| {
+        if !scripts.contains(&script.name) {
+            return script.text.to_owned();
+        }
+        script.text.replace(sound, broken)
+    });
+    // The size of a counterexample does not matter here.
+    let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
+    let tried = try_sequences(node, seeded(SEED, config));
+    tried.difference.map(|_| tried.sequences)
 }
 
 /// A mutant whose original text is missing would prove nothing.
@@ -77,6 +93,9 @@ fn mutants() -> impl Iterator<Item = &'static Mutant> {
         .chain(bodies)
         .chain(marker::MUTANTS)
 }
+
+/// Each has its own server, and spends much of its time waiting for it.
+const WORKERS: usize = 4;
 
 /// Uses other sequences than the property itself, and as many as that tries on all kinds.
 const SEED: u8 = 77;
