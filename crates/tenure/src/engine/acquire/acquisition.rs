@@ -3,10 +3,11 @@
 use std::{pin::Pin, rc::Rc, time::Duration};
 
 use tenure_core::{
-    FencingToken, GrantProof, Held, LeaseState, NodeId, Op, Reply, Timestamp, Ttl, Waiting, wire,
+    FencingToken, GrantProof, Held, LeaseState, NodeId, Op, Reply, Timestamp, Ttl, Vote, Waiting,
+    wire,
 };
 
-use super::{attempt_result::AttemptResult, quorum_round::QuorumRound};
+use super::{attempt_result::AttemptResult, quorum_round::QuorumRound, vote::read_vote};
 use crate::{
     clock,
     engine::{
@@ -119,38 +120,36 @@ impl<'a> Acquisition<'a> {
         let answer = self.call(waiting, limit.span).await;
         let (now, nodes) = (clock::now(), &self.parts.nodes);
         let latest = settings.ttl.latest_grant(self.sent, min_validity.unwrap_or_default());
-        let error = |kind| nodes.error(NodeId(0), kind).maybe_applied();
-        let failed = |error| {
-            let failed = vec![limit.explain(error)];
+        let late = || nodes.error(NodeId(0), NodeErrorKind::TimedOut).maybe_applied();
+        let failed = |error: Option<NodeError>| {
+            let failed = error.into_iter().map(|error| limit.explain(error)).collect();
             AttemptResult::Indeterminate(NoQuorum::new(0, 1, failed), None)
         };
+        // The first four replies are no votes.
         let result = match answer {
-            Ok(Reply::Granted(number)) if now < latest => {
-                let hold = NodeHold::granted(self.waiter.residue_as_holder(), now);
-                self.holds = vec![if is_resumed { hold.resumed() } else { hold }];
-                AttemptResult::Acquired(number)
-            }
-            // A grant that arrives too late is undone like an unknown one.
-            Ok(Reply::Granted(_)) => {
-                failed(limits::too_late(error(NodeErrorKind::TimedOut), *min_validity))
-            }
-            Ok(Reply::Held(held)) if how.refuses(&held.holder) => {
-                AttemptResult::NotALock(held.holder)
-            }
-            Ok(Reply::Held(held)) => AttemptResult::Held(held),
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
                 self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
                 return AttemptResult::Queued { held, ticket, position };
             }
             Ok(Reply::More) if now < patience => return AttemptResult::Again,
             Ok(Reply::More) => {
-                let why = "it is still removing dead waiters from the queue";
-                failed(error(NodeErrorKind::TimedOut).with_source(why))
+                failed(Some(late().with_source("it is still removing dead waiters from the queue")))
             }
             Ok(Reply::Free) => AttemptResult::Free,
-            Ok(Reply::Faulty(fault)) => failed(nodes.of_fault(NodeId(0), fault, key)),
-            Ok(_) => failed(error(NodeErrorKind::Protocol)),
-            Err(error) => failed(error),
+            answer => match read_vote(nodes, NodeId(0), key, answer) {
+                (Vote::Granted(number), _) if now < latest => {
+                    let hold = NodeHold::granted(self.waiter.residue_as_holder(), now);
+                    self.holds = vec![if is_resumed { hold.resumed() } else { hold }];
+                    AttemptResult::Acquired(number)
+                }
+                // A grant that arrives too late is undone like an unknown one.
+                (Vote::Granted(_), _) => failed(Some(limits::too_late(late(), *min_validity))),
+                (Vote::Refused { held, .. }, _) if how.refuses(&held.holder) => {
+                    AttemptResult::NotALock(held.holder)
+                }
+                (Vote::Refused { held, .. }, _) => AttemptResult::Held(held),
+                (Vote::Unknown, error) => failed(error),
+            },
         };
         let is_unsure = matches!(&result, AttemptResult::Indeterminate(none, _)
             if none.failed.iter().any(NodeError::may_be_applied));

@@ -5,6 +5,7 @@ mod attempt_result;
 mod node_request;
 mod quorum_round;
 mod resume;
+mod vote;
 
 use std::rc::Rc;
 

@@ -3,14 +3,15 @@
 use std::rc::Rc;
 
 use tenure_core::{
-    Attempt, Confirmation, FenceFault, FencingToken, Held, LockKey, NodeId, NodeState, Op, Outcome,
-    Reply, Timestamp, Token, Vote,
+    Attempt, Confirmation, FenceFault, FencingToken, Held, NodeId, NodeState, Op, Outcome, Reply,
+    Timestamp, Token, Vote,
 };
 use tokio::sync::mpsc;
 
 use super::{
     attempt_result::AttemptResult,
     node_request::{NodeRequest, NodeResponse},
+    vote::read_vote,
 };
 use crate::{
     clock::{self, Timers},
@@ -282,27 +283,5 @@ impl<'a> QuorumRound<'a> {
                 }
             }
         });
-    }
-}
-
-/// The vote in a node's answer to an attempt, and the node's error if there is one.
-fn read_vote(
-    nodes: &Nodes,
-    id: NodeId,
-    key: &LockKey,
-    answer: Result<Reply, NodeError>,
-) -> (Vote, Option<NodeError>) {
-    let (reply, last_number, trouble) = match answer {
-        Ok(Reply::Voted { reply, last_number, wall_us }) => {
-            (*reply, last_number, nodes.number_trouble(id, last_number, wall_us))
-        }
-        Ok(reply) => (reply, None, None),
-        Err(error) => return (Vote::Unknown, Some(error)),
-    };
-    match reply {
-        Reply::Granted(number) => (Vote::Granted(number), trouble),
-        Reply::Held(held) => (Vote::Refused { held, last_number }, trouble),
-        Reply::Faulty(fault) => (Vote::Unknown, Some(nodes.of_fault(id, fault, key))),
-        _ => (Vote::Unknown, Some(nodes.error(id, NodeErrorKind::Protocol).maybe_applied())),
     }
 }
