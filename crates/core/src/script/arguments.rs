@@ -27,7 +27,12 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         // Some proxies accept no script without a key.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),
         Op::Renew(leases) => {
-            leases.iter().for_each(|RenewRequest { key, .. }| add(&[key.into(), Fence(key)]));
+            for RenewRequest { key, keeps_number, .. } in leases {
+                add(&[key.into()]);
+                if *keeps_number {
+                    add(&[Fence(key)]);
+                }
+            }
         }
         Op::Poll(polls) => polls.iter().for_each(|Poll { key, .. }| add(&[key.into(), Queue(key)])),
         Op::Checked { op, .. } => {
@@ -71,9 +76,12 @@ pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
         }
         Op::ReadRecord { .. } | Op::Clock => {}
         Op::Renew(leases) => {
-            for RenewRequest { token, ttl, keeps_number, .. } in leases {
-                let fence_ttl = keeps_number.then(|| Number(fence_ttl(*ttl)));
-                add(&[token.into(), ttl.into(), fence_ttl.into()]);
+            let shared = |lease: &RenewRequest| (lease.ttl, lease.keeps_number);
+            for group in leases.chunk_by(|one, other| shared(one) == shared(other)) {
+                let Some((ttl, keeps_number)) = group.first().map(shared) else { continue };
+                let fence_ttl = keeps_number.then(|| Number(fence_ttl(ttl)));
+                add(&[Number(group.len() as u64), (&ttl).into(), fence_ttl.into()]);
+                group.iter().for_each(|RenewRequest { token, .. }| add(&[token.into()]));
             }
         }
         Op::Poll(polls) => {

@@ -74,27 +74,27 @@ both! {
 }
 both! {
     CONFIRM, CHECKED_CONFIRM, "confirm",
-    "2f79727a7f1153ec38a24c7b405049a886af5cdc",
-    "74140c41e6c5f49cba0b00ecfd36cbf4a20ed834",
+    "59f5fe259b6b4018a78f23d560c0b6289ecc5189",
+    "9e83f6c19649ea8b04ca77a266518c4230c6ba64",
     "lib/values" "lib/time" "lib/numbers" "lib/ahead" "lib/primary" "confirm"
 }
 both! {
     RENEW, CHECKED_RENEW, "renew",
-    "a679b8c1484bc720235f61444187fc39c337d573",
-    "bc3dc89f4ba5cfeea9213aaf9d509884219ace55",
+    "48076e114c97ccd1b34d6c820fe6832621f8fd96",
+    "2963c4ce51649ce958e5b2ff58c42b51d058d358",
     "lib/values" "lib/time" "lib/raise" "lib/primary" "renew"
 }
 both! {
     RESUME, CHECKED_RESUME, "resume",
-    "8959dcc2f12b0756e541de9c5a72ddba7b40d47e",
-    "10972030357d200968392e9218c7427503623927",
+    "26311b763dfd2c67190263c79146d3ce8c7cd2be",
+    "cb4811a833d99a1b782af1506a72e47cbd0d82a8",
     "lib/values" "lib/time" "lib/numbers" "lib/raise" "lib/keep" "lib/primary" "lib/rights"
     "resume"
 }
 both! {
     STEAL, CHECKED_STEAL, "steal",
-    "4427737bc7892754be298b9a2179d20263d3f4ec",
-    "1bd4ccd4528f5e7a86e9ec31c7e8c8735daee4b1",
+    "d35b26367df1fbf950309f7c20b17b78c376cde0",
+    "d6caeb091dadd315b18b53d0fcab23ce2ee551fd",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/rights" "steal"
 }
@@ -105,12 +105,12 @@ both! {
     "lib/time" "clock"
 }
 pub(super) static RELEASE: Script = script! {
-    "release", "64f452182c6010bda3aa77be15ed11fd7760d052",
+    "release", "f13c233c0c910adf745f49cf31fb7a3999ae94f8",
     "release" "lib/notify" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
     "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static FORCE_RELEASE: Script = script! {
-    "force_release", "5c3d16b3bd947b741eaf37ba4c9926c92f0b0148",
+    "force_release", "5853f4c3eeedf01e0bfde1a594c7a61d7fcd3371",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/notify" "lib/serve" "force_release"
 };
@@ -119,15 +119,15 @@ pub(super) static INSPECT: Script = script! {
     "lib/values" "lib/time" "lib/numbers" "lib/queue" "inspect"
 };
 pub(super) static POLL: Script = script! {
-    "poll", "79067dfe62c80e2c22582ca2b7c21012511a2f15",
+    "poll", "3a6bbf3fbf3cd28f4fdccb4262f283b3dd822c5f",
     "lib/values" "lib/queue" "lib/primary" "poll"
 };
 pub(super) static READ_RECORD: Script = script! {
-    "read_record", "5d3768e09d6d6c0648bb22db034a22bac5840023",
+    "read_record", "6118e286874d45f622088149f92664c355f07804",
     "lib/time" "lib/primary" "read_record"
 };
 pub(super) static WRITE_RECORD: Script = script! {
-    "write_record", "def222a94e5e08259dddb37c3e7107377584f729",
+    "write_record", "8217b254c6fe12189c6ecf0738b4ebc5c35c8cac",
     "lib/values" "lib/primary" "write_record"
 };
 
@@ -141,12 +141,12 @@ both! {
     "acquire_queue"
 }
 pub(super) static MUTE_RELEASE: Script = script! {
-    "mute release", "26313f05ea73540a21ce3deb4c38653922ce6b98",
+    "mute release", "b97a59ad3421ec74c0037c6c9eac32bc9073f2db",
     "release" "lib/no_messages" "release_voted" "lib/values" "lib/time" "lib/numbers" "lib/ahead"
     "lib/primary" "lib/queue" "lib/serve" "release_queue"
 };
 pub(super) static MUTE_FORCE_RELEASE: Script = script! {
-    "mute force_release", "88f529632ba6c71dc41a85ff00aa476d48407c20",
+    "mute force_release", "417f5ec878bd80a1248707a7aa2b3396abf3e443",
     "lib/values" "lib/time" "lib/numbers" "lib/given_up" "lib/foreign" "lib/primary"
     "lib/queue" "lib/no_messages" "lib/serve" "force_release"
 };

@@ -79,17 +79,7 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         }
         "inspect" => Op::Inspect { key: key(), allow_stale: args[1] == b"1" },
         "clock" => Op::Clock,
-        "renew" => Op::Renew(
-            keys.chunks(2)
-                .zip(args.chunks(3))
-                .map(|(keys, args)| RenewRequest {
-                    key: self::key(&keys[0]),
-                    token: token(&args[0]),
-                    ttl: ttl(number(&args[1])),
-                    keeps_number: !args[2].is_empty(),
-                })
-                .collect(),
-        ),
+        "renew" => Op::Renew(renewals(keys, args)),
         "poll" => Op::Poll(
             keys.chunks(2)
                 .zip(args.chunks(2))
@@ -102,6 +92,24 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         ),
         name => unreachable!("no scenario runs the script {name}"),
     }
+}
+
+/// Each group of leases begins with three arguments: its size, its TTL, and that of the fence keys.
+fn renewals(keys: &[Vec<u8>], args: &[Vec<u8>]) -> Vec<RenewRequest> {
+    let (mut leases, mut keys, mut args) = (Vec::new(), keys.iter(), args);
+    while let [size, ms, fence_ttl, rest @ ..] = args {
+        let (ttl, keeps_number) = (ttl(number(ms)), !fence_ttl.is_empty());
+        let (tokens, later) = rest.split_at(usize::try_from(number(size)).expect("a size"));
+        for text in tokens {
+            let key = key(keys.next().expect("a key for each token"));
+            if keeps_number {
+                keys.next();
+            }
+            leases.push(RenewRequest { key, token: token(text), ttl, keeps_number });
+        }
+        args = later;
+    }
+    leases
 }
 
 /// The fence key outlives the lease by a day.

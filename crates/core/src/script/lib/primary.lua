@@ -8,7 +8,7 @@ end
 
 -- The server's refusal if it is not a primary, else false. A replica runs a script that writes
 -- nothing without an error, but it must not report a lock as free. So the script attempts a write
--- that changes nothing, at one of our derived keys.
+-- that changes nothing, at one of the lock's keys.
 local function not_primary(key)
   return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
 end

@@ -31,7 +31,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
                 ttl: super::ttl(600),
                 keeps_number: true,
             };
-            let op = Op::Renew(vec![good.clone(), good]);
+            let op = Op::Renew(vec![RenewRequest { ttl: super::ttl(10), ..good.clone() }, good]);
             let command = with_ttl(&node, &op, ttl);
             let reply = node.cmd(&command);
             let Ok(Reply::Renewed(answers)) = crate::node::read(&op, 1, reply) else {
@@ -218,6 +218,6 @@ fn confirm() -> Op {
 fn with_ttl(node: &Node, op: &Op, ttl: &str) -> Vec<Vec<u8>> {
     let mut command = node.command(&Call::new(op, 1));
     let token = command.iter().position(|word| word == ours().as_bytes()).unwrap();
-    command[token + 1] = ttl.into();
+    command[if matches!(op, Op::Renew(_)) { token - 2 } else { token + 1 }] = ttl.into();
     command
 }

@@ -310,7 +310,7 @@ impl Renewals {
     }
 }
 
-/// With two keys per lease, one script touches 256 keys and blocks a server for about 0.4 ms.
+/// One such script blocks a server for about 0.4 ms.
 const MAX_IN_A_BATCH: usize = 128;
 
 const MAX_OPEN_ROUNDS: usize = 16;
