@@ -6,7 +6,6 @@ use tokio::sync::Notify;
 
 use super::{
     command::Command,
-    count::OpenCount,
     inbox::WeakInbox,
     lease::Leases,
     tasks::{Reaper, Renewals},
@@ -26,8 +25,6 @@ pub(super) struct Parts {
     pub(super) poller: Rc<QueuePoller>,
     /// Where a dropped guard sends its release.
     pub(super) inbox: WeakInbox<Command>,
-    /// Acquisitions in progress.
-    pub(super) acquiring: OpenCount,
     /// Notified when the client is being closed, so that acquisitions undo themselves.
     pub(super) closing: Notify,
 }
@@ -44,9 +41,7 @@ impl Parts {
         let reaper = Rc::new(Reaper::new(&nodes, &timers, status));
         let renewals = Rc::new(Renewals::new(&nodes, &timers, &leases));
         let poller = Rc::new(QueuePoller::new(&nodes, &timers));
-        let (acquiring, closing) = (OpenCount::default(), Notify::new());
-        let parts =
-            Self { nodes, timers, leases, reaper, renewals, poller, inbox, acquiring, closing };
-        Ok(Rc::new(parts))
+        let closing = Notify::new();
+        Ok(Rc::new(Self { nodes, timers, leases, reaper, renewals, poller, inbox, closing }))
     }
 }

@@ -29,6 +29,8 @@ use crate::{
 pub(in crate::engine) struct QueuePoller {
     nodes: Rc<Nodes>,
     timers: Rc<Timers>,
+    /// This client's acquisitions in progress, parked or not.
+    pub(in crate::engine) acquiring: OpenCount,
     parked: RefCell<HashMap<u64, Parked>>,
     /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
     /// it.
@@ -118,6 +120,7 @@ impl QueuePoller {
         Self {
             nodes: Rc::clone(nodes),
             timers: Rc::clone(timers),
+            acquiring: OpenCount::default(),
             parked: RefCell::default(),
             due: DueTimes::new(),
             calls: OpenCount::default(),
@@ -191,10 +194,11 @@ impl QueuePoller {
         Registration { poller: self, id }
     }
 
-    /// When to wake up: when the first poll is due. With several parked waiters, also often enough
-    /// to notice that this process was stopped. A single waiter that was skipped gets a message.
+    /// When to wake up: when the first poll is due. With several acquisitions, also often enough to
+    /// notice that this process was stopped. Only the first of them gets a message if they are
+    /// skipped, and that one need not be parked.
     fn next(&self, now: Timestamp) -> Timestamp {
-        let longest = if self.parked.borrow().len() > 1 { MAX_SLEEP } else { Duration::MAX };
+        let longest = if self.acquiring.get() > 1 { MAX_SLEEP } else { Duration::MAX };
         self.due.first().min(now + longest)
     }
 
@@ -324,7 +328,7 @@ const GO_ALONG: u32 = 16;
 /// No poll joins others earlier than this. One request per second is cheap enough.
 const MAX_AHEAD: Duration = Duration::from_secs(1);
 
-/// The longest sleep while several waiters are parked.
+/// The longest sleep while several acquisitions are in progress.
 const MAX_SLEEP: Duration = Duration::from_millis(500);
 
 /// If a sleep takes this much longer than planned, the process was stopped. This detects every stop
