@@ -60,3 +60,26 @@ fn all_waiters_of_a_stopped_process_get_the_lock_soon_after_it_continues() {
         assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
     }
 }
+
+/// Two tasks of a process take turns, so that only one of them is parked at a time. When the
+/// process is stopped, the other one is a successor watch.
+#[test]
+fn a_stop_is_noticed_if_only_one_of_several_waiters_is_parked() {
+    for seed in 0..500 {
+        let hold = |pause_ms, hold_ms| PlannedHold { pause_ms, hold_ms, ..PlannedHold::BRIEF };
+        let client = |tasks, holds| ClientPlan { drift_ppm: 0, tasks, holds };
+        let mut clients = vec![client(2, vec![hold(30, 20), hold(1, 20)])];
+        let others = [hold(1, 230 + seed % 40), hold(100, 320), hold(350, 5)];
+        clients.extend(others.map(|hold| client(1, vec![hold])));
+        let kind = PlannedFaultKind::Pause { client: 0, ms: 1_700 };
+        let scenario = Scenario {
+            servers: 1,
+            clients,
+            faults: vec![PlannedFault { at_ms: 330, kind }],
+            end_ms: 3_000,
+            ..stopped_at_a_grant(seed)
+        };
+        let run = run_engine(&scenario, true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+}
