@@ -43,25 +43,29 @@ pub(crate) fn outlives_a_busy_machine(nodes: &[Server], ttls: usize) {
             std::hint::spin_loop();
         }
     };
-    let held = TTL * u32::try_from(ttls).unwrap();
-    for node in nodes {
-        node.cmd(&["CONFIG", "RESETSTAT"]);
-    }
+    let began = Instant::now();
+    let monitors: Vec<_> = nodes.iter().map(Server::monitor).collect();
     thread::scope(|scope| {
         scope.spawn(spin);
         scope.spawn(spin);
         let _over = raised_at_the_end(&over);
-        thread::sleep(held);
+        thread::sleep(TTL * u32::try_from(ttls).unwrap());
     });
     assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
+    let sent: Vec<_> = monitors.into_iter().map(|monitor| monitor.stop()).collect();
+    let held = began.elapsed();
     // One more for a renewal that got no reply in time and was repeated. With several servers, each
     // request also asks for the clock.
     let scripts = if nodes.len() > 1 { 2 } else { 1 };
     let most = scripts * (held.as_millis() * 11 / 10 * 3 / TTL.as_millis() + 2);
-    for node in nodes {
-        let ran = servers::scripts(node);
-        assert!(u128::try_from(ran).unwrap() <= most, "{ran} scripts, and {most} would be enough");
-        assert!(ran > 0, "none was counted");
+    // Earlier attempts may have timed out, and a slow server gets them and their undos late. Their
+    // tokens have the same label.
+    let token = guard.token().as_str();
+    let is_earlier = |line: &str| line.contains(&token[32..]) && !line.contains(token);
+    for mut ran in sent {
+        ran.retain(|line| line.contains("\"EVAL") && !is_earlier(line));
+        assert!(ran.len() as u128 <= most, "{most} scripts would be enough: {ran:#?}");
+        assert!(!ran.is_empty(), "none was counted");
     }
     guard.release().unwrap();
 }
