@@ -36,10 +36,11 @@ impl Arrivals {
         let shown = place.as_ref().and_then(|place| place.ticket);
         let given = if let Reply::Queued { ticket, .. } = reply { Some(*ticket) } else { None };
         let ticket = |ticket| self.tickets.get(&(key.clone(), ticket)).copied();
-        // A repeated request of a holder is no arrival.
-        let held = || self.order_of(token.as_bytes()).filter(|_| given.is_none());
-        let order = shown.and_then(ticket).or_else(|| given.and_then(ticket)).or_else(held);
-        let order = order.unwrap_or(self.requests);
+        // A repeated request of a holder is no arrival, nor that of a waiter that kept its place.
+        // A ticket alone shows nothing: an empty queue may give it again within a microsecond.
+        let is_repeated = |order: &usize| given.is_none_or(|given| ticket(given) == Some(*order));
+        let repeated = self.order_of(token.as_bytes()).filter(is_repeated);
+        let order = shown.and_then(ticket).or(repeated).unwrap_or(self.requests);
         self.tokens.insert(token.as_bytes().to_vec(), order);
         if let Some(ticket) = given {
             self.tickets.insert((key.clone(), ticket), order);
