@@ -22,8 +22,7 @@ pub(super) struct DueTimes<I> {
 
 impl<I: Copy + Ord> DueTimes<I> {
     pub(super) fn new() -> Self {
-        let (due, sleeping_until) = (RefCell::default(), Cell::default());
-        Self { due, sleeping_until, sooner: Notify::new() }
+        Self { due: RefCell::default(), sleeping_until: Cell::default(), sooner: Notify::new() }
     }
 
     /// Adds a due time; [`Timestamp::MAX`] means never.

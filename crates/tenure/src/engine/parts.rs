@@ -6,6 +6,7 @@ use tokio::sync::Notify;
 
 use super::{
     command::Command,
+    count::OpenCount,
     inbox::WeakInbox,
     lease::Leases,
     tasks::{Reaper, Renewals},
@@ -25,6 +26,8 @@ pub(super) struct Parts {
     pub(super) poller: Rc<QueuePoller>,
     /// Where a dropped guard sends its release.
     pub(super) inbox: WeakInbox<Command>,
+    /// Acquisitions in progress.
+    pub(super) acquiring: Rc<OpenCount>,
     /// Notified when the client is being closed, so that acquisitions undo themselves.
     pub(super) closing: Notify,
 }
@@ -40,8 +43,10 @@ impl Parts {
         let leases = Rc::new(Leases::new(status));
         let reaper = Rc::new(Reaper::new(&nodes, &timers, status));
         let renewals = Rc::new(Renewals::new(&nodes, &timers, &leases));
-        let poller = Rc::new(QueuePoller::new(&nodes, &timers));
-        let closing = Notify::new();
-        Ok(Rc::new(Self { nodes, timers, leases, reaper, renewals, poller, inbox, closing }))
+        let (acquiring, closing) = (Rc::default(), Notify::new());
+        let poller = Rc::new(QueuePoller::new(&nodes, &timers, &acquiring));
+        let parts =
+            Self { nodes, timers, leases, reaper, renewals, poller, inbox, acquiring, closing };
+        Ok(Rc::new(parts))
     }
 }

@@ -38,7 +38,7 @@ impl Parts {
                         while let Some(command) = commands.try_recv() {
                             self.handle(command);
                         }
-                        self.poller.acquiring.get() == 0 && self.is_written()
+                        self.acquiring.get() == 0 && self.is_written()
                     };
                     return self.flush(is_done).await;
                 }

@@ -42,18 +42,18 @@ impl EngineStatus {
         self.process.is_current()
     }
 
+    /// Counts a release from now on.
+    pub(super) fn open_release(&self) -> OpenRelease {
+        OpenRelease(Arc::clone(&self.open))
+    }
+
     /// Whether a release may still have to be written.
     pub(super) fn has_open_releases(&self) -> bool {
         Arc::strong_count(&self.open) > 1
     }
 }
 
-/// A release that is not answered yet, from the moment it is requested.
+/// A release that is not answered yet, from the moment it is requested. Unlike the engine's other
+/// counts, this one takes no lock, since a forked child may drop it.
 #[derive(Debug)]
 pub(crate) struct OpenRelease(#[expect(dead_code, reason = "its existence counts")] Arc<()>);
-
-impl OpenRelease {
-    pub(super) fn begin(status: &Arc<EngineStatus>) -> Self {
-        Self(Arc::clone(&status.open))
-    }
-}

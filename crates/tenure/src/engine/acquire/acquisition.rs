@@ -125,7 +125,7 @@ impl<'a> Acquisition<'a> {
             let failed = error.into_iter().map(|error| limit.explain(error)).collect();
             AttemptResult::Indeterminate(NoQuorum::new(0, 1, failed), None)
         };
-        // The first four replies are no votes.
+        // `Queued`, `More` and `Free` are not votes.
         let result = match answer {
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
                 self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));

@@ -29,7 +29,7 @@ use crate::{
 impl Parts {
     /// Ends all acquisitions, which then undo themselves. Their callers get `EngineStopped`.
     pub(super) async fn end_acquisitions(&self) {
-        while self.poller.acquiring.get() > 0 {
+        while self.acquiring.get() > 0 {
             // Repeated, since a task that has not run yet does not listen.
             self.closing.notify_waiters();
             tokio::task::yield_now().await;
@@ -42,7 +42,7 @@ impl Parts {
         request: Box<AcquireRequest>,
         reply: AcquireReply,
     ) {
-        let acquiring = self.poller.acquiring.begin();
+        let acquiring = self.acquiring.begin();
         // Boxed, since a task reserves room for its future twice, and there may be many waiters.
         task::spawn(Box::pin(Rc::clone(self).acquire(request, reply, acquiring)));
     }

@@ -205,7 +205,7 @@ impl LeaseCell {
 
     /// Counts a release of this lease from now on.
     pub(crate) fn open_release(&self) -> OpenRelease {
-        OpenRelease::begin(&self.status)
+        self.status.open_release()
     }
 
     /// Whether this process acquired the lease, and is not a forked child.

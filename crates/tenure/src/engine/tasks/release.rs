@@ -90,7 +90,7 @@ impl Reaper {
     }
 
     fn begin_job(&self, is_vacant: bool) -> Job {
-        (self.jobs.begin(), (!is_vacant).then(|| OpenRelease::begin(&self.status)))
+        (self.jobs.begin(), (!is_vacant).then(|| self.status.open_release()))
     }
 
     /// Undoes an attempt that failed, was cancelled, or has an unknown outcome.

@@ -30,7 +30,7 @@ pub(in crate::engine) struct QueuePoller {
     nodes: Rc<Nodes>,
     timers: Rc<Timers>,
     /// This client's acquisitions in progress, parked or not.
-    pub(in crate::engine) acquiring: OpenCount,
+    acquiring: Rc<OpenCount>,
     parked: RefCell<HashMap<u64, Parked>>,
     /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
     /// it.
@@ -116,11 +116,15 @@ impl Drop for Registration<'_> {
 }
 
 impl QueuePoller {
-    pub(in crate::engine) fn new(nodes: &Rc<Nodes>, timers: &Rc<Timers>) -> Self {
+    pub(in crate::engine) fn new(
+        nodes: &Rc<Nodes>,
+        timers: &Rc<Timers>,
+        acquiring: &Rc<OpenCount>,
+    ) -> Self {
         Self {
             nodes: Rc::clone(nodes),
             timers: Rc::clone(timers),
-            acquiring: OpenCount::default(),
+            acquiring: Rc::clone(acquiring),
             parked: RefCell::default(),
             due: DueTimes::new(),
             calls: OpenCount::default(),
