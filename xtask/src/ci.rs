@@ -36,8 +36,10 @@ fn run_steps(steps: &[(&'static str, CiStep)], args: &[String]) -> Result<(), Co
 
 type CiStep = fn(&[String]) -> Result<(), CommandFailure>;
 
+/// The steps that compile nothing come first, so that their faults show within seconds.
 const STEPS: [(&str, CiStep); 9] = [
     ("fmt", |_| run_command(&mut cargo(&["fmt", "--all", "--", "--check"]))),
+    ("tidy", |_| tidy::run()),
     ("clippy", |_| clippy(&["--workspace", "--all-features"])),
     // The library and the command without features.
     ("plain", |_| clippy(&["-p", "tenure", "-p", "tenure-cli", "--no-default-features"])),
@@ -46,7 +48,6 @@ const STEPS: [(&str, CiStep); 9] = [
             ["doc", "--workspace", "--all-features", "--no-deps", "--document-private-items"];
         run_command(cargo(&args).env("RUSTDOCFLAGS", "-Dwarnings"))
     }),
-    ("tidy", |_| tidy::run()),
     ("deny", |_| dependencies::deny()),
     ("oldest", |_| dependencies::oldest_rust()),
     ("fuzz", |_| fuzz::run_for(fuzz::MINUTE, 1, "")),
