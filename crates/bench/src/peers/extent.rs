@@ -16,13 +16,13 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about 25 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about 35 minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
             BenchRow::Pairs => (15, 1_000),
             BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (25, 300),
-            BenchRow::HotKey => (3, 8_000),
+            BenchRow::HotKey | BenchRow::Crowd => (3, 8_000),
             BenchRow::Leases => (3, 12_000),
             BenchRow::Crash => (5, 0),
         };
@@ -35,7 +35,7 @@ impl Extent {
         let (rounds, millis) = match row {
             BenchRow::Pairs => (7, 300),
             BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (9, 100),
-            BenchRow::HotKey => (1, 1_000),
+            BenchRow::HotKey | BenchRow::Crowd => (1, 1_000),
             BenchRow::Leases => (1, 3_000),
             BenchRow::Crash => (1, 0),
         };

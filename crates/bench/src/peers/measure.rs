@@ -61,7 +61,7 @@ impl Entrant {
         extent: Extent,
     ) -> Result<Self, Trouble> {
         let count = match row {
-            BenchRow::HotKey => HOT_PROCESSES,
+            BenchRow::HotKey | BenchRow::Crowd => HOT_PROCESSES,
             // Their programs hold locks or crash, so each round starts others.
             BenchRow::Leases | BenchRow::Crash => 0,
             _ => 1,
@@ -88,7 +88,7 @@ impl Entrant {
                 let workers = self.turn(row, extent.time)?;
                 Ok(vec![median(workers.into_iter().flatten().map(|(wait, rest)| wait + rest))])
             }
-            BenchRow::HotKey => self.hot_key(servers, extent),
+            BenchRow::HotKey | BenchRow::Crowd => self.hot_key(row, servers, extent),
             BenchRow::Leases => self.leases(servers, extent),
             BenchRow::Crash => {
                 let [mut holder, mut waiter] =
@@ -105,11 +105,15 @@ impl Entrant {
         let key = new_key();
         let (keys, workers, hold) = match row {
             BenchRow::Pairs => (format!("{key}-#"), TASKS, 0),
-            BenchRow::HotKey => (key, HOT_WORKERS / HOT_PROCESSES, HOT_HOLD_MS),
+            BenchRow::HotKey => (key, HOT_WORKERS, HOT_HOLD_MS),
+            BenchRow::Crowd => (key, CROWD_WORKERS, HOT_HOLD_MS),
             _ => (key, 1, 0),
         };
-        let order = format!("loop {keys} - {workers} {hold} {}", time.as_millis());
-        self.programs.iter_mut().try_for_each(|program| program.order(&order))?;
+        let programs = self.programs.len();
+        for (index, program) in self.programs.iter_mut().enumerate() {
+            let share = (index..workers).step_by(programs).len();
+            program.order(&format!("loop {keys} - {share} {hold} {}", time.as_millis()))?;
+        }
         let mut all = Vec::new();
         for program in &self.programs {
             for holds in program.holds(time + PATIENCE)? {
@@ -121,9 +125,14 @@ impl Entrant {
         Ok(all)
     }
 
-    fn hot_key(&mut self, servers: &[Server], extent: Extent) -> Result<Vec<f64>, Trouble> {
+    fn hot_key(
+        &mut self,
+        row: BenchRow,
+        servers: &[Server],
+        extent: Extent,
+    ) -> Result<Vec<f64>, Trouble> {
         let before = server_time(servers)?;
-        let workers = self.turn(BenchRow::HotKey, extent.time)?;
+        let workers = self.turn(row, extent.time)?;
         let used = server_time(servers)? - before;
         // A wait that ended after the time counts, too: others may have starved the worker.
         let mut waits: Vec<f64> = workers.iter().flatten().map(|(wait, _)| wait / 1e3).collect();
@@ -188,9 +197,10 @@ const SETTLE: Duration = Duration::from_millis(100);
 /// Longer than any worker waits for the lock after the time is over.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-const TASKS: u32 = 256;
+const TASKS: usize = 256;
 
-const HOT_WORKERS: u32 = 16;
+const HOT_WORKERS: usize = 16;
+const CROWD_WORKERS: usize = 50;
 const HOT_PROCESSES: u32 = 4;
 
 /// As long as a short transaction.

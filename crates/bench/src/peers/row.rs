@@ -13,6 +13,8 @@ pub(super) enum BenchRow {
     CycleAnywhere,
     /// Sixteen workers in four processes at one lock.
     HotKey,
+    /// The same with fifty workers.
+    Crowd,
     /// Many leases that are held and renewed.
     Leases,
     /// One task at a free lock on five servers.
@@ -22,11 +24,12 @@ pub(super) enum BenchRow {
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Pairs,
         Self::CycleApart,
         Self::CycleAnywhere,
         Self::HotKey,
+        Self::Crowd,
         Self::Leases,
         Self::FiveServers,
         Self::Crash,
@@ -39,6 +42,7 @@ impl BenchRow {
             Self::CycleApart => "cycle-apart",
             Self::CycleAnywhere => "cycle-anywhere",
             Self::HotKey => "hot-key",
+            Self::Crowd => "crowd",
             Self::Leases => "leases",
             Self::FiveServers => "five-servers",
             Self::Crash => "crash",
@@ -50,7 +54,7 @@ impl BenchRow {
         match self {
             Self::Pairs => &[PAIRS],
             Self::CycleApart | Self::CycleAnywhere | Self::FiveServers => &[CYCLE],
-            Self::HotKey => &HOT_KEY,
+            Self::HotKey | Self::Crowd => &HOT_KEY,
             Self::Leases => &LEASES,
             Self::Crash => &[CRASH],
         }
