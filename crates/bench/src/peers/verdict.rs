@@ -24,7 +24,10 @@ pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
     for (row, before) in ratios(recorded, TENURE).filter(|(row, _)| row.has_control()) {
         let Some((_, ratio)) = ratios(run, TENURE).find(|(of, _)| *of == row) else { continue };
         let better = row.measures().first().map(|first| first.better);
-        let slower = if better == Some(Better::High) { before / ratio } else { ratio / before };
+        let slower = match better {
+            Some(Better::High) => before / ratio,
+            _ => ratio / before.max(CYCLE_ON_A_FAST_HOST),
+        };
         let is_met = slower <= MAX_SLOWER;
         let mark = if is_met { "PASS" } else { "FAIL" };
         let (name, ratio, before) = (row.name(), shown(ratio), shown(before));
@@ -50,6 +53,10 @@ const MAX_CONTROL: f64 = 1.1;
 /// A wide margin, since short runs vary.
 const MAX_SLOWER: f64 = 2.0;
 
+/// The ratio of a cycle on a host that wakes its processors fast. On a slow one, the engine's
+/// polling halves it, so other runs need not reach a lower figure in the file.
+const CYCLE_ON_A_FAST_HOST: f64 = 1.5;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -74,10 +81,14 @@ mod tests {
 
     #[test]
     fn a_run_fails_if_tenure_is_far_behind_the_file() {
-        for (row, worse) in [(BenchRow::Pairs, 0.4), (BenchRow::CycleApart, 2.5)] {
+        for (row, in_file, passes, fails) in [
+            (BenchRow::Pairs, 1.0, 0.6, 0.4),
+            (BenchRow::CycleApart, 2.0, 3.9, 4.1),
+            (BenchRow::CycleApart, 0.8, 2.9, 3.1),
+        ] {
             let run = |ours| run(row, [(TENURE, ours), (BASELINE, 1.0), (CONTROL, 1.0)]);
-            assert_eq!(compare(&run(worse), &run(1.0)), BenchResult::Fail, "{row:?}");
-            assert_eq!(compare(&run(1.0 / worse), &run(1.0)), BenchResult::Pass, "{row:?}");
+            let results = [passes, fails].map(|ours| compare(&run(ours), &run(in_file)));
+            assert_eq!(results, [BenchResult::Pass, BenchResult::Fail], "{row:?}, {in_file}");
         }
     }
 }
