@@ -23,7 +23,7 @@
 //! servers of all kinds on ports, which share that processor. `--judge SIDE` checks the targets for
 //! another side than tenure, to show that they can be missed.
 //!
-//! `peers` compares tenure with the lock libraries of `interop/`, for about 35 minutes. A run of
+//! `peers` compares tenure with the lock libraries of `interop/`, for about 30 minutes. A run of
 //! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
 //! it; `--documents` writes only these. A run with `--quick`, or with the names of some peers,
 //! compares ratios with that file.
