@@ -18,8 +18,8 @@ local function poll(lock, queue, token, entry)
   local position = redis.call('ZRANK', KEYS[queue], entry)
   if not position then return {'go'} end
   -- Other libraries do not wait, though their next turn has a place.
-  local others = position > 0 and redis.call('ZRANK', KEYS[queue], OTHERS)
-  if others and others < position then position = position - 1 end
+  if position > 0 and at.others == nil then at.others = redis.call('ZRANK', KEYS[queue], OTHERS) end
+  if at.others and at.others < position then position = position - 1 end
   if not at.left then
     local left = redis.call('PTTL', KEYS[lock])
     redis.call('PEXPIRE', KEYS[queue], math.max(left, 0) + QUEUE_EXTRA_MS)

@@ -119,7 +119,7 @@ pub(super) static INSPECT: Script = script! {
     "lib/values" "lib/time" "lib/numbers" "lib/queue" "inspect"
 };
 pub(super) static POLL: Script = script! {
-    "poll", "3a6bbf3fbf3cd28f4fdccb4262f283b3dd822c5f",
+    "poll", "f09efd01012ca5bd2250080dd566ba6f3767e6c6",
     "lib/values" "lib/queue" "lib/primary" "poll"
 };
 pub(super) static READ_RECORD: Script = script! {

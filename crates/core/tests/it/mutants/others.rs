@@ -114,7 +114,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "nobody polls a foreign holder before their turn",
         &["poll"],
-        "if others and others < position",
+        "if at.others and at.others < position",
         "if false",
     ),
     Mutant(
