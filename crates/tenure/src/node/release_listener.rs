@@ -1,6 +1,6 @@
 //! Listeners for releases of locks on several nodes.
 
-use std::{cell::RefCell, collections::HashMap, rc::Rc};
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
 use tenure_core::{Channel, LockKey};
 use tokio::sync::Notify;
@@ -29,9 +29,10 @@ impl ReleaseListener {
     }
 }
 
-/// The listeners on one node, by the channels of their locks.
+/// The listeners on one node, by the channels of their locks. Ordered, so that a simulation
+/// subscribes to them in the same order each time.
 #[derive(Debug, Default)]
-pub(super) struct ReleaseListeners(RefCell<HashMap<Channel, Vec<Rc<ReleaseListener>>>>);
+pub(super) struct ReleaseListeners(RefCell<BTreeMap<Channel, Vec<Rc<ReleaseListener>>>>);
 
 impl ReleaseListeners {
     /// Adds a listener. Returns whether it is the first for its lock.

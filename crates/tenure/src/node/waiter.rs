@@ -2,7 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::HashMap,
+    collections::BTreeMap,
     rc::{Rc, Weak},
 };
 
@@ -171,7 +171,8 @@ pub(crate) struct RetryContext {
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     pub(super) listeners: ReleaseListeners,
-    by_token: RefCell<HashMap<Token, Weak<QueueWaiter>>>,
+    /// Ordered, so that a simulation wakes all waiters in the same order each time.
+    by_token: RefCell<BTreeMap<Token, Weak<QueueWaiter>>>,
     sweep_at: Cell<usize>,
 }
 

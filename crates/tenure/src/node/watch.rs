@@ -2,7 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::HashMap,
+    collections::BTreeMap,
     fmt,
     rc::{Rc, Weak},
 };
@@ -86,9 +86,10 @@ pub(crate) enum Watched {
     Never,
 }
 
-/// The watches of one node, by key.
+/// The watches of one node, by key. Ordered, so that a simulation notifies all of them in the same
+/// order each time.
 #[derive(Debug, Default)]
-pub(super) struct Watches(RefCell<HashMap<Key, Vec<Weak<Watch>>>>);
+pub(super) struct Watches(RefCell<BTreeMap<Key, Vec<Weak<Watch>>>>);
 
 type Key = Box<[u8]>;
 

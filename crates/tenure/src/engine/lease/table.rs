@@ -3,6 +3,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::HashMap,
+    hash::{BuildHasherDefault, DefaultHasher},
     rc::Rc,
     sync::Arc,
     time::Duration,
@@ -34,8 +35,9 @@ use crate::{
 pub(in crate::engine) struct Leases {
     status: Arc<EngineStatus>,
     next_id: Cell<u64>,
-    /// Boxed, since up to half of a hash table is empty.
-    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry>>>,
+    /// Boxed, since up to half of a hash table is empty. The hasher has no random key, so that a
+    /// simulation ends all leases in the same order each time. Callers cannot choose identifiers.
+    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry>, BuildHasherDefault<DefaultHasher>>>,
     /// When to check which lease, earliest first.
     due: DueTimes<LeaseId>,
     /// Leases whose keys will be watched once they have been held for a while.

@@ -163,9 +163,8 @@ impl Reaper {
         };
         let release = Rc::new(RefCell::new(release));
         for ((node, _), hold) in self.nodes.iter().zip(&entry.placement.holds) {
-            let (key, token) = (key.clone(), token.clone());
+            let (key, token, cool_down) = (key.clone(), token.clone(), cool_down.clone());
             let residue = hold.residue_at_release();
-            let cool_down = cool_down.clone();
             // A request that is still under way could set the key again after its expiry.
             let until = if hold.may_have_late_requests() { expiry.max(latest) } else { expiry };
             let pending = PendingRelease { node, key, token, residue, number, cool_down, until };
