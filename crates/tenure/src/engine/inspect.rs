@@ -44,13 +44,11 @@ impl Parts {
         let calls = self.nodes.iter().map(|(id, _)| self.ask_one(id, &op, max_ttl)).collect();
         let this = Rc::clone(self);
         let merge: Merge = match &op {
-            Op::Inspect { .. } => {
-                |quorum, answers| inspected(quorum, answers).map(Reply::Inspected)
-            }
-            Op::ForceRelease { .. } => |quorum, answers| forced(quorum, answers).map(released),
+            Op::Inspect { .. } => inspected,
+            Op::ForceRelease { .. } => forced,
             Op::ReadRecord { .. } => records::newest,
             Op::WriteRecord { .. } => records::written,
-            _ => |quorum, answers| released_by_token(quorum, answers).map(released),
+            _ => released_by_token,
         };
         let forcing = match op {
             Op::ForceRelease { key, token, .. } => Some((key, token)),
@@ -117,7 +115,7 @@ impl Parts {
         mode: MarkerMode,
         trial: Option<&Token>,
     ) -> impl Future<Output = Vec<NodeReport>> + use<> {
-        let calls = self.nodes.iter().map(|(id, node)| {
+        let calls = self.nodes.iter().map(|(id, node)| -> Answering<_> {
             let trial = key.clone().zip(trial.cloned());
             let op = trial.clone().map_or(Op::Clock, |(key, token)| {
                 let proposal = tenure_core::proposal(None, self.nodes.wall_us());
@@ -129,7 +127,7 @@ impl Parts {
                 .clone()
                 .map(|key| self.nodes.call(id, Op::Inspect { key, allow_stale: false }, MAX_LIMIT));
             let (this, node, key) = (Rc::clone(self), Rc::clone(node), key.clone());
-            let call: Answering<_> = Box::pin(async move {
+            Box::pin(async move {
                 let mut marked = marked.await;
                 if let Some(trial) = trial {
                     marked = this.end_trial(id, trial, marked).await;
@@ -143,8 +141,7 @@ impl Parts {
                     None => None,
                 };
                 (marked, level, look)
-            });
-            call
+            })
         });
         let (calls, this) = (calls.collect(), Rc::clone(self));
         async move {
@@ -212,7 +209,7 @@ const fn released(release: Release) -> Reply {
 
 /// The state of the lock on a majority of all nodes. It is reported as free if no holder can have a
 /// majority: a client with fewer nodes is about to release them, or to lose them.
-fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<NodeErrors>> {
+fn inspected(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
     let inspections = answers.iter().filter_map(|answer| match answer {
         Ok(Reply::Inspected(inspection)) => Some(inspection.clone()),
         _ => None,
@@ -222,7 +219,7 @@ fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<Node
         && let Some(only) = inspections.pop()
     {
         // Only a single node has a queue to report.
-        return Ok(only);
+        return Ok(Reply::Inspected(only));
     }
     let holder_of = |one: &Inspection| one.held.as_ref().map(|held| held.holder.clone());
     let (most, count) = most_frequent(inspections.iter().filter_map(holder_of));
@@ -262,12 +259,12 @@ fn inspected(quorum: Quorum, answers: Answers) -> Result<Inspection, Option<Node
     inspection.held = held;
     inspection.last_number = last_number;
     inspection.fault = fault;
-    Ok(inspection)
+    Ok(Reply::Inspected(inspection))
 }
 
 /// The holder whose keys were deleted on most nodes, once a majority has answered. Or the foreign
 /// value that was left alone, if a majority has it or nothing was deleted.
-fn forced(quorum: Quorum, answers: Answers) -> Result<Release, Option<NodeErrors>> {
+fn forced(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
     let (mut holders, mut left, mut answered) = (Vec::new(), Vec::new(), 0);
     for answer in &answers {
         let Ok(Reply::Released { release, .. }) = answer else { continue };
@@ -282,11 +279,10 @@ fn forced(quorum: Quorum, answers: Answers) -> Result<Release, Option<NodeErrors
         return Err(errors_of(answers));
     }
     if left.len() >= quorum.needed() || holders.is_empty() {
-        let left = left.into_iter().next();
-        return Ok(left.map_or(Release::Free, Release::Other));
+        return Ok(released(left.into_iter().next().map_or(Release::Free, Release::Other)));
     }
     let (most, _) = most_frequent(holders);
-    Ok(most.map_or(Release::Free, Release::Released))
+    Ok(released(most.map_or(Release::Free, Release::Released)))
 }
 
 /// The holder that most nodes have, and how many have it.
@@ -298,7 +294,7 @@ fn most_frequent(holders: impl IntoIterator<Item = Holder>) -> (Option<Holder>, 
 }
 
 /// The merged result of a release by token.
-fn released_by_token(quorum: Quorum, answers: Answers) -> Result<Release, Option<NodeErrors>> {
+fn released_by_token(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
     let mut majority = MajorityCount::new(quorum);
     let mut ours = None;
     for answer in answers {
@@ -312,14 +308,13 @@ fn released_by_token(quorum: Quorum, answers: Answers) -> Result<Release, Option
             ours = Some(holder);
         }
     }
-    match (majority.result(), ours) {
-        (Some(QuorumResult::Ours), Some(holder)) => Ok(Release::Released(holder)),
-        (Some(QuorumResult::Gone), _) => Ok(Release::Free),
-        (Some(QuorumResult::Other(holder)), _) => Ok(Release::Other(holder)),
-        (Some(QuorumResult::AlreadyReleased), _) => Ok(Release::AlreadyReleased),
-        (Some(QuorumResult::Indeterminate(errors)), _) => Err(Some(errors)),
-        _ => Err(None),
-    }
+    Ok(released(match majority.result().ok_or(None)? {
+        QuorumResult::Ours => Release::Released(ours.ok_or(None)?),
+        QuorumResult::Gone => Release::Free,
+        QuorumResult::Other(holder) => Release::Other(holder),
+        QuorumResult::AlreadyReleased => Release::AlreadyReleased,
+        QuorumResult::Indeterminate(errors) => return Err(Some(errors)),
+    }))
 }
 
 #[cfg(test)]

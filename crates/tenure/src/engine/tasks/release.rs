@@ -143,9 +143,8 @@ impl Reaper {
         let held = clock::now().since(entry.lease.granted());
         let (key, token) = (entry.cell.key().clone(), entry.cell.token().clone());
         let (expiry, latest) = (entry.latest_expiry(), clock::now() + LATEST_ARRIVAL);
-        let is_sole = self.nodes.sole().is_some();
         // With the same last number, all nodes grant the same number next.
-        let number = (!is_sole).then(|| entry.cell.number());
+        let number = self.nodes.sole().is_none().then(|| entry.cell.number());
         let cool_down = cool_down(&entry).filter(|_| lost.is_none());
         // With several nodes there is no queue, so there is no hand-over. Other libraries only use
         // servers, not the store or memory.
@@ -196,8 +195,7 @@ impl Reaper {
                 return;
             }
             if is_unsure {
-                reaper.until_undone(pending, first).await;
-                return;
+                return reaper.until_undone(pending, first).await;
             }
             let is_left_free = matches!(first, Ok((_, Next::Others)));
             _ = reaper.until_answered(&pending, first).await;
