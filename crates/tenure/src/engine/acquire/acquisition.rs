@@ -125,16 +125,13 @@ impl<'a> Acquisition<'a> {
             let failed = error.into_iter().map(|error| limit.explain(error)).collect();
             AttemptResult::Indeterminate(NoQuorum::new(0, 1, failed), None)
         };
-        // `Queued`, `More` and `Free` are not votes.
+        // `Queued` and `Free` are not votes.
         let result = match answer {
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
                 self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
                 return AttemptResult::Queued { held, ticket, position };
             }
             Ok(Reply::More) if now < patience => return AttemptResult::Again,
-            Ok(Reply::More) => {
-                failed(Some(late().with_source("it is still removing dead waiters from the queue")))
-            }
             Ok(Reply::Free) => AttemptResult::Free,
             answer => match read_vote(nodes, NodeId(0), key, answer) {
                 (Vote::Granted(number), _) if now < latest => {

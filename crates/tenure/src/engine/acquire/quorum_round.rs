@@ -38,6 +38,8 @@ pub(super) struct QuorumRound<'a> {
     nodes: &'a Rc<Nodes>,
     request: &'a AcquireRequest,
     token: Token,
+    /// The request for a vote.
+    op: Op,
     limit: Limit,
     pub(super) attempt: Attempt,
     requests: Vec<NodeRequest>,
@@ -57,13 +59,14 @@ impl<'a> QuorumRound<'a> {
         let (ttl, least) = (request.settings.ttl, request.min_validity.unwrap_or_default());
         let attempt = Attempt::new(clock::now(), nodes.quorum(), ttl, least);
         let (sender, responses) = mpsc::unbounded_channel();
-        let requests = Vec::new();
-        let mut round = Self { nodes, request, token, limit, attempt, requests, sender, responses };
+        let (op, requests) = (request.op(token.clone(), Some(proposal)), Vec::new());
+        let mut round =
+            Self { nodes, request, token, op, limit, attempt, requests, sender, responses };
         while let Some(id) = round.attempt.poll_ask() {
             let ineligible = nodes.judge(id, request.max_ttl).err();
             let unreachable = nodes.get(id).trouble();
             round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
-            round.send(id, request.op(round.token.clone(), Some(proposal)));
+            round.send(id, round.op.clone());
         }
         round.skip_unreachable(|id| nodes.get(id).is_out_of_reach());
         round
@@ -179,6 +182,13 @@ impl<'a> QuorumRound<'a> {
         if node.ineligible.is_none() {
             node.ineligible = ineligible.or_else(|| nodes.judge(id, request.max_ttl).err());
         }
+        // The node has only removed old entries from its queue. Its vote is still open, as if the
+        // request had been delayed.
+        if matches!(&answer, Ok(Reply::Voted { reply, .. }) if **reply == Reply::More)
+            && now < self.attempt.sent() + limit.span
+        {
+            return self.send(id, self.op.clone());
+        }
         let trouble = if is_confirmation {
             let (answer, trouble) = match answer {
                 // If it refused another node's number, the fault is with that node.
@@ -263,8 +273,7 @@ impl<'a> QuorumRound<'a> {
         let until = self.attempt.sent() + self.limit.span;
         let Self { mut responses, sender, requests, attempt, .. } = self;
         drop(sender);
-        for (index, node) in requests.into_iter().enumerate() {
-            let id_of_node = NodeId(index);
+        for (id_of_node, node) in (0..).map(NodeId).zip(requests) {
             if let Some(number) = node.granted_while_ineligible {
                 renewals.handle_late_answer(id, id_of_node, &Ok(Reply::Granted(number)), true);
             } else if let Some(number) = attempt.number(id_of_node) {

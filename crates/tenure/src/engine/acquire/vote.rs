@@ -21,10 +21,14 @@ pub(super) fn read_vote(
         Ok(reply) => (reply, None, None),
         Err(error) => return (Vote::Unknown, Some(error)),
     };
+    let unknown = |error: NodeError| (Vote::Unknown, Some(error.maybe_applied()));
     match reply {
         Reply::Granted(number) => (Vote::Granted(number), trouble),
         Reply::Held(held) => (Vote::Refused { held, last_number }, trouble),
         Reply::Faulty(fault) => (Vote::Unknown, Some(nodes.of_fault(id, fault, key))),
-        _ => (Vote::Unknown, Some(nodes.error(id, NodeErrorKind::Protocol).maybe_applied())),
+        Reply::More => unknown(nodes.error(id, NodeErrorKind::TimedOut).with_source(CLEANING)),
+        _ => unknown(nodes.error(id, NodeErrorKind::Protocol)),
     }
 }
+
+const CLEANING: &str = "it is still removing old entries from the lock's queue";

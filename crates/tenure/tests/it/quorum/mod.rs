@@ -7,6 +7,7 @@ mod late;
 mod outage;
 mod release;
 mod repair;
+mod tombstones;
 mod undone;
 mod unreachable;
 

@@ -210,6 +210,6 @@ fn a_wait_ends_while_the_server_still_removes_dead_waiters() {
     let lock = client.lock(unique_key("more"));
     for error in [lock.acquire_within(ms(100)).unwrap_err(), lock.try_acquire().unwrap_err()] {
         assert_eq!(node_error(&error).kind(), NodeErrorKind::TimedOut);
-        assert!(format!("{:?}", node_error(&error)).contains("dead waiters"), "{error:?}");
+        assert!(format!("{:?}", node_error(&error)).contains("old entries"), "{error:?}");
     }
 }
