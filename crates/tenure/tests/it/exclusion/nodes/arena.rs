@@ -202,9 +202,11 @@ const MAX_AHEAD_MS: u64 = 500;
 /// each node counts by itself.
 const MAX_BITS_AHEAD: u64 = 25;
 
+/// The steps spread to the other nodes and add up. They stop half an hour ahead of the clock, since
+/// a whole hour is a lasting fault of the node, and more than two would have it.
 const GET_AHEAD: &str = "
-    local last = redis.call('GET', KEYS[1])
-    local next = last and string.format('%.0f', last + ARGV[1])
+    local last, limit = redis.call('GET', KEYS[1]), (redis.call('TIME')[1] + 1800) * 1e6
+    local next = last and last + ARGV[1] < limit and string.format('%.0f', last + ARGV[1])
     return next and redis.call('SET', KEYS[1], next, 'KEEPTTL') or {ok = 'OK'}";
 
 /// Far beyond the time limit of a vote and of a renewal.
