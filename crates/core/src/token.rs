@@ -9,7 +9,7 @@ use crate::HolderLabel;
 /// It consists of 128 random bits as 32 hex digits, `@`, and the holder's label, so `redis-cli GET
 /// key` shows who holds the lock. Later attempts never reuse it. It is a secret, so `Debug` does
 /// not show it; [`Token::as_str`] returns it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Token(Arc<str>);
 
 impl Token {

@@ -2,7 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
+    collections::HashMap,
     rc::{Rc, Weak},
 };
 
@@ -171,8 +171,7 @@ pub(crate) struct RetryContext {
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     pub(super) listeners: ReleaseListeners,
-    /// Ordered, so that a simulation wakes all waiters in the same order each time.
-    by_token: RefCell<BTreeMap<Token, Weak<QueueWaiter>>>,
+    by_token: RefCell<HashMap<Token, Weak<QueueWaiter>>>,
     sweep_at: Cell<usize>,
 }
 
@@ -223,7 +222,10 @@ impl Waiters {
 
     /// Wakes all waiters, since messages may have been lost.
     pub(super) fn wake_all(&self) {
-        let waiters: Vec<_> = self.by_token.borrow().values().filter_map(Weak::upgrade).collect();
+        let mut waiters: Vec<_> =
+            self.by_token.borrow().values().filter_map(Weak::upgrade).collect();
+        // So that a simulation wakes them in the same order each time.
+        waiters.sort_unstable_by(|one, other| one.token.as_str().cmp(other.token.as_str()));
         for waiter in waiters {
             waiter.notify(WaiterEvent::Acquire);
         }
