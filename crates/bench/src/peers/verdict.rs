@@ -23,10 +23,11 @@ pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
     let mut result = BenchResult::Pass;
     for (row, before) in ratios(recorded, TENURE).filter(|(row, _)| row.has_control()) {
         let Some((_, ratio)) = ratios(run, TENURE).find(|(of, _)| *of == row) else { continue };
-        let better = row.measures().first().map(|first| first.better);
-        let slower = match better {
+        let is_cycle = matches!(row, BenchRow::CycleApart | BenchRow::CycleAnywhere);
+        let slower = match row.measures().first().map(|first| first.better) {
             Some(Better::High) => before / ratio,
-            _ => ratio / before.max(CYCLE_ON_A_FAST_HOST),
+            _ if is_cycle => ratio / before.max(CYCLE_ON_A_FAST_HOST),
+            _ => ratio / before,
         };
         let is_met = slower <= MAX_SLOWER;
         let mark = if is_met { "PASS" } else { "FAIL" };
