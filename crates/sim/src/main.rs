@@ -19,12 +19,13 @@ fn main() -> ExitCode {
     let words: Vec<String> = env::args().skip(1).collect();
     let (mut seed, mut minutes) = (None, None);
     for pair in words.chunks(2) {
-        let option = match pair {
-            [name, _] if name == "--seed" => &mut seed,
-            [name, _] if name == "--minutes" => &mut minutes,
+        let (option, values) = match pair {
+            [name, _] if name == "--seed" => (&mut seed, 0..u64::MAX),
+            // A search of no time would pass without running anything.
+            [name, _] if name == "--minutes" => (&mut minutes, 1..u64::MAX / 60),
             _ => return refused(pair),
         };
-        match pair.last().and_then(|value| value.parse().ok()) {
+        match pair.last().and_then(|value| value.parse().ok()).filter(|it| values.contains(it)) {
             Some(value) => *option = Some(value),
             None => return refused(pair),
         }
@@ -38,7 +39,8 @@ fn main() -> ExitCode {
 }
 
 fn refused(words: &[String]) -> ExitCode {
-    eprintln!("sim: unknown argument {}; use --seed N, --minutes N, or both", words.join(" "));
+    let words = words.join(" ");
+    eprintln!("sim: invalid argument {words}; use --seed N, --minutes N (at least 1), or both");
     ExitCode::from(2)
 }
 
