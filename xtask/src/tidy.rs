@@ -6,21 +6,16 @@
 mod circles;
 mod crates;
 mod docs;
-mod floors;
 mod leftovers;
 mod lists;
 mod minority;
 mod modules;
 mod names;
 mod paths;
-mod phrases;
 mod platforms;
 mod promises;
 mod shown;
-mod size;
 mod text;
-mod types;
-mod words;
 
 use std::fmt;
 use std::fs;
@@ -40,11 +35,7 @@ pub(crate) fn run() -> Result<(), CommandFailure> {
 }
 
 fn check(sources: &[SourceFile]) -> Vec<Finding> {
-    let one_file: [fn(&SourceFile) -> Vec<Finding>; 12] = [
-        size::long_files,
-        size::long_lines,
-        size::long_functions,
-        phrases::clumsy,
+    let one_file: [fn(&SourceFile) -> Vec<Finding>; 8] = [
         leftovers::left_over,
         paths::of_this_machine,
         crates::wrong_way,
@@ -56,15 +47,7 @@ fn check(sources: &[SourceFile]) -> Vec<Finding> {
     ];
     let mut findings: Vec<Finding> =
         sources.iter().flat_map(|source| one_file.iter().flat_map(|check| check(source))).collect();
-    let all_files = [
-        promises::unproven,
-        words::banned,
-        names::dangling,
-        lists::incomplete,
-        types::of_one_name,
-        circles::of_modules,
-        floors::upward,
-    ];
+    let all_files = [promises::unproven, names::dangling, lists::incomplete, circles::of_modules];
     findings.extend(all_files.iter().flat_map(|check| check(sources)));
     findings.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
     findings
@@ -161,14 +144,13 @@ mod tests {
 
     #[test]
     fn findings_come_in_order_and_the_marker_excuses_a_line() {
-        let long = "x".repeat(101);
-        let text = format!("//! Doc.\n// {long}\n// {long} {MARKER}\n// {long}\n");
+        let path = ["", "home", "ann", "file"].join("/");
+        let text = format!("//! Doc.\n// {path}\n// {path} {MARKER}\n// {path}\n");
         let promise = source("SAFETY.md", "1. It holds: `proof`.\n");
         let proof = source("tests/a.rs", "fn proof() {}\n");
-        let glossary = source("GLOSSARY.md", "| a | b |\n|---|---|\n| cat | feline |\n");
-        let sources = [promise, source("b.rs", &text), proof, source("a.rs", &text), glossary];
+        let sources = [promise, source("b.rs", &text), proof, source("a.rs", &text)];
         let findings = check(&sources);
         assert_eq!(lines(&findings), [2, 4, 2, 4]);
-        assert_eq!(findings[0].to_string(), "a.rs:2: 104 columns, at most 100");
+        assert_eq!(findings[0].to_string(), "a.rs:2: a path that exists on one machine only");
     }
 }

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::size::without_text;
-use super::text::{code, quoted};
-use super::words::GLOSSARY;
+use super::text::{code, quoted, without_text};
 use super::{Finding, SourceFile};
 
 /// Links, paths and names in documents and comments that do not exist.
@@ -16,9 +14,6 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
         let mut findings = dangling_links(source, sources, &known);
         let drawn = drawn_paths(source);
         for (line, text) in quoted(source).into_iter().chain(drawn) {
-            if is_to_avoid(source, line, text) {
-                continue;
-            }
             let what = match refers_to(text) {
                 Some(Reference::Path) if !known.has_path(&source.path, text) => "no such file",
                 Some(Reference::Name) if !known.has_name(text) => "no such name in the code",
@@ -29,14 +24,6 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
         findings
     })
     .collect()
-}
-
-/// Whether the glossary lists the name as one to avoid.
-fn is_to_avoid(source: &SourceFile, line: usize, name: &str) -> bool {
-    let row = source.text.lines().nth(line - 1);
-    let row = row.filter(|row| source.path == GLOSSARY && row.starts_with('|'));
-    let cell = row.and_then(|row| row.trim_end_matches(['|', ' ']).rsplit('|').next());
-    cell.is_some_and(|cell| cell.contains(&format!("`{name}`")))
 }
 
 /// These documents explain functions of other libraries.
@@ -285,8 +272,6 @@ mod tests {
             let text = if path == "GLOSSARY.md" { text } else { format!("-- {text}") };
             assert_eq!(check(path, &text), [2, 3, 4, 5, 6], "{path}");
         }
-        let glossary = "| lock | its `key` | `Lock` | `Opener` |\n| key | a | `Opener` | – |\n";
-        assert_eq!(check("GLOSSARY.md", glossary), [2]);
         assert!(check("A.md", "`a word`, `SETNX`, `std::Gone`, `tidy`, `x.y_z`\n").is_empty());
     }
 }

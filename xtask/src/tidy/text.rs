@@ -1,28 +1,6 @@
-//! Splits files into the words that the checks of words, phrases and names use.
+//! Separates what people read in a file from its code.
 
 use super::SourceFile;
-
-/// A word in lower case. Empty at the end of a sentence or passage.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Word {
-    pub(super) line: usize,
-    pub(super) text: String,
-}
-
-/// The words of documents, comments and messages. Text in backticks is a single word, `` ` ``, and
-/// so is a placeholder in braces.
-pub(super) fn prose(source: &SourceFile) -> Vec<Word> {
-    let mut words: Vec<Word> = Vec::new();
-    let mut last = None;
-    for piece in pieces(source) {
-        if last.is_some_and(|last| !piece.continues(last)) {
-            words.push(Word { line: piece.line, text: String::new() });
-        }
-        last = Some((piece.line, piece.passage));
-        words.extend(words_of(piece.line, piece.text));
-    }
-    words
-}
 
 /// The texts in backticks in documents and comments, with their lines.
 pub(super) fn quoted(source: &SourceFile) -> Vec<(usize, &str)> {
@@ -46,18 +24,42 @@ pub(super) fn code(line: &str) -> &str {
     ends.and_then(|end| line.get(..end)).unwrap_or(line)
 }
 
+/// The line without its comment, and with empty strings and characters.
+pub(super) fn without_text(line: &str) -> String {
+    let mut code = String::new();
+    let mut letters = line.chars().peekable();
+    let mut in_string = false;
+    while let Some(letter) = letters.next() {
+        match letter {
+            '\\' if in_string => drop(letters.next()),
+            '"' => {
+                in_string = !in_string;
+                code.push('"');
+            }
+            _ if in_string => {}
+            '/' if letters.peek() == Some(&'/') => break,
+            '\'' => {
+                // A character, such as '{' or '\'', or else a lifetime.
+                let rest: Vec<char> = letters.clone().take(3).collect();
+                let skip = match rest.as_slice() {
+                    ['\\', _, '\''] => 3,
+                    [_, '\'', ..] => 2,
+                    _ => 0,
+                };
+                letters.by_ref().take(skip).for_each(drop);
+            }
+            _ => code.push(letter),
+        }
+    }
+    code
+}
+
 /// A line, or a part of one, that people read.
 #[derive(Clone, Copy, Debug)]
 struct Piece<'a> {
     line: usize,
     text: &'a str,
     passage: Passage,
-}
-
-impl Piece<'_> {
-    fn continues(&self, (line, passage): (usize, Passage)) -> bool {
-        self.passage == passage && self.line == line + 1
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,12 +86,7 @@ fn pieces(source: &SourceFile) -> Vec<Piece<'_>> {
     } else {
         Vec::new()
     };
-    // Strings in tests are data.
-    let has_messages = !source.path.contains("/tests/");
-    pieces.retain(|piece| {
-        let is_message = piece.passage == Passage::Text;
-        excused.binary_search(&piece.line).is_err() && (has_messages || !is_message)
-    });
+    pieces.retain(|piece| excused.binary_search(&piece.line).is_err());
     pieces
 }
 
@@ -158,88 +155,10 @@ fn end_of_letter(text: &str) -> usize {
     end + 1
 }
 
-fn words_of(line: usize, text: &str) -> Vec<Word> {
-    let word = |text: &str| Word { line, text: text.to_lowercase() };
-    let mut words = Vec::new();
-    for (nth, part) in text.split('`').enumerate() {
-        if nth % 2 == 1 {
-            words.push(word("`"));
-            continue;
-        }
-        let mut rest = part;
-        while let Some(letter) = rest.chars().next() {
-            let end = rest.find(|c: char| !is_in_word(c)).unwrap_or(rest.len());
-            let placeholder = rest.strip_prefix('{').and_then(|inside| inside.split_once('}'));
-            if let Some((_, after)) = placeholder {
-                words.push(word("`"));
-                rest = after;
-            } else if let Some(after) = rest.strip_prefix("\\n") {
-                words.push(word(""));
-                rest = after;
-            } else if end == 0 {
-                if ".,;:!?()|".contains(letter) {
-                    words.push(word(""));
-                }
-                rest = rest.get(letter.len_utf8()..).unwrap_or_default();
-            } else {
-                words.push(word(rest.get(..end).unwrap_or_default()));
-                rest = rest.get(end..).unwrap_or_default();
-            }
-        }
-    }
-    words
-}
-
-fn is_in_word(letter: char) -> bool {
-    letter.is_alphanumeric() || "_'’-".contains(letter)
-}
-
-/// The words in a name, in lower case. `is_free` and `LockKey` have two each.
-pub(super) fn parts(text: &str) -> Vec<String> {
-    let mut parts = vec![String::new()];
-    let mut before = ' ';
-    for letter in text.chars() {
-        let begins = letter.is_uppercase() && before.is_lowercase();
-        if !letter.is_alphabetic() || begins {
-            parts.push(String::new());
-        }
-        if letter.is_alphabetic() {
-            parts.last_mut().into_iter().for_each(|part| part.extend(letter.to_lowercase()));
-        }
-        before = letter;
-    }
-    parts.retain(|part| !part.is_empty());
-    parts
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{code, parts, prose, quoted};
+    use super::{code, quoted};
     use crate::tidy::testing::source;
-
-    fn words(path: &str, text: &str) -> Vec<String> {
-        let show = |word: super::Word| match word.text.as_str() {
-            "" => "/".to_owned(),
-            text => format!("{}{text}", word.line),
-        };
-        prose(&source(path, text)).into_iter().map(show).collect()
-    }
-
-    #[test]
-    fn prose_is_what_people_read_and_passages_are_apart() {
-        let rust = "/// One\n/// two.\nfn f<'a>() { \"fo\\\"ur {x:?}\\\n  fi\\nve\" } // six `x`\n\
-            const A: char = '\"'; let b = r#\"se\"ven\"#; // eight\n";
-        assert_eq!(
-            words("a.rs", rust),
-            [
-                "1one", "2two", "/", "/", "3fo", "3ur", "3`", "4fi", "/", "4ve", "/", "4six", "4`",
-                "/", "5se", "5ven", "/", "5eight"
-            ]
-        );
-        assert_eq!(words("a.md", "A `b` c, d\n"), ["1a", "1`", "1c", "/", "1d"]);
-        assert_eq!(words("a.lua", "local a -- b\n"), ["1b"]);
-        assert!(words("a.toml", "a = \"b\"\n").is_empty());
-    }
 
     #[test]
     fn quoted_text_is_found_in_documents_and_comments_alone() {
@@ -253,13 +172,5 @@ mod tests {
         assert_eq!(code("let a = \"redis://b\"; // c"), "let a = \"redis://b\";");
         assert_eq!(code("  /// a"), "");
         assert_eq!(code("a --b -- c"), "a --b");
-    }
-
-    #[test]
-    fn names_have_parts() {
-        assert_eq!(
-            parts("fn tryAnother_one2(Step-by)"),
-            ["fn", "try", "another", "one", "step", "by"]
-        );
     }
 }

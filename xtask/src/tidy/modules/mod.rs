@@ -49,22 +49,6 @@ impl<'a> Modules<'a> {
         sources.iter().filter(is_root).map(of_root).collect()
     }
 
-    /// The root file.
-    pub(super) fn root(&self) -> Option<&'a SourceFile> {
-        self.all.first().map(|module| module.source)
-    }
-
-    /// The directory of the crate's source.
-    pub(super) fn directory(&self) -> &str {
-        self.root().map(directory_of).unwrap_or_default()
-    }
-
-    /// The direct children of this module.
-    pub(super) fn children(&self, path: &[&str]) -> Vec<&'a str> {
-        let module = self.all.iter().find(|module| module.path == path);
-        module.map(|module| module.children.keys().copied().collect()).unwrap_or_default()
-    }
-
     fn add(
         &mut self,
         source: &'a SourceFile,

@@ -88,13 +88,13 @@ fn an_unread_stderr_suppresses_no_failure_and_no_signal() {
 fn a_stopped_terminal_delays_nothing() {
     use rustix::{
         fs::{Mode, OFlags, open},
-        pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt}, // tidy: allow
+        pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt},
         termios::{Action, tcflow},
     };
     let setups = Setups::start();
     let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
     grantpt(&ours).unwrap();
-    unlockpt(&ours).unwrap(); // tidy: allow
+    unlockpt(&ours).unwrap();
     let name = ptsname(&ours, Vec::new()).unwrap();
     let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
     let theirs = open(name.as_c_str(), flags, Mode::empty()).unwrap();

@@ -11,7 +11,7 @@ use std::{
 use rustix::{
     fs::{Mode, OFlags, open},
     process::Pid,
-    pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt}, // tidy: allow
+    pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt},
 };
 use tenure_testkit::{TempDir, eventually};
 
@@ -32,7 +32,7 @@ impl Shell {
         let dir = TempDir::new();
         let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
         grantpt(&ours).unwrap();
-        unlockpt(&ours).unwrap(); // tidy: allow
+        unlockpt(&ours).unwrap();
         let name = ptsname(&ours, Vec::new()).unwrap();
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
         let theirs: OwnedFd = open(name.as_c_str(), flags, Mode::empty()).unwrap();

@@ -64,7 +64,7 @@ impl Drop for Turn {
     fn drop(&mut self) {
         // Closing the file is not enough, since a process that was forked in the meantime has it
         // open too.
-        _ = flock(&self.0, FlockOperation::Unlock); // tidy: allow
+        _ = flock(&self.0, FlockOperation::Unlock);
     }
 }
 
