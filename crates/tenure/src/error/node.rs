@@ -114,6 +114,13 @@ pub enum NodeErrorKind {
     Refused,
 }
 
+impl NodeErrorKind {
+    /// The former name of [`NodeErrorKind::ClockStepped`].
+    #[deprecated(note = "use `NodeErrorKind::ClockStepped`")]
+    #[expect(non_upper_case_globals, reason = "it stands in for a variant, also in patterns")]
+    pub const ClockJumped: Self = Self::ClockStepped;
+}
+
 /// Whether the system has run out of a resource: file descriptors, threads, ports, or memory.
 pub(crate) fn is_shortage(error: &io::Error) -> bool {
     let is_one = |error: &io::Error| {
@@ -377,6 +384,13 @@ impl Error for NodeError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[expect(deprecated, reason = "the alias is what is tested")]
+    fn the_former_name_of_a_kind_works_as_a_pattern() {
+        assert!(matches!(NodeErrorKind::ClockStepped, NodeErrorKind::ClockJumped));
+        assert!(!matches!(NodeErrorKind::Restarted, NodeErrorKind::ClockJumped));
+    }
 
     #[test]
     fn the_cause_of_an_error_is_a_plain_line() {
