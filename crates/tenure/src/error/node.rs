@@ -224,6 +224,13 @@ impl NodeError {
         matches!(self.kind, NodeErrorKind::Restarted | NodeErrorKind::ClockStepped)
     }
 
+    /// Whether somebody must change a setting or replace a file before the same call can succeed.
+    pub(super) fn is_refusal(&self) -> bool {
+        !self.is_retryable()
+            || self.kind == NodeErrorKind::NoCredentials
+            || self.is_temporary && self.kind != NodeErrorKind::Protocol
+    }
+
     /// The error with all its causes.
     pub(super) fn with_causes(&self) -> String {
         let mut text = self.to_string();

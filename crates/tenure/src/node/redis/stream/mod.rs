@@ -22,10 +22,11 @@ use tokio::{
 pub(super) use self::probe::{answers, expects_tls};
 #[cfg(feature = "tls")]
 use self::tls::TlsStream;
+use super::Shared;
 use crate::{
     address::{Endpoint, ServerAddress},
     clock::Timers,
-    error::NodeErrorKind,
+    error::{NodeError, NodeErrorKind},
 };
 
 /// A connected socket, read and written without blocking.
@@ -131,6 +132,12 @@ impl Stream {
 /// arrive, and are undone later.
 fn discard(socket: &TcpStream) {
     _ = sockopt::set_socket_linger(socket, Some(Duration::ZERO));
+}
+
+/// The error of a connection that failed: one of TLS, or else one of this kind.
+pub(super) fn failure(shared: &Shared, error: io::Error, otherwise: NodeErrorKind) -> NodeError {
+    let kind = kind_of(&error, &shared.address);
+    shared.error(kind.unwrap_or(otherwise)).with_source(error)
 }
 
 /// The kind of a TLS failure; `None` for other errors.
