@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use crate::{MARKER_KEY, RecordName, Shown};
+use crate::{MARKER_KEY, RecordName, Shown, marker::RECEIPT_KEY};
 
 /// The suffixes of derived keys. A lock key must not end in one of them.
 ///
@@ -17,7 +17,7 @@ const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
 ///
 /// It has 1 byte to 64 KiB and may contain any bytes: NUL, CRLF, spaces, emoji, invalid UTF-8. It
 /// must not end in one of [`RESERVED_SUFFIXES`], must not contain `:tenure:run.` or `:tenure.run.`,
-/// and must not be [`MARKER_KEY`]. Cheap to clone.
+/// and must not be [`MARKER_KEY`] or `tenure:marker:receipt`. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LockKey(Arc<[u8]>);
 
@@ -49,7 +49,8 @@ impl LockKey {
             return Err(KeyError::Marker);
         }
         let suffix = RESERVED_SUFFIXES.iter().find(|suffix| key.ends_with(suffix.as_bytes()));
-        if let Some(part) = suffix.or_else(|| reserved_part(key)) {
+        let receipt = (key == RECEIPT_KEY.as_bytes()).then_some(&RECEIPT_KEY);
+        if let Some(part) = suffix.or(receipt).or_else(|| reserved_part(key)) {
             return Err(KeyError::Reserved { key: Shown::quoted(key).to_string(), part });
         }
         Ok(Self(key.into()))
@@ -199,6 +200,7 @@ mod tests {
         }
         assert!(LockKey::new(&record).is_err(), "{record}");
         assert_eq!(LockKey::new(MARKER_KEY), Err(KeyError::Marker));
+        assert!(matches!(LockKey::new(RECEIPT_KEY), Err(KeyError::Reserved { .. })));
         for key in [&b"a\0b"[..], b"a\r\nb", b"a b", b"\xff\xfe", "\u{1f512}".as_bytes()] {
             assert_eq!(LockKey::new(key).unwrap().as_bytes(), key);
         }

@@ -9,12 +9,15 @@
 //!
 //! `crates/sim` model-checks this rule, and finds the errors in simpler ones.
 
+mod history;
 #[cfg(test)]
 mod tests;
 mod text;
 
 use std::time::Duration;
 
+pub(crate) use self::history::RECEIPT_KEY;
+pub use self::history::ReplicaHistory;
 use crate::{Drift, Ttl};
 
 /// The key of the marker in each database of a server. No lock may use it.
@@ -139,11 +142,31 @@ pub enum Closure {
     Unusable,
 }
 
+/// The result of a check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MarkerVerdict {
+    /// Whether the server's grants count as votes.
+    pub eligibility: Eligibility,
+    /// The text to write to [`MARKER_KEY`], if any.
+    pub marker: Option<String>,
+    /// The text to write to [`ReplicaHistory::RECEIPT_KEY`], if any.
+    pub receipt: Option<String>,
+}
+
 impl MarkerCheck {
     /// How long a forgotten lock with at most this TTL may still be held.
     #[must_use]
     pub fn span(longest: Ttl) -> Duration {
         longest.get() + Drift::of(longest).get()
+    }
+
+    /// Turns this check into an operator's declaration that no forgotten lock is held any more:
+    /// [`MarkerMode::Open`] with a span of zero. It opens the server whatever closed it, and
+    /// withdraws the longest span that was declared before.
+    #[must_use]
+    pub const fn reopening(self) -> Self {
+        Self { span_ms: 0, mode: MarkerMode::Open, ..self }
     }
 
     /// Checks the marker of a server with this identity (`None` if it is hidden) at `now_ms` by the

@@ -1,0 +1,44 @@
+//! Whether a server has taken over the data of a primary since its marker was written.
+//!
+//! A new `master_replid` alone does not show that: a backup, a first replica and an expired backlog
+//! change it too. Nor does `master_replid2`, which a promotion sets, since an expired backlog clears
+//! it again. But a server counts the bytes that it receives as a replica.
+
+use super::Marker;
+
+pub(crate) const RECEIPT_KEY: &str = "tenure:marker:receipt";
+
+/// What a server shows of its time as a replica. The default is a server that shows nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "what the rule compares")]
+pub struct ReplicaHistory<'a> {
+    /// `master_replid2` of `INFO replication`: the id that the server had before its promotion.
+    pub second_replid: &'a str,
+    /// `total_net_repl_input_bytes` of `INFO stats`, which Redis 6 does not have.
+    pub received_bytes: Option<u64>,
+    /// The string at [`ReplicaHistory::RECEIPT_KEY`].
+    pub receipt: Option<&'a [u8]>,
+}
+
+impl ReplicaHistory<'_> {
+    /// The key of the *receipt*: the marker's `replid`, and how many bytes the server had received
+    /// when the marker got it. Only a former replica has one. No lock may use the key.
+    ///
+    /// It is not a word of the marker, since earlier releases close a server whose marker has more
+    /// than nine.
+    pub const RECEIPT_KEY: &'static [u8] = RECEIPT_KEY.as_bytes();
+
+    /// Whether the server has received nothing since this marker was written in the same run.
+    pub(super) fn has_received_nothing_since(&self, marker: &Marker) -> bool {
+        let is_receipt = |text: String| self.receipt == Some(text.as_bytes());
+        self.received_bytes == Some(0) || self.receipt_for(&marker.replid).is_some_and(is_receipt)
+    }
+
+    /// The receipt to write beside a marker with this id, if the server has received anything.
+    pub(super) fn receipt_for(&self, replid: &str) -> Option<String> {
+        match self.received_bytes {
+            None | Some(0) => None,
+            Some(bytes) => Some(format!("{replid} {bytes}")),
+        }
+    }
+}
