@@ -14,11 +14,13 @@
 
 mod clock_steps;
 mod majority;
+mod marker_use;
 mod nodes;
 mod record;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::marker_use::MarkerUse;
 pub(super) use self::{
     majority::{KeyState, MajorityCount, QuorumResult},
     nodes::{Answering, Answers, Checked, Nodes, each, each_until, errors_of},

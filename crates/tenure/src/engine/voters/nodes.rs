@@ -1,7 +1,14 @@
 //! The nodes of a client, and requests to them.
 
 use std::{
-    cell::RefCell, future::poll_fn, iter, pin::Pin, rc::Rc, sync::Arc, task::Poll, time::Duration,
+    cell::RefCell,
+    future::{poll_fn, ready},
+    iter,
+    pin::Pin,
+    rc::Rc,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
 };
 
 use tenure_core::{
@@ -9,7 +16,10 @@ use tenure_core::{
     Timestamp, Ttl,
 };
 
-use super::record::{VoterRecord, ahead_us, meet};
+use super::{
+    MarkerUse,
+    record::{VoterRecord, ahead_us, meet},
+};
 use crate::{
     address::Address,
     clock::{self, Timers},
@@ -159,15 +169,19 @@ impl Nodes {
         self.call_marker(id, op, longest, MarkerMode::Check, limit)
     }
 
-    /// Like [`Nodes::call_checked`], with this mode of the marker check.
+    /// Like [`Nodes::call_checked`], with this use of the marker.
     pub(in crate::engine) fn call_marker(
         self: &Rc<Self>,
         id: NodeId,
         op: Op,
         longest: Ttl,
-        mode: MarkerMode,
+        marker_use: impl Into<MarkerUse>,
         limit: Duration,
     ) -> CheckedCall {
+        let mode = match marker_use.into() {
+            MarkerUse::Mode(mode) => mode,
+            MarkerUse::Reopen => return self.reopen(id, op, longest, limit),
+        };
         // A single node needs no marker. But an operator may open one that will become one of
         // several.
         let is_checked = self.sole().is_none() || mode == MarkerMode::Open;
@@ -184,6 +198,46 @@ impl Nodes {
             let marked = nodes.record(id, |record| record.marked(longest, eligibility));
             let is_opened = eligibility == Eligibility::Opened;
             Ok(Checked { reply, is_opened, ineligible: marked.err() })
+        })
+    }
+
+    /// Whether a node's marker shows that it has lost no data for at least `span`, or that an
+    /// operator has opened it. Always true for a single node, and false after any error. Changes no
+    /// marker, and logs no closure. The request is queued when this returns.
+    pub(in crate::engine) fn remembers(
+        self: &Rc<Self>,
+        id: NodeId,
+        span: Ttl,
+        limit: Duration,
+    ) -> Answering<bool> {
+        if self.sole().is_some() {
+            return Box::pin(ready(true));
+        }
+        let peek = match self.records.borrow().get(id.0) {
+            Some(record) => Op::Clock.checked(record.check(span, MarkerMode::Peek)),
+            None => Op::Clock,
+        };
+        let call = self.call(id, peek, limit);
+        Box::pin(async move {
+            matches!(call.await, Ok(Reply::Checked { eligibility: Eligibility::Eligible, .. }))
+        })
+    }
+
+    /// Opens a node for an operator whatever closed it. That withdraws the longest TTL that was
+    /// declared before, so `op` follows with the new one.
+    fn reopen(self: &Rc<Self>, id: NodeId, op: Op, longest: Ttl, limit: Duration) -> CheckedCall {
+        let reopening = match self.records.borrow().get(id.0) {
+            Some(record) => Op::Clock.checked(record.check(longest, MarkerMode::Open).reopening()),
+            None => Op::Clock,
+        };
+        let reopened = self.call(id, reopening, limit);
+        let declared = self.call_marker(id, op, longest, MarkerMode::Open, limit);
+        Box::pin(async move {
+            let reply = reopened.await?;
+            let mut checked = declared.await?;
+            checked.is_opened |=
+                matches!(reply, Reply::Checked { eligibility: Eligibility::Opened, .. });
+            Ok(checked)
         })
     }
 
@@ -300,7 +354,7 @@ pub(in crate::engine) async fn each_until<T: Clone>(
 
 #[cfg(test)]
 mod tests {
-    use std::future::{pending, ready};
+    use std::future::pending;
 
     use super::*;
 
