@@ -131,7 +131,7 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, words: &str) {
     }
     match warning {
         NodeWarning::Restarted => {
-            warn!("restarted", "the server restarted and may have forgotten locks");
+            warn!("restarted", "the server has another identity and may have forgotten locks");
         }
         NodeWarning::Unmarked => {
             warn!("unmarked", "the server is new or was emptied and may have forgotten locks");
@@ -171,6 +171,12 @@ pub(crate) fn node_lost(error: &NodeError, is_first: bool) {
 pub(crate) fn login_not_renewed(error: &NodeError) {
     let cause = std::error::Error::source(error).map(tracing::field::display);
     tracing::warn!(node = error.node(), %error, cause, "the login was not renewed");
+}
+
+/// New connections go on with the certificates that were read last.
+#[cfg(feature = "tls")]
+pub(crate) fn certificates_not_renewed(node: &str, cause: &str) {
+    tracing::warn!(node, cause, "the certificates were not renewed");
 }
 
 #[cfg(test)]
