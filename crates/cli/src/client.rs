@@ -22,7 +22,7 @@ pub(crate) fn connect(server: &ServerArgs) -> Result<Client, Failure> {
         let failure = Failure::new(exit::USAGE, what);
         return Err(failure.hint("use --local to lock on this host, or give a server's address"));
     }
-    let client = builder(server).connect().map_err(|error| of_config(&error))?;
+    let client = builder(server).clone().connect().map_err(|error| of_config(&error))?;
     for warning in client.warnings() {
         print_message(warning);
     }
@@ -35,10 +35,12 @@ pub(crate) fn addresses_for_command(server: &ServerArgs) -> String {
     builder(server).absolute_addresses()
 }
 
-fn builder(server: &ServerArgs) -> ClientBuilder {
-    let builder = Client::builder().address(&server.addresses);
-    match &server.password_file {
-        Some(path) => builder.password_file(path),
-        None => builder,
-    }
+fn builder(server: &ServerArgs) -> &ClientBuilder {
+    server.builder.get_or_init(|| {
+        let builder = Client::builder().address(&server.addresses);
+        match &server.password_file {
+            Some(path) => builder.password_file(path),
+            None => builder,
+        }
+    })
 }

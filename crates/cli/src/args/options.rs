@@ -4,11 +4,12 @@ use std::{
     env,
     ffi::{OsStr, OsString},
     os::unix::ffi::OsStringExt as _,
+    sync::OnceLock,
     time::Duration,
 };
 
 use clap::{Arg, ArgAction, ArgMatches, parser::ValueSource, value_parser};
-use tenure::{Token, Wait};
+use tenure::{ClientBuilder, Token, Wait};
 
 use crate::{
     duration, exit,
@@ -57,6 +58,14 @@ pub(crate) struct ServerArgs {
     pub(crate) addresses: String,
     /// The password of the servers whose addresses contain none.
     pub(crate) password_file: Option<String>,
+    /// Remembers what was read from pipes, which can be read only once.
+    pub(crate) builder: OnceLock<ClientBuilder>,
+}
+
+impl ServerArgs {
+    const fn new(addresses: String, password_file: Option<String>) -> Self {
+        Self { addresses, password_file, builder: OnceLock::new() }
+    }
 }
 
 /// The servers from the options or the environment.
@@ -71,7 +80,7 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
         Some(Err(_)) => Err(Failure::new(exit::USAGE, format!("{name} is not valid UTF-8"))),
     };
     if matches.get_flag("local") {
-        return Ok(ServerArgs { addresses: "local:".to_owned(), password_file: None });
+        return Ok(ServerArgs::new("local:".to_owned(), None));
     }
     let named: Vec<&str> =
         matches.get_many::<String>("server").into_iter().flatten().map(|url| url.trim()).collect();
@@ -86,7 +95,7 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
         Some(path) => path.clone(),
         None => of_environment("TENURE_PASSWORD_FILE")?,
     };
-    Ok(ServerArgs { addresses, password_file: Some(file).filter(|path| !path.is_empty()) })
+    Ok(ServerArgs::new(addresses, Some(file).filter(|path| !path.is_empty())))
 }
 
 /// Explains both ways to name a server.
@@ -182,6 +191,7 @@ pub(super) fn span(name: &'static str) -> Arg {
 /// `--max-ttl`.
 pub(super) fn max_ttl() -> Arg {
     span("max-ttl")
+        .alias("longest-ttl")
         .help("Longest TTL that any client takes this lock with (default: 30s)")
         .long_help(
             "Longest TTL that any client takes this lock with; of several servers, one that lost \

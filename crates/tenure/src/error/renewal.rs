@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt, time::Duration};
 
-use super::{NodeError, NodeErrorKind, NodeErrors};
+use super::{NodeError, NodeErrors};
 
 /// For how long the renewals of a lease failed, and the servers' last errors.
 #[non_exhaustive]
@@ -19,11 +19,7 @@ impl RenewalFailure {
     /// help then.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
-        let is_refusal = |error: &NodeError| {
-            use NodeErrorKind as Kind;
-            !error.is_retryable() || matches!(error.kind(), Kind::Denied | Kind::NoCredentials)
-        };
-        self.errors.iter().any(is_refusal)
+        self.errors.iter().any(NodeError::is_refusal)
     }
 }
 

@@ -77,12 +77,11 @@ impl Connection {
         let stream = Stream::connect(&shared.address, &shared.timers);
         let stream = shared.timers.timeout_at(clock::now() + CONNECT_LIMIT, stream).await;
         let stream = stream.unwrap_or(Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
-            let kind = match stream::kind_of(&error, &shared.address) {
-                Some(kind) => kind,
-                None if is_shortage(&error) => NodeErrorKind::NoResources,
-                None => NodeErrorKind::Unreachable,
+            let kind = match is_shortage(&error) {
+                true => NodeErrorKind::NoResources,
+                false => NodeErrorKind::Unreachable,
             };
-            shared.error(kind).with_source(error)
+            stream::failure(shared, error, kind)
         })?;
         shared.features.reset();
         shared.to_track.replace(shared.watches.keys().into_iter().collect());
@@ -353,8 +352,7 @@ impl Connection {
         if let Some(refusal) = self.greeting.refusal().filter(is_final) {
             return refusal.clone();
         }
-        let kind = stream::kind_of(&error, &self.shared.address);
-        self.shared.error(kind.unwrap_or(NodeErrorKind::Disconnected)).with_source(error)
+        stream::failure(&self.shared, error, NodeErrorKind::Disconnected)
     }
 
     fn protocol(&self, error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> NodeError {
