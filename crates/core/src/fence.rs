@@ -19,6 +19,10 @@ impl FencingToken {
     /// The smallest number, below that of every grant.
     pub const MIN: Self = Self(0);
 
+    /// The earlier name of [`FencingToken::MIN`].
+    #[deprecated(note = "use `FencingToken::MIN`")]
+    pub const LEAST: Self = Self::MIN;
+
     /// Wraps a number from a node; `None` above [`FencingToken::MAX`].
     #[must_use]
     pub const fn new(number: u64) -> Option<Self> {

@@ -11,7 +11,7 @@ pub struct Waiter {
     /// The label of the waiter.
     pub holder: Holder,
     /// The server's clock when the waiter joined, in microseconds.
-    pub(crate) ticket: Ticket,
+    pub ticket: Ticket,
 }
 
 /// Which kind of server answered, and so how far the answer can be trusted.
@@ -49,6 +49,10 @@ pub struct Inspection {
 impl Inspection {
     /// The maximum number of waiters listed, so that an inspection does not block the server.
     pub const MAX_WAITERS: usize = 100;
+
+    /// The earlier name of [`Inspection::MAX_WAITERS`].
+    #[deprecated(note = "use `Inspection::MAX_WAITERS`")]
+    pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
     /// How long the holder has held the lock, by the server's clock, which its fencing number came
     /// from. `None` if the lock is free or held by another library, or if the number is not a

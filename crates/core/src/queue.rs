@@ -73,12 +73,14 @@ impl Ticket {
     pub(crate) const LAST: Self = Self(TOMBSTONES - 1);
 
     /// Wraps a ticket from a server; `None` if the number cannot be one.
-    pub(crate) const fn new(ticket: u64) -> Option<Self> {
+    #[must_use]
+    pub const fn new(ticket: u64) -> Option<Self> {
         if ticket < TOMBSTONES { Some(Self(ticket)) } else { None }
     }
 
     /// The ticket, in microseconds since the epoch.
-    pub(crate) const fn get(self) -> u64 {
+    #[must_use]
+    pub const fn get(self) -> u64 {
         self.0
     }
 }

@@ -175,6 +175,7 @@ impl LockGuard {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the release: it continues in the background.
+    #[doc(alias = "unlock")]
     pub async fn release(mut self) -> Result<(), ReleaseError> {
         let lease = self.holding.disarm();
         let open = self.holding.cell().open_release();

@@ -34,6 +34,8 @@ pub(crate) struct RunArgs {
     pub(crate) on_lost: Option<OsString>,
     /// How long the command has between SIGTERM and SIGKILL after a loss.
     pub(crate) kill_after: Duration,
+    /// What is doubtful about the options.
+    pub(crate) warnings: Vec<String>,
     /// Whether to stay silent if the command is not due, or if another client holds the lock.
     pub(crate) quiet: bool,
     /// The command begins after a random part of this time.
@@ -130,6 +132,8 @@ impl RunArgs {
         };
         check(&key, &program)?;
         let ttl = matches.get_one("ttl").copied().unwrap_or(DEFAULT_TTL);
+        let mut warnings = Vec::new();
+        let kill_after = grace(ttl, matches.get_one("kill-after").copied(), &mut warnings)?;
         Ok(Self {
             server: options::server(matches)?,
             acquire: AcquireSettings::read(matches, ttl, wait),
@@ -138,7 +142,8 @@ impl RunArgs {
             min_hold: matches.get_one("min-hold").copied(),
             waits_for_group: matches.get_flag("wait-group"),
             on_lost: matches.get_one("on-lost").cloned(),
-            kill_after: grace(ttl, matches.get_one("kill-after").copied())?,
+            kill_after,
+            warnings,
             quiet: matches.get_flag("quiet") && !options::is_verbose(matches),
             jitter: matches.get_one("jitter").copied().unwrap_or_default(),
             names_server: !matches.get_flag("no-env"),
@@ -175,15 +180,21 @@ const DASHES: [&str; 6] = ["-", "---", "\u{2013}", "\u{2014}", "\u{2212}", "\u{2
 /// An example for error messages.
 const EXAMPLE: &str = "such as: tenure run --local nightly -- ./report.sh";
 
-/// How long the command has to end: the requested time, if that leaves enough time for a renewal.
-fn grace(ttl: Duration, wanted: Option<Duration>) -> Result<Duration, Failure> {
+/// How long the command has to end: the requested time, shortened with a warning if it leaves too
+/// little for the answer to a renewal.
+fn grace(
+    ttl: Duration,
+    wanted: Option<Duration>,
+    warnings: &mut Vec<String>,
+) -> Result<Duration, Failure> {
     let Some(wanted) = wanted else { return Ok((ttl / 4).min(MAX_GRACE)) };
     // SIGTERM is sent this long before the end of the validity. It must come after the answer to
     // the first renewal, which is sent at a third of the validity. Otherwise every command would be
     // ended.
     let validity = ttl.saturating_sub(ttl / 100 + Duration::from_millis(2));
     let answer = (validity / 6).max(MIN_ANSWER);
-    let longest = (validity * 2 / 3).saturating_sub(answer + RESERVE);
+    let after_renewal = (validity * 2 / 3).saturating_sub(RESERVE);
+    let longest = after_renewal.saturating_sub(answer);
     if wanted <= longest {
         return Ok(wanted);
     }
@@ -191,7 +202,11 @@ fn grace(ttl: Duration, wanted: Option<Duration>) -> Result<Duration, Failure> {
         "--kill-after is {wanted:?}; with a TTL of {ttl:?} it must be at most {} ms",
         longest.as_millis()
     );
-    Err(Failure::new(exit::USAGE, what).hint("use a longer --ttl"))
+    if wanted > after_renewal {
+        return Err(Failure::new(exit::USAGE, what).hint("use a longer --ttl"));
+    }
+    warnings.push(format!("{what}, so that is used; a longer --ttl permits more"));
+    Ok(longest)
 }
 
 /// The command is killed this long before its lease can end, since a busy machine delivers signals

@@ -102,6 +102,7 @@ fn kill_after_is_a_quarter_of_the_ttl_by_default() {
         (&["--ttl", "1h", "k", "c"], 10_000),
         (&["--ttl", "6", "--kill-after", "1", "k", "c"], 1_000),
         (&["--ttl", "6", "--kill-after", "2869ms", "k", "c"], 2_869),
+        (&["--ttl", "6", "--kill-after", "3", "k", "c"], 2_869),
     ] {
         assert_eq!(parsed(words).unwrap().kill_after, Duration::from_millis(ms), "{words:?}");
     }

@@ -83,6 +83,7 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
         check_program(&wanted.program)?;
     }
     let (client, lock) = connect(wanted)?;
+    wanted.warnings.iter().for_each(|warning| print_message(warning));
     pause(wanted.jitter, &mut events)?;
     let held = acquire(wanted, &key, &lock, &mut events, record)?;
     let number = held.guard().fencing_token();

@@ -6,6 +6,7 @@ mod options;
 mod period;
 mod request;
 mod run;
+mod setters;
 
 use std::{fmt, time::Duration};
 
@@ -14,11 +15,14 @@ use tenure_core::{
 };
 use tracing::Instrument as _;
 
-pub(crate) use self::run::{finish, flatten};
 pub use self::{
     once::{Once, PastRun, PeriodRun},
     options::{LockOptions, Renewal},
     period::Period,
+};
+pub(crate) use self::{
+    run::{finish, flatten},
+    setters::setters,
 };
 use crate::{
     engine::{AcquireRequest, Acquired, Command, Engine, How, ONE_ATTEMPT},
@@ -32,6 +36,15 @@ use crate::{
 ///
 /// Created by [`Client::lock`](crate::Client::lock). A bad key or setting is stored, and the first
 /// operation returns it as an error before anything is sent.
+///
+/// ```
+/// # fn example(client: &tenure::Client) -> tenure::Lock {
+/// use std::time::Duration;
+///
+/// client.lock("order:7").ttl(Duration::from_secs(30)).label("billing")
+/// # }
+/// ```
+#[doc(alias("mutex", "redlock"))]
 #[derive(Clone)]
 pub struct Lock {
     engine: Engine,
@@ -45,7 +58,8 @@ impl Lock {
         Self { engine, default_label, key: LockKey::new(key), options: LockOptions::new() }
     }
 
-    /// The same lock, with these settings in place of its own.
+    /// The same lock, with these settings in place of all its own. To change one setting and keep
+    /// the others, call its setter, such as [`Lock::ttl`].
     #[must_use = "this lock keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         let Self { engine, default_label, key, .. } = self.clone();
@@ -151,6 +165,7 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request.
+    #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
         let request = self.request(How::Try, ONE_ATTEMPT);
         let key = request.map_err(|(key, error)| ReleaseError::Config { key, error })?.key;
@@ -281,6 +296,11 @@ impl Lock {
         let answer: Result<Reply, NodeErrors> = answer.ok_or_else(|| stopped(key))?;
         answer.map_err(|errors| InspectError::Unanswered(errors.of_lock(key)))
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl Lock {
+    setters!();
 }
 
 impl fmt::Debug for Lock {

@@ -219,6 +219,7 @@ const DEFAULT_TTL: Duration = Duration::from_secs(10);
 
 /// Whether a lease is renewed in the background.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "watchdog")]
 #[non_exhaustive]
 pub enum Renewal {
     /// The client renews at a third of the validity, as long as the guard lives. The TTL then only

@@ -1,0 +1,113 @@
+//! The setters of a lock, async and blocking.
+
+/// Defines the setters for a type with the methods `options` and `with_options`.
+macro_rules! setters {
+    () => {
+        /// Sets the TTL of the key: see
+        /// [`LockOptions::ttl`](crate::LockOptions::ttl).
+        #[must_use]
+        pub fn ttl(self, ttl: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().ttl(ttl))
+        }
+
+        /// Sets how long `acquire` and `run` wait: see
+        /// [`LockOptions::wait`](crate::LockOptions::wait).
+        #[must_use]
+        pub fn wait(self, wait: $crate::Wait) -> Self {
+            self.with_options(self.options().clone().wait(wait))
+        }
+
+        /// Sets whether the lease is renewed in the background: see
+        /// [`LockOptions::renewal`](crate::LockOptions::renewal).
+        #[must_use]
+        pub fn renewal(self, renewal: $crate::Renewal) -> Self {
+            self.with_options(self.options().clone().renewal(renewal))
+        }
+
+        /// Limits how long a lease may be held: see
+        /// [`LockOptions::max_hold`](crate::LockOptions::max_hold).
+        #[must_use]
+        pub fn max_hold(self, longest: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().max_hold(longest))
+        }
+
+        /// Keeps the lock held for at least this long: see
+        /// [`LockOptions::min_hold`](crate::LockOptions::min_hold).
+        #[must_use]
+        pub fn min_hold(self, least: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().min_hold(least))
+        }
+
+        /// Sets the validity that a new lease must have left: see
+        /// [`LockOptions::min_validity`](crate::LockOptions::min_validity).
+        #[must_use]
+        pub fn min_validity(self, least: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().min_validity(least))
+        }
+
+        /// Limits each server's time to answer an attempt: see
+        /// [`LockOptions::node_limit`](crate::LockOptions::node_limit).
+        #[must_use]
+        pub fn node_limit(self, longest: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().node_limit(longest))
+        }
+
+        /// Sets the longest TTL that any client uses for this lock: see
+        /// [`LockOptions::max_ttl`](crate::LockOptions::max_ttl).
+        #[must_use]
+        pub fn max_ttl(self, longest: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().max_ttl(longest))
+        }
+
+        /// Sets whether servers that lost the key get it back: see
+        /// [`LockOptions::repair`](crate::LockOptions::repair).
+        #[must_use]
+        pub fn repair(self, again: bool) -> Self {
+            self.with_options(self.options().clone().repair(again))
+        }
+
+        /// Sets the label that others see as the holder: see
+        /// [`LockOptions::label`](crate::LockOptions::label).
+        #[must_use]
+        pub fn label(self, label: impl Into<String>) -> Self {
+            self.with_options(self.options().clone().label(label))
+        }
+
+        /// Sets whether force destroys values that no lock library writes: see
+        /// [`LockOptions::overwrite_data`](crate::LockOptions::overwrite_data).
+        #[must_use]
+        pub fn overwrite_data(self, anything: bool) -> Self {
+            self.with_options(self.options().clone().overwrite_data(anything))
+        }
+
+        /// Sets the name under which metrics count this lock: see
+        /// [`LockOptions::class`](crate::LockOptions::class).
+        #[must_use]
+        pub fn class(self, class: &str) -> Self {
+            self.with_options(self.options().clone().class(class))
+        }
+
+        /// The earlier name of [`max_ttl`](Self::max_ttl).
+        #[deprecated(note = "use `max_ttl`")]
+        #[must_use]
+        pub fn longest_ttl(self, longest: std::time::Duration) -> Self {
+            self.max_ttl(longest)
+        }
+
+        /// The earlier name of [`repair`](Self::repair).
+        #[deprecated(note = "use `repair`")]
+        #[must_use]
+        pub fn top_up(self, again: bool) -> Self {
+            self.repair(again)
+        }
+
+        /// Changes nothing: the queue gives clients of other libraries their turns by itself.
+        #[deprecated(note = "other libraries get their turns without a setting")]
+        #[must_use]
+        pub fn let_others_in(self, _hand_overs: u32) -> Self {
+            self
+        }
+    };
+}
+
+pub(crate) use setters;
