@@ -60,7 +60,7 @@ pub use lease::{LeaseSettings, LeaseState};
 pub use loss::{LossReason, Pause};
 pub use marker::{
     Closure, Eligibility, MARKER_KEY, Marker, MarkerCause, MarkerCheck, MarkerFound, MarkerMode,
-    ServerIdentity,
+    MarkerVerdict, ReplicaHistory, ServerIdentity,
 };
 pub use op::{CoolDown, Op, Poll, RenewRequest};
 pub use queue::{Channel, Entry, Notification, Place, Ticket};

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Held, Holder, LockKey, MarkerMode, Op, Reply, Token, Ttl};
+use tenure_core::{Held, Holder, LockKey, Op, Reply, Token, Ttl};
 use tokio::sync::oneshot;
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
     lease::{LeaseCell, LeaseId, Leased},
     request::AcquireRequest,
     status::OpenRelease,
+    voters::MarkerUse,
 };
 use crate::{
     error::{AcquireError, ExtendError, NodeErrors, ReleaseError, RevalidateError},
@@ -38,7 +39,7 @@ pub(crate) enum Command {
     Nodes {
         key: Option<LockKey>,
         max_ttl: Ttl,
-        mode: MarkerMode,
+        mode: MarkerUse,
         trial: Option<Token>,
         reply: oneshot::Sender<Vec<NodeReport>>,
     },

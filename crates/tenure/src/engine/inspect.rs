@@ -13,8 +13,8 @@ use super::{
     parts::Parts,
     records,
     voters::{
-        Answering, Answers, Checked, KeyState, MajorityCount, QuorumResult, each, each_until,
-        errors_of,
+        Answering, Answers, Checked, KeyState, MajorityCount, MarkerUse, QuorumResult, each,
+        each_until, errors_of,
     },
 };
 use crate::{
@@ -112,7 +112,7 @@ impl Parts {
         self: &Rc<Self>,
         key: Option<LockKey>,
         max_ttl: Ttl,
-        mode: MarkerMode,
+        mode: MarkerUse,
         trial: Option<&Token>,
     ) -> impl Future<Output = Vec<NodeReport>> + use<> {
         let calls = self.nodes.iter().map(|(id, node)| -> Answering<_> {

@@ -27,13 +27,14 @@ use std::{
     thread::ThreadId,
 };
 
-use tenure_core::{LockKey, MarkerMode, Token, Ttl};
+use tenure_core::{LockKey, Token, Ttl};
 use tokio::sync::oneshot;
 
 pub(crate) use self::{
     command::{Acquired, Command, Holding},
     lease::{LeaseCell, Leased},
     request::{AcquireRequest, How, ONE_ATTEMPT},
+    voters::MarkerUse,
 };
 use self::{
     exit::{EXIT_FLUSH, EXIT_GRACE},
@@ -143,10 +144,11 @@ impl Engine {
         &self,
         key: Option<LockKey>,
         max_ttl: Ttl,
-        mode: MarkerMode,
+        mode: impl Into<MarkerUse>,
         trial: Option<Token>,
     ) -> Result<Vec<NodeReport>, InspectError> {
         let asked = key.clone();
+        let mode = mode.into();
         let command = |reply| Command::Nodes { key: asked, max_ttl, mode, trial, reply };
         self.ask(command).await.ok_or(InspectError::EngineStopped { key })
     }
