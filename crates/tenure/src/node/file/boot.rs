@@ -36,4 +36,9 @@ impl Boot {
         let ttl_ms = u64::try_from(host / 1_000_000).unwrap_or(0);
         NodeTime { ttl_ms, ..clock::node_time() }
     }
+
+    /// This process's own time since boot in milliseconds, if it is behind the host's.
+    pub(super) fn own_time_if_behind(&self) -> Option<u64> {
+        (self.offset_ns < 0).then(|| clock::now().as_nanos() / 1_000_000)
+    }
 }

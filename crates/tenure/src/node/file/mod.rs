@@ -2,6 +2,7 @@
 
 mod boot;
 mod listener;
+mod old_waiter;
 mod opened;
 mod place;
 mod sockets;

@@ -9,9 +9,10 @@ use tenure_core::{
 
 use super::{
     boot::Boot,
+    old_waiter,
     place::{self, Identity, Unfit},
     sockets::{OwnSocket, Sockets},
-    table::{Fault, StoredTable},
+    table::{self, Fault, StoredTable},
     turn::Turns,
 };
 use crate::{address::Location, platform::BootUnknown, process::Process};
@@ -103,12 +104,15 @@ impl Opened {
         // cannot delay the commit of the one that has it.
         let transaction =
             self.connection.transaction_with_behavior(TransactionBehavior::Exclusive)?;
+        if !self.is_ready {
+            table::prepare(&transaction, &self.boot)?;
+        }
         // Read inside the transaction, so that no other op comes between the time and this op.
         let at = self.boot.time();
         let wrote = Cell::new(false);
         let boot = self.boot.id();
         let table = StoredTable { transaction: &transaction, boot, at, present: &present, wrote };
-        table.prepare(self.is_ready)?;
+        table.check_mode()?;
         let (reply, notifications) = carry_out(op, &table)?;
         // Others wait for a release, and it rarely adds a row.
         if table.wrote.get() && !matches!(op, Op::Release { .. }) {
@@ -162,7 +166,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         }
         Op::Inspect { key, .. } => table.with(key, |row| {
             // Waiters that are gone must not be listed.
-            row.forget_absent(table.present);
+            row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
         })?,
         Op::Acquire { key, .. }

@@ -6,6 +6,7 @@
 mod boots;
 mod crowd;
 mod disk;
+mod first_layout;
 mod flips;
 mod forked;
 mod inside;
@@ -31,6 +32,7 @@ use crate::program::{self, Program};
 pub(crate) const PROGRAMS: &[(&str, fn())] = &[
     ("add in the store", crowd::add),
     ("come and go in the store", killed::come_and_go),
+    ("die at a write to the store", first_layout::die_at_a_write),
     ("fork beside the store", forked::parent),
     ("stay inside a transaction", inside::stay_inside),
     ("try once in the store", inside::try_once),

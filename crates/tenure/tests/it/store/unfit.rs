@@ -12,7 +12,7 @@ use super::{Store, connect, indeterminate};
 
 /// Expects a refusal that contains these words.
 #[track_caller]
-fn is_refused(lock: &Lock, kind: NodeErrorKind, words: &[&str]) {
+pub(super) fn is_refused(lock: &Lock, kind: NodeErrorKind, words: &[&str]) {
     let error = indeterminate(lock.try_acquire());
     let why = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
     assert_eq!(error.kind(), kind, "{error}: {why}");
@@ -21,7 +21,7 @@ fn is_refused(lock: &Lock, kind: NodeErrorKind, words: &[&str]) {
     }
 }
 
-fn set_mode(path: &Path, mode: u32) {
+pub(super) fn set_mode(path: &Path, mode: u32) {
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
 }
 
@@ -56,7 +56,8 @@ fn a_store_of_another_version_is_refused() {
     store.lock("k").acquire().unwrap().release().unwrap();
     let sql = rusqlite::Connection::open(store.file()).unwrap();
     sql.pragma_update(None, "user_version", 3).unwrap();
-    is_refused(&store.lock("k"), NodeErrorKind::UnfitStore, &["version 3", "version 2"]);
+    let words = ["in layout 3", "upgrade this program", "keep the file"];
+    is_refused(&store.lock("k"), NodeErrorKind::UnfitStore, &words);
 }
 
 #[test]
@@ -173,6 +174,19 @@ fn a_log_of_another_mode_beside_the_store_is_refused() {
         let words = [log.to_str().unwrap(), "remove this file"];
         is_refused(&store.lock("k"), NodeErrorKind::UnfitStore, &words);
     }
+}
+
+/// The log has the latest locks, so it must not simply be removed.
+#[test]
+fn the_cure_for_a_log_of_another_mode_keeps_the_locks() {
+    let store = Store::new();
+    _ = store.lock("k").acquire().unwrap().detach();
+    let sql = store.sql();
+    sql.execute_batch("PRAGMA journal_mode=WAL; SELECT * FROM locks").unwrap();
+    let cure = "PRAGMA journal_mode=DELETE";
+    is_refused(&store.lock("k"), NodeErrorKind::UnfitStore, &[cure]);
+    sql.execute_batch(cure).unwrap();
+    assert!(store.lock("k").try_acquire().unwrap().is_none());
 }
 
 /// An unknown file system may be shared, like a known network file system.

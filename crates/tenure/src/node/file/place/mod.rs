@@ -47,7 +47,7 @@ pub(super) fn prepare(location: &Location) -> Result<(PathBuf, Identity), Unfit>
     for suffix in ["-wal", "-shm"] {
         let log = beside(&file, suffix);
         if fs::symlink_metadata(&log).is_ok() {
-            return Err(Unfit::OtherLog(log));
+            return Err(Unfit::OtherLog { log, file });
         }
     }
     Ok((file, identity))

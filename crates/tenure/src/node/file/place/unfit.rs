@@ -44,11 +44,13 @@ pub(in crate::node::file) enum Unfit {
     )]
     Mounted(PathBuf),
     #[error(
-        "{path} exists, so another program uses the store in SQLite's WAL mode; once no program \
-         uses it, remove this file",
-        path = .0.display()
+        "{log} exists, so another program has put the store into SQLite's WAL mode; end that \
+         program, run `sqlite3 {file} 'PRAGMA journal_mode=DELETE'`, which keeps all locks, and \
+         only then remove this file if it is still there",
+        log = .log.display(),
+        file = .file.display()
     )]
-    OtherLog(PathBuf),
+    OtherLog { log: PathBuf, file: PathBuf },
     #[error(
         "{path} is on a file system ({1}) that is not known to be local, so file locks may not \
          work there; use a file on a local disk, or a server",

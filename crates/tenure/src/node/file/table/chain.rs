@@ -4,7 +4,7 @@
 //! of the B-tree is damaged, SQLite does not find the row, and a second client would get the lock.
 //! So each row names the next key. A key is absent only if an intact row proves it.
 
-use rusqlite::{OptionalExtension as _, Transaction, params};
+use rusqlite::{OptionalExtension as _, Statement, Transaction, params};
 use tenure_core::Shown;
 
 use super::{
@@ -25,9 +25,16 @@ pub(super) enum Found {
 pub(super) struct Chain<'a>(pub(super) &'a Transaction<'a>);
 
 impl Chain<'_> {
-    /// Writes the first row of a new store.
-    pub(super) fn begin(self) -> Result<(), Fault> {
-        self.put(FIRST, &StoredLock::default())
+    /// Fills an empty table with these rows, which are in the order of their keys.
+    pub(super) fn create(self, rows: Vec<(Vec<u8>, StoredLock)>) -> Result<(), Fault> {
+        let mut put = self.0.prepare(PUT)?;
+        let first = (FIRST.to_vec(), StoredLock::default());
+        let mut rows = [first].into_iter().chain(rows).peekable();
+        while let Some((key, mut record)) = rows.next() {
+            record.next = rows.peek().map(|(next, _)| next.clone());
+            write(&mut put, &key, &record)?;
+        }
+        Ok(())
     }
 
     pub(super) fn find(self, key: &[u8]) -> Result<Found, Fault> {
@@ -43,14 +50,7 @@ impl Chain<'_> {
 
     /// Writes a row whose neighbours do not change.
     pub(super) fn put(self, key: &[u8], record: &StoredLock) -> Result<(), Fault> {
-        let StoredLock { next, boot, token, token_ends, life, number, number_ends, queue_ends } =
-            record;
-        let sum = record.sum(key);
-        let values =
-            params![key, next, boot, token, token_ends, life, number, number_ends, queue_ends, sum];
-        let sql = "REPLACE INTO locks VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
-        self.0.execute(sql, values)?;
-        Ok(())
+        write(&mut self.0.prepare(PUT)?, key, record)
     }
 
     /// Inserts a row after the one before it.
@@ -89,9 +89,21 @@ impl Chain<'_> {
     }
 }
 
+fn write(put: &mut Statement<'_>, key: &[u8], record: &StoredLock) -> Result<(), Fault> {
+    let StoredLock { next, boot, token, token_ends, life, number, number_ends, queue_ends } =
+        record;
+    let sum = record.sum(key);
+    let values =
+        params![key, next, boot, token, token_ends, life, number, number_ends, queue_ends, sum];
+    put.execute(values)?;
+    Ok(())
+}
+
 pub(super) fn damaged(key: &[u8]) -> Fault {
     Fault::Damaged(format!("the stored data of the lock {} is corrupt", Shown::quoted(key)))
 }
 
 /// The key of the first row.
 const FIRST: &[u8] = b"";
+
+const PUT: &str = "REPLACE INTO locks VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";

@@ -16,8 +16,8 @@ pub(in crate::node::file) enum Fault {
     Busy,
     /// The stored data is not what was written.
     Damaged(String),
-    /// The file is not a store with this layout.
-    NotOurs(String),
+    /// The file is intact, but not a store that this program can use.
+    Unusable(String),
 }
 
 impl From<SqlError> for Fault {
@@ -36,7 +36,7 @@ enum Cause {
     )]
     Damaged { what: String, file: std::path::PathBuf },
     #[error("{0}")]
-    NotOurs(String),
+    Unusable(String),
     #[error("other processes keep it busy")]
     Busy,
 }
@@ -51,7 +51,7 @@ impl Fault {
         match self {
             Self::Sql(_, kind) => *kind,
             Self::Busy => NodeErrorKind::Busy,
-            Self::Damaged(_) | Self::NotOurs(_) => NodeErrorKind::UnfitStore,
+            Self::Damaged(_) | Self::Unusable(_) => NodeErrorKind::UnfitStore,
         }
     }
 
@@ -64,13 +64,13 @@ impl Fault {
         let damaged = |what| Cause::Damaged { what, file: file.to_owned() }.into();
         match self {
             Self::Sql(error, _) if error.sqlite_error_code() == Some(ErrorCode::NotADatabase) => {
-                Cause::NotOurs(error.to_string()).into()
+                Cause::Unusable(error.to_string()).into()
             }
             Self::Sql(error, _) if is_damage => damaged(error.to_string()),
             Self::Sql(error, _) => error.into(),
             Self::Busy => Cause::Busy.into(),
             Self::Damaged(what) => damaged(what),
-            Self::NotOurs(what) => Cause::NotOurs(what).into(),
+            Self::Unusable(what) => Cause::Unusable(what).into(),
         }
     }
 }

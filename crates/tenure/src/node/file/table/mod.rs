@@ -2,6 +2,7 @@
 
 mod chain;
 mod fault;
+mod first_layout;
 mod record;
 mod schema;
 
@@ -10,11 +11,11 @@ use std::{cell::Cell, collections::BTreeSet, time::Duration};
 use rusqlite::{Transaction, params};
 use tenure_core::{Channel, FENCE_FLOOR_TTL, LockKey, NodeTime, Row, Stored, StoredValue, wire};
 
-pub(super) use self::fault::Fault;
 use self::{
     chain::{Chain, Found, damaged},
     record::{StoredLock, sum},
 };
+pub(super) use self::{fault::Fault, schema::prepare};
 
 /// The tables, during one transaction.
 pub(super) struct StoredTable<'a> {
@@ -28,15 +29,15 @@ pub(super) struct StoredTable<'a> {
 }
 
 impl StoredTable<'_> {
-    /// Creates the tables in an empty file, and checks any other file, unless `is_done`.
-    pub(super) fn prepare(&self, is_done: bool) -> Result<(), Fault> {
+    /// Checks that the transaction uses the store's file and its journal.
+    pub(super) fn check_mode(&self) -> Result<(), Fault> {
         let mode = self.transaction.query_row("PRAGMA journal_mode", [], |row| row.get(0));
         let mode: String = mode?;
         if mode != "persist" {
             // Somebody put a WAL next to the file, which SQLite would read instead.
-            return Err(Fault::NotOurs(format!("it uses SQLite's {mode} mode")));
+            return Err(Fault::Unusable(format!("it uses SQLite's {mode} mode")));
         }
-        if is_done { Ok(()) } else { schema::prepare(self.transaction) }
+        Ok(())
     }
 
     /// Loads a row, applies `step` to it, and stores it if it has changed.
@@ -122,7 +123,7 @@ impl StoredTable<'_> {
         let mut members = QueueMembers::new();
         for found in select.query_map([key.as_bytes()], entry)? {
             let (score, member, sum) = found?;
-            if sum != entry_sum(key, score, &member) {
+            if sum != entry_sum(key.as_bytes(), score, &member) {
                 return Err(damaged(key.as_bytes()));
             }
             members.insert((score.unsigned_abs(), member));
@@ -174,8 +175,8 @@ impl StoredTable<'_> {
         for (score, member) in is.difference(was) {
             let sql = "REPLACE INTO queue VALUES (?1, ?2, ?3, ?4)";
             let score = signed(*score);
-            let values = params![key.as_bytes(), score, member, entry_sum(key, score, member)];
-            self.transaction.execute(sql, values)?;
+            let sum = entry_sum(key.as_bytes(), score, member);
+            self.transaction.execute(sql, params![key.as_bytes(), score, member, sum])?;
         }
         Ok(())
     }
@@ -191,8 +192,8 @@ fn members(row: &Row) -> &QueueMembers {
     }
 }
 
-fn entry_sum(key: &LockKey, score: i64, member: &[u8]) -> i64 {
-    sum([Some(key.as_bytes()), Some(&score.to_le_bytes()), Some(member)])
+fn entry_sum(key: &[u8], score: i64, member: &[u8]) -> i64 {
+    sum([Some(key), Some(&score.to_le_bytes()), Some(member)])
 }
 
 fn value(value: Option<StoredValue>, ends_ms: i64) -> Option<Stored> {

@@ -2,48 +2,48 @@
 
 use rusqlite::{Transaction, types::FromSql};
 
-use super::{Fault, chain::Chain};
+use super::{Fault, chain::Chain, first_layout};
+use crate::node::file::boot::Boot;
 
-/// Creates the tables in an empty file, and checks that any other file is a store with this layout.
+/// Creates the tables in an empty file, converts a store of an earlier layout, and checks that any
+/// other file is a store with this layout.
 ///
 /// # Errors
 ///
-/// [`Fault::NotOurs`] for the database of another program, and for another layout.
-pub(super) fn prepare(transaction: &Transaction<'_>) -> Result<(), Fault> {
+/// [`Fault::Unusable`] for the database of another program, and for a later layout.
+pub(in crate::node::file) fn prepare(
+    transaction: &Transaction<'_>,
+    boot: &Boot,
+) -> Result<(), Fault> {
     let program: i64 = ask(transaction, "PRAGMA application_id")?;
     let version: i64 = ask(transaction, "PRAGMA user_version")?;
     if (program, version) == (PROGRAM, VERSION) {
         return Ok(());
     }
     let has_tables: bool = ask(transaction, "SELECT EXISTS (SELECT * FROM sqlite_master)")?;
-    match (program, version, has_tables) {
-        (0, 0, false) => {
+    match (program, version) {
+        (0, 0) if !has_tables => {
             transaction.execute_batch(TABLES)?;
-            Chain(transaction).begin()?;
-            transaction.pragma_update(None, "application_id", PROGRAM)?;
-            transaction.pragma_update(None, "user_version", VERSION)?;
-            Ok(())
+            Chain(transaction).create(Vec::new())?;
         }
-        (PROGRAM, ..) => Err(other_version(version)),
-        (0, 1, true) if is_first_layout(transaction)? => Err(other_version(version)),
-        _ => Err(Fault::NotOurs("it is the database of another program".into())),
+        (0, 1) if first_layout::is_in(transaction)? => first_layout::convert(transaction, boot)?,
+        (PROGRAM, _) if version > VERSION => return Err(later_layout(version)),
+        (PROGRAM, _) => return Err(Fault::Damaged(format!("no store has layout {version}"))),
+        _ => return Err(Fault::Unusable("it is the database of another program".into())),
     }
+    transaction.pragma_update(None, "application_id", PROGRAM)?;
+    transaction.pragma_update(None, "user_version", VERSION)?;
+    Ok(())
 }
 
-/// The first layout did not set an application id.
-fn is_first_layout(transaction: &Transaction<'_>) -> rusqlite::Result<bool> {
-    let sql = "SELECT count(*) = 2 FROM sqlite_master WHERE name IN ('locks', 'queue')";
-    ask(transaction, sql)
-}
-
-fn other_version(version: i64) -> Fault {
-    Fault::NotOurs(format!(
-        "the store has version {version}, but this program needs version {VERSION}: stop all \
-         programs that use the store, and remove it"
+fn later_layout(version: i64) -> Fault {
+    Fault::Unusable(format!(
+        "a later version of tenure wrote it in layout {version}, and this version reads layouts \
+         up to {VERSION}; upgrade this program, and keep the file, since its locks may be held"
     ))
 }
 
-fn ask<T: FromSql>(transaction: &Transaction<'_>, sql: &str) -> rusqlite::Result<T> {
+pub(super) fn ask<T: FromSql>(transaction: &Transaction<'_>, sql: &str) -> rusqlite::Result<T> {
     transaction.query_row(sql, [], |row| row.get(0))
 }
 
@@ -53,7 +53,7 @@ const PROGRAM: i64 = 0x7465_6e75;
 const VERSION: i64 = 2;
 
 /// The tables. The index is for the sweep.
-const TABLES: &str = "\
+pub(super) const TABLES: &str = "\
 CREATE TABLE locks (
     key BLOB PRIMARY KEY,
     next BLOB,
