@@ -8,6 +8,7 @@ mod place;
 mod sockets;
 mod stopped;
 mod store;
+mod synced;
 mod table;
 mod turn;
 mod worker;

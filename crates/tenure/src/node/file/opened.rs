@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, os::unix::net::UnixDatagram, path::PathBuf, sync::OnceLock, time::Duration};
 
-use rusqlite::{Connection, OpenFlags, TransactionBehavior};
+use rusqlite::{Connection, TransactionBehavior};
 use tenure_core::{
     Channel, Eligibility, Notification, Op, Poll, Recorded, RenewRequest, Reply, wire,
 };
@@ -12,6 +12,7 @@ use super::{
     old_waiter,
     place::{self, Identity, Unfit},
     sockets::{OwnSocket, Sockets},
+    synced::{Numbers, Synced},
     table::{self, Fault, StoredTable},
     turn::Turns,
 };
@@ -27,6 +28,9 @@ pub(super) struct Opened {
     sockets: Sockets,
     /// This client's socket, from the first time it waits.
     own_socket: Option<OwnSocket>,
+    synced: Synced,
+    /// The range of numbers when this client last read it. `None` before its first op.
+    numbers: Option<Numbers>,
     /// Whether a transaction has succeeded, so that the settings and the tables exist.
     is_ready: bool,
 }
@@ -52,25 +56,31 @@ impl Opened {
         }
         let (file, identity) = place::prepare(location).map_err(Unopened::Place)?;
         let boot = Boot::read().map_err(Unopened::Boot)?;
-        // Opening reads nothing from the file, so it does not wait for other processes.
-        let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
-            | OpenFlags::SQLITE_OPEN_NO_MUTEX
-            | OpenFlags::SQLITE_OPEN_NOFOLLOW;
         let sockets = Sockets::beside(&file);
         let turns = Turns::at(sockets.directory());
-        let connection = Connection::open_with_flags(&file, flags)
+        let connection = Connection::open_with_flags(&file, table::OPEN)
             .map_err(|error| Unopened::Sql(error, file.clone()))?;
-        let (own_socket, is_ready) = (None, false);
-        Ok(Self { connection, boot, file, identity, turns, sockets, own_socket, is_ready })
+        Ok(Self {
+            connection,
+            boot,
+            synced: Synced::beside(&file),
+            file,
+            identity,
+            turns,
+            sockets,
+            own_socket: None,
+            numbers: None,
+            is_ready: false,
+        })
     }
 
     pub(super) fn file(&self) -> &PathBuf {
         &self.file
     }
 
-    /// What a client locks during a transaction: the file, and the directory for turns.
+    /// What a client locks during a transaction: the file, and the directories for turns.
     pub(super) fn locked(&self) -> impl Iterator<Item = Identity> {
-        self.turns.identity().into_iter().chain([self.identity])
+        self.turns.identity().into_iter().chain([self.identity]).chain(self.synced.identity())
     }
 
     /// Whether the open file is still the one at its path, and still accessible to this user only.
@@ -91,29 +101,86 @@ impl Opened {
         Some(socket)
     }
 
-    /// Carries out one op in a transaction. Waits up to `patience` for other processes.
+    /// Carries out one op, and syncs what a power loss must not take from it. Waits up to `patience`
+    /// for other processes.
     pub(super) fn apply(&mut self, op: &Op, patience: Duration) -> Result<Reply, Fault> {
-        let _turn = self.turns.take()?;
         self.connection.busy_timeout(patience)?;
-        if !self.is_ready {
-            self.connection.execute_batch(SETTINGS)?;
+        let mut numbers = match self.numbers {
+            Some(numbers) => numbers,
+            None => self.enter_boot()?,
+        };
+        let mut reply = loop {
+            self.numbers = Some(numbers);
+            match self.transact(op, numbers)? {
+                Outcome::Committed(reply) => break reply,
+                Outcome::AboveCeiling(number) => {
+                    numbers = self.synced.reserve(self.boot.id(), number)?;
+                }
+            }
+        };
+        match (op, &mut reply) {
+            (Op::ReadRecord { key, name }, Reply::Record { record, wall_us }) => {
+                if let Some(kept) = self.synced.record(&wire::record_key(key, name), *wall_us)?
+                    && record.as_ref().is_none_or(|record| kept.is_newer_than(record))
+                {
+                    *record = Some(kept);
+                }
+            }
+            (
+                Op::WriteRecord { key, name, record, keep, keep_last, .. },
+                Reply::Recorded(Recorded::Written),
+            ) => {
+                let keys = wire::records(key, name, *keep, *keep_last);
+                self.synced.keep_record(&keys, record, self.boot.time().wall_us)?;
+            }
+            _ => {}
         }
+        Ok(reply)
+    }
+
+    /// Checks the file if the host has rebooted, and reads the range of numbers.
+    fn enter_boot(&mut self) -> Result<Numbers, Fault> {
+        let Self { connection, boot, turns, synced, .. } = self;
+        let recover = || {
+            let _turn = turns.take()?;
+            table::recover(connection, boot)
+        };
+        if let Some(numbers) = synced.enter_boot(boot.id(), recover)? {
+            return Ok(numbers);
+        }
+        // Nothing is created beside a file that is no store.
+        let turn = turns.take()?;
+        table::begin(connection, boot)?.commit()?;
+        drop(turn);
+        synced.reserve(boot.id(), boot.time().wall_us)
+    }
+
+    fn transact(&mut self, op: &Op, numbers: Numbers) -> Result<Outcome, Fault> {
+        let _turn = self.turns.take()?;
         let probe = self.sockets.probe();
         let present = |channel: &Channel| probe.is_there(channel);
         // Exclusive from the start, so that a process that is still trying to get the file lock
         // cannot delay the commit of the one that has it.
-        let transaction =
-            self.connection.transaction_with_behavior(TransactionBehavior::Exclusive)?;
-        if !self.is_ready {
-            table::prepare(&transaction, &self.boot)?;
-        }
-        // Read inside the transaction, so that no other op comes between the time and this op.
-        let at = self.boot.time();
-        let wrote = Cell::new(false);
-        let boot = self.boot.id();
-        let table = StoredTable { transaction: &transaction, boot, at, present: &present, wrote };
+        let transaction = if self.is_ready {
+            self.connection.transaction_with_behavior(TransactionBehavior::Exclusive)?
+        } else {
+            table::begin(&mut self.connection, &self.boot)?
+        };
+        let table = StoredTable {
+            transaction: &transaction,
+            boot: self.boot.id(),
+            // Read inside the transaction, so that no other op comes between the time and this op.
+            at: self.boot.time(),
+            present: &present,
+            wrote: Cell::new(false),
+            floor: numbers.floor,
+            granted: Cell::new(0),
+        };
         table.check_mode()?;
         let (reply, notifications) = carry_out(op, &table)?;
+        if table.granted.get() > numbers.ceiling {
+            return Ok(Outcome::AboveCeiling(table.granted.get()));
+        }
         // Others wait for a release, and it rarely adds a row.
         if table.wrote.get() && !matches!(op, Op::Release { .. }) {
             table.sweep()?;
@@ -121,8 +188,15 @@ impl Opened {
         transaction.commit()?;
         self.is_ready = true;
         notifications.iter().for_each(|notification| probe.send(notification));
-        Ok(reply)
+        Ok(Outcome::Committed(reply))
     }
+}
+
+/// How the transaction of an op ended.
+enum Outcome {
+    Committed(Reply),
+    /// It was rolled back, since it would have granted this number.
+    AboveCeiling(u64),
 }
 
 fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notification>), Fault> {
@@ -169,18 +243,13 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
         })?,
+        Op::Resume { key, .. } => table.with(key, |row| row.apply(at, table.present, op))?,
         Op::Acquire { key, .. }
         | Op::Confirm { key, .. }
-        | Op::Resume { key, .. }
         | Op::Steal { key, .. }
         | Op::Release { key, .. }
         | Op::ForceRelease { key, .. } => {
-            table.with(key, |row| row.apply(at, table.present, op))?
+            table.with_grant(key, |row| row.apply(at, table.present, op))?
         }
     })
 }
-
-/// Overwriting the journal in place takes fewer system calls than deleting it. Deleted rows are
-/// overwritten, so that a damaged byte cannot bring back an old one.
-const SETTINGS: &str =
-    "PRAGMA synchronous=OFF; PRAGMA secure_delete=ON; PRAGMA journal_mode=PERSIST";

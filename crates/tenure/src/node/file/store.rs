@@ -7,7 +7,6 @@ use tokio::sync::mpsc;
 
 use super::{
     opened::{Opened, Unopened},
-    place::Unfit,
     stopped::{Obstacle, StoppedHolder},
     table::Fault,
     turn::pauses,
@@ -22,9 +21,8 @@ use crate::{
 /// A table of rows in a file. Each op loads the rows that it needs, applies the model to them, and
 /// stores them.
 ///
-/// Nothing needs to be synced to the disk: a reboot ends the leases anyway, and fencing numbers
-/// come from the wall clock. If a process dies during a transaction, the next one rolls it back
-/// from the journal.
+/// If a process dies during a transaction, the next one rolls it back from the journal. For a power
+/// loss, see [`synced`](super::synced).
 #[derive(Debug)]
 pub(super) struct Store {
     name: Arc<str>,
@@ -93,7 +91,11 @@ impl Store {
             let is_over = now >= last || now >= deadline && stopped.is_some();
             if !fault.is_busy() || is_over {
                 let file = opened.file().clone();
-                let error = self.error(fault, &file);
+                let mut error = self.error(fault, &file);
+                // It is written before it is synced.
+                if matches!(op, Op::WriteRecord { .. }) {
+                    error = error.maybe_applied();
+                }
                 return Err(match stopped {
                     Some(stopped) => error.with_source(stopped),
                     None => error,
@@ -135,16 +137,10 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
              not work in both; use the store only after the fork, or in a program that the child \
              starts",
         ),
-        Unopened::Place(Unfit::Io(_, io)) if is_shortage(&io) => {
-            error(NodeErrorKind::NoResources).with_source(io)
-        }
         Unopened::Boot(unknown) if unknown.io().is_some_and(is_shortage) => {
             error(NodeErrorKind::NoResources).with_source(unknown)
         }
-        Unopened::Place(unfit @ Unfit::Io(..)) => {
-            error(NodeErrorKind::Unreachable).with_source(unfit)
-        }
-        Unopened::Place(unfit) => error(NodeErrorKind::UnfitStore).with_source(unfit),
+        Unopened::Place(unfit) => error(unfit.kind()).with_source(unfit),
         Unopened::Boot(unknown) => error(NodeErrorKind::UnfitStore).with_source(unknown),
         Unopened::Sql(why, file) => {
             let fault = Fault::from(why);
@@ -154,11 +150,15 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
 }
 
 /// How much longer than its time limit an op may take while others are busy. If a release is
-/// abandoned, all waiters must wait until the lease ends. An acquisition has its caller's limit,
-/// and a renewal is repeated.
+/// abandoned, all waiters must wait until the lease ends. A record waits for the disk, which its job
+/// may have kept busy. An acquisition has its caller's limit, and a renewal is repeated.
 pub(super) fn patience(op: &Op) -> Duration {
     match op {
-        Op::Release { .. } | Op::ForceRelease { .. } | Op::Inspect { .. } => MAX_LOAD,
+        Op::Release { .. }
+        | Op::ForceRelease { .. }
+        | Op::Inspect { .. }
+        | Op::ReadRecord { .. }
+        | Op::WriteRecord { .. } => MAX_LOAD,
         _ => Duration::ZERO,
     }
 }

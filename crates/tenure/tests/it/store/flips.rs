@@ -37,6 +37,8 @@ fn no_changed_byte_of_a_store_gives_away_a_held_lock() {
 
     let changes = scale(400, sound.len() * PATTERNS.len());
     let (mut refused, mut granted) = (0, 0);
+    let mut previous = Store::new();
+    previous.lock("k").inspect().unwrap();
     for change in 0..changes {
         // With a prime stride, the soak combines each byte with each pattern once.
         let step = change * if changes < sound.len() { 7_919 } else { 1 };
@@ -46,7 +48,10 @@ fn no_changed_byte_of_a_store_gives_away_a_held_lock() {
         let other = Store::new();
         fs::write(other.file(), &bytes).unwrap();
         fs::set_permissions(other.file(), fs::Permissions::from_mode(0o600)).unwrap();
+        // With it, a copy has been checked in this boot, and need not wait for the disk.
+        fs::rename(previous.synced_directory(), other.synced_directory()).unwrap();
         let client = connect(&other.file());
+        previous = other;
         for number in 0..HELD {
             let lock = client.lock(key(number));
             let got = try_once(&lock);

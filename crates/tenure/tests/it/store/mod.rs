@@ -11,6 +11,7 @@ mod flips;
 mod forked;
 mod inside;
 mod killed;
+mod power_loss;
 mod rows;
 mod seal;
 mod stopped;

@@ -27,7 +27,7 @@ pub(super) fn row(sql: &Connection, key: &[u8]) {
 }
 
 /// CRC-32 over each field: its length in eight bytes (all bits set for NULL), and its bytes.
-fn sum(fields: &[Option<Vec<u8>>]) -> i64 {
+pub(super) fn sum(fields: &[Option<Vec<u8>>]) -> i64 {
     let mut hasher = crc32fast::Hasher::new();
     for field in fields {
         let length = field.as_ref().map_or(u64::MAX, |field| field.len() as u64);

@@ -36,21 +36,27 @@ pub(super) fn prepare(location: &Location) -> Result<(PathBuf, Identity), Unfit>
         Err(error) => return Err(Unfit::Io(directory, error)),
     }
     let file = directory.join(name);
-    make(&file)?;
-    let identity = check(&file)?;
+    let identity = prepare_file(&file)?;
+    Ok((file, identity))
+}
+
+/// Creates a database's file in a safe directory if necessary, and checks it in any case.
+pub(super) fn prepare_file(file: &Path) -> Result<Identity, Unfit> {
+    make(file)?;
+    let identity = check(file)?;
     // SQLite would apply any journal that is there.
-    match check(&beside(&file, "-journal")) {
+    match check(&beside(file, "-journal")) {
         Err(Unfit::Io(_, error)) if error.kind() == io::ErrorKind::NotFound => {}
         checked => _ = checked?,
     }
     // SQLite would read these files instead of the store. Our stores never have them.
     for suffix in ["-wal", "-shm"] {
-        let log = beside(&file, suffix);
+        let log = beside(file, suffix);
         if fs::symlink_metadata(&log).is_ok() {
-            return Err(Unfit::OtherLog { log, file });
+            return Err(Unfit::OtherLog { log, file: file.to_owned() });
         }
     }
-    Ok((file, identity))
+    Ok(identity)
 }
 
 /// Checks that only this user can open the file, and that it has only one name, since SQLite looks

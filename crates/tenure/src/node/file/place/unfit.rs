@@ -2,6 +2,8 @@
 
 use std::{io, path::PathBuf};
 
+use crate::error::{NodeErrorKind, is_shortage};
+
 /// Why a place is not safe for a store, and what to do.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::node::file) enum Unfit {
@@ -70,4 +72,17 @@ pub(in crate::node::file) enum Unfit {
     RelativeHome(PathBuf),
     #[error("{path}: {1}", path = .0.display())]
     Io(PathBuf, #[source] io::Error),
+}
+
+impl Unfit {
+    pub(in crate::node::file) fn kind(&self) -> NodeErrorKind {
+        match self {
+            Self::Io(_, error) if is_shortage(error) => NodeErrorKind::NoResources,
+            Self::Io(_, error) if error.kind() == io::ErrorKind::StorageFull => {
+                NodeErrorKind::DiskFull
+            }
+            Self::Io(..) => NodeErrorKind::Unreachable,
+            _ => NodeErrorKind::UnfitStore,
+        }
+    }
 }

@@ -37,6 +37,19 @@ impl Chain<'_> {
         Ok(())
     }
 
+    /// Checks that every row is intact, and that none is missing.
+    pub(super) fn check(self) -> Result<(), Fault> {
+        let mut select = self.0.prepare(&format!("SELECT {COLUMNS} FROM locks ORDER BY key"))?;
+        let mut expected = Some(FIRST.to_vec());
+        for row in select.query_map([], StoredLock::read)? {
+            match row? {
+                Some((key, record)) if expected.as_ref() == Some(&key) => expected = record.next,
+                _ => return Err(damaged(&expected.unwrap_or_default())),
+            }
+        }
+        expected.map_or(Ok(()), |missing| Err(damaged(&missing)))
+    }
+
     pub(super) fn find(self, key: &[u8]) -> Result<Found, Fault> {
         if let Some((of, record)) = self.read("key = ?1", key)? {
             return if of == key { Ok(Found::Here(record)) } else { Err(damaged(key)) };

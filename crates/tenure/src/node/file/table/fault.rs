@@ -1,10 +1,13 @@
 //! Why a transaction failed.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rusqlite::{Error as SqlError, ErrorCode};
 
-use crate::error::{NodeErrorKind, is_shortage};
+use crate::{
+    error::{NodeErrorKind, is_shortage},
+    node::file::place::Unfit,
+};
 
 /// Why a transaction failed. It changed nothing in the store.
 #[derive(Debug)]
@@ -18,6 +21,16 @@ pub(in crate::node::file) enum Fault {
     Damaged(String),
     /// The file is intact, but not a store that this program can use.
     Unusable(String),
+    /// A file is missing or not safe.
+    Place(Unfit),
+    /// The fault is that of the synced database at this path.
+    Synced(Box<Self>, PathBuf),
+}
+
+impl From<Unfit> for Fault {
+    fn from(unfit: Unfit) -> Self {
+        Self::Place(unfit)
+    }
 }
 
 impl From<SqlError> for Fault {
@@ -34,7 +47,13 @@ enum Cause {
         "{what}: the store is damaged; stop all programs that use it, then remove {file}",
         file = .file.display()
     )]
-    Damaged { what: String, file: std::path::PathBuf },
+    Damaged { what: String, file: PathBuf },
+    #[error(
+        "{what}: {file} is damaged; remove this file and its journal, which costs no lock, since \
+         they matter only after a power loss",
+        file = .file.display()
+    )]
+    SyncedDamaged { what: String, file: PathBuf },
     #[error("{0}")]
     Unusable(String),
     #[error("other processes keep it busy")]
@@ -42,6 +61,19 @@ enum Cause {
 }
 
 impl Fault {
+    /// A later version of tenure has written the file.
+    pub(in crate::node::file) fn later_layout(found: i64, known: i64) -> Self {
+        Self::Unusable(format!(
+            "a later version of tenure wrote it in layout {found}, and this version reads layouts \
+             up to {known}; upgrade this program, and keep the file, since its locks may be held"
+        ))
+    }
+
+    /// Whether the bytes of the file are not those that were written.
+    pub(super) fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged(_) | Self::Sql(_, NodeErrorKind::UnfitStore))
+    }
+
     /// Whether other processes are using the store, which will pass.
     pub(in crate::node::file) fn is_busy(&self) -> bool {
         self.kind() == NodeErrorKind::Busy
@@ -52,6 +84,8 @@ impl Fault {
             Self::Sql(_, kind) => *kind,
             Self::Busy => NodeErrorKind::Busy,
             Self::Damaged(_) | Self::Unusable(_) => NodeErrorKind::UnfitStore,
+            Self::Place(unfit) => unfit.kind(),
+            Self::Synced(fault, _) => fault.kind(),
         }
     }
 
@@ -60,7 +94,7 @@ impl Fault {
         self,
         file: &Path,
     ) -> Box<dyn std::error::Error + Send + Sync> {
-        let is_damage = self.kind() == NodeErrorKind::UnfitStore;
+        let is_damage = self.is_damage();
         let damaged = |what| Cause::Damaged { what, file: file.to_owned() }.into();
         match self {
             Self::Sql(error, _) if error.sqlite_error_code() == Some(ErrorCode::NotADatabase) => {
@@ -71,6 +105,14 @@ impl Fault {
             Self::Busy => Cause::Busy.into(),
             Self::Damaged(what) => damaged(what),
             Self::Unusable(what) => Cause::Unusable(what).into(),
+            Self::Place(unfit) => unfit.into(),
+            Self::Synced(fault, file) => match *fault {
+                Self::Damaged(what) => Cause::SyncedDamaged { what, file }.into(),
+                Self::Sql(error, NodeErrorKind::UnfitStore) => {
+                    Cause::SyncedDamaged { what: error.to_string(), file }.into()
+                }
+                fault => fault.cause(&file),
+            },
         }
     }
 }

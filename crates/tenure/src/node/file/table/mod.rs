@@ -4,18 +4,19 @@ mod chain;
 mod fault;
 mod first_layout;
 mod record;
+mod recovery;
 mod schema;
 
 use std::{cell::Cell, collections::BTreeSet, time::Duration};
 
-use rusqlite::{Transaction, params};
+use rusqlite::{OpenFlags, Transaction, params};
 use tenure_core::{Channel, FENCE_FLOOR_TTL, LockKey, NodeTime, Row, Stored, StoredValue, wire};
 
 use self::{
     chain::{Chain, Found, damaged},
-    record::{StoredLock, sum},
+    record::StoredLock,
 };
-pub(super) use self::{fault::Fault, schema::prepare};
+pub(super) use self::{fault::Fault, record::sum, recovery::recover, schema::begin};
 
 /// The tables, during one transaction.
 pub(super) struct StoredTable<'a> {
@@ -26,6 +27,10 @@ pub(super) struct StoredTable<'a> {
     /// Whether a channel has a subscriber.
     pub(super) present: &'a dyn Fn(&Channel) -> bool,
     pub(super) wrote: Cell<bool>,
+    /// No number of an earlier boot was larger.
+    pub(super) floor: u64,
+    /// The largest fencing number that this transaction has granted.
+    pub(super) granted: Cell<u64>,
 }
 
 impl StoredTable<'_> {
@@ -57,6 +62,34 @@ impl StoredTable<'_> {
             self.save(key, found, &stored, &row)?;
         }
         Ok(answer)
+    }
+
+    /// Like [`StoredTable::with`], for a step that may grant the lock. Its number is above the
+    /// floor, even if a power loss has taken the last number, and the clock is behind it.
+    pub(super) fn with_grant<T>(
+        &self,
+        key: &LockKey,
+        step: impl FnOnce(&mut Row) -> T,
+    ) -> Result<T, Fault> {
+        self.with(key, |row| {
+            row.expire(self.at);
+            let own = row.fence.clone();
+            if self.floor >= self.at.wall_us && last_number(row) < Some(signed(self.floor)) {
+                let floor = StoredValue::Bytes(self.floor.to_string().into_bytes());
+                row.fence = Some(Stored { value: floor, ends_ms: Some(self.at.ttl_ms) });
+            }
+            let before = last_number(row);
+            let answer = step(row);
+            match last_number(row) {
+                Some(number) if Some(number) != before => {
+                    self.granted.set(self.granted.get().max(number.unsigned_abs()));
+                }
+                // Without a grant, the floor is not the number of the holder.
+                _ if before != own.as_ref().and_then(number) => row.fence = own,
+                _ => {}
+            }
+            answer
+        })
     }
 
     /// Removes a few expired rows: more than one op can add, so that a million lock names do not
@@ -140,8 +173,6 @@ impl StoredTable<'_> {
             Found::Here(record) => (record, None),
             Found::After(before, record) => (StoredLock::default(), Some((before, record))),
         };
-        let number = row.fence.as_ref().and_then(bytes);
-        let number = number.and_then(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
         let token_ends = ends_ms(row.lock.as_ref());
         let is_same = row.lock == stored.lock;
         let life = if is_same { record.life } else { (token_ends - signed(self.at.ttl_ms)).max(0) };
@@ -151,7 +182,7 @@ impl StoredTable<'_> {
             token: row.lock.as_ref().and_then(bytes).map(<[u8]>::to_vec),
             token_ends,
             life,
-            number,
+            number: last_number(row),
             number_ends: ends_ms(row.fence.as_ref()),
             queue_ends: ends_ms(row.queue.as_ref()),
         };
@@ -182,6 +213,11 @@ impl StoredTable<'_> {
     }
 }
 
+/// How a database is opened. Opening reads nothing, so it does not wait for other processes.
+pub(super) const OPEN: OpenFlags = OpenFlags::SQLITE_OPEN_READ_WRITE
+    .union(OpenFlags::SQLITE_OPEN_NO_MUTEX)
+    .union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
+
 type QueueMembers = BTreeSet<(u64, Vec<u8>)>;
 
 fn members(row: &Row) -> &QueueMembers {
@@ -207,11 +243,19 @@ fn bytes(stored: &Stored) -> Option<&[u8]> {
     }
 }
 
+fn last_number(row: &Row) -> Option<i64> {
+    row.fence.as_ref().and_then(number)
+}
+
+fn number(fence: &Stored) -> Option<i64> {
+    std::str::from_utf8(bytes(fence)?).ok()?.parse().ok()
+}
+
 fn ends_ms(stored: Option<&Stored>) -> i64 {
     signed(stored.and_then(|stored| stored.ends_ms).unwrap_or(0))
 }
 
-fn signed(number: u64) -> i64 {
+pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 

@@ -54,7 +54,7 @@ impl StoredLock {
 
 /// A checksum over several fields, which changes with every byte. It includes the length of each
 /// field, so that an absent field differs from an empty one, and bytes cannot move between fields.
-pub(super) fn sum<'a>(fields: impl IntoIterator<Item = Option<&'a [u8]>>) -> i64 {
+pub(in crate::node::file) fn sum<'a>(fields: impl IntoIterator<Item = Option<&'a [u8]>>) -> i64 {
     let mut hasher = crc32fast::Hasher::new();
     for field in fields {
         // More than the length of any field.

@@ -1,9 +1,20 @@
 //! Creates the tables, and recognises existing stores.
 
-use rusqlite::{Transaction, types::FromSql};
+use rusqlite::{Connection, Transaction, TransactionBehavior, types::FromSql};
 
 use super::{Fault, chain::Chain, first_layout};
 use crate::node::file::boot::Boot;
+
+/// Begins the first transaction of a connection, in a file that has the tables of this layout.
+pub(in crate::node::file) fn begin<'a>(
+    connection: &'a mut Connection,
+    boot: &Boot,
+) -> Result<Transaction<'a>, Fault> {
+    connection.execute_batch(SETTINGS)?;
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Exclusive)?;
+    prepare(&transaction, boot)?;
+    Ok(transaction)
+}
 
 /// Creates the tables in an empty file, converts a store of an earlier layout, and checks that any
 /// other file is a store with this layout.
@@ -11,10 +22,7 @@ use crate::node::file::boot::Boot;
 /// # Errors
 ///
 /// [`Fault::Unusable`] for the database of another program, and for a later layout.
-pub(in crate::node::file) fn prepare(
-    transaction: &Transaction<'_>,
-    boot: &Boot,
-) -> Result<(), Fault> {
+fn prepare(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
     let program: i64 = ask(transaction, "PRAGMA application_id")?;
     let version: i64 = ask(transaction, "PRAGMA user_version")?;
     if (program, version) == (PROGRAM, VERSION) {
@@ -27,7 +35,7 @@ pub(in crate::node::file) fn prepare(
             Chain(transaction).create(Vec::new())?;
         }
         (0, 1) if first_layout::is_in(transaction)? => first_layout::convert(transaction, boot)?,
-        (PROGRAM, _) if version > VERSION => return Err(later_layout(version)),
+        (PROGRAM, _) if version > VERSION => return Err(Fault::later_layout(version, VERSION)),
         (PROGRAM, _) => return Err(Fault::Damaged(format!("no store has layout {version}"))),
         _ => return Err(Fault::Unusable("it is the database of another program".into())),
     }
@@ -36,16 +44,14 @@ pub(in crate::node::file) fn prepare(
     Ok(())
 }
 
-fn later_layout(version: i64) -> Fault {
-    Fault::Unusable(format!(
-        "a later version of tenure wrote it in layout {version}, and this version reads layouts \
-         up to {VERSION}; upgrade this program, and keep the file, since its locks may be held"
-    ))
-}
-
 pub(super) fn ask<T: FromSql>(transaction: &Transaction<'_>, sql: &str) -> rusqlite::Result<T> {
     transaction.query_row(sql, [], |row| row.get(0))
 }
+
+/// Overwriting the journal in place takes fewer system calls than deleting it. Deleted rows are
+/// overwritten, so that a damaged byte cannot bring back an old one.
+const SETTINGS: &str =
+    "PRAGMA synchronous=OFF; PRAGMA secure_delete=ON; PRAGMA journal_mode=PERSIST";
 
 /// The application id in the file's header: "tenu".
 const PROGRAM: i64 = 0x7465_6e75;

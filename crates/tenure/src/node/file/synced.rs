@@ -1,0 +1,278 @@
+//! What must outlive a power loss: the records of runs, and a ceiling above all fencing numbers.
+//!
+//! The table of locks is never synced. That would cost five syncs for each grant, renewal and
+//! release, during which no other process could use the store, and a disk that is busy with the job
+//! would cost the job its lock. The little that must last is in a database of its own, which SQLite
+//! syncs. It is written rarely, and never while the table of locks is locked.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rusqlite::{Connection, OptionalExtension as _, Transaction, TransactionBehavior, params};
+use tenure_core::{JobRecord, LockKey, Ttl};
+
+use super::{
+    place::{self, Identity, Unfit},
+    table::{self, Fault, signed, sum},
+    turn::Turns,
+};
+
+/// The directory `FILE-synced`. Its database is open only during a transaction.
+#[derive(Debug)]
+pub(super) struct Synced {
+    directory: PathBuf,
+}
+
+/// The range of the fencing numbers of one boot.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Numbers {
+    /// No number of an earlier boot was larger.
+    pub(super) floor: u64,
+    /// No larger number is granted until a higher ceiling is on the disk.
+    pub(super) ceiling: u64,
+}
+
+impl Synced {
+    pub(super) fn beside(file: &Path) -> Self {
+        Self { directory: place::beside(file, "-synced") }
+    }
+
+    /// What a client locks during a transaction.
+    pub(super) fn identity(&self) -> Option<Identity> {
+        place::identity(&self.directory).ok()
+    }
+
+    /// Reads the range of this boot; `None` if nothing has been synced yet. The first call after a
+    /// reboot runs `recover`, while the other clients wait for their turn.
+    pub(super) fn enter_boot(
+        &self,
+        boot: &str,
+        recover: impl FnOnce() -> Result<u64, Fault>,
+    ) -> Result<Option<Numbers>, Fault> {
+        if !self.exists() {
+            return Ok(None);
+        }
+        // Its faults are those of the table of locks.
+        let mut unrecovered = None;
+        let numbers = self.transact(|transaction| {
+            let Some((written_in, numbers)) = read_numbers(transaction)? else { return Ok(None) };
+            if written_in == boot {
+                return Ok(Some(numbers));
+            }
+            let floor = match recover() {
+                Ok(largest) => numbers.ceiling.max(largest),
+                Err(fault) => {
+                    unrecovered = Some(fault);
+                    return Ok(None);
+                }
+            };
+            write_numbers(transaction, boot, Numbers { floor, ceiling: floor }).map(Some)
+        })?;
+        unrecovered.map_or(Ok(numbers), Err)
+    }
+
+    /// Makes sure that the ceiling on the disk is not below this number.
+    pub(super) fn reserve(&self, boot: &str, number: u64) -> Result<Numbers, Fault> {
+        self.transact(|transaction| {
+            let numbers = read_numbers(transaction)?.map(|(_, numbers)| numbers);
+            let numbers = numbers.unwrap_or_default();
+            if number <= numbers.ceiling {
+                return Ok(numbers);
+            }
+            write_numbers(transaction, boot, Numbers { ceiling: number + RESERVED_US, ..numbers })
+        })
+    }
+
+    /// The record at this key, unless it has expired by the wall clock.
+    pub(super) fn record(&self, key: &LockKey, wall_us: u64) -> Result<Option<JobRecord>, Fault> {
+        self.transact(|transaction| read_record(transaction, key, wall_us))
+    }
+
+    /// Writes a record at these keys, each with its TTL, and removes expired records.
+    pub(super) fn keep_record(
+        &self,
+        keys: &[(LockKey, Ttl)],
+        record: &JobRecord,
+        wall_us: u64,
+    ) -> Result<(), Fault> {
+        let bytes = record.to_bytes();
+        self.transact(|transaction| {
+            transaction.execute("DELETE FROM records WHERE ends_us < ?1", [signed(wall_us)])?;
+            for (key, keep) in keys {
+                // This process may have been stopped since it held the lock.
+                let kept = read_record(transaction, key, wall_us)?;
+                if kept.is_some_and(|kept| kept.is_newer_than(record)) {
+                    continue;
+                }
+                let ends = signed(wall_us.saturating_add(keep.as_millis().saturating_mul(1_000)));
+                let values = params![key.as_bytes(), bytes, ends, record_sum(key, &bytes, ends)];
+                transaction.execute("REPLACE INTO records VALUES (?1, ?2, ?3, ?4)", values)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn exists(&self) -> bool {
+        let found = fs::symlink_metadata(&self.directory);
+        !found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    }
+
+    /// Runs `work` in a transaction, which is synced if it writes. Creates what is missing.
+    fn transact<T>(
+        &self,
+        work: impl FnOnce(&Transaction<'_>) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let file = self.directory.join("synced.db");
+        let attempt = || {
+            place::make_private(&self.directory)?;
+            let _turn = Turns::at(&self.directory).take()?;
+            place::prepare_file(&file)?;
+            let mut connection = Connection::open_with_flags(&file, table::OPEN)?;
+            connection.busy_timeout(Duration::ZERO)?;
+            connection.execute_batch("PRAGMA synchronous=FULL; PRAGMA journal_mode=PERSIST")?;
+            let transaction =
+                connection.transaction_with_behavior(TransactionBehavior::Exclusive)?;
+            self.prepare(&transaction)?;
+            let result = work(&transaction)?;
+            transaction.commit()?;
+            Ok(result)
+        };
+        attempt().map_err(|fault| Fault::Synced(Box::new(fault), file.clone()))
+    }
+
+    fn prepare(&self, transaction: &Transaction<'_>) -> Result<(), Fault> {
+        match transaction.query_row("PRAGMA user_version", [], |row| row.get(0))? {
+            0 => {
+                // SQLite syncs the directory's entries, but not the entry of the directory.
+                let parent = self.directory.parent().unwrap_or(&self.directory);
+                let synced = File::open(parent).and_then(|parent| parent.sync_all());
+                // A user may be permitted to write to a directory, but not to read it.
+                if let Err(error) = synced
+                    && error.kind() != io::ErrorKind::PermissionDenied
+                {
+                    return Err(Unfit::Io(parent.to_owned(), error).into());
+                }
+                transaction.execute_batch(TABLES)?;
+                Ok(transaction.pragma_update(None, "user_version", VERSION)?)
+            }
+            VERSION => Ok(()),
+            later => Err(Fault::later_layout(later, VERSION)),
+        }
+    }
+}
+
+/// The range, and the boot that it belongs to.
+fn read_numbers(transaction: &Transaction<'_>) -> Result<Option<(String, Numbers)>, Fault> {
+    let read = |row: &rusqlite::Row<'_>| {
+        let floor = row.get::<_, i64>("floor")?.unsigned_abs();
+        let ceiling = row.get::<_, i64>("ceiling")?.unsigned_abs();
+        let boot: String = row.get("boot")?;
+        Ok((boot, Numbers { floor, ceiling }, row.get::<_, i64>("sum")?))
+    };
+    match transaction.query_row("SELECT * FROM numbers", [], read).optional()? {
+        Some((boot, numbers, sum)) if sum == numbers_sum(&boot, numbers) => {
+            Ok(Some((boot, numbers)))
+        }
+        Some(_) => Err(Fault::Damaged("the range of its fencing numbers is corrupt".into())),
+        None => Ok(None),
+    }
+}
+
+fn write_numbers(
+    transaction: &Transaction<'_>,
+    boot: &str,
+    numbers: Numbers,
+) -> Result<Numbers, Fault> {
+    let sum = numbers_sum(boot, numbers);
+    let values = params![boot, signed(numbers.floor), signed(numbers.ceiling), sum];
+    transaction.execute("REPLACE INTO numbers VALUES (1, ?1, ?2, ?3, ?4)", values)?;
+    Ok(numbers)
+}
+
+fn numbers_sum(boot: &str, Numbers { floor, ceiling }: Numbers) -> i64 {
+    sum([Some(boot.as_bytes()), Some(&floor.to_le_bytes()), Some(&ceiling.to_le_bytes())])
+}
+
+fn read_record(
+    transaction: &Transaction<'_>,
+    key: &LockKey,
+    wall_us: u64,
+) -> Result<Option<JobRecord>, Fault> {
+    let sql = "SELECT record, ends_us, sum FROM records WHERE key = ?1 AND ends_us >= ?2";
+    let read = |row: &rusqlite::Row<'_>| <(Vec<u8>, i64, i64)>::try_from(row);
+    let found = transaction.query_row(sql, params![key.as_bytes(), signed(wall_us)], read);
+    let Some((bytes, ends, sum)) = found.optional()? else { return Ok(None) };
+    match JobRecord::read(&bytes) {
+        Some(record) if sum == record_sum(key, &bytes, ends) => Ok(Some(record)),
+        _ => Err(Fault::Damaged("the record of a run is corrupt".into())),
+    }
+}
+
+fn record_sum(key: &LockKey, record: &[u8], ends_us: i64) -> i64 {
+    sum([Some(key.as_bytes()), Some(record), Some(&ends_us.to_le_bytes())])
+}
+
+/// How far the ceiling is raised above a number. Numbers follow the clock, so grants cost one sync
+/// in this time, and after a quicker reboot numbers are ahead of the clock for the rest of it.
+const RESERVED_US: u64 = 60_000_000;
+
+const VERSION: i64 = 1;
+
+const TABLES: &str = "\
+CREATE TABLE numbers (
+    id INTEGER PRIMARY KEY,
+    boot TEXT NOT NULL,
+    floor INTEGER NOT NULL,
+    ceiling INTEGER NOT NULL,
+    sum INTEGER NOT NULL
+);
+CREATE TABLE records (
+    key BLOB PRIMARY KEY,
+    record BLOB NOT NULL,
+    ends_us INTEGER NOT NULL,
+    sum INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE INDEX ends ON records (ends_us)";
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tenure_core::{FencingToken, HolderLabel};
+    use tenure_testkit::TempDir;
+
+    use super::*;
+
+    fn started(number: u64) -> JobRecord {
+        JobRecord::started(FencingToken::new(number).unwrap(), 0, 1, HolderLabel::default())
+    }
+
+    #[test]
+    fn sqlite_syncs_each_step_of_a_commit() {
+        const FULL: i64 = 2;
+        let directory = TempDir::new();
+        let synced = Synced::beside(&directory.path().join("locks.db"));
+        let level = synced.transact(|transaction| {
+            Ok(transaction.query_row("PRAGMA synchronous", [], |row| row.get::<_, i64>(0))?)
+        });
+        assert_eq!(level.unwrap(), FULL);
+    }
+
+    #[test]
+    fn a_record_is_kept_until_a_newer_one_or_its_end() {
+        let directory = TempDir::new();
+        let synced = Synced::beside(&directory.path().join("locks.db"));
+        let key = LockKey::new("k").unwrap();
+        let keys = [(key.clone(), Ttl::new(Duration::from_secs(1)).unwrap())];
+        synced.keep_record(&keys, &started(2), 0).unwrap();
+        synced.keep_record(&keys, &started(1), 0).unwrap();
+        assert_eq!(synced.record(&key, 1_000_000).unwrap(), Some(started(2)));
+        assert_eq!(synced.record(&key, 1_000_001).unwrap(), None);
+        synced.keep_record(&[], &started(3), 1_000_001).unwrap();
+        assert_eq!(synced.record(&key, 0).unwrap(), None, "it was removed");
+    }
+}

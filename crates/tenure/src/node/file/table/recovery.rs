@@ -1,0 +1,91 @@
+//! Checks the table of locks after a reboot, and repairs what a power loss has left of it.
+//!
+//! The file is never synced, so any of its pages may be old or torn. The holders have ended with
+//! the host, and what must last is in the synced database, so rows that cannot be read may go.
+
+use std::collections::BTreeMap;
+
+use rusqlite::{Connection, config::DbConfig};
+
+use super::{
+    Fault,
+    chain::Chain,
+    record::{COLUMNS, StoredLock},
+    schema::{ask, begin},
+};
+use crate::node::file::boot::Boot;
+
+/// Leaves an intact table. Returns the largest fencing number in it.
+///
+/// # Errors
+///
+/// The damage, if a row was written in this boot. An earlier version of tenure has then used the
+/// store since the reboot, and the row of a live holder may be among the damaged ones.
+pub(in crate::node::file) fn recover(
+    connection: &mut Connection,
+    boot: &Boot,
+) -> Result<u64, Fault> {
+    match check(connection, boot) {
+        Err(damage) if damage.is_damage() => {
+            let rows = salvage(connection)?;
+            if rows.values().any(|row| row.boot.as_deref() == Some(boot.id())) {
+                return Err(damage);
+            }
+            rebuild(connection, boot, rows)?;
+            check(connection, boot)
+        }
+        checked => checked,
+    }
+}
+
+fn check(connection: &mut Connection, boot: &Boot) -> Result<u64, Fault> {
+    let transaction = begin(connection, boot)?;
+    let finding: String = ask(&transaction, "PRAGMA integrity_check(1)")?;
+    if finding != "ok" {
+        return Err(Fault::Damaged("its pages do not fit together".into()));
+    }
+    Chain(&transaction).check()?;
+    // Their waiters have ended, and their entries may be older than their rows.
+    let sql = "DELETE FROM queue WHERE key NOT IN (SELECT key FROM locks WHERE boot = ?1)";
+    transaction.execute(sql, [boot.id()])?;
+    let largest: Option<i64> = ask(&transaction, "SELECT max(number) FROM locks")?;
+    transaction.commit()?;
+    Ok(largest.unwrap_or(0).unsigned_abs())
+}
+
+/// The rows with a right checksum, as far as SQLite can read the table from either end.
+fn salvage(connection: &Connection) -> Result<BTreeMap<Vec<u8>, StoredLock>, Fault> {
+    let mut intact = BTreeMap::new();
+    for direction in ["ASC", "DESC"] {
+        let sql = format!("SELECT {COLUMNS} FROM locks WHERE key > x'' ORDER BY key {direction}");
+        let mut read = || -> Result<(), Fault> {
+            let mut select = connection.prepare(&sql)?;
+            let mut rows = select.query([])?;
+            while let Some(row) = rows.next()? {
+                intact.extend(StoredLock::read(row).ok().flatten());
+            }
+            Ok(())
+        };
+        if let Err(fault) = read()
+            && !fault.is_damage()
+        {
+            return Err(fault);
+        }
+    }
+    Ok(intact)
+}
+
+/// Empties the file in place, since other processes may have it open, and writes the rows.
+fn rebuild(
+    connection: &mut Connection,
+    boot: &Boot,
+    rows: BTreeMap<Vec<u8>, StoredLock>,
+) -> Result<(), Fault> {
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_RESET_DATABASE, true)?;
+    let emptied = connection.execute_batch("VACUUM");
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_RESET_DATABASE, false)?;
+    emptied?;
+    let transaction = begin(connection, boot)?;
+    Chain(&transaction).create(rows.into_iter().collect())?;
+    Ok(transaction.commit()?)
+}
