@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, PKCS_ECDSA_P256_SHA256,
-    date_time_ymd,
+    BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, PKCS_ECDSA_P256_SHA256, SigningKey as _, date_time_ymd,
 };
 
 use crate::TempDir;
@@ -29,6 +29,24 @@ pub struct Certificate {
     pub key: PathBuf,
     /// The certificate of the authority that signed it.
     pub ca: PathBuf,
+}
+
+/// A way in which a certificate differs from a good one for servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Oddity {
+    /// It has CA:TRUE, as from `openssl req -x509`.
+    OfAuthority,
+    /// It is signed with its own key, and is its own [`Certificate::ca`].
+    SelfSigned,
+    /// It expired in 2001.
+    Expired,
+    /// It has X.509 version 1, and so no extensions, as from `openssl x509 -req` before 3.2.
+    Version1,
+    /// Its only purpose is `clientAuth`.
+    ForClients,
+    /// It has a critical extension that nobody knows.
+    UnknownExtension,
 }
 
 impl Authority {
@@ -60,29 +78,24 @@ impl Authority {
     /// Signs a certificate for these host names and IP addresses.
     #[must_use]
     pub fn sign(&self, names: &[&str]) -> Certificate {
-        self.write(params(names))
+        self.sign_odd(names, &[])
     }
 
-    /// Signs the certificate of another authority, for these host names and IP addresses.
+    /// Signs a certificate with these oddities. Without names, it has only the common name
+    /// `localhost`.
     #[must_use]
-    pub fn sign_authority(&self, names: &[&str]) -> Certificate {
-        let mut params = params(names);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        self.write(params)
-    }
-
-    /// Signs a certificate that expired in 2001.
-    #[must_use]
-    pub fn sign_expired(&self, names: &[&str]) -> Certificate {
-        let mut params = params(names);
-        (params.not_before, params.not_after) =
-            (date_time_ymd(2000, 1, 1), date_time_ymd(2001, 1, 1));
-        self.write(params)
-    }
-
-    fn write(&self, params: CertificateParams) -> Certificate {
+    pub fn sign_odd(&self, names: &[&str], oddities: &[Oddity]) -> Certificate {
+        let params = params(names, oddities);
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("make a key");
-        let signed = params.signed_by(&key, &self.issuer).expect("sign a certificate");
+        let is_self_signed = oddities.contains(&Oddity::SelfSigned);
+        let (signed, signer) = match is_self_signed {
+            true => (params.self_signed(&key), &key),
+            false => (params.signed_by(&key, &self.issuer), self.issuer.key()),
+        };
+        let mut signed = signed.expect("sign a certificate").der().to_vec();
+        if oddities.contains(&Oddity::Version1) {
+            signed = as_version_1(&signed, signer);
+        }
         let number = self.signed.fetch_add(1, Ordering::Relaxed);
         let write = |name: String, text: String| {
             let path = self.dir.path().join(name);
@@ -90,10 +103,12 @@ impl Authority {
             make_private(&path);
             path
         };
+        let cert =
+            write(format!("{number}.pem"), pem::encode(&pem::Pem::new("CERTIFICATE", signed)));
         Certificate {
-            cert: write(format!("{number}.pem"), signed.pem()),
             key: write(format!("{number}.key"), key.serialize_pem()),
-            ca: self.ca(),
+            ca: if is_self_signed { cert.clone() } else { self.ca() },
+            cert,
         }
     }
 }
@@ -104,9 +119,53 @@ impl Default for Authority {
     }
 }
 
-fn params(names: &[&str]) -> CertificateParams {
+fn params(names: &[&str], oddities: &[Oddity]) -> CertificateParams {
     let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-    CertificateParams::new(names).expect("good host names")
+    let mut params = CertificateParams::new(names).expect("good host names");
+    params.distinguished_name.push(DnType::CommonName, "localhost");
+    for oddity in oddities {
+        match oddity {
+            Oddity::OfAuthority => params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained),
+            Oddity::Expired => {
+                params.not_before = date_time_ymd(2000, 1, 1);
+                params.not_after = date_time_ymd(2001, 1, 1);
+            }
+            Oddity::ForClients => {
+                params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
+            }
+            Oddity::UnknownExtension => {
+                // The enterprise number for examples (RFC 5612), and NULL.
+                let id = [1, 3, 6, 1, 4, 1, 32473, 1];
+                let mut extension = CustomExtension::from_oid_content(&id, vec![5, 0]);
+                extension.set_criticality(true);
+                params.custom_extensions.push(extension);
+            }
+            Oddity::SelfSigned | Oddity::Version1 => {}
+        }
+    }
+    params
+}
+
+/// Removes the version and the extensions from a certificate, and signs it again.
+fn as_version_1(certificate: &[u8], signer: &KeyPair) -> Vec<u8> {
+    let elements = |sequence: &[u8]| {
+        yasna::parse_der(sequence, |all| all.collect_sequence_of(|one| one.read_der()))
+            .expect("a sequence")
+    };
+    let [fields, algorithm, _signature] = elements(certificate).try_into().expect("three parts");
+    let fields = yasna::construct_der(|out| {
+        // From the serial number to the public key.
+        let kept = elements(&fields).into_iter().skip(1).take(6);
+        out.write_sequence(|out| kept.for_each(|field| out.next().write_der(&field)));
+    });
+    let signature = signer.sign(&fields).expect("sign a certificate");
+    yasna::construct_der(|out| {
+        out.write_sequence(|out| {
+            out.next().write_der(&fields);
+            out.next().write_der(&algorithm);
+            out.next().write_bitvec_bytes(&signature, signature.len() * 8);
+        });
+    })
 }
 
 /// The library warns about a key that others can read.

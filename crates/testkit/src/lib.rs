@@ -51,7 +51,7 @@ mod value;
 mod wait;
 
 pub use address::{ServerEndpoint, SocketStream};
-pub use certificates::{Authority, Certificate};
+pub use certificates::{Authority, Certificate, Oddity};
 pub use clock::Clock;
 pub use disk::{in_another_time, on_small_disk, with_mounts};
 pub use fake::{FakeAnswer, FakeServer, Trick};

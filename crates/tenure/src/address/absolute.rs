@@ -5,19 +5,20 @@ use std::path;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    decode,
+    ServerSettings, decode,
+    pipes::Pipes,
     settings::{names_file, pairs},
     split,
 };
 
 /// The valid addresses in a text, with absolute paths of files. A server without a password gets
-/// this password file.
-pub(crate) fn absolute(text: &str, password_file: Option<&str>) -> String {
-    let all: Vec<_> = split(text).iter().map(|address| one(address, password_file)).collect();
+/// the common password file.
+pub(crate) fn absolute(text: &str, common: &ServerSettings) -> String {
+    let all: Vec<_> = split(text).iter().map(|address| one(address, common)).collect();
     all.join(",")
 }
 
-fn one(address: &str, password_file: Option<&str>) -> String {
+fn one(address: &str, common: &ServerSettings) -> String {
     let Some((scheme, rest)) = address.split_once("://") else { return address.to_owned() };
     if ["file", "memory"].contains(&scheme) {
         return address.to_owned();
@@ -25,23 +26,24 @@ fn one(address: &str, password_file: Option<&str>) -> String {
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let mut settings: Vec<_> = pairs(query)
         .map(|(name, value)| match decode(value) {
-            Ok(path) if names_file(name) => format!("{name}={}", encoded(&path)),
+            Ok(path) if names_file(name) => format!("{name}={}", encoded(&path, &common.pipes)),
             _ => format!("{name}={value}"),
         })
         .collect();
     let has_password = place.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'))
         || pairs(query).any(|(name, _)| name == "password_file");
-    let file = password_file.filter(|_| !has_password);
-    settings.extend(file.map(|path| format!("password_file={}", encoded(path))));
+    if !has_password && let Some(path) = &common.password_file {
+        settings.push(format!("password_file={}", encoded(path, &common.pipes)));
+    }
     let separator = if settings.is_empty() { "" } else { "?" };
     format!("{scheme}://{place}{separator}{}", settings.join("&"))
 }
 
-/// The absolute path. It stays relative if the working directory has no name in UTF-8, since an
-/// address cannot contain it.
-fn encoded(path: &str) -> String {
-    let absolute =
-        path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
+/// The absolute path, or that of a pipe's copy. It stays relative if the working directory has no
+/// name in UTF-8, since an address cannot contain it.
+fn encoded(path: &str, pipes: &Pipes) -> String {
+    let absolute = path::absolute(path).ok().map(|path| pipes.path_for_others(path));
+    let absolute = absolute.and_then(|path| path.into_os_string().into_string().ok());
     utf8_percent_encode(absolute.as_deref().unwrap_or(path), PATH).to_string()
 }
 

@@ -1,51 +1,143 @@
 //! Reads the files that an address names.
 
 use std::{
-    fs::{File, OpenOptions},
-    io::{self, Read as _},
+    fs::{self, File, OpenOptions},
+    io::{self, BufRead as _, BufReader, Read},
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
-    path::Path,
+    path::{self, Path, PathBuf},
 };
 
 use rustix::fs::OFlags;
 use tenure_core::Shown;
 
-/// The content of such a file.
+use super::pipes::{self, Pipes};
+
+/// A file that an address names. Somebody may replace it while the client runs.
 pub(super) struct NamedFile {
-    pub(super) bytes: Vec<u8>,
+    /// "the password file" and the path as it was given, for messages.
+    name: String,
+    content: Content,
     /// Whether every user of the host can read it.
     is_public: bool,
 }
 
+enum Content {
+    /// The path is absolute, since the program may change its working directory.
+    InFile { path: PathBuf, extent: Extent },
+    /// That of a pipe.
+    Kept(Vec<u8>),
+}
+
+/// The part of a file that matters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    FirstLine,
+    #[cfg(feature = "tls")]
+    Whole,
+}
+
 impl NamedFile {
-    /// Reads a file of at most `max_kib` KiB.
-    ///
-    /// Only a regular file is accepted: others may block the reader, or never end.
-    pub(super) fn read(path: impl AsRef<Path>, max_kib: u64) -> io::Result<Self> {
-        let unfit = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
-        // Otherwise opening a pipe without a writer would block.
-        let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
-        let file: File = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
-        let metadata = file.metadata()?;
-        if !metadata.is_file() {
-            return Err(unfit("it is not a regular file".into()));
+    /// Finds the file. If it can be read only once, reads it, which may block.
+    pub(super) fn find(
+        what: &str,
+        path: &str,
+        extent: Extent,
+        pipes: &Pipes,
+    ) -> Result<Self, String> {
+        let name = format!("{what} {}", Shown::quoted(path));
+        let unread = |error| format!("{name} cannot be read: {error}");
+        let path = path::absolute(path).map_err(unread)?;
+        // The writer of a named pipe may have removed it since.
+        if let Some(bytes) = pipes.read_before(&path, extent) {
+            return Ok(Self { name, content: Content::Kept(bytes), is_public: false });
         }
-        let mut bytes = Vec::new();
-        file.take(max_kib * 1024 + 1).read_to_end(&mut bytes)?;
-        if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > max_kib * 1024 {
-            return Err(unfit(format!("it is longer than {max_kib} KiB")));
-        }
-        Ok(Self { bytes, is_public: metadata.mode() & OTHERS_READ != 0 })
+        let metadata = fs::metadata(&path).map_err(unread)?;
+        let is_public = metadata.is_file() && metadata.mode() & OTHERS_READ != 0;
+        let content = if metadata.is_file() && !pipes::names_descriptor(&path) {
+            Content::InFile { path, extent }
+        } else {
+            let read = || extent.read(pipes::open(&path)?);
+            Content::Kept(pipes.read_once(&path, &metadata, extent, read).map_err(unread)?)
+        };
+        Ok(Self { name, content, is_public })
+    }
+
+    /// The present content. Blocks if the file system hangs.
+    pub(super) fn read(&self) -> Result<Vec<u8>, String> {
+        let bytes = match &self.content {
+            Content::InFile { path, extent } => {
+                open_regular(path).and_then(|file| extent.read(BufReader::new(file)))
+            }
+            Content::Kept(bytes) => Ok(bytes.clone()),
+        };
+        bytes.map_err(|error| format!("{} cannot be read: {error}", self.name))
+    }
+
+    /// Whether the next reading may have another result.
+    pub(super) fn may_change(&self) -> bool {
+        matches!(self.content, Content::InFile { .. })
+    }
+
+    /// What the file is for, and its path.
+    pub(super) fn name(&self) -> &str {
+        &self.name
     }
 
     /// A warning if every user of the host can read the secret in the file.
-    pub(super) fn warning(&self, what: &str, path: impl AsRef<[u8]>) -> Option<String> {
-        let path = Shown::quoted(&path);
-        let words =
-            format!("every user of this host can read {what} {path}; run `chmod o-r` on it");
-        self.is_public.then_some(words)
+    pub(super) fn warning(&self) -> Option<String> {
+        let name = &self.name;
+        self.is_public
+            .then(|| format!("every user of this host can read {name}; run `chmod o-r` on it"))
+    }
+}
+
+/// A pipe that has taken the place of the file must not block the reader.
+fn open_regular(path: &Path) -> io::Result<File> {
+    let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
+    let file = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(io::Error::other("it is no longer a regular file"));
+    }
+    Ok(file)
+}
+
+impl Extent {
+    fn read(self, file: impl Read) -> io::Result<Vec<u8>> {
+        let (what, max_kib) = match self {
+            // More than any password: servers limit the argument of a command to this length
+            // before the login.
+            Self::FirstLine => ("its first line", 64),
+            // Ten times the size of a system's whole set of authorities.
+            #[cfg(feature = "tls")]
+            Self::Whole => ("it", 4 * 1024),
+        };
+        let mut file = file.take(max_kib * 1024 + 1);
+        let mut bytes = Vec::new();
+        match self {
+            // Byte by byte, so that the rest of a pipe stays for its next reader.
+            Self::FirstLine => BufReader::with_capacity(1, &mut file).read_until(b'\n', &mut bytes),
+            #[cfg(feature = "tls")]
+            Self::Whole => file.read_to_end(&mut bytes),
+        }?;
+        if file.limit() == 0 {
+            return Err(io::Error::other(format!("{what} is longer than {max_kib} KiB")));
+        }
+        Ok(bytes)
     }
 }
 
 /// The permission of all other users to read a file.
 const OTHERS_READ: u32 = 0o004;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_of_the_working_directory_leads_to_no_other_file() {
+        // Tests run in the directory of the package.
+        let file = NamedFile::find("the file", "Cargo.toml", Extent::FirstLine, &Pipes::default());
+        let content = file.unwrap().content;
+        assert!(matches!(content, Content::InFile { path, .. } if path.is_absolute()));
+    }
+}

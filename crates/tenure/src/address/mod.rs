@@ -9,6 +9,7 @@ mod credential;
 mod credentials;
 mod file;
 mod password;
+mod pipes;
 mod server;
 mod settings;
 #[cfg(feature = "tls")]
@@ -26,9 +27,9 @@ pub(crate) use self::absolute::PATH;
 pub(crate) use self::absolute::absolute;
 pub use self::credentials::Credentials;
 pub(crate) use self::credentials::{CredentialSource, Login, SourceError};
-use self::password::Secret;
 #[cfg(feature = "tls")]
-pub(crate) use self::tls::Tls;
+pub(crate) use self::tls::{Tls, Trust, without_resumption};
+use self::{password::Secret, pipes::Pipes};
 use crate::error::ConfigError;
 
 /// One address.
@@ -72,7 +73,7 @@ pub(crate) struct ServerAddress {
     pub(crate) durable: bool,
     /// How to encrypt the connection; `None` for plain text.
     #[cfg(feature = "tls")]
-    pub(crate) tls: Option<Tls>,
+    pub(crate) tls: Option<Arc<Tls>>,
     /// Warnings if the address works but is not safe.
     pub(crate) warnings: Vec<String>,
 }
@@ -87,6 +88,8 @@ pub(crate) struct ServerSettings {
     pub(crate) password_file: Option<String>,
     /// The source of credentials for the servers whose addresses contain none.
     pub(crate) credentials: Option<Arc<dyn CredentialSource>>,
+    /// What was read from the pipes that the addresses name.
+    pub(crate) pipes: Pipes,
 }
 
 /// Where the server listens.
@@ -311,12 +314,14 @@ fn encrypted(_rest: &str, _common: &ServerSettings) -> Result<Address, String> {
 }
 
 fn memory(name: &str) -> Result<Address, String> {
-    // An address with a login must mean a server.
-    if name.contains('@') {
-        return Err("a table in memory has no login: the name after `memory://` has an `@`".into());
+    // An address with a login must mean a server, and the name is shown in logs.
+    if name.rsplit_once('@').is_some_and(|(login, _)| login.contains(':')) {
+        return Err(
+            "a table in memory has no login: the name after `memory://` has a `:` and an `@`"
+                .into(),
+        );
     }
-    without_settings(name, "a table in memory")?;
-    let name = decode(name)?;
+    let name = decode(name).unwrap_or_else(|_| name.to_owned());
     Ok(Address::Memory(Some(name).filter(|name| !name.is_empty())))
 }
 
@@ -330,7 +335,10 @@ fn store_at(path: &str) -> Result<Address, String> {
     if !path.starts_with('/') {
         return Err("the store needs an absolute path: `file:///var/lib/app/locks.db`".into());
     }
-    without_settings(path, "the embedded store")?;
+    // As a part of the name, a setting would lead to another store, which excludes nobody.
+    if path.split_once('?').is_some_and(|(_, query)| query.contains('=')) {
+        return Err("the embedded store has no settings; write %3F for a ? in its name".into());
+    }
     Ok(Address::File(Location::At(decode(path)?.into())))
 }
 
@@ -346,14 +354,6 @@ fn store_at(_path: &str) -> Result<Address, String> {
 
 #[cfg(not(feature = "sqlite"))]
 const WITHOUT_STORE: &str = "the embedded store needs the crate's feature `sqlite`";
-
-/// Refuses what would be settings or a fragment in other addresses.
-fn without_settings(place: &str, what: &str) -> Result<(), String> {
-    if place.contains(['?', '#']) {
-        return Err(format!("{what} has no settings; percent-encode a ? or # in its name"));
-    }
-    Ok(())
-}
 
 fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();

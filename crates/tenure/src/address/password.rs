@@ -1,8 +1,6 @@
 //! Passwords, which are never shown, and files that contain them.
 
-use std::{fmt, path::Path};
-
-use tenure_core::Shown;
+use std::fmt;
 
 use super::file::NamedFile;
 
@@ -91,21 +89,15 @@ impl fmt::Debug for Secret {
 }
 
 /// Reads the first line of a file, since editors add a newline that is not part of the password.
-/// Also returns a warning if every user of the host can read the file.
-pub(super) fn of_file(what: &str, path: &Path) -> Result<(Secret, Option<String>), String> {
-    let name = path.as_os_str().as_encoded_bytes();
-    let shown = Shown::quoted(name);
-    let unread = |error: &dyn fmt::Display| format!("{what} {shown} cannot be read: {error}");
-    let file = NamedFile::read(path, MAX_KIB).map_err(|error| unread(&error))?;
-    let text = str::from_utf8(&file.bytes).map_err(|error| unread(&error))?;
-    let Some(password) = text.lines().next().filter(|line| !line.is_empty()) else {
-        return Err(format!("the first line of {what} {shown} is empty"));
-    };
-    Ok((Secret(password.to_owned()), file.warning(what, name)))
+pub(super) fn of_file(file: &NamedFile) -> Result<Secret, String> {
+    let name = file.name();
+    let bytes = file.read()?;
+    let text = str::from_utf8(&bytes).map_err(|error| format!("{name} cannot be read: {error}"))?;
+    match text.lines().next() {
+        None | Some("") => Err(format!("the first line of {name} is empty")),
+        Some(password) => Ok(Secret(password.to_owned())),
+    }
 }
-
-/// More than any password: servers limit the argument of a command to this length before the login.
-const MAX_KIB: u64 = 64;
 
 #[cfg(test)]
 mod tests {

@@ -1,12 +1,15 @@
 //! Parses the addresses of servers: `[user[:password]@]place[?query]`.
 
+use std::net::Ipv6Addr;
+
 #[cfg(feature = "tls")]
 use super::tls::Tls;
 use super::{
     Endpoint, Login, ServerAddress, ServerSettings,
     credential::{self, Credential},
     decode,
-    settings::{ENCODE, Settings},
+    file::{Extent, NamedFile},
+    settings::{ENCODE, Settings, names_file, pairs},
 };
 
 /// Where the server listens, and the database from the path.
@@ -25,7 +28,7 @@ pub(super) fn tls(rest: &str, common: &ServerSettings) -> Result<ServerAddress, 
     let mut server = server(rest, &settings, common, host_and_port)?;
     if let Endpoint::Tcp { host, .. } = &server.place {
         let settings = settings.of_tls()?;
-        server.tls = Some(Tls::new(&settings, host, common.tls.as_ref(), &mut server.warnings)?);
+        server.tls = Some(Tls::new(&settings, host, common, &mut server.warnings)?.into());
     }
     Ok(server)
 }
@@ -49,8 +52,12 @@ fn plain(rest: &str) -> Result<(&str, Settings<'_>), String> {
 
 fn with_settings(rest: &str) -> Result<(&str, Settings<'_>), String> {
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    if query.contains('@') {
-        return Err(format!("an `@` after the `?`; {ENCODE}, and an @ in a path, too"));
+    // A path may have one, as the credentials of a templated systemd unit do.
+    let is_stray = |(name, value): (&str, &str)| {
+        name.contains('@') || value.contains('@') && !names_file(name)
+    };
+    if pairs(query).any(is_stray) {
+        return Err(format!("an `@` after the `?`; {ENCODE}"));
     }
     Ok((rest, Settings::read(query)?))
 }
@@ -65,9 +72,13 @@ fn server(
     // A password may contain a raw `@`, so the last one counts.
     let (login, place) = rest.rsplit_once('@').unwrap_or(("", rest));
     let (place, path_database) = read_place(place)?;
-    let database = match (path_database, settings.get("db")) {
-        (Some(_), Some(_)) => return Err("the database is in the path and in `db`".into()),
-        (given, other) => given.or(other).map_or(Ok(0), database)?,
+    let in_path = path_database.map(database).transpose()?;
+    let in_setting = settings.get("db").map(database).transpose()?;
+    let database = match (in_path, in_setting) {
+        (Some(one), Some(other)) if one != other => {
+            return Err("one database is in the path, and another one in `db`".into());
+        }
+        (one, other) => one.or(other).unwrap_or(0),
     };
     let durable = match settings.get("durable") {
         None | Some("no") => false,
@@ -100,24 +111,29 @@ fn login_of(
     if user.is_some() && user_file.is_some() {
         return Err("a user name before the `@`, and another one in `username_file`".into());
     }
-    if password.is_some() && password_file.is_some() {
-        return Err("a password before the `@`, and another one in `password_file`".into());
-    }
     let fixed = |text| decode(text).map(Credential::fixed);
+    let find = |what, path: &str| NamedFile::find(what, path, Extent::FirstLine, &common.pipes);
     let user = match user_file {
         // Everybody may know a name, so its file needs no warning.
-        Some(path) => Some(Credential::in_file("the user name file", decode(path)?)?.0),
+        Some(path) => Some(Credential::InFile(find("the user name file", &decode(path)?)?)),
         None => user.map(fixed).transpose()?,
     };
-    let file = password_file.map(decode).transpose()?;
-    let password = match (password, file.or_else(|| common.password_file.clone())) {
-        (Some(password), _) => Some(fixed(password)?),
-        (None, Some(path)) => {
-            let (file, warning) = Credential::in_file("the password file", path)?;
-            warnings.extend(warning);
-            Some(file)
+    let file = match (password_file, password) {
+        (Some(path), None | Some("")) => Some(decode(path)?),
+        (Some(path), Some(_)) => {
+            warnings.push(UNUSED_PASSWORD.into());
+            Some(decode(path)?)
         }
-        (None, None) => None,
+        (None, Some(_)) => None,
+        (None, None) => common.password_file.clone(),
+    };
+    let password = match file {
+        Some(path) => {
+            let file = find("the password file", &path)?;
+            warnings.extend(file.warning());
+            Some(Credential::InFile(file))
+        }
+        None => password.map(fixed).transpose()?,
     };
     match (user, password) {
         (user, Some(password)) => credential::login(user, password).map(Some),
@@ -150,7 +166,7 @@ fn host_and_port(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
     }
     let host = decode(host)?;
     let is_of_host = |c: char| c.is_alphanumeric() || "-._".contains(c) || also.contains(c);
-    if !host.chars().all(is_of_host) {
+    if !host.chars().all(is_of_host) && host.parse::<Ipv6Addr>().is_err() {
         return Err(format!(
             "the host has a character that is not allowed in host names; {ENCODE}"
         ));
@@ -176,9 +192,6 @@ fn socket(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
             "the socket needs an absolute path: `redis+unix:///run/redis.sock`; {ENCODE}"
         ));
     }
-    if place.contains('#') {
-        return Err(format!("a `#` in the path of the socket; {ENCODE}, and a # in a path, too"));
-    }
     Ok((Endpoint::Unix(decode(place)?.into()), None))
 }
 
@@ -188,6 +201,9 @@ fn database(text: &str) -> Result<u32, String> {
         _ => Err(format!("the database is not a number from 0 to {MAX_DATABASE}; {ENCODE}")),
     }
 }
+
+const UNUSED_PASSWORD: &str =
+    "an address has `password_file`, so the password before its `@` is not used: remove that one";
 
 const DEFAULT_PORT: u16 = 6379;
 

@@ -8,7 +8,7 @@ pub(super) struct Settings<'a>(Vec<(&'static str, &'a str)>);
 impl<'a> Settings<'a> {
     /// # Errors
     ///
-    /// If a setting is unknown or given twice.
+    /// If a setting is unknown, or has two values.
     pub(super) fn read(query: &'a str) -> Result<Self, String> {
         let mut settings = Self(Vec::new());
         for (given, value) in pairs(query) {
@@ -21,10 +21,11 @@ impl<'a> Settings<'a> {
                     OF_TLS.map(|name| format!("`{name}`")).join(", ")
                 ));
             };
-            if settings.get(name).is_some() {
-                return Err(format!("`{name}` is given twice"));
+            match settings.get(name) {
+                None => settings.0.push((name, value)),
+                Some(earlier) if earlier == value => {}
+                Some(_) => return Err(format!("`{name}` is given twice, with different values")),
             }
-            settings.0.push((name, value));
         }
         Ok(settings)
     }

@@ -45,6 +45,33 @@ fn addresses_are_read() {
     }
 }
 
+/// Configurations with these forms exist, since the first release accepted them.
+#[test]
+fn unusual_addresses_keep_their_meaning() {
+    for (text, means) in [
+        ("redis://h/2?db=2", "h:6379/2 None None"),
+        ("redis://h?db=1&durable=yes&db=1&durable=yes", "h:6379/1 None None"),
+        ("redis://%3A%3A1", "[::1]:6379 None None"),
+        ("redis+unix:///run/r#1.sock", "/run/r#1.sock None None"),
+        ("memory://test@1", "memory test@1"),
+        ("memory://a#1?db=1", "memory a#1?db=1"),
+        ("memory://100%ff", "memory 100%ff"),
+        #[cfg(feature = "sqlite")]
+        ("file:///c#/why?.db", "/c#/why?.db"),
+    ] {
+        assert_eq!(shown(text), means, "{text}");
+    }
+    let dir = TempDir::new();
+    let file = dir.path().join("job@1.service");
+    fs::write(&file, [&b"hunter2\r\n"[..], &vec![0xff; 70_000]].concat()).unwrap();
+    for (login, is_warned) in [("u", false), ("u:", false), ("u:unused", true)] {
+        let text = format!("redis://{login}@h?password_file={}", file.display());
+        assert_eq!(shown(&text), "h:6379 Some(\"u\") Some(\"hunter2\")");
+        let warnings = read(&text).unwrap().warnings().join("\n");
+        assert_eq!(warnings.contains("is not used"), is_warned, "{warnings}");
+    }
+}
+
 #[test]
 fn lists_are_split_where_a_scheme_follows() {
     for (text, means) in [
@@ -105,23 +132,15 @@ fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
 #[test]
 fn parts_that_have_no_effect_or_contradict_each_other_are_refused() {
     for (text, words) in [
-        ("redis://h/3?db=2", "the database is in the path and in `db`"),
-        ("redis://h/2?db=2", "the database is in the path and in `db`"),
+        ("redis://h/3?db=2", "one database is in the path, and another one in `db`"),
         ("redis://h?db=1&db=2", "`db` is given twice"),
         ("redis+unix:///run/r.sock?durable=yes&durable=no", "`durable` is given twice"),
         ("rediss://h?ca=/none/a&ca=/none/b", "`ca` is given twice"),
-        ("redis://u:p@h?password_file=/none", "another one in `password_file`"),
-        ("redis://u:@h?password_file=/none", "another one in `password_file`"),
         ("redis://u@h?username_file=/none&password_file=/none", "another one in `username_file`"),
         ("redis://h?password_file=/none&dbb=1", "an unknown setting"),
         ("redis://h?password_file=/none&ca=/none", "`ca` is a setting of TLS"),
-        ("redis+unix:///run/r.sock#1", "a `#` in the path"),
-        ("memory://x?db=1", "a table in memory has no settings"),
-        ("memory://?db=1", "a table in memory has no settings"),
         #[cfg(feature = "sqlite")]
         ("file:///x.db?durable=yes", "the embedded store has no settings"),
-        #[cfg(feature = "sqlite")]
-        ("file:///x.db#1", "the embedded store has no settings"),
     ] {
         let error = read(text).unwrap_err().to_string();
         assert!(error.contains(words), "{text}: {error}");
@@ -132,6 +151,7 @@ fn parts_that_have_no_effect_or_contradict_each_other_are_refused() {
 fn addresses_for_another_process_have_absolute_paths_and_the_password_file() {
     let here = std::env::current_dir().unwrap();
     let here = here.to_str().unwrap();
+    let common = ServerSettings { password_file: Some("a &b".into()), ..Default::default() };
     for (text, expected) in [
         ("redis://h", "redis://h?password_file=HERE/a%20%26b"),
         ("redis://u@h/1?durable=yes", "redis://u@h/1?durable=yes&password_file=HERE/a%20%26b"),
@@ -146,9 +166,10 @@ fn addresses_for_another_process_have_absolute_paths_and_the_password_file() {
             "file:///x%3F.db,local:,memory://x,redis+unix:///r.sock?password_file=HERE/a%20%26b",
         ),
     ] {
-        assert_eq!(absolute(text, Some("a &b")), expected.replace("HERE", here), "{text}");
+        assert_eq!(absolute(text, &common), expected.replace("HERE", here), "{text}");
     }
-    assert_eq!(absolute("redis://h, valkey://i", None), "redis://h,valkey://i");
+    let common = ServerSettings::default();
+    assert_eq!(absolute("redis://h, valkey://i", &common), "redis://h,valkey://i");
 }
 
 #[test]
@@ -183,7 +204,7 @@ fn of_file(path: &std::path::Path) -> Result<(String, Option<String>), String> {
 }
 
 #[test]
-fn a_password_file_must_be_short_and_regular_and_a_readable_one_warns() {
+fn a_password_file_must_be_short_and_a_readable_one_warns() {
     use std::os::unix::fs::PermissionsExt as _;
 
     let dir = TempDir::new();
@@ -204,7 +225,7 @@ fn a_password_file_must_be_short_and_regular_and_a_readable_one_warns() {
     let empty = dir.path().join("empty");
     fs::write(&empty, "\nhunter2\n").unwrap();
     for (path, words) in [
-        (pipe.as_path(), "not a regular file"),
+        (pipe.as_path(), "nothing was written to it"),
         (dir.path(), "not a regular file"),
         (std::path::Path::new("/dev/zero"), "not a regular file"),
         (&long, "longer than 64 KiB"),
@@ -214,6 +235,33 @@ fn a_password_file_must_be_short_and_regular_and_a_readable_one_warns() {
         assert!(error.contains(words), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
+}
+
+/// A pipe with this content, and its path.
+fn pipe_with(content: &str) -> (std::io::PipeReader, String) {
+    use std::{io::Write as _, os::fd::AsRawFd as _};
+
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(content.as_bytes()).unwrap();
+    let path = format!("/dev/fd/{}", reader.as_raw_fd());
+    (reader, path)
+}
+
+#[test]
+fn a_pipe_is_read_once_for_all_addresses_and_by_any_path() {
+    let (_user, user) = pipe_with("app");
+    let (rest, password) = pipe_with("hunter2\nthe rest");
+    let alias = password.replace("/dev/fd", "/dev/fd/../fd");
+    let text = format!(
+        "redis://a?username_file={user} redis://b?username_file={user}&password_file={alias}"
+    );
+    let common = ServerSettings { password_file: Some(password), ..Default::default() };
+    for address in super::list(&text, &common).unwrap() {
+        let Address::Server(server) = address else { panic!("a server") };
+        assert_eq!(*server.credentials().unwrap(), Credentials::new("app", "hunter2"));
+        assert!(server.changing_login().is_none() && server.warnings.is_empty());
+    }
+    assert_eq!(std::io::read_to_string(rest).unwrap(), "the rest");
 }
 
 /// Marks user information. It is upper case, so it resembles no word of an error.

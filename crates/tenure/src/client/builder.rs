@@ -87,7 +87,7 @@ impl ClientBuilder {
     ///
     /// It decides which server certificates to trust, and which client certificate to send. The
     /// addresses may then set `?server_name=NAME`, but no other TLS settings. Without this method,
-    /// each address configures TLS itself.
+    /// each address configures TLS itself, and its files are read again for each connection.
     #[cfg(feature = "tls")]
     pub fn tls(mut self, config: impl Into<Arc<ClientConfig>>) -> Self {
         self.common.tls = Some(config.into());
@@ -97,12 +97,21 @@ impl ClientBuilder {
     /// All addresses in one text for another process, which may have another working directory:
     /// with absolute paths of files, and with the [password file](Self::password_file) in the
     /// addresses without a password. The text is a secret if an address contains a password.
+    ///
+    /// A pipe cannot be read twice. If a clone of this builder has read one in
+    /// [`connect`](Self::connect), the text names a copy in this process's memory instead, which
+    /// processes of the same user can read as long as this builder exists. That needs Linux;
+    /// elsewhere the other process refuses the address.
     #[must_use]
     pub fn absolute_addresses(&self) -> String {
-        address::absolute(&self.addresses.join(","), self.common.password_file.as_deref())
+        address::absolute(&self.addresses.join(","), &self.common)
     }
 
     /// Creates the client. Nothing is sent before its first operation.
+    ///
+    /// It reads the files that the addresses name. If one is a pipe, it blocks until the pipe's
+    /// writer has delivered, and keeps the content for all connections and for this builder's
+    /// clones.
     ///
     /// # Errors
     ///

@@ -7,6 +7,9 @@ impl NodeError {
     #[must_use]
     pub const fn hint(&self) -> Option<&'static str> {
         use NodeErrorKind as Kind;
+        if self.advice.is_some() {
+            return self.advice;
+        }
         Some(match self.kind() {
             Kind::Unreachable if self.is_store() => {
                 "check the path: its directory must exist and be writable"
@@ -26,11 +29,11 @@ impl NodeError {
             }
             Kind::NoCredentials => "check the password file, or the service that issues tokens",
             Kind::CertificateUntrusted => {
-                "specify the authority that signed it: ?ca=/path/to/ca.pem"
+                "specify the authority that signed it, or the certificate itself if it is \
+                 self-signed: ?ca=/path/to/ca.pem"
             }
             Kind::CertificateOfAuthority => {
-                "give the server a certificate of its own, with CA:FALSE, and specify who signed \
-                 it: ?ca=/path/to/ca.pem"
+                "give the server a certificate of its own, with CA:FALSE"
             }
             Kind::CertificateExpired => "renew it, or correct this host's clock",
             Kind::CertificateNameMismatch => {
@@ -40,14 +43,13 @@ impl NodeError {
                 "add ?cert=/path/to/client.pem&key=/path/to/client.key"
             }
             Kind::ClientCertificateRefused => {
-                "check that the certificate in ?cert= is still valid, and signed by an authority \
-                 that the server trusts"
+                "use one that is valid now, is for clients (clientAuth), and is signed by an \
+                 authority that the server trusts"
             }
-            Kind::NoTls => "use redis:// instead of rediss://, or the server's TLS port",
+            Kind::NoTls => "use the server's TLS port, or redis:// without the settings of TLS",
             Kind::TlsRequired => "use rediss:// instead of redis://",
             Kind::TlsRefused => {
-                "it must support TLS 1.2 or 1.3, and may require a client certificate: ?cert= and \
-                 ?key="
+                "enable TLS 1.3 on it, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
             }
             Kind::NoPermission => "docs/acl.md lists the permissions that a lock needs",
             Kind::ReadOnly => "use the address of the primary",

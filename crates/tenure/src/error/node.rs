@@ -17,6 +17,10 @@ pub struct NodeError {
     at_first_contact: bool,
     is_store: bool,
     eligible_in: Option<Duration>,
+    /// Replaces the words of the kind.
+    what: Option<&'static str>,
+    /// Replaces the advice of the kind.
+    pub(super) advice: Option<&'static str>,
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
@@ -43,9 +47,11 @@ pub enum NodeErrorKind {
     /// Nothing was sent, since the source of its credentials failed: see
     /// [`ClientBuilder::credentials`](crate::ClientBuilder::credentials).
     NoCredentials,
-    /// Its certificate was not signed by a trusted authority, or is not for servers.
+    /// Its certificate was not signed by a trusted authority, is not for servers, or cannot be
+    /// verified, like one of X.509 version 1.
     CertificateUntrusted,
-    /// Its certificate is that of an authority (CA:TRUE), which identifies no server.
+    /// Its certificate is that of an authority (CA:TRUE), which identifies no server. A self-signed
+    /// one is accepted if the address trusts it.
     CertificateOfAuthority,
     /// Its certificate has expired, or is not valid yet, by this host's clock.
     CertificateExpired,
@@ -144,6 +150,8 @@ impl NodeError {
             at_first_contact: false,
             is_store: false,
             eligible_in: None,
+            what: None,
+            advice: None,
             source: None,
         }
     }
@@ -176,6 +184,12 @@ impl NodeError {
         self
     }
 
+    /// Replaces the advice of the kind, and perhaps its words, where they would be misleading.
+    #[cfg(feature = "tls")]
+    pub(crate) fn reworded(self, what: Option<&'static str>, advice: &'static str) -> Self {
+        Self { what, advice: Some(advice), ..self }
+    }
+
     /// Marks that the request was sent, and may be executed now or later.
     pub(crate) fn maybe_applied(mut self) -> Self {
         self.maybe_applied = true;
@@ -183,7 +197,7 @@ impl NodeError {
     }
 
     /// Marks an error of a kind that usually lasts, but may end by itself here: the next connection
-    /// solves a reply that matches no request, and a password in a file may be replaced.
+    /// solves a reply that matches no request, and a password or a certificate may be replaced.
     pub(crate) fn temporary(mut self) -> Self {
         self.is_temporary = true;
         self
@@ -285,15 +299,16 @@ impl NodeError {
             | Kind::Restarted
             | Kind::ClockStepped
             | Kind::Down => true,
-            Kind::Protocol | Kind::Denied => self.is_temporary,
-            Kind::PasswordMissing
-            | Kind::TooFar
+            Kind::Protocol
+            | Kind::Denied
             | Kind::CertificateUntrusted
             | Kind::CertificateOfAuthority
             | Kind::CertificateExpired
             | Kind::CertificateNameMismatch
             | Kind::ClientCertificateMissing
-            | Kind::ClientCertificateRefused
+            | Kind::ClientCertificateRefused => self.is_temporary,
+            Kind::PasswordMissing
+            | Kind::TooFar
             | Kind::NoTls
             | Kind::TlsRequired
             | Kind::TlsRefused
@@ -367,6 +382,7 @@ impl fmt::Display for NodeError {
             Kind::Protocol => "sent an unexpected reply",
             Kind::Refused => "refused the request",
         };
+        let what = self.what.unwrap_or(what);
         let noun = if self.is_store { "store" } else { "server" };
         write!(f, "the {noun} {} {what}", self.node)
     }

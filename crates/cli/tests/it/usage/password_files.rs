@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
 use tenure_testkit::{Server, ServerKind, TempDir};
 
-use crate::tool::{TENURE, Tenure, key};
+use crate::tool::{TENURE, Tenure, key, opened};
 
 /// Writes a password into a file that others cannot read, since that would cause a warning.
 fn file_with(password: &str) -> (TempDir, String) {
@@ -53,4 +53,66 @@ fn the_command_sends_a_password_only_to_the_server_that_it_is_for() {
     let inner = format!("{TENURE} run --server {} {} true", other.url(), key());
     let run = Tenure::new().server(&server).args(["--password-file", &file]);
     run.args([&key()]).sh(&inner).run().code(69).mentions(&["requires a password"]);
+}
+
+/// Runs a script of bash, in which `$0` is the tool, and returns its code and output.
+fn bash(script: &str, args: &[&str]) -> (Option<i32>, String) {
+    let ran = Command::new("bash").args(["-c", script, TENURE]).args(args).output().unwrap();
+    (ran.status.code(), String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned())
+}
+
+#[test]
+fn a_password_may_come_from_any_pipe() {
+    let server = with_password("s3cret");
+    let dir = TempDir::new();
+    let fifo = dir.path().join("fifo");
+    for script in [
+        r#""$0" run --server "$1" --password-file <(echo s3cret) k echo ran"#,
+        r#""$0" run --server "$1?password_file="<(printf s3cret) k echo ran"#,
+        r#""$0" run --server "$1?username_file="<(echo default) --password-file <(echo s3cret) \
+           k echo ran"#,
+        // The rest of the input is the command's.
+        r#"printf 's3cret\nran\n' | "$0" run --server "$1" --password-file /dev/stdin k cat"#,
+        // The writer comes after the reader.
+        r#"mkfifo "$2"; (sleep 0.2; echo s3cret >"$2"; rm "$2") &
+           "$0" run --server "$1" --password-file "$2" k echo ran"#,
+    ] {
+        let ran = bash(script, &[&server.url(), fifo.to_str().unwrap()]);
+        assert_eq!(ran, (Some(0), "ran\n".into()), "{script}");
+    }
+}
+
+#[test]
+fn an_empty_or_endless_pipe_is_refused() {
+    for (writer, words) in [("true", "nothing was written"), ("cat /dev/zero", "than 64 KiB")] {
+        let script = format!(r#""$0" run --server "$1" --password-file <({writer}) k echo ran"#);
+        let (code, output) = bash(&script, &[&crate::tool::shared().url()]);
+        assert_eq!(code, Some(64), "{output}");
+        assert!(output.contains("the password file") && output.contains(words), "{output}");
+    }
+}
+
+#[test]
+fn one_pipe_serves_a_quorum_its_reconnects_and_the_command() {
+    let servers = [(); 3].map(|()| with_password("s3cret"));
+    opened(&servers);
+    let urls = servers.each_ref().map(Server::url).join(",");
+    let dir = TempDir::new();
+    let done = dir.path().join("done");
+    let script = format!(
+        "env; echo held >&2; until [ -e {} ]; do sleep 0.05; done
+         echo other | {TENURE} run inner echo nested",
+        done.display()
+    );
+    let tool = Tenure::new().url(&urls).args(["--password-file", "/dev/stdin", "outer"]);
+    let running = tool.input(b"s3cret\n").sh(&script).start();
+    running.first_words();
+    for server in &servers {
+        server.cmd(&["CLIENT", "KILL", "SKIPME", "yes"]);
+    }
+    fs::write(done, "").unwrap();
+    let ran = running.wait().code(0);
+    // The release is confirmed, or there would be a warning.
+    assert_eq!(ran.stderr, "held\n");
+    assert!(ran.stdout.ends_with("nested\n") && !ran.stdout.contains("s3cret"), "{}", ran.stdout);
 }

@@ -6,13 +6,14 @@ mod boot;
 #[cfg(feature = "sqlite")]
 mod files;
 mod fork;
+mod memory_file;
 
 use std::{io, time::Duration};
 
 use rustix::{net::sockopt, time::ClockId};
 use tokio::net::TcpStream;
 
-pub(crate) use self::{alarm::SystemAlarm, fork::process_mark};
+pub(crate) use self::{alarm::SystemAlarm, fork::process_mark, memory_file::file_in_memory};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::{
     boot::{BootUnknown, read_boot},

@@ -4,7 +4,7 @@ mod alarm;
 #[cfg(feature = "sqlite")]
 mod store;
 
-use std::{io, time::Duration};
+use std::{fs::File, io, path::PathBuf, time::Duration};
 
 use rustix::{net::sockopt, time::ClockId};
 use tokio::net::TcpStream;
@@ -22,6 +22,11 @@ pub(crate) const LEASE_CLOCK: ClockId = ClockId::Monotonic;
 /// No mark survives a fork, so the process id must identify the process.
 pub(crate) const fn process_mark() -> Option<u64> {
     None
+}
+
+/// Other processes have no path to a file in the memory of this one.
+pub(crate) fn file_in_memory(_bytes: &[u8]) -> io::Result<(File, PathBuf)> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Makes a connection fail if its peer does not answer after this long without traffic. The time

@@ -1,9 +1,12 @@
 //! Encrypted connections that end, and one whose handshake never ends.
 
 use tenure::{LockOptions, LossReason, blocking::Client};
-use tenure_testkit::{Proxy, ServerKind, TlsProxy, eventually, unique_key};
+use tenure_testkit::{Proxy, Server, ServerKind, TlsProxy, eventually, unique_key};
 
-use super::{CERTIFICATE, plain, shared, trusted};
+use super::{
+    AUTHORITY, CERTIFICATE, VERSIONS, at, ca_of, config_showing, configured, plain, shared,
+    showing, trusted, works,
+};
 use crate::{LIMIT, secs, servers};
 
 #[test]
@@ -18,6 +21,29 @@ fn a_new_connection_resumes_the_session_of_the_last() {
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
     // A busy machine may have needed more than one.
     assert_ne!(proxy.resumed(), 0);
+}
+
+/// With these settings, a server issues sessions and fails when a client offers one.
+#[test]
+fn a_server_that_refuses_its_own_sessions_costs_no_request() {
+    let own = AUTHORITY.sign(&["client"]);
+    servers::with_each_kind(|kind| {
+        for version in VERSIONS {
+            let server = Server::builder(kind).tls(&CERTIFICATE).args(["--tls-protocols", version]);
+            let server = server.args(["--tls-auth-clients", "yes", "--tls-session-caching", "no"]);
+            let server = server.start();
+            let named = Client::connect(&at(&server, &(ca_of(&own) + &showing(&own)))).unwrap();
+            for client in [named, configured(&server, config_showing(&own))] {
+                for _ in 0..3 {
+                    works(&client);
+                    server.cmd(&["CLIENT", "KILL", "SKIPME", "yes"]);
+                }
+            }
+            // Each client learns it once.
+            let log = server.log();
+            assert!(log.matches("session id context").count() <= 2, "{kind} {version}: {log}");
+        }
+    });
 }
 
 /// Several handshakes with a hung server, each longer than the TTL, affect neither a lease on the

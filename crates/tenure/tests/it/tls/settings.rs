@@ -1,9 +1,8 @@
 //! TLS settings in addresses and in programs.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
+use std::{fs, os::unix::fs::PermissionsExt as _};
 
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs, pki_types::CertificateDer};
+use rustls::ClientConfig;
 use tenure::blocking::Client;
 use tenure_testkit::Authority;
 
@@ -92,11 +91,15 @@ fn a_configuration_that_would_have_no_effect_is_refused() {
 }
 
 fn trusting(authority: &Authority) -> ClientConfig {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(authority.ca()).unwrap()).unwrap();
-    ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_no_client_auth()
+    super::trusting(&authority.ca()).with_no_client_auth()
+}
+
+#[test]
+fn a_key_that_has_lost_its_line_breaks_is_not_shown() {
+    let certificate = AUTHORITY.sign(&["client"]);
+    let key = fs::read_to_string(&certificate.key).unwrap();
+    fs::write(&certificate.key, key.replace(['\r', '\n'], "").trim_end_matches('-')).unwrap();
+    let error = Client::connect(&format!("rediss://h?{}", super::showing(&certificate)));
+    let error = error.unwrap_err().to_string();
+    assert!(error.ends_with("cannot be used: it is not in the PEM format"), "{error}");
 }

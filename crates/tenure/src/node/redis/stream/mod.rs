@@ -4,6 +4,10 @@ mod probe;
 mod socket;
 #[cfg(feature = "tls")]
 mod tls;
+#[cfg(feature = "tls")]
+mod tls_cause;
+#[cfg(feature = "tls")]
+mod tls_failure;
 
 use std::{
     io,
@@ -59,7 +63,8 @@ impl Stream {
         };
         #[cfg(feature = "tls")]
         if let Some(tls) = &address.tls {
-            return Ok(Self::Tls(Box::new(tls::connect(socket, tls, timers).await?)));
+            let stream = tls::connect(socket, address, tls, timers).await?;
+            return Ok(Self::Tls(Box::new(stream)));
         }
         #[cfg(not(feature = "tls"))]
         let _ = timers;
@@ -136,19 +141,12 @@ fn discard(socket: &TcpStream) {
 
 /// The error of a connection that failed: one of TLS, or else one of this kind.
 pub(super) fn failure(shared: &Shared, error: io::Error, otherwise: NodeErrorKind) -> NodeError {
-    let kind = kind_of(&error, &shared.address);
-    shared.error(kind.unwrap_or(otherwise)).with_source(error)
-}
-
-/// The kind of a TLS failure; `None` for other errors.
-pub(super) fn kind_of(error: &io::Error, address: &ServerAddress) -> Option<NodeErrorKind> {
     #[cfg(feature = "tls")]
-    return tls::kind_of(error, address.tls.as_ref()?);
-    #[cfg(not(feature = "tls"))]
-    return {
-        let _ = (error, address);
-        None
-    };
+    if let Some(tls) = &shared.address.tls {
+        let explained = tls_failure::explain(shared, tls, error);
+        return explained.unwrap_or_else(|error| shared.error(otherwise).with_source(error));
+    }
+    shared.error(otherwise).with_source(error)
 }
 
 /// Enough for a server on another continent and one lost packet, including TLS. Applies to the

@@ -17,7 +17,16 @@ use crate::{
 
 /// Connects to a host.
 pub(super) async fn connect(host: &str, port: u16, timers: &Rc<Timers>) -> io::Result<TcpStream> {
-    let stream = race(alternate(look_up(host, port).await?), timers).await?;
+    configured(race(alternate(look_up(host, port).await?), timers).await?)
+}
+
+/// Connects to one address of a host.
+#[cfg(feature = "tls")]
+pub(super) async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
+    configured(TcpStream::connect(address).await?)
+}
+
+fn configured(stream: TcpStream) -> io::Result<TcpStream> {
     stream.set_nodelay(true)?;
     notice_silence(&stream, SILENCE)?;
     Ok(stream)

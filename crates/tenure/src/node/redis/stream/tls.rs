@@ -1,4 +1,4 @@
-//! TLS: the handshake, reading, and the meaning of errors.
+//! TLS: the handshake, and reading.
 
 use std::{
     io,
@@ -6,6 +6,7 @@ use std::{
     rc::Rc,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use tokio::{
@@ -14,26 +15,73 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsConnector, client,
-    rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage},
+    rustls::{ClientConfig, Error, InvalidMessage},
 };
 
-use super::probe;
-use crate::{address::Tls, clock::Timers, error::NodeErrorKind};
+use super::{probe, socket, tls_failure::of_rustls};
+use crate::{
+    address::{ServerAddress, Tls, without_resumption},
+    clock::{self, Timers},
+    event,
+};
 
 /// An encrypted connection.
 pub(super) type TlsStream = client::TlsStream<TcpStream>;
 
-/// Performs the handshake, which verifies the server.
+/// Performs the handshake, which verifies the server, with the present content of the files.
 pub(super) async fn connect(
     socket: TcpStream,
+    address: &ServerAddress,
+    tls: &Arc<Tls>,
+    timers: &Rc<Timers>,
+) -> io::Result<TlsStream> {
+    renew(address, tls, timers).await;
+    let server = socket.peer_addr()?;
+    let config = tls.config();
+    let error = match handshake(socket, tls, Arc::clone(&config), timers).await {
+        Ok(stream) => return Ok(stream),
+        Err(error) => error,
+    };
+    match of_rustls(&error) {
+        Some(Error::InvalidCertificate(_)) => {
+            tls.doubt_authorities();
+            return Err(error);
+        }
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => return Err(error),
+        _ => {}
+    }
+    // Some servers issue sessions and then fail when one is offered, such as Redis with client
+    // certificates and `tls-session-caching no`. rustls would offer the same session again.
+    let Ok(socket) = socket::connect_to(server).await else { return Err(error) };
+    let stream = handshake(socket, tls, without_resumption(&config), timers).await?;
+    tls.stop_resuming();
+    Ok(stream)
+}
+
+/// Waits until the files are read again. If they cannot be used, their last content serves.
+async fn renew(address: &ServerAddress, tls: &Arc<Tls>, timers: &Rc<Timers>) {
+    let Some(renewed) = tls.renew() else { return };
+    if timers.timeout_at(clock::now() + READ_LIMIT, renewed).await.is_none() {
+        tls.give_up_renewal();
+    }
+    if let Some(trouble) = tls.renewal_trouble() {
+        event::certificates_not_renewed(&address.to_string(), &trouble);
+    }
+}
+
+/// As for a password file: leases must not end meanwhile.
+const READ_LIMIT: Duration = Duration::from_secs(1);
+
+async fn handshake(
+    socket: TcpStream,
     tls: &Tls,
+    config: Arc<ClientConfig>,
     timers: &Rc<Timers>,
 ) -> io::Result<TlsStream> {
     let server = socket.peer_addr()?;
-    let handshake = TlsConnector::from(Arc::clone(&tls.config));
     tokio::select! {
         biased;
-        stream = handshake.connect(tls.server_name.clone(), socket) => stream,
+        stream = TlsConnector::from(config).connect(tls.server_name.clone(), socket) => stream,
         // rustls returns this error if a server answers in plain text.
         () = probe::until_plain_text(server, timers) => {
             Err(io::Error::other(Error::InvalidMessage(InvalidMessage::InvalidContentType)))
@@ -54,56 +102,4 @@ pub(super) fn poll_read(
         }
         polled => polled,
     }
-}
-
-/// The kind of a failure; `None` if TLS is not the reason.
-pub(super) fn kind_of(error: &io::Error, tls: &Tls) -> Option<NodeErrorKind> {
-    use NodeErrorKind as Kind;
-    if error.kind() == io::ErrorKind::UnexpectedEof {
-        return Some(Kind::Disconnected);
-    }
-    let shows_certificate = tls.config.client_auth_cert_resolver.has_certs();
-    Some(match error.get_ref()?.downcast_ref::<Error>()? {
-        Error::InvalidCertificate(reason) => match reason {
-            CertificateError::Expired
-            | CertificateError::ExpiredContext { .. }
-            | CertificateError::NotValidYet
-            | CertificateError::NotValidYetContext { .. } => Kind::CertificateExpired,
-            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                Kind::CertificateNameMismatch
-            }
-            // rustls has no variant for this error of its verifier, and does not export its type.
-            CertificateError::Other(why) if why.to_string() == "CaUsedAsEndEntity" => {
-                Kind::CertificateOfAuthority
-            }
-            _ => Kind::CertificateUntrusted,
-        },
-        Error::InvalidMessage(InvalidMessage::InvalidContentType) => Kind::NoTls,
-        Error::AlertReceived(
-            Alert::CertificateRequired
-            | Alert::BadCertificate
-            | Alert::UnsupportedCertificate
-            | Alert::CertificateRevoked
-            | Alert::CertificateExpired
-            | Alert::CertificateUnknown
-            | Alert::UnknownCA
-            | Alert::AccessDenied,
-        ) => match shows_certificate {
-            true => Kind::ClientCertificateRefused,
-            false => Kind::ClientCertificateMissing,
-        },
-        // The server knows another authority by the same name.
-        Error::AlertReceived(Alert::DecryptError) if shows_certificate => {
-            Kind::ClientCertificateRefused
-        }
-        Error::AlertReceived(
-            Alert::HandshakeFailure
-            | Alert::ProtocolVersion
-            | Alert::InsufficientSecurity
-            | Alert::UnrecognisedName
-            | Alert::NoApplicationProtocol,
-        )
-        | Error::PeerIncompatible(_) => Kind::TlsRefused,
-        _ => return None,
-    })
 }

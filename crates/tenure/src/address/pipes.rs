@@ -1,0 +1,110 @@
+//! Files that can be read only once: pipes, terminals, and inherited descriptors.
+
+use std::{
+    fs::{File, Metadata, OpenOptions},
+    io::{self, IsTerminal as _},
+    os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    fs::{OFlags, fcntl_setfl},
+    io::retry_on_intr,
+};
+
+use super::file::Extent;
+use crate::platform;
+
+/// What was read from such files, for all addresses that name them. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Pipes(Arc<Mutex<Vec<Pipe>>>);
+
+struct Pipe {
+    /// Absolute. One pipe may have several paths, such as `/dev/stdin` and `/dev/fd/0`.
+    path: PathBuf,
+    /// The device and the inode.
+    identity: (u64, u64),
+    extent: Extent,
+    bytes: Vec<u8>,
+    /// A file with the same bytes for other processes, and its path.
+    copy: Option<(File, PathBuf)>,
+}
+
+impl Pipes {
+    /// What was read from this absolute path.
+    pub(super) fn read_before(&self, path: &Path, extent: Extent) -> Option<Vec<u8>> {
+        let pipes = self.lock();
+        let pipe = pipes.iter().find(|pipe| pipe.path == path && pipe.extent == extent)?;
+        Some(pipe.bytes.clone())
+    }
+
+    /// Calls `read`, unless the pipe was read by another path, and keeps the result.
+    pub(super) fn read_once(
+        &self,
+        path: &Path,
+        metadata: &Metadata,
+        extent: Extent,
+        read: impl FnOnce() -> io::Result<Vec<u8>>,
+    ) -> io::Result<Vec<u8>> {
+        let identity = (metadata.dev(), metadata.ino());
+        let mut pipes = self.lock();
+        let known = pipes.iter().find(|pipe| pipe.identity == identity && pipe.extent == extent);
+        let bytes = match known {
+            Some(pipe) => pipe.bytes.clone(),
+            None => read()?,
+        };
+        if bytes.is_empty() {
+            return Err(io::Error::other(
+                "nothing was written to it; check the program that writes it, and that no other \
+                 one has read it",
+            ));
+        }
+        let path = path.to_owned();
+        pipes.push(Pipe { path, identity, extent, bytes: bytes.clone(), copy: None });
+        Ok(bytes)
+    }
+
+    /// The path at which another process finds what this absolute path had.
+    ///
+    /// The path of a pipe that was read would block that process, or lead it to a descriptor of
+    /// its own with something else. So if no copy can be made, it gets a path that it refuses.
+    pub(super) fn path_for_others(&self, path: PathBuf) -> PathBuf {
+        let mut pipes = self.lock();
+        let Some(pipe) = pipes.iter_mut().find(|pipe| pipe.path == path) else { return path };
+        if pipe.copy.is_none() {
+            pipe.copy = platform::file_in_memory(&pipe.bytes).ok();
+        }
+        pipe.copy.as_ref().map_or_else(|| "/dev/null".into(), |(_, path)| path.clone())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Pipe>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether the path names a descriptor of this process. Later, and in other processes, the same
+/// number may be another file.
+pub(super) fn names_descriptor(path: &Path) -> bool {
+    ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|place| path.starts_with(place))
+}
+
+/// Opens such a file. Reading blocks as long as a writer has it open, since that may be asking a
+/// person for a passphrase. A named pipe that gets no writer in time reads as empty.
+pub(super) fn open(path: &Path) -> io::Result<File> {
+    // Otherwise opening a pipe without a writer would block for ever.
+    let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
+    let file = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
+    let kind = file.metadata()?.file_type();
+    if kind.is_fifo() {
+        retry_on_intr(|| poll(&mut [PollFd::new(&file, PollFlags::IN)], Some(&WRITER_LIMIT)))?;
+    } else if !kind.is_file() && !file.is_terminal() {
+        return Err(io::Error::other("it is not a regular file or a pipe"));
+    }
+    fcntl_setfl(&file, OFlags::empty())?;
+    Ok(file)
+}
+
+/// Enough for a writer that was started together with this process.
+const WRITER_LIMIT: Timespec = Timespec { tv_sec: 5, tv_nsec: 0 };

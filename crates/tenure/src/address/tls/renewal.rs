@@ -1,0 +1,71 @@
+//! Reads the files of TLS again on a thread of its own, since a file system may hang, and the
+//! engine's thread must go on to renew leases and to report losses.
+
+use std::{
+    sync::{Arc, Mutex},
+    thread,
+};
+
+use tokio::sync::oneshot;
+
+use super::{Tls, Trust, lock};
+
+/// The state of the readings of one server's files.
+#[derive(Default)]
+pub(super) struct Renewal(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// Whether a thread reads. While it hangs, no other one is started.
+    is_reading: bool,
+    /// Whether a certificate was not trusted, so that the host may have a new authority.
+    includes_host: bool,
+    /// Why the last reading was in vain.
+    trouble: Option<String>,
+}
+
+impl Tls {
+    /// Begins to read the files again. The result completes when the configuration is up to date.
+    /// `None` if there is nothing to read, or if an earlier reading has not ended.
+    pub(crate) fn renew(self: &Arc<Self>) -> Option<oneshot::Receiver<()>> {
+        let mut state = lock(&self.renewal.0);
+        if state.is_reading || !(state.includes_host || self.has_changing_files()) {
+            return None;
+        }
+        let includes_host = std::mem::take(&mut state.includes_host);
+        let (end, ended) = oneshot::channel();
+        let tls = Arc::clone(self);
+        let thread = thread::Builder::new().name("tenure-tls".into()).spawn(move || {
+            let trouble = tls.read_again(includes_host).err();
+            let mut state = lock(&tls.renewal.0);
+            state.is_reading = false;
+            state.trouble = trouble;
+            drop(state);
+            // The connection may have gone on without it.
+            _ = end.send(());
+        });
+        state.is_reading = thread.is_ok();
+        if let Err(error) = thread {
+            state.trouble = Some(format!("no thread can read the files of TLS: {error}"));
+        }
+        Some(ended)
+    }
+
+    /// Called when the server's certificate was not trusted.
+    pub(crate) fn doubt_authorities(&self) {
+        lock(&self.renewal.0).includes_host = self.trust() == Trust::Host;
+    }
+
+    /// Called when a connection goes on without the end of the reading.
+    pub(crate) fn give_up_renewal(&self) {
+        let mut state = lock(&self.renewal.0);
+        if state.is_reading {
+            state.trouble = Some("the files of TLS were not read in time".into());
+        }
+    }
+
+    /// Why the configuration may be older than the files.
+    pub(crate) fn renewal_trouble(&self) -> Option<String> {
+        lock(&self.renewal.0).trouble.clone()
+    }
+}

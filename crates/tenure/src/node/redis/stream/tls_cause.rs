@@ -1,0 +1,73 @@
+//! Causes of TLS failures that need other words than their kind has.
+
+/// Why TLS failed, more exactly than the kind of the error says. The advice of
+/// the kind would not help, or would name a setting that is already there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TlsCause {
+    /// The file of the address lacks the authority.
+    NotInFile,
+    /// The program's configuration lacks the authority.
+    NotInProgram,
+    Version1,
+    NotForServers,
+    /// An algorithm, a key or an extension of the certificate is not accepted.
+    Unfit,
+    /// The certificate has at most a common name.
+    NoName,
+    /// The address sets a name, and the server has another one.
+    OtherName,
+    /// The server serves several names, and not that of the host.
+    UnknownName,
+    /// The program's configuration lacks a client certificate.
+    NoneInProgram,
+    /// The address has no client certificate, which may be the reason.
+    MaybeNone,
+    /// The program's configuration has no client certificate, which may be the reason.
+    MaybeNoneInProgram,
+}
+
+impl TlsCause {
+    /// What to say about the server; `None` if the words of the kind are right.
+    pub(super) const fn what(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Version1 => "has a certificate of X.509 version 1, which cannot name a host",
+            Self::NotForServers => "has a certificate that is not for servers",
+            Self::Unfit => "has a certificate that this client cannot verify",
+            Self::NoName => "has a certificate that names no host (a common name does not count)",
+            Self::NoneInProgram => "requires a client certificate, but this client has none",
+            _ => return None,
+        })
+    }
+
+    pub(super) const fn hint(self) -> &'static str {
+        match self {
+            Self::NotInFile => {
+                "add the authority that signed it, and any intermediate one, to the address's file \
+                 of authorities; if it is self-signed, add the certificate itself"
+            }
+            Self::NotInProgram => {
+                "add the authority that signed it to the roots of the program's TLS configuration"
+            }
+            Self::Version1 | Self::NoName => {
+                "give the server a certificate of version 3 with its host name or IP address in \
+                 subjectAltName (openssl x509 -req -extfile)"
+            }
+            Self::NotForServers => "give the server one with serverAuth in its extendedKeyUsage",
+            Self::Unfit => {
+                "give the server one that is signed with SHA-256 or better, has a key of ECDSA or \
+                 of RSA with at least 2048 bits, and has no unusual critical extension"
+            }
+            Self::OtherName => "correct the server name in the address: the server has another one",
+            Self::UnknownName => "use the host name that it serves, or add ?server_name=NAME",
+            Self::NoneInProgram => "add one to the program's TLS configuration",
+            Self::MaybeNone => {
+                "it may require a client certificate: add \
+                 ?cert=/path/to/client.pem&key=/path/to/client.key; or else enable TLS 1.3 on it"
+            }
+            Self::MaybeNoneInProgram => {
+                "it may require a client certificate: add one to the program's TLS configuration; \
+                 or else enable TLS 1.3 on it"
+            }
+        }
+    }
+}
