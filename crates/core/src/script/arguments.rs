@@ -2,8 +2,8 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue};
 use crate::{
-    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RenewRequest, Token, Ttl,
-    fence_ttl, wire,
+    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RenewRequest, ReplicaHistory,
+    Token, Ttl, fence_ttl, wire,
 };
 
 /// Receives the next words of a request.
@@ -37,7 +37,7 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         Op::Poll(polls) => polls.iter().for_each(|Poll { key, .. }| add(&[key.into(), Queue(key)])),
         Op::Checked { op, .. } => {
             keys(op, add);
-            add(&[Bytes(MARKER_KEY)]);
+            add(&[Bytes(ReplicaHistory::RECEIPT_KEY), Bytes(MARKER_KEY)]);
         }
     }
 }
