@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
 use tenure_testkit::{Server, ServerKind, TempDir};
 
-use crate::tool::{TENURE, Tenure, key, opened};
+use crate::tool::{TENURE, Tenure, key};
 
 /// Writes a password into a file that others cannot read, since that would cause a warning.
 fn file_with(password: &str) -> (TempDir, String) {
@@ -95,8 +95,9 @@ fn an_empty_or_endless_pipe_is_refused() {
 #[test]
 fn one_pipe_serves_a_quorum_its_reconnects_and_the_command() {
     let servers = [(); 3].map(|()| with_password("s3cret"));
-    opened(&servers);
     let urls = servers.each_ref().map(Server::url).join(",");
+    let init = Tenure::to("init").url(&urls).args(["--password-file", "/dev/stdin"]);
+    init.input(b"s3cret\n").run().code(0);
     let dir = TempDir::new();
     let done = dir.path().join("done");
     let script = format!(
