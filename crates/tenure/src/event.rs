@@ -101,7 +101,7 @@ pub(crate) fn unwise_address(warning: &str) {
     tracing::warn!(warning, "unsafe address");
 }
 
-/// A warning about one of several nodes, logged once each time the condition begins.
+/// A warning about a node, logged once each time the condition begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeWarning {
     /// The server restarted, or was a replica, and may have forgotten locks.
@@ -118,6 +118,8 @@ pub(crate) enum NodeWarning {
     ClockStepped,
     /// The server's last fencing number is far ahead of its clock.
     NumberAhead,
+    /// The server evicts keys when its memory is full.
+    Evicts,
 }
 
 /// Each kind has its own event name, and its own label in the counter.
@@ -146,6 +148,9 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, words: &str) {
         NodeWarning::ClockStepped => warn!("clock_stepped", "the server's wall clock was stepped"),
         NodeWarning::NumberAhead => {
             warn!("number_ahead", "the server's fencing numbers are far ahead of its clock");
+        }
+        NodeWarning::Evicts => {
+            warn!("evicts", "the server may evict locks when its memory is full");
         }
     }
 }
