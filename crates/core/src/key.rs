@@ -17,7 +17,7 @@ const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
 ///
 /// It has 1 byte to 64 KiB and may contain any bytes: NUL, CRLF, spaces, emoji, invalid UTF-8. It
 /// must not end in one of [`RESERVED_SUFFIXES`], must not contain `:tenure:run.` or `:tenure.run.`,
-/// and must not be [`MARKER_KEY`] or `tenure:marker:receipt`. Cheap to clone.
+/// and must not be [`MARKER_KEY`] or `tenure:{tenure:marker}:receipt`. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LockKey(Arc<[u8]>);
 

@@ -6,7 +6,8 @@
 
 use super::Marker;
 
-pub(crate) const RECEIPT_KEY: &str = "tenure:marker:receipt";
+/// Matches the pattern `tenure:*` of the documented permissions, and is in the marker's slot.
+pub(crate) const RECEIPT_KEY: &str = "tenure:{tenure:marker}:receipt";
 
 /// What a server shows of its time as a replica. The default is a server that shows nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

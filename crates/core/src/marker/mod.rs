@@ -3,9 +3,14 @@
 //!
 //! Several servers guarantee mutual exclusion only if each remembers its grants. So each server has
 //! a *marker*: a string without a TTL that records the server's identity. If the marker is missing
-//! or records another identity, the server may have lost keys. It is then *closed*: its grants do
-//! not count as votes until every lock that it may have forgotten has expired, both by the server's
-//! clock and by the clock of its clients.
+//! or records another identity, the server may have lost keys, unless it shows that only the
+//! identity has changed, as in a backup. It is then *closed*: its grants do not count as votes until
+//! every lock that it may have forgotten has expired, both by the server's clock and by the clock of
+//! its clients.
+//!
+//! A marker is as old as the data around it, so it knows nothing about the locks that were lost.
+//! How long those may last is therefore never learned from earlier locks: each client says it for
+//! its own lock, and an operator may say it for all.
 //!
 //! `crates/sim` model-checks this rule, and finds the errors in simpler ones.
 
@@ -37,10 +42,10 @@ pub struct Marker {
     pub replid: String,
     /// The server may grant locks with at most this span.
     pub allowed_ms: u64,
-    /// The longest span that any client has asked for. It never falls.
+    /// The longest span that an operator has declared. Clients of earlier releases also raise it to
+    /// the span of each of their locks.
     pub longest_ms: u64,
-    /// The longest span that was asked for before the marker was closed. Every lock waits at least
-    /// this long.
+    /// The longest span when the marker was closed. Every lock waits at least this long.
     pub floor_ms: u64,
     /// Why it was last closed.
     pub cause: MarkerCause,
@@ -62,8 +67,8 @@ pub enum MarkerCause {
     Changed,
 }
 
-/// The identity that a server reports. It gets a new `replid` at each start, at each promotion, and
-/// when its first replica attaches.
+/// The identity that a server reports. It gets a new `replid` at each start, at each promotion,
+/// when its first replica or a backup attaches, and when its replication backlog expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "what the rule compares")]
 pub struct ServerIdentity {
@@ -114,7 +119,8 @@ pub enum MarkerMode {
     /// Nothing. The answer is the same as for [`MarkerMode::Check`].
     Peek,
     /// An operator declares that a server without a marker has forgotten no lock, which opens the
-    /// server.
+    /// server, and that no lock has a longer span than this one. See also
+    /// [`MarkerCheck::reopening`].
     Open,
 }
 
@@ -154,6 +160,12 @@ pub struct MarkerVerdict {
     pub receipt: Option<String>,
 }
 
+impl MarkerVerdict {
+    const fn unwritten(eligibility: Eligibility) -> Self {
+        Self { eligibility, marker: None, receipt: None }
+    }
+}
+
 impl MarkerCheck {
     /// How long a forgotten lock with at most this TTL may still be held.
     #[must_use]
@@ -169,8 +181,8 @@ impl MarkerCheck {
         Self { span_ms: 0, mode: MarkerMode::Open, ..self }
     }
 
-    /// Checks the marker of a server with this identity (`None` if it is hidden) at `now_ms` by the
-    /// server's wall clock. Returns the answer, and the text to write to the marker's key, if any.
+    /// Like [`MarkerCheck::verdict`], for a server that shows no [`ReplicaHistory`]. Returns the
+    /// answer, and the text to write to the marker's key, if any.
     #[must_use]
     pub fn judge(
         &self,
@@ -178,24 +190,39 @@ impl MarkerCheck {
         server: Option<&ServerIdentity>,
         now_ms: u64,
     ) -> (Eligibility, Option<String>) {
+        let verdict = self.verdict(found, server, &ReplicaHistory::default(), now_ms);
+        (verdict.eligibility, verdict.marker)
+    }
+
+    /// Checks the marker of a server with this identity (`None` if it is hidden) at `now_ms` by the
+    /// server's wall clock.
+    #[must_use]
+    pub fn verdict(
+        &self,
+        found: MarkerFound<'_>,
+        server: Option<&ServerIdentity>,
+        history: &ReplicaHistory<'_>,
+        now_ms: u64,
+    ) -> MarkerVerdict {
+        let closed = |closure| MarkerVerdict::unwritten(Eligibility::Closed(closure));
         let text = match found {
-            MarkerFound::OtherType => return (Eligibility::Closed(Closure::Unusable), None),
+            MarkerFound::OtherType => return closed(Closure::Unusable),
             MarkerFound::Text(text) => Some(text),
             MarkerFound::Nothing => None,
         };
-        let Some(server) = server else { return (Eligibility::Closed(Closure::Hidden), None) };
+        let Some(server) = server else { return closed(Closure::Hidden) };
         let is_open = |words| text::is_open(words, self.database, &server.replid, self.span_ms);
-        if text.is_some_and(is_open) {
-            return (Eligibility::Eligible, None);
+        if self.mode != MarkerMode::Open && text.is_some_and(is_open) {
+            return MarkerVerdict::unwritten(Eligibility::Eligible);
         }
-        let before = text.and_then(Marker::read);
-        let mut marker = match before {
-            Some(marker) if self.vouches(&marker, server) => {
-                let (replid, run_id) = match marker.replid == server.replid {
-                    true => (marker.replid, marker.run_id),
-                    false => (server.replid.clone(), server.run_id.clone()),
-                };
-                Marker { replid, run_id, ..marker }
+        let mut receipt = history.receipt_for(&server.replid);
+        let mut marker = match text.and_then(Marker::read) {
+            Some(marker) if marker.database == self.database && marker.replid == server.replid => {
+                receipt = None;
+                marker
+            }
+            Some(marker) if self.has_kept_its_data(&marker, server, history) => {
+                Marker { replid: server.replid.clone(), run_id: server.run_id.clone(), ..marker }
             }
             before => {
                 let longest_ms = before.map_or(0, |marker| marker.longest_ms);
@@ -213,31 +240,58 @@ impl MarkerCheck {
                 }
             }
         };
-        let eligibility = self.open(&mut marker, now_ms);
+        let eligibility = if self.mode == MarkerMode::Open && self.declare(&mut marker) {
+            Eligibility::Opened
+        } else {
+            self.open_in_time(&mut marker, now_ms)
+        };
         let written = marker.to_string();
-        let is_written = self.mode != MarkerMode::Peek && text != Some(written.as_bytes());
-        (eligibility, is_written.then_some(written))
+        if self.mode == MarkerMode::Peek || text == Some(written.as_bytes()) {
+            return MarkerVerdict::unwritten(eligibility);
+        }
+        MarkerVerdict { eligibility, marker: Some(written), receipt }
     }
 
-    /// Whether the marker proves that this server has forgotten nothing since it was written.
-    ///
-    /// After a restart, a durable server has its old marker, a new `run_id` and no second `replid`.
-    /// A new `replid` under the same `run_id` means that the server was a replica in the meantime.
-    fn vouches(&self, marker: &Marker, server: &ServerIdentity) -> bool {
-        let has_restarted = marker.run_id != server.run_id && !server.has_second_replid;
-        marker.database == self.database
-            && (marker.replid == server.replid || self.is_durable && has_restarted)
+    /// Whether a server has forgotten nothing since this marker was written under another `replid`.
+    fn has_kept_its_data(
+        &self,
+        marker: &Marker,
+        server: &ServerIdentity,
+        history: &ReplicaHistory<'_>,
+    ) -> bool {
+        if marker.database != self.database {
+            return false;
+        }
+        if marker.run_id == server.run_id {
+            // The second id shows a promotion even after `CONFIG RESETSTAT`. It is the marker's own
+            // if the server never reached the primary that it was given.
+            let has_followed = server.has_second_replid && history.second_replid != marker.replid;
+            return !has_followed && history.has_received_nothing_since(marker);
+        }
+        // The marker of another run is from before a restart, or has come from a primary.
+        let was_replica = server.has_second_replid || history.received_bytes.unwrap_or(0) > 0;
+        self.is_durable && !was_replica
+    }
+
+    /// Records what an operator declares. Returns whether that opens the marker.
+    fn declare(&self, marker: &mut Marker) -> bool {
+        let opens = if self.span_ms == 0 {
+            marker.longest_ms = 0;
+            marker.allowed_ms < EVERY_SPAN_MS
+        } else {
+            marker.longest_ms = marker.longest_ms.max(self.span_ms);
+            marker.cause == MarkerCause::New && marker.allowed_ms < self.span_ms
+        };
+        if opens {
+            marker.allowed_ms = EVERY_SPAN_MS;
+        }
+        opens
     }
 
     /// Opens the marker for this span if enough time has passed by both clocks.
-    fn open(&self, marker: &mut Marker, now_ms: u64) -> Eligibility {
-        marker.longest_ms = marker.longest_ms.max(self.span_ms);
+    fn open_in_time(&self, marker: &mut Marker, now_ms: u64) -> Eligibility {
         if self.span_ms <= marker.allowed_ms {
             return Eligibility::Eligible;
-        }
-        if self.mode == MarkerMode::Open && marker.cause == MarkerCause::New {
-            marker.allowed_ms = EVERY_SPAN_MS;
-            return Eligibility::Opened;
         }
         let needed = self.span_ms.max(marker.floor_ms);
         // If a clock was set back, its wait starts again now. So no client waits longer than

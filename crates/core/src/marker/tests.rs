@@ -77,23 +77,66 @@ fn another_identity_or_database_closes_it_and_the_longest_span_is_kept() {
     assert_eq!(visit(&mut damaged(), check(), &server("a", "1"), 0), closure);
 }
 
-/// A server that is open for every span still records the longest span it was used for, since locks
-/// of that span may be forgotten when its identity changes.
+/// A later lock may be as long, but the marker cannot know: its clients have to say so.
 #[test]
-fn the_longest_span_is_kept_by_a_server_that_is_open_for_it_already() {
-    let (mut marker, a) = (None, server("a", "1"));
+fn only_an_operator_raises_the_longest_span() {
+    let a = server("a", "1");
     let by_hand = MarkerCheck { mode: MarkerMode::Open, ..check() };
-    assert_eq!(visit(&mut marker, by_hand, &a, 0), Eligibility::Opened);
+    for (mode, waits) in [(MarkerMode::Check, G), (MarkerMode::Open, 10 * G)] {
+        let mut marker = None;
+        assert_eq!(visit(&mut marker, by_hand, &a, 0), Eligibility::Opened);
+        let long = MarkerCheck { span_ms: 10 * G, mode, ..check() };
+        assert_eq!(visit(&mut marker, long, &a, 0), Eligibility::Eligible);
+        assert_eq!(visit(&mut marker, by_hand, &a, 0), Eligibility::Eligible);
+        let closure = closed(MarkerCause::Changed, waits);
+        assert_eq!(visit(&mut marker, check(), &server("b", "2"), 0), closure);
+    }
+}
+
+#[test]
+fn reopening_opens_a_changed_server_and_withdraws_the_longest_span() {
+    let mut marker = Some(format!("0 a {G} 86400000 0 new 1 0 0"));
+    let b = server("b", "2");
+    assert_eq!(visit(&mut marker, check(), &b, 0), closed(MarkerCause::Changed, 86_400_000));
+    assert_eq!(visit(&mut marker, check().reopening(), &b, 0), Eligibility::Opened);
+    assert_eq!(visit(&mut marker, check().reopening(), &b, 0), Eligibility::Eligible);
     let long = MarkerCheck { span_ms: 10 * G, ..check() };
-    assert_eq!(visit(&mut marker, long, &a, 0), Eligibility::Eligible);
-    let closure = closed(MarkerCause::Changed, 10 * G);
-    assert_eq!(visit(&mut marker, check(), &server("b", "2"), 0), closure);
+    assert_eq!(visit(&mut marker, long, &b, 0), Eligibility::Eligible);
+    assert_eq!(visit(&mut marker, check(), &server("c", "3"), 0), closed(MarkerCause::Changed, G));
+}
+
+#[test]
+fn a_new_replid_closes_only_a_server_that_may_have_followed_a_primary() {
+    let marker = format!("0 a {G} 0 0 new 1 0 0");
+    for (second_replid, received_bytes, receipt, is_open) in [
+        // A backup, and a primary that was never reached.
+        ("0", Some(0), None, true),
+        ("a", Some(0), None, true),
+        // A promotion, followed by a reset of the statistics or by an expired backlog.
+        ("c", Some(0), None, false),
+        ("0", Some(7), None, false),
+        // It was a replica before the marker was written, and perhaps again.
+        ("0", Some(7), Some("a 7"), true),
+        ("0", Some(9), Some("a 7"), false),
+        ("0", Some(7), Some("c 7"), false),
+        // Redis 6.
+        ("0", None, None, false),
+    ] {
+        let server = ServerIdentity { has_second_replid: second_replid != "0", ..server("b", "1") };
+        let receipt = receipt.map(str::as_bytes);
+        let history = ReplicaHistory { second_replid, received_bytes, receipt };
+        let found = MarkerFound::Text(marker.as_bytes());
+        let verdict = check().verdict(found, Some(&server), &history, 0);
+        assert_eq!(verdict.eligibility == Eligibility::Eligible, is_open, "{history:?}");
+        let received = received_bytes.filter(|bytes| *bytes > 0);
+        assert_eq!(verdict.receipt, received.map(|bytes| format!("b {bytes}")));
+    }
 }
 
 /// The last word may be the beginning of a longer number.
 #[test]
 fn a_marker_that_ends_early_opens_nothing() {
-    let mut marker = Some("0 a 9999999 9999999".to_owned());
+    let mut marker = Some("0 a 9999999".to_owned());
     let closure = closed(MarkerCause::Changed, G);
     assert_eq!(visit(&mut marker, check(), &server("a", "1"), 0), closure);
 }

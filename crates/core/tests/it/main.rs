@@ -8,6 +8,7 @@
 
 mod fairness;
 mod forms;
+mod histories;
 mod linted;
 mod listeners;
 mod model;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tenure_core::{
     Channel, Eligibility, Entry, FencingToken, LockKey, MarkerCheck, MarkerFound, NodeTime,
-    Notification, Op, Reply, Row, ServerIdentity, Stored, StoredValue, Table, Ticket, Token, Ttl,
-    fence_ttl,
+    Notification, Op, ReplicaHistory, Reply, Row, ServerIdentity, Stored, StoredValue, Table,
+    Ticket, Token, Ttl, fence_ttl,
 };
 
 use crate::fairness::Before;
@@ -93,11 +93,13 @@ impl Model {
             Some(StoredValue::Bytes(text)) => MarkerFound::Text(text),
             Some(_) => MarkerFound::OtherType,
         };
-        let (answer, written) = check.judge(found, Some(&self.identity), at.wall_us / 1_000);
-        if let Some(text) = written {
+        // No sequence makes the server a replica: `histories` does that.
+        let history = ReplicaHistory { received_bytes: Some(0), ..ReplicaHistory::default() };
+        let verdict = check.verdict(found, Some(&self.identity), &history, at.wall_us / 1_000);
+        if let Some(text) = verdict.marker {
             self.marker = Some(StoredValue::Bytes(text.into_bytes()));
         }
-        answer
+        verdict.eligibility
     }
 
     /// Changes the marker as another client would, and returns the text to write, if any.

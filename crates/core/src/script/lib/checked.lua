@@ -2,7 +2,9 @@
 -- reply, a word and milliseconds:
 -- 'eligible', 'opened', 'new' | 'changed' (closed, ms left), 'hidden' or 'unusable' (closed)
 local word, left = eligibility()
-KEYS[marker] = nil -- hidden from the op
+-- Hidden from the op.
+KEYS[marker] = nil
+KEYS[receipt] = nil
 local reply = op()
 -- The short reply of a grant has no room for them.
 if type(reply) == 'string' then reply = {ARGV[1], 'granted', string.match(reply, ' (.*)')} end

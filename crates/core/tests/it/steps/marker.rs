@@ -10,7 +10,7 @@ use crate::node::{Command, START_US};
 /// A change of the marker, or of the identity in it.
 #[derive(Clone, Debug)]
 pub(crate) enum MarkerStep {
-    /// The server gets another `master_replid`, as after a promotion.
+    /// The server gets another `master_replid`, as in a backup.
     Renamed,
     /// Another client writes a marker.
     Planted(Planted),
@@ -110,7 +110,7 @@ pub(super) fn check() -> impl Strategy<Value = MarkerCheck> {
         1 => Just(MarkerMode::Open)
     ];
     let database = prop_oneof![9 => Just(0), 1 => Just(3)];
-    (span_ms, client_ms, database, any::<bool>(), mode).prop_map(
+    let check = (span_ms, client_ms, database, any::<bool>(), mode).prop_map(
         |(span_ms, client_ms, database, is_durable, mode)| MarkerCheck {
             span_ms,
             client_ms,
@@ -118,7 +118,9 @@ pub(super) fn check() -> impl Strategy<Value = MarkerCheck> {
             is_durable,
             mode,
         },
-    )
+    );
+    (check, proptest::bool::weighted(0.08))
+        .prop_map(|(check, reopens)| if reopens { check.reopening() } else { check })
 }
 
 pub(super) fn step() -> impl Strategy<Value = Step> {
