@@ -8,9 +8,10 @@ use tenure_core::{
 };
 
 use super::{
+    check::is_eligible,
     config::ForgettingRule,
     model::ForgettingModel,
-    server::{TICK_MS, is_eligible},
+    server::TICK_MS,
     state::{ClientPhase, ForgettingState, SERVERS, VoteAnswer, VoteRound},
 };
 
@@ -24,12 +25,18 @@ impl ForgettingModel {
         }
     }
 
-    /// A server executes a client's request, and the answer arrives.
-    pub(crate) fn ask(&self, state: &mut ForgettingState, who: u8, server: usize) {
+    /// A server executes a client's request, which follows this rule, and the answer arrives.
+    pub(crate) fn ask(
+        &self,
+        state: &mut ForgettingState,
+        who: u8,
+        server: usize,
+        rule: ForgettingRule,
+    ) {
         let ForgettingState { servers, clients, .. } = state;
         let client = &mut clients[usize::from(who)];
         let one = &mut servers[server];
-        let is_eligible = is_eligible(&self.config, one, &mut client.known[server]);
+        let is_eligible = is_eligible(&self.config, rule, one, &mut client.known[server]);
         let answer = match client.phase {
             ClientPhase::Idle => return,
             ClientPhase::Asking => match self.names.acquire(one, who) {
@@ -38,7 +45,7 @@ impl ForgettingModel {
                 false => VoteAnswer::Other,
             },
             ClientPhase::Holding(_) => {
-                let counts = is_eligible || self.config.rule == ForgettingRule::AnyRenewal;
+                let counts = is_eligible || rule == ForgettingRule::AnyRenewal;
                 match self.names.renew(one, who) {
                     RenewalAnswer::Renewed if counts => VoteAnswer::Yes,
                     RenewalAnswer::Gone => {
@@ -55,7 +62,7 @@ impl ForgettingModel {
                     RenewalAnswer::Renewed => VoteAnswer::Yes,
                     _ => VoteAnswer::Nothing,
                 };
-                match self.config.rule {
+                match rule {
                     ForgettingRule::AnyProof => proof,
                     ForgettingRule::AnyResumption => self.names.resume(one, who),
                     _ if is_eligible => proof,
@@ -73,7 +80,7 @@ impl ForgettingModel {
             };
             (client.phase, client.round) = (ClientPhase::Holding(left), None);
         }
-        if self.config.rule != ForgettingRule::RunMemory {
+        if rule != ForgettingRule::RunMemory {
             client.known = Default::default();
         }
     }

@@ -1,9 +1,10 @@
 //! Faults of servers.
 
 use super::{
-    config::ForgettingFault,
+    check::{self, Visit},
+    config::{ForgettingConfig, ForgettingFault},
     server::MAX,
-    state::{Data, ForgettingServer, ForgettingState, SERVERS},
+    state::{Data, ForgettingServer, ForgettingState, Id, SERVERS},
 };
 
 /// A fault, the affected server, and the source of its new data.
@@ -16,10 +17,11 @@ pub(crate) struct ServerFault {
 }
 
 /// The possible faults in this state.
-pub(crate) fn possible(state: &ForgettingState, faults: &[ForgettingFault]) -> Vec<ServerFault> {
+pub(crate) fn possible(state: &ForgettingState, config: &ForgettingConfig) -> Vec<ServerFault> {
+    let struck = state.servers.iter().position(|server| server.is_struck);
     let mut possible = Vec::new();
-    for &what in faults {
-        for server in 0..SERVERS {
+    for &what in &config.faults {
+        for server in (0..SERVERS).filter(|server| struck.is_none_or(|one| one == *server)) {
             let mut strikes = |primary| possible.push(ServerFault { what, server, primary });
             match what {
                 ForgettingFault::Replicated => {
@@ -29,6 +31,7 @@ pub(crate) fn possible(state: &ForgettingState, faults: &[ForgettingFault]) -> V
                 // With a lock on the server, the step would expire the lock early. No rule about
                 // votes can prevent that.
                 ForgettingFault::ClockForward if state.servers[server].data.lock.is_some() => {}
+                ForgettingFault::Reopened if !state.is_unclaimed() => {}
                 _ => strikes(None),
             }
         }
@@ -36,23 +39,33 @@ pub(crate) fn possible(state: &ForgettingState, faults: &[ForgettingFault]) -> V
     possible
 }
 
-pub(crate) fn strike(state: &mut ForgettingState, fault: ServerFault, span: u8) {
+pub(crate) fn strike(state: &mut ForgettingState, fault: ServerFault, config: &ForgettingConfig) {
     let ServerFault { what, server, primary } = fault;
-    let data = primary.map_or_else(Data::default, |primary| state.servers[primary].data);
-    let restarted = |state: &mut ForgettingState, data| {
-        let run = state.fresh();
-        state.servers[server].run = run;
-        let replid = state.fresh();
-        state.servers[server] =
-            ForgettingServer { data, run, replid, has_second_replid: false, uptime: 0 };
-    };
+    let span = config.span;
+    let own = state.servers[server].data;
+    let without_lock = Data { lock: None, ..own };
     match what {
-        ForgettingFault::RestartEmpty => restarted(state, Data::default()),
-        ForgettingFault::RestartKept => restarted(state, state.servers[server].data),
+        ForgettingFault::RestartEmpty => restart(state, server, Data::default()),
+        ForgettingFault::RestartKept => restart(state, server, own),
+        ForgettingFault::Restored => restart(state, server, without_lock),
         ForgettingFault::Replicated => {
-            let replid = state.fresh();
-            let server = &mut state.servers[server];
-            *server = ForgettingServer { data, replid, has_second_replid: true, ..*server };
+            let data = primary.map_or_else(Data::default, |primary| state.servers[primary].data);
+            let followed = primary.map_or_else(|| state.fresh(), |of| state.servers[of].replid);
+            replicate(state, server, followed, data);
+        }
+        ForgettingFault::FailedBack => replicate(state, server, state.fresh(), without_lock),
+        ForgettingFault::Renamed => rename(state, server, 0),
+        ForgettingFault::Detached => rename(state, server, state.servers[server].replid),
+        ForgettingFault::StatsReset => state.servers[server].received = 0,
+        ForgettingFault::LongLock => {
+            for server in &mut state.servers {
+                _ = check::apply(config, config.rule, server, Visit::LongLock);
+            }
+        }
+        ForgettingFault::Reopened => {
+            for visit in [Visit::Reopen, Visit::Init] {
+                _ = check::apply(config, config.rule, &mut state.servers[server], visit);
+            }
         }
         ForgettingFault::Flushed => state.servers[server].data = Data::default(),
         ForgettingFault::MarkerLost => state.servers[server].data.marker = None,
@@ -65,4 +78,29 @@ pub(crate) fn strike(state: &mut ForgettingState, fault: ServerFault, span: u8) 
             }
         }
     }
+    let server = &mut state.servers[server];
+    server.is_struck = config.strikes_one;
+    let is_harmless = matches!(
+        what,
+        ForgettingFault::Renamed | ForgettingFault::Detached | ForgettingFault::StatsReset
+    );
+    server.may_have_lost |= config.forbids_needless_closing && !is_harmless;
+}
+
+fn restart(state: &mut ForgettingState, server: usize, data: Data) {
+    let run = state.fresh();
+    state.servers[server] = ForgettingServer { data, run, ..ForgettingServer::default() };
+    rename(state, server, 0);
+}
+
+/// The server takes over the data of the primary with this `replid`, and is promoted.
+fn replicate(state: &mut ForgettingState, server: usize, followed: Id, data: Data) {
+    state.servers[server].data = data;
+    state.servers[server].received += 1;
+    rename(state, server, followed);
+}
+
+fn rename(state: &mut ForgettingState, server: usize, second_replid: Id) {
+    state.servers[server].second_replid = second_replid;
+    state.servers[server].replid = state.fresh();
 }

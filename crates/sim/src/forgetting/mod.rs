@@ -9,12 +9,16 @@
 //! or crashes. After its lease has expired, it may prove that its keys still exist, or resume the
 //! lease by its token. A server restarts with or without its data, becomes a replica of another or
 //! of an empty server and then a primary again, is flushed, loses its marker, or has its clock set
-//! forward while it has no lock.
+//! forward while it has no lock. It is restored from a snapshot, or fails over and back, and so
+//! keeps its marker without the lock. It gets a new `replid` and loses nothing, as in a backup, or
+//! has its statistics reset. Another lock is taken with a long TTL. An operator reopens a server.
+//! Requests may also come from clients of an earlier release.
 //!
 //! # Rules
 //!
 //! No two clients believe that they hold the lock ([`Kind::TwoBelieve`]). Without further faults, a
-//! client gets the lock within the span and a TTL ([`Kind::Stuck`]).
+//! client gets the lock within the span and a TTL, and, in the searches that ask for it, no server
+//! is closed that has lost nothing (both [`Kind::Stuck`]).
 //!
 //! # How the number of states is limited
 //!
@@ -25,6 +29,7 @@
 //! [`Kind::TwoBelieve`]: crate::Kind::TwoBelieve
 //! [`Kind::Stuck`]: crate::Kind::Stuck
 
+mod check;
 mod client;
 mod config;
 mod fault;

@@ -25,6 +25,14 @@ impl ForgettingModel {
         Self { config, names }
     }
 
+    /// The rules that a request may follow.
+    fn rules(&self) -> &[ForgettingRule] {
+        match &self.config.rule {
+            ForgettingRule::Mixed => &[ForgettingRule::Marker, ForgettingRule::Released],
+            rule => std::slice::from_ref(rule),
+        }
+    }
+
     fn tick(&self, state: &mut ForgettingState) {
         let longest = u8::try_from(MAX).unwrap_or(u8::MAX);
         for server in &mut state.servers {
@@ -66,17 +74,16 @@ impl World for ForgettingModel {
 
     /// Servers that have been running for a long time, with valid markers.
     fn first(&self) -> ForgettingState {
-        let span = self.config.span;
         let server = |id: Id| ForgettingServer {
-            data: Data { lock: None, marker: Some(Mark::open(id, span)) },
+            data: Data { marker: Some(Mark::open(id, &self.config)), ..Data::default() },
             run: id,
             replid: id,
-            has_second_replid: false,
-            uptime: span,
+            uptime: self.config.span,
+            ..ForgettingServer::default()
         };
         let mut servers = [1, 2, 3].map(server);
         if self.config.rule == ForgettingRule::NoIdentity {
-            servers.iter_mut().for_each(|one| one.data.marker = Some(Mark::open(1, span)));
+            servers.iter_mut().for_each(|one| one.data.marker = Some(Mark::open(1, &self.config)));
         }
         let clients = vec![ForgettingClient::default(); self.config.clients.into()];
         ForgettingState { servers, clients, budget: self.config.budget, gap: 0 }
@@ -109,12 +116,13 @@ impl World for ForgettingModel {
             }
             for (server, answer) in answers.into_iter().flatten().enumerate() {
                 if answer == VoteAnswer::None {
-                    steps.push(ForgettingStep::Ask(who, server));
+                    let ask = |rule: &ForgettingRule| ForgettingStep::Ask(who, server, *rule);
+                    steps.extend(self.rules().iter().map(ask));
                 }
             }
         }
         if state.budget > 0 && state.gap == 0 {
-            let faults = fault::possible(state, &self.config.faults);
+            let faults = fault::possible(state, &self.config);
             steps.extend(faults.into_iter().map(ForgettingStep::Fault));
         }
     }
@@ -123,13 +131,25 @@ impl World for ForgettingModel {
         match step {
             ForgettingStep::Tick => self.tick(state),
             ForgettingStep::Begin(who) => self.begin(state, who),
-            ForgettingStep::Ask(who, server) => self.ask(state, who, server),
+            ForgettingStep::Ask(who, server, rule) => {
+                let before = state.servers[server];
+                self.ask(state, who, server, rule);
+                state.servers[server].may_have_lost = false;
+                if self.config.forbids_needless_closing
+                    && !before.may_have_lost
+                    && is_open(&before)
+                    && !is_open(&state.servers[server])
+                {
+                    let words = format!("s{server} is closed, although it has lost nothing");
+                    return Err(Violation::new(Kind::Stuck, words));
+                }
+            }
             ForgettingStep::Release(who) => state.release(who),
             ForgettingStep::End(who) => state.end(who),
             ForgettingStep::Fault(fault) => {
                 state.budget -= 1;
                 state.gap = self.config.gap;
-                fault::strike(state, fault, self.config.span);
+                fault::strike(state, fault, &self.config);
             }
         }
         let holds = |client: &&ForgettingClient| matches!(client.phase, ClientPhase::Holding(_));
@@ -166,11 +186,11 @@ impl World for ForgettingModel {
             }
         }
         report.tried += 1;
-        for ticks in 0..=self.config.span + self.config.ttl {
+        for ticks in 0..=self.config.span.max(self.config.declared) + self.config.ttl {
             go(&mut state, ForgettingStep::Begin(0))?;
             for server in 0..SERVERS {
                 if state.clients[0].phase == ClientPhase::Asking {
-                    go(&mut state, ForgettingStep::Ask(0, server))?;
+                    go(&mut state, ForgettingStep::Ask(0, server, self.rules()[0]))?;
                 }
             }
             if matches!(state.clients[0].phase, ClientPhase::Holding(_)) {
@@ -185,20 +205,6 @@ impl World for ForgettingModel {
     }
 }
 
-impl Mark {
-    /// The marker of a server that has been running for a long time.
-    fn open(id: Id, span: u8) -> Self {
-        let cause = tenure_core::MarkerCause::New;
-        let passed = span;
-        Self {
-            cause,
-            open: span,
-            longest: span,
-            floor: 0,
-            replid: id,
-            run: id,
-            passed,
-            client_passed: passed,
-        }
-    }
+fn is_open(server: &ForgettingServer) -> bool {
+    server.data.marker.is_some_and(|mark| mark.open > 0)
 }

@@ -65,11 +65,21 @@ fn column(
     index: usize,
     order: &[u8],
 ) -> (Vec<u8>, Vec<Id>) {
-    let ForgettingServer { data: Data { lock, marker }, run, replid, has_second_replid, uptime } =
-        server;
+    let ForgettingServer {
+        data: Data { lock, marker, receipt },
+        run,
+        replid,
+        second_replid,
+        received,
+        is_struck,
+        may_have_lost,
+        uptime,
+    } = server;
     let mut bytes = Vec::with_capacity(32);
     let mut ids = vec![*run, *replid];
-    bytes.extend([u8::from(*has_second_replid), *uptime]);
+    bytes.extend([*received, u8::from(*is_struck), u8::from(*may_have_lost), *uptime]);
+    bytes.extend([u8::from(*second_replid != 0), receipt.map_or(0, |(_, received)| received)]);
+    ids.extend([*second_replid, receipt.map_or(0, |(replid, _)| replid)]);
     let name = |who: u8| {
         let place = order.iter().position(|client| *client == who);
         place.and_then(|place| u8::try_from(place).ok()).unwrap_or(who)
@@ -83,7 +93,8 @@ fn column(
                 MarkerCause::Changed => 1,
             });
             // Once the server is open, the elapsed time does not matter.
-            let passed = if open >= longest { [0; 2] } else { [*passed, *client_passed] };
+            let passed =
+                if *open > 0 && open >= longest { [0; 2] } else { [*passed, *client_passed] };
             bytes.extend([*open, *longest, *floor, passed[0], passed[1]]);
             ids.extend([*run, *replid]);
         }

@@ -1,16 +1,15 @@
-//! How a server answers a request: with the real row, and the real rule or one of the others.
+//! How a server answers a request: with the real row.
 
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, Eligibility, HolderLabel, LockKey, Marker, MarkerCheck, MarkerFound, MarkerMode,
-    NodeTime, Op, RenewRequest, RenewalAnswer, Reply, Row, ServerIdentity, Stored, StoredValue,
-    Token, Ttl, wire,
+    Channel, HolderLabel, LockKey, NodeTime, Op, RenewRequest, RenewalAnswer, Reply, Row, Stored,
+    StoredValue, Token, Ttl, wire,
 };
 
 use super::{
-    config::{ForgettingConfig, ForgettingRule},
-    state::{ENDED, ForgettingServer, Id, KnownRun, Mark, VoteAnswer},
+    config::ForgettingConfig,
+    state::{ENDED, ForgettingServer, VoteAnswer},
 };
 
 /// The tokens of the clients on a server.
@@ -97,102 +96,6 @@ impl ClientTokens {
     }
 }
 
-/// Whether the server's answer about this client's key counts by the rule. May write the server's
-/// marker.
-pub(crate) fn is_eligible(
-    config: &ForgettingConfig,
-    server: &mut ForgettingServer,
-    known: &mut KnownRun,
-) -> bool {
-    let rule = config.rule;
-    match rule {
-        ForgettingRule::All => return true,
-        ForgettingRule::Uptime => return server.uptime >= config.span,
-        ForgettingRule::RunMemory => {
-            if known.run != server.run {
-                let left = config.span.saturating_sub(server.uptime);
-                known.wait = if known.run == 0 { left } else { config.span };
-                known.run = server.run;
-            }
-            return known.wait == 0;
-        }
-        _ => {}
-    }
-    let (run, replid) = match rule {
-        ForgettingRule::NoIdentity => (1, 1),
-        ForgettingRule::RunAlone => (server.run, server.run),
-        _ => (server.run, server.replid),
-    };
-    let mode = match rule {
-        ForgettingRule::MissingIsNew => MarkerMode::Open,
-        _ => MarkerMode::Check,
-    };
-    let eligibility = check(config, server, (run, replid), mode);
-    if rule == ForgettingRule::FirstGrantWrites && eligibility != Eligibility::Eligible {
-        server.data.marker = None;
-        _ = check(config, server, (run, replid), MarkerMode::Open);
-        return true;
-    }
-    !matches!(eligibility, Eligibility::Closed(_))
-}
-
-/// Applies the real rule to a marker that is built from the elapsed times.
-fn check(
-    config: &ForgettingConfig,
-    server: &mut ForgettingServer,
-    (run, replid): (Id, Id),
-    mode: MarkerMode,
-) -> Eligibility {
-    let ticks = |ms: u64| u8::try_from((ms / TICK_MS).min(MAX)).expect("bounded");
-    let ms = |ticks: u8| u64::from(ticks) * TICK_MS;
-    let client_alone = config.rule == ForgettingRule::ServerClock;
-    let check = MarkerCheck {
-        span_ms: ms(config.span),
-        client_ms: NOW.ttl_ms,
-        database: 0,
-        is_durable: config.is_durable,
-        mode,
-    };
-    let text = server.data.marker.map(|mark| {
-        let client_passed = if client_alone { mark.passed } else { mark.client_passed };
-        Marker {
-            cause: mark.cause,
-            allowed_ms: ms(mark.open),
-            longest_ms: ms(mark.longest),
-            floor_ms: ms(mark.floor),
-            database: 0,
-            replid: format!("{:x}", mark.replid),
-            run_id: format!("{:x}", mark.run),
-            since_ms: NOW.ttl_ms - ms(mark.passed),
-            client_since_ms: NOW.ttl_ms - ms(client_passed),
-        }
-        .to_string()
-    });
-    let found = text.as_ref().map_or(MarkerFound::Nothing, |t| MarkerFound::Text(t.as_bytes()));
-    let identity = ServerIdentity {
-        replid: format!("{replid:x}"),
-        has_second_replid: server.has_second_replid,
-        run_id: format!("{run:x}"),
-    };
-    let (eligibility, written) = check.judge(found, Some(&identity), NOW.ttl_ms);
-    if let Some(written) = written {
-        let marker = Marker::read(written.as_bytes()).expect("a marker is written");
-        let id = |text: &str| Id::from_str_radix(text, 16).expect("small");
-        let mark = Mark {
-            cause: marker.cause,
-            open: ticks(marker.allowed_ms),
-            longest: ticks(marker.longest_ms),
-            floor: ticks(marker.floor_ms),
-            replid: id(&marker.replid),
-            run: id(&marker.run_id),
-            passed: ticks(NOW.ttl_ms - marker.since_ms),
-            client_passed: ticks(NOW.ttl_ms - marker.client_since_ms),
-        };
-        server.data.marker = Some(mark);
-    }
-    eligibility
-}
-
 /// Larger times are not distinguished. This is above every span that is searched.
 pub(crate) const MAX: u64 = 20;
 
@@ -202,4 +105,4 @@ pub(crate) const TICK_MS: u64 = 1_000;
 const NUMBER: u64 = 5;
 
 /// The constant time on all servers. It is below an hour, so the number may be small.
-const NOW: NodeTime = NodeTime { ttl_ms: 1_000_000, wall_us: 1_000_000_000 };
+pub(crate) const NOW: NodeTime = NodeTime { ttl_ms: 1_000_000, wall_us: 1_000_000_000 };

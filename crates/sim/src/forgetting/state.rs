@@ -26,7 +26,15 @@ pub(crate) struct ForgettingServer {
     pub(crate) data: Data,
     pub(crate) run: Id,
     pub(crate) replid: Id,
-    pub(crate) has_second_replid: bool,
+    /// 0 if it has none.
+    pub(crate) second_replid: Id,
+    /// How often it has received a primary's data since its start, or since the count was reset.
+    pub(crate) received: u8,
+    /// Whether a fault has struck it. Only recorded if all must strike one server.
+    pub(crate) is_struck: bool,
+    /// Whether it may have lost data since its marker was last checked. Only recorded if needless
+    /// closing is forbidden.
+    pub(crate) may_have_lost: bool,
     /// By the server's own clock, up to the limit that any rule uses.
     pub(crate) uptime: u8,
 }
@@ -37,6 +45,8 @@ pub(crate) struct Data {
     /// The holder of the lock, and its remaining TTL.
     pub(crate) lock: Option<(u8, u8)>,
     pub(crate) marker: Option<Mark>,
+    /// A `replid`, and what the server had received when its marker got it.
+    pub(crate) receipt: Option<(Id, u8)>,
 }
 
 /// A marker, with elapsed times instead of timestamps.
@@ -105,12 +115,24 @@ impl ForgettingState {
     pub(crate) fn fresh(&self) -> Id {
         let of_server = |server: &ForgettingServer| {
             let marker = server.data.marker.map_or([0; 2], |mark| [mark.run, mark.replid]);
-            [server.run, server.replid, marker[0], marker[1]]
+            let receipt = server.data.receipt.map_or(0, |(replid, _)| replid);
+            [server.run, server.replid, server.second_replid, marker[0], marker[1], receipt]
         };
         let mut used: Vec<_> = self.servers.iter().flat_map(of_server).collect();
         let known = self.clients.iter().flat_map(|client| client.known);
         used.extend(known.map(|known| known.run));
         (1..).find(|id| !used.contains(id)).expect("fewer identities than numbers")
+    }
+
+    /// Whether no client holds the lock, or may yet hold it by an answer that it already has.
+    pub(crate) fn is_unclaimed(&self) -> bool {
+        self.clients.iter().all(|client| match client.phase {
+            ClientPhase::Idle => true,
+            ClientPhase::Asking => {
+                client.round.is_none_or(|round| !round.answers.contains(&VoteAnswer::Yes))
+            }
+            ClientPhase::Holding(_) | ClientPhase::RanOut => false,
+        })
     }
 
     /// A client ends. Its keys remain until their TTL ends. A new client takes its place.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{
-    config::ForgettingFault,
+    config::{ForgettingFault, ForgettingRule},
     fault::ServerFault,
     state::{ClientPhase, ENDED, ForgettingState, VoteAnswer},
 };
@@ -15,8 +15,8 @@ pub(crate) enum ForgettingStep {
     Tick,
     /// A client sends its requests.
     Begin(u8),
-    /// A server executes a request, and the answer arrives.
-    Ask(u8, usize),
+    /// A server executes a request that follows this rule, and the answer arrives.
+    Ask(u8, usize, ForgettingRule),
     /// A client that holds the lock, or did not get it, releases its keys.
     Release(u8),
     /// A client crashes.
@@ -37,7 +37,7 @@ impl ForgettingStep {
                     format!("client {who}, whose lease has expired, asks for it")
                 }
             },
-            Self::Ask(who, server) => {
+            Self::Ask(who, server, rule) => {
                 let client = &after.clients[usize::from(who)];
                 let answer = client.round.map(|round| round.answers[server]);
                 let words = match answer {
@@ -46,7 +46,8 @@ impl ForgettingStep {
                     Some(VoteAnswer::None | VoteAnswer::Yes) => "yes",
                     None => "yes, and it holds the lock",
                 };
-                format!("s{server} to client {who}: {words}")
+                let release = if rule == ForgettingRule::Released { " (old release)" } else { "" };
+                format!("s{server} to client {who}{release}: {words}")
             }
             Self::Release(who) => format!("client {who} releases"),
             Self::End(who) => format!("client {who} ends"),
@@ -63,6 +64,15 @@ impl ForgettingStep {
                     (ForgettingFault::Flushed, _) => "FLUSHALL".to_owned(),
                     (ForgettingFault::MarkerLost, _) => "its marker is deleted".to_owned(),
                     (ForgettingFault::ClockForward, _) => "its clock is set forward".to_owned(),
+                    (ForgettingFault::Renamed, _) => "a backup, or its backlog expires".to_owned(),
+                    (ForgettingFault::Detached, _) => {
+                        "REPLICAOF an unreachable server, REPLICAOF NO ONE".to_owned()
+                    }
+                    (ForgettingFault::FailedBack, _) => "a lossy failover, and back".to_owned(),
+                    (ForgettingFault::Restored, _) => "restarts from a snapshot".to_owned(),
+                    (ForgettingFault::StatsReset, _) => "CONFIG RESETSTAT".to_owned(),
+                    (ForgettingFault::LongLock, _) => "a long lock is taken and freed".to_owned(),
+                    (ForgettingFault::Reopened, _) => "an operator reopens it".to_owned(),
                 };
                 format!("** s{server}: {what}")
             }

@@ -1,4 +1,5 @@
 //! Servers that forget locks: the real rule, and simpler ones that fail.
 
+mod administration;
 mod broken_rules;
 mod rule;

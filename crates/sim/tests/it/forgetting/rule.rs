@@ -72,6 +72,10 @@ fn a_durable_server_that_opens_at_once_never_makes_two_holders() {
 /// The locks on a server may have different maximum TTLs.
 #[test]
 fn a_span_above_the_ttl_never_makes_two_holders() {
-    let config = ForgettingConfig { span: 3, ..with(&[Fault::RestartEmpty, Fault::Flushed], 1) };
+    let config = ForgettingConfig {
+        span: 3,
+        declared: 3,
+        ..with(&[Fault::RestartEmpty, Fault::Flushed], 1)
+    };
     some("a span above the TTL", 102_000, &config);
 }
