@@ -104,6 +104,8 @@ pub(crate) struct InitArgs {
     /// The addresses of the servers.
     pub(crate) server: ServerArgs,
     pub(crate) max_ttl: Duration,
+    /// Whether to open servers that have a marker, too.
+    pub(crate) reopen: bool,
     /// Whether to print JSON.
     pub(crate) json: bool,
 }
@@ -112,7 +114,8 @@ impl InitArgs {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
         let server = options::server(matches)?;
         let max_ttl = matches.get_one("max-ttl").copied().unwrap_or(DEFAULT_MAX_TTL);
-        Ok(Self { server, max_ttl, json: matches.get_flag("json") })
+        let reopen = matches.get_flag("reopen");
+        Ok(Self { server, max_ttl, reopen, json: matches.get_flag("json") })
     }
 }
 
@@ -286,7 +289,10 @@ pub(super) fn init() -> Command {
              servers such a server does not vote until the longest lock that it may have lost\n\
              has expired. A server that never granted a lock need not wait: init writes its\n\
              marker. It reports what it did on each server; a server that has a marker stays\n\
-             unchanged.\n\n\
+             closed, or open, as it is.\n\n\
+             A server that restarted or was a replica votes again by itself, or at once after\n\
+             init --reopen. Use that only when every holder from before has ended, or if the\n\
+             server has certainly kept all its keys.\n\n\
              Never put this into a script that starts servers: after a restart without data it\n\
              would let a second client acquire a lock that is held.\n\n{}\n{}",
             options::DURATIONS,
@@ -300,8 +306,20 @@ pub(super) fn init() -> Command {
             options::max_ttl()
                 .help("Longest TTL that any client uses on these servers (default: 30s)")
                 .long_help(
-                    "Longest TTL that any client uses on these servers; a server that lost its \
-                     data does not vote for that long (default: 30s)",
+                    "Longest TTL that any client uses on these servers; a server that comes \
+                     back with older data votes on no lock for that long. Only --reopen lowers \
+                     it (default: 30s)",
+                ),
+        )
+        .arg(
+            Arg::new("reopen")
+                .long("reopen")
+                .action(ArgAction::SetTrue)
+                .help("Also open servers that restarted: nobody holds a lock that they forgot")
+                .long_help(
+                    "Also open servers that restarted or were replicas. This declares that nobody \
+                     holds a lock that they forgot, and that they forgot no run of tenure once in \
+                     its current period",
                 ),
         )
         .arg(json("Print the result for each server as JSON"))

@@ -12,14 +12,16 @@ use crate::{
     output::show,
 };
 
-/// Declares that new servers have forgotten no locks, and prints the result for each.
+/// Declares that servers have forgotten no lock that is held, and prints the result for each.
 ///
 /// # Errors
 ///
 /// A [`Failure`] if a server is still closed.
 pub(crate) fn init(wanted: &InitArgs) -> Result<u8, Failure> {
     let client = Client::from(connect(&wanted.server)?);
-    let reports = client.open_new(wanted.max_ttl).map_err(|error| match error {
+    let reports =
+        if wanted.reopen { client.reopen(wanted.max_ttl) } else { client.open_new(wanted.max_ttl) };
+    let reports = reports.map_err(|error| match error {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot open the servers", &error),
     })?;

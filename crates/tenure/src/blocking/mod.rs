@@ -9,6 +9,7 @@ mod run;
 
 use std::{fmt, time::Duration};
 
+pub use crate::lock::Renewal;
 use crate::{
     FencingToken, Holder, Inspection, KeyError, Lease, LockKey, LockOptions, LossReason,
     NodeReport, Token,
@@ -63,6 +64,15 @@ impl Client {
     /// [`InspectError`] for a bad TTL, or if the engine has stopped.
     pub fn open_new(&self, longest: Duration) -> Result<Vec<NodeReport>, InspectError> {
         block_on(self.0.open_new(longest))
+    }
+
+    /// See [`crate::Client::reopen`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn reopen(&self, longest: Duration) -> Result<Vec<NodeReport>, InspectError> {
+        block_on(self.0.reopen(longest))
     }
 
     /// See [`crate::Client::close`].
@@ -213,6 +223,11 @@ impl Lock {
     pub fn try_nodes(&self) -> Result<Vec<NodeReport>, InspectError> {
         block_on(self.0.try_nodes())
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl Lock {
+    lock::setters!();
 }
 
 /// See [`crate::LockGuard`].

@@ -10,7 +10,7 @@ use tenure_core::{HolderLabel, MarkerMode, Ttl};
 
 pub use self::builder::ClientBuilder;
 use crate::{
-    engine::{Command, Engine},
+    engine::{Command, Engine, MarkerUse},
     error::{CloseError, ConfigError, InspectError},
     lock::{Lock, LockOptions},
     report::NodeReport,
@@ -53,16 +53,18 @@ impl Client {
     /// * with the feature `sqlite`: `local:`, this user's own store on this host, or `file:///path`
     /// * `memory://`, a private table in this process, or `memory://NAME`, shared in this process
     ///
-    /// With `?password_file=/path` the password is the first line of a regular file of at most
-    /// 64 KiB. It is read here and again for each connection, so it may be replaced while locks
-    /// are held. `?username_file=/path` does the same for the user name. `?durable=yes` says that
+    /// With `?password_file=/path` the password is the first line of that file. It is read here and
+    /// again for each connection, so it may be replaced while locks are held. A pipe is read once,
+    /// and this call waits for it.
+    /// `?username_file=/path` does the same for the user name. `?durable=yes` says that
     /// the server keeps its keys over a restart, which matters only among several. Parts may be
     /// percent-encoded, and `? # / @ : %` in a user name or password should be: errors repeat no
     /// part of an address that may be one.
     ///
     /// Over TLS the server's certificate must have the host's name, or that of `?server_name=NAME`,
     /// and come from an authority that the host trusts, or that is in the PEM file `?ca=/path`.
-    /// `?cert=/path&key=/path` shows the server a certificate of the client.
+    /// `?cert=/path&key=/path` shows the server a certificate of the client. These files are read
+    /// as a password file is.
     ///
     /// Several addresses, separated by commas or white space, make a quorum: a client holds a lock
     /// once a majority of them has granted it, so the lock survives the loss of the others. Use
@@ -155,9 +157,11 @@ impl Client {
     /// This is right for a server that was never used for locks, or was out of use for longer than
     /// any lock is held. It is wrong for a server that came back empty: others may hold locks that
     /// it forgot. So never call it from a script that starts servers. A server with a marker is
-    /// left as it is; if it restarted, or was a replica, it votes by itself later.
+    /// left as it is; if it restarted, or was a replica, it votes by itself later, or after
+    /// [`Client::reopen`].
     ///
-    /// `longest` is the longest TTL that any client uses on these servers.
+    /// `longest` is the longest TTL that any client uses on these servers. A server that later comes
+    /// back with older data votes on no lock for that long.
     ///
     /// # Errors
     ///
@@ -168,6 +172,49 @@ impl Client {
     ///
     /// Dropping the future does not undo the request: servers may still be opened.
     pub async fn open_new(&self, longest: Duration) -> Result<Vec<NodeReport>, InspectError> {
+        self.open_by_hand(longest, MarkerMode::Open.into()).await
+    }
+
+    /// Declares that nobody holds a lock that a server may have forgotten, so that all servers vote
+    /// at once, for locks of every TTL. Unlike [`Client::open_new`], it also opens a server that
+    /// restarted or was a replica.
+    ///
+    /// Call it only when every holder from before that event has ended or released its lock, or if
+    /// the server has certainly kept all its keys. Otherwise a second client can acquire a lock that
+    /// is held. A reopened server also counts as a witness that a job has not run in this period.
+    ///
+    /// `longest` is the longest TTL that any client uses on these servers. It replaces the one that
+    /// was declared before, even a longer one.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::open_new`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the request: servers may still be opened.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # async fn reopen(client: tenure::Client) -> Result<(), tenure::InspectError> {
+    /// for report in client.reopen(std::time::Duration::from_secs(30)).await? {
+    ///     if let Some(trouble) = report.trouble {
+    ///         eprintln!("{} was not opened: {trouble}", report.node);
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn reopen(&self, longest: Duration) -> Result<Vec<NodeReport>, InspectError> {
+        self.open_by_hand(longest, MarkerUse::Reopen).await
+    }
+
+    async fn open_by_hand(
+        &self,
+        longest: Duration,
+        marker_use: MarkerUse,
+    ) -> Result<Vec<NodeReport>, InspectError> {
         let bad = |error| InspectError::Config { key: None, error };
         if let Some(table) = &self.table {
             let reason = format!(
@@ -177,7 +224,7 @@ impl Client {
             return Err(bad(ConfigError::Address { reason }));
         }
         let longest = Ttl::new(longest).map_err(|error| bad(ConfigError::Ttl(error)))?;
-        self.engine.report(None, longest, MarkerMode::Open, None).await
+        self.engine.report(None, longest, marker_use, None).await
     }
 
     /// Waits for the answers to all releases, at most 2 s, and stops the engine.

@@ -127,8 +127,8 @@ fn init_opens_new_servers_once_and_says_what_it_did() {
     init(&urls, &[]).code(0).stdout(&all(" opened\n"));
     init(&urls, &[]).code(0).stdout(&all(" was already open\n"));
     Tenure::new().env("TENURE_SERVERS", &urls).args(["-n", &key()]).sh("echo ran").run().code(0);
-    // One server was a replica in the meantime, so `init` does not open it. Another is down.
-    assert!(servers[1].cmd(&["DEBUG", "CHANGE-REPL-ID"]).is_ok());
+    // One server has restarted in the meantime, so `init` does not open it. Another is down.
+    restart_from_a_snapshot(&servers[1]);
     servers[2].kill();
     let ran = init(&urls, &[]).code(69).mentions(&["2 of 3 servers were not opened"]);
     let lines: Vec<_> = ran.stdout.lines().collect();
@@ -142,6 +142,33 @@ fn init_opens_new_servers_once_and_says_what_it_did() {
     init("file:///tmp/x", &[]).code(64).stdout("").mentions(&["only servers"]);
     init(&urls, &["--max-ttl", "0"]).code(64).stdout("").mentions(&["TTL"]);
     init("", &[]).code(64).stdout("").mentions(&["no server is given"]);
+}
+
+fn restart_from_a_snapshot(server: &Server) {
+    assert!(server.cmd(&["SAVE"]).is_ok());
+    server.kill();
+    server.start_again();
+    eventually(PATIENCE, "it has loaded its data", || server.cmd(&["DBSIZE"]).error().is_none());
+}
+
+#[test]
+fn the_command_that_the_message_names_opens_restarted_servers() {
+    let servers = ServerKind::ALL.map(|kind| Server::builder(kind).tcp().start());
+    let urls = servers.each_ref().map(Server::url).join(",");
+    let init = |words: &[&str]| {
+        Tenure::to("init").env("TENURE_SERVERS", &urls).args(words.iter().copied()).run()
+    };
+    let run = || Tenure::new().env("TENURE_SERVERS", &urls).args(["-n", &key()]).sh("true").run();
+    init(&["--max-ttl", "1d"]).code(0);
+    servers.iter().for_each(restart_from_a_snapshot);
+    run().code(69).mentions(&["records a longer TTL", "at once after `tenure init --reopen`"]);
+    init(&[]).code(69);
+    run().code(69);
+    let opened = |server: &Server| format!("127.0.0.1:{} opened\n", server.port().unwrap());
+    init(&["--reopen"]).code(0).stdout(&servers.iter().map(opened).collect::<String>());
+    run().code(0);
+    servers[2].kill();
+    init(&["--reopen"]).code(69).mentions(&["1 of 3 servers were not opened"]);
 }
 
 /// Two addresses lead to one server, so there is never a majority.

@@ -154,12 +154,7 @@ impl VoterRecord {
             }
             Closure::Unusable => return Err(self.error(NodeErrorKind::MarkerUnusable)),
         };
-        let (why, or_else) = match cause {
-            MarkerCause::New => ("it has no marker yet: it is new, or its data was deleted", INIT),
-            MarkerCause::Changed if self.is_durable => (CHANGED, ""),
-            MarkerCause::Changed => (CHANGED, DURABLE),
-        };
-        let why = format!("{why}; it will vote in {}{or_else}", secs(left));
+        let why = closure_in_words(cause, left, longest);
         if self.logged.closed.replace(longest).is_none() {
             let is_known = self.instance.as_ref().is_some_and(|instance| instance.is_later);
             let warning = match cause {
@@ -225,12 +220,36 @@ fn secs(span: Duration) -> String {
     format!("{:.1} s", span.as_secs_f64())
 }
 
-const CHANGED: &str = "it restarted, or was a replica, since its marker was written";
+/// Why a server is closed for locks with this longest TTL, for how long, and what opens it.
+///
+/// The marker does not show which event changed the server's identity, so none is named.
+fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String {
+    let why = match cause {
+        MarkerCause::New => "it has no marker yet: it is new, or its data was deleted",
+        MarkerCause::Changed => {
+            "its marker names another identity: its data may have been reloaded or replaced"
+        }
+    };
+    let declared = if left > MarkerCheck::span(longest) {
+        " (its marker records a longer TTL than this lock's)"
+    } else {
+        ""
+    };
+    let command = match cause {
+        MarkerCause::New if longest.get() <= INIT_MAX_TTL => "`tenure init`",
+        MarkerCause::New => "`tenure init` (`tenure init --reopen` if it votes on shorter locks)",
+        MarkerCause::Changed => "`tenure init --reopen`",
+    };
+    format!(
+        "{why}; it will vote in {}{declared}, or at once after {command}, if nobody holds a lock \
+         that it may have forgotten",
+        secs(left)
+    )
+}
 
-const INIT: &str = ", or at once after `tenure init`, if nobody holds a lock that it may have \
-                    forgotten";
-
-const DURABLE: &str = "; if it keeps its keys over a restart, add `?durable=yes` to its address";
+/// The default of `tenure init --max-ttl`. That command leaves a server alone that already votes on
+/// locks of this TTL.
+const INIT_MAX_TTL: Duration = Duration::from_secs(30);
 
 const NO_INFO: &str = "scripts need the command INFO, which shows whether the server restarted";
 

@@ -9,6 +9,7 @@ use tenure::{
 };
 use tenure_testkit::{Builder, Server, ServerKind, eventually, unique_key};
 
+use super::replication::{expire_backlog, fail_over_and_back, field, follow, promote};
 use crate::{
     LIMIT, ms,
     nodes::{Nodes, name},
@@ -36,13 +37,18 @@ fn nobody_else_gets_in(with: fn(Builder) -> Builder, forget: impl Fn(&Nodes)) {
     let (nodes, key) = (Nodes::start_with(3, with), unique_key("forgets"));
     let guard = holder(&nodes, &key);
     forget(&nodes);
+    stays_out(&nodes, &key, guard);
+}
+
+/// Requires that the second server has no vote on the lock, which it has forgotten.
+fn stays_out(nodes: &Nodes, key: &str, guard: LockGuard) {
     for visit in 0..3 {
         // Runs without `?durable=yes`, and with it: deleted data is gone in both cases.
         let undeclared: Vec<_> = nodes.0.iter().map(Server::url).collect();
         for urls in [undeclared.join(","), nodes.urls()] {
             let lock = Client::connect(&urls)
                 .unwrap()
-                .lock(&key)
+                .lock(key)
                 .with_options(LockOptions::new().ttl(HELD).node_limit(LIMIT));
             let failed = lock.try_acquire();
             let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{visit}: {failed:?}") };
@@ -63,12 +69,6 @@ fn nobody_else_gets_in(with: fn(Builder) -> Builder, forget: impl Fn(&Nodes)) {
     assert!(guard.release().is_err(), "a majority has forgotten it");
 }
 
-fn field(server: &Server, name: &str) -> String {
-    let info = server.cmd(&["INFO"]);
-    let line = info.text().unwrap().lines().find_map(|line| line.strip_prefix(name));
-    line.unwrap().trim().to_owned()
-}
-
 #[test]
 fn a_new_client_does_not_trust_an_uptime_raised_by_a_clock_step() {
     nobody_else_gets_in(Builder::shim, |nodes| {
@@ -80,13 +80,11 @@ fn a_new_client_does_not_trust_an_uptime_raised_by_a_clock_step() {
     });
 }
 
-fn replicate(nodes: &Nodes, host: &str, port: &str) {
-    let run = field(&nodes.0[1], "run_id:");
-    assert!(nodes.0[1].cmd(&["REPLICAOF", host, port]).is_ok());
-    let is_synced = || field(&nodes.0[1], "master_link_status:") == "up";
-    eventually(LIMIT, "it is a replica", is_synced);
-    assert!(nodes.0[1].cmd(&["REPLICAOF", "NO", "ONE"]).is_ok());
-    assert_eq!(field(&nodes.0[1], "run_id:"), run, "the same run");
+fn replicate(server: &Server, primary: &Server) {
+    let run = field(server, "run_id:");
+    follow(server, primary);
+    promote(server);
+    assert_eq!(field(server, "run_id:"), run, "the same run");
 }
 
 #[test]
@@ -95,7 +93,7 @@ fn a_former_replica_of_an_empty_server_has_no_vote() {
         |of| of,
         |nodes| {
             let empty = Server::builder(nodes.0[1].kind()).tcp().start();
-            replicate(nodes, "127.0.0.1", &empty.port().unwrap().to_string());
+            replicate(&nodes.0[1], &empty);
         },
     );
 }
@@ -109,10 +107,38 @@ fn a_former_replica_of_another_voter_has_no_vote_by_its_marker() {
             // Both servers are of one kind, since not every server accepts the data of the others.
             let other =
                 Nodes::of(std::iter::once(Server::builder(nodes.0[1].kind()).tcp().start()));
-            replicate(nodes, "127.0.0.1", &other.0[0].port().unwrap().to_string());
+            replicate(&nodes.0[1], &other.0[0]);
             assert!(nodes.0[1].cmd(&["EXISTS", "tenure:marker"]).int() == 1, "it came along");
         },
     );
+}
+
+/// The marker returns with the server's own run, and the expired backlog clears `master_replid2`.
+#[test]
+fn a_failover_and_back_is_noticed_after_the_backlog_has_expired() {
+    for forgets_in in ServerKind::ALL {
+        let kinds = [ServerKind::Redis70, forgets_in, ServerKind::Redis70];
+        let nodes = Nodes::of(kinds.into_iter().map(|kind| Server::builder(kind).tcp().start()));
+        let key = unique_key("failed-back");
+        let mut guard = None;
+        fail_over_and_back(&nodes.0[1], || guard = Some(holder(&nodes, &key)));
+        expire_backlog(&nodes.0[1]);
+        stays_out(&nodes, &key, guard.unwrap());
+    }
+}
+
+/// It has the marker of another run and no second id, as a durable server has after a restart.
+#[test]
+fn a_former_replica_whose_backlog_expired_has_no_vote_even_if_durable() {
+    let (nodes, key) = (Nodes::start(3), unique_key("not-restarted"));
+    let guard = holder(&nodes, &key);
+    let other = Nodes::of(std::iter::once(Server::builder(nodes.0[1].kind()).tcp().start()));
+    replicate(&nodes.0[1], &other.0[0]);
+    expire_backlog(&nodes.0[1]);
+    let reports = nodes.client().nodes().unwrap();
+    let kind = reports[1].trouble.as_ref().map(tenure::NodeError::kind);
+    assert_eq!(kind, Some(NodeErrorKind::Restarted));
+    stays_out(&nodes, &key, guard);
 }
 
 #[test]
@@ -214,7 +240,7 @@ fn servers_opened_by_hand_vote_at_once_and_one_that_forgot_is_not_opened() {
     assert_eq!(opened(&client), [(false, true); 3]);
     client.lock(unique_key("opened")).try_acquire().unwrap().unwrap().release().unwrap();
     // The server has a marker, and was a replica after it was written.
-    assert!(new[2].cmd(&["DEBUG", "CHANGE-REPL-ID"]).is_ok());
+    fail_over_and_back(&new[2], || {});
     assert_eq!(opened(&client), [(false, true), (false, true), (false, false)]);
     assert!(matches!(
         Client::connect(&urls[0]).unwrap().open_new(Duration::ZERO),

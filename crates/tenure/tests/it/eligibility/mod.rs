@@ -1,8 +1,10 @@
 //! Which of several servers may vote: none that may have lost a lock.
 
+mod administration;
 mod clocks;
 mod logged;
 mod lost_data;
+mod replication;
 mod restart;
 mod same_server;
 
