@@ -68,13 +68,27 @@ impl LockKey {
     }
 
     /// The key of this lock's fencing counter, in the same Cluster slot if possible.
-    pub(crate) fn fence(&self) -> Vec<u8> {
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fence(&self) -> Vec<u8> {
         self.derived(Self::FENCE).concat()
     }
 
     /// The key of this lock's wait queue, in the same Cluster slot if possible.
-    pub(crate) fn queue(&self) -> Vec<u8> {
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn queue(&self) -> Vec<u8> {
         self.derived(Self::QUEUE).concat()
+    }
+
+    /// Whether the derived keys are in this key's Cluster slot.
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_slot_mates(&self) -> bool {
+        self.has_hash_tag() || !self.0.contains(&b'}')
     }
 
     /// The pattern of the keys of all records of this lock.
