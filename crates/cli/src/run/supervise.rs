@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTTIN, SIGTTOU};
+use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{LockGuard, LossReason};
 
 use super::schedule::{NextStep, Schedule};
@@ -31,6 +31,9 @@ pub(super) struct Supervisor<'a> {
     term: Option<Moment>,
     /// Whether a SIGTERM still has to be forwarded.
     term_is_due: bool,
+    /// Whether the tool has continued the command after their common stop, and knows of no stop
+    /// since.
+    was_continued: bool,
 }
 
 /// The state of a command that has received SIGTERM.
@@ -60,8 +63,17 @@ impl<'a> Supervisor<'a> {
         grace: Duration,
     ) -> Self {
         let schedule = Schedule::new(grace, Moment::now());
-        let (ending, term, term_is_due) = (None, None, false);
-        Self { child, guard, terminal, deadline, schedule, ending, term, term_is_due }
+        Self {
+            child,
+            guard,
+            terminal,
+            deadline,
+            schedule,
+            ending: None,
+            term: None,
+            term_is_due: false,
+            was_continued: false,
+        }
     }
 
     /// Waits until the command has ended, and all that it started if `with_group`. Ends them if the
@@ -197,6 +209,9 @@ impl<'a> Supervisor<'a> {
             (self.term, self.term_is_due) = (Some(now + wait), true);
             return;
         }
+        if signal == SIGTSTP {
+            self.was_continued = false;
+        }
         self.child.forward(signal);
     }
 
@@ -220,6 +235,7 @@ impl<'a> Supervisor<'a> {
     /// Under a shell the whole job stops, including the tool, so the lease is not renewed in the
     /// meantime.
     fn stopped(&mut self, signal: i32) {
+        self.was_continued = false;
         // Without a terminal, the process that stopped the command will also continue it.
         let Some(terminal) = self.terminal.filter(|terminal| terminal.has_job_control()) else {
             return;
@@ -235,6 +251,7 @@ impl<'a> Supervisor<'a> {
         // the tool, continuing the command at once would stop it again, in an endless loop.
         if !wants_terminal {
             self.continue_command();
+            self.was_continued = true;
         }
     }
 
@@ -247,7 +264,11 @@ impl<'a> Supervisor<'a> {
         if let Some(terminal) = self.terminal {
             terminal.hand_over(self.child.group());
         }
-        self.child.signal(SIGCONT);
+        // The SIGCONT that ended the tool's own stop arrives here, too. To send it again would undo
+        // a Ctrl-Z that was typed in the meantime.
+        if !self.was_continued {
+            self.child.signal(SIGCONT);
+        }
     }
 }
 

@@ -79,6 +79,24 @@ impl Shell {
         eventually(PATIENCE, "it is stopped", is_stopped);
     }
 
+    /// Waits until a process of this name runs, and its group owns the terminal. The shell prints a
+    /// job before it continues it, and a Ctrl-Z in between stops nothing.
+    pub(super) fn wait_until_in_foreground(&self, name: &str) {
+        let leader = Pid::from_child(&self.shell);
+        let name = format!("({name}) ");
+        let is_in_foreground = |stat: &str| {
+            let Some((_, rest)) = stat.split_once(&name) else { return false };
+            let fields: Vec<_> = rest.split(' ').collect();
+            let [state, _parent, group, _session, _tty, owner, ..] = fields[..] else {
+                return false;
+            };
+            state != "T" && group == owner
+        };
+        eventually(PATIENCE, "it is in the foreground", || {
+            session(leader).any(|(_, stat)| is_in_foreground(&stat))
+        });
+    }
+
     /// Waits until this text appears below the part that the test has read.
     ///
     /// Typed text appears on the screen, too, so a test types a text in another form than it

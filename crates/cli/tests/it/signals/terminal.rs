@@ -182,12 +182,36 @@ fn ctrl_z_stops_the_job_and_fg_resumes_it_with_the_terminal() {
         // The shell has the terminal again when its prompt appears. Nothing else may appear.
         shell.types("fg\n");
         shell.shows("sh reader\r\n");
+        shell.wait_until_in_foreground("sh");
     }
     shell.types("this\n");
     shell.shows("read this");
     shell.types("echo code $?\n");
     shell.shows("code 0");
     assert!(is_free(shared(), &key));
+}
+
+/// A second SIGCONT would undo a Ctrl-Z that was typed since the first. Two signals in a row may
+/// arrive as one, so there are many rounds.
+#[test]
+fn fg_continues_the_command_once() {
+    const ROUNDS: usize = 300;
+    let mut shell = Shell::start();
+    let key = key();
+    shell.script(
+        "stops",
+        "trap 'echo continued' CONT\n\
+         while kill -TSTP $$; do until read x; do :; done; done\n",
+    );
+    shell.types(&format!("$T run --ttl 10m {key} sh stops\n"));
+    for _ in 0..ROUNDS {
+        shell.shows("Stopped");
+        shell.types("fg\n");
+        shell.shows("continued");
+        shell.types("again\n");
+    }
+    shell.shows("Stopped");
+    assert_eq!(shell.screen.lock().unwrap().matches("continued").count(), ROUNDS);
 }
 
 #[test]
