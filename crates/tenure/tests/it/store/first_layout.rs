@@ -222,12 +222,15 @@ fn converted_rows_are_removed_when_they_expire() {
 }
 
 #[test]
-fn a_key_that_is_reserved_now_does_not_spoil_the_store() {
+fn expired_rows_and_keys_that_are_reserved_now_are_left_out() {
     let store = Store::new();
-    Old::fill(&store).save("tenure:marker", None, "another boot").unwrap();
+    let old = Old::fill(&store);
+    old.save("tenure:marker", None, "another boot").unwrap();
+    let expired = "INSERT INTO locks VALUES (CAST('expired' AS BLOB), NULL, 0, 7, 1, 0, ?1)";
+    old.0.execute(expired, [this_boot()]).unwrap();
     is_whole(&store);
-    let reserved = "SELECT count(*) FROM locks WHERE key = CAST('tenure:marker' AS BLOB)";
-    assert_eq!(store.sql().query_row(reserved, [], |row| row.get::<_, i64>(0)).unwrap(), 0);
+    let count = "SELECT count(*) FROM locks WHERE key <> x''";
+    assert_eq!(store.sql().query_row(count, [], |row| row.get::<_, i64>(0)).unwrap(), 3);
 }
 
 /// The old release accepted a file that others may read.

@@ -57,7 +57,7 @@ fn check_clock(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> 
     Ok(())
 }
 
-/// The rows in the order of their keys.
+/// The rows that have not expired, in the order of their keys.
 fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, StoredLock)>, Fault> {
     let now = signed(boot.time().ttl_ms);
     let full_life = now + signed(duration_ms(FENCE_FLOOR_TTL));
@@ -78,8 +78,14 @@ fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, Sto
         }
         Ok((row.get("key")?, lock))
     };
-    let mut select = transaction.prepare("SELECT * FROM old_locks ORDER BY key")?;
-    let mut locks: Vec<(Vec<u8>, _)> = select.query_map([], read)?.collect::<Result<_, _>>()?;
+    // Commands of that release never removed expired rows, so there may be millions.
+    let mut select = transaction.prepare(
+        "SELECT * FROM old_locks \
+         WHERE boot <> ?1 OR max(token_ends_ms, number_ends_ms, queue_ends_ms) >= ?2 ORDER BY key",
+    )?;
+    let earliest_now = boot.own_time_if_behind().map_or(now, signed);
+    let locks = select.query_map(params![boot.id(), earliest_now], read)?;
+    let mut locks: Vec<(Vec<u8>, _)> = locks.collect::<Result<_, _>>()?;
     // Nobody can ask for a key that has been reserved since.
     locks.retain(|(key, _)| wire::row_key(key).is_ok());
     Ok(locks)
