@@ -42,9 +42,31 @@ pub fn in_another_time(seconds: i64) -> Command {
 
 fn in_world_of_its_own(options: &[&str]) -> Command {
     let mut command = Command::new("unshare");
-    command.args(options);
     if !rustix::process::geteuid().is_root() {
-        command.arg("--map-root-user");
+        let temporary = crate::temp::base().canonicalize().expect("find the temporary directory");
+        command.args(["--map-root-user", "--mount", "sh", "-c", WITH_OWN_ROOT]).arg(temporary);
     }
+    command.args(options);
     command
 }
+
+/// Runs `unshare` in a copy of the file tree in which the user owns the directories from `/` down
+/// to `$0`. In a user namespace, those of root seem to belong to a stranger, and the embedded store
+/// refuses such a place. The copy is made at `/sys`, which no test needs.
+const WITH_OWN_ROOT: &str = r#"
+mount -t tmpfs -o mode=755 tenure /sys || exit
+mkdir -p "/sys$0"
+directory=$0
+while
+    for entry in "$directory"/* "$directory"/.[!.]*; do
+        if [ "$entry" = /sys ] || [ -e "/sys$entry" ]; then continue
+        elif [ -L "$entry" ]; then cp -P "$entry" "/sys$entry"
+        # Other tests remove their directories at any time.
+        elif [ -d "$entry" ]; then mkdir "/sys$entry" && mount --rbind "$entry" "/sys$entry"
+        fi 2> /dev/null
+    done
+    [ -n "$directory" ]
+do directory=${directory%/*}
+done
+exec unshare --root=/sys --wd="$PWD" "$@"
+"#;

@@ -67,7 +67,7 @@ impl Drop for TempDir {
 }
 
 /// The system's temporary directory, unless its path is too long for Unix sockets.
-fn base() -> PathBuf {
+pub(crate) fn base() -> PathBuf {
     let dir = env::temp_dir();
     if dir.as_os_str().len() <= MAX_BASE { dir } else { PathBuf::from("/tmp") }
 }
