@@ -101,10 +101,8 @@ mod tests {
     #[tokio::test]
     async fn the_late_write_is_refused() {
         let directory = tempfile::tempdir().unwrap();
-        let Some(_server) = private_server::Postgres::start(directory.path()) else {
-            println!("did not run: PostgreSQL is not installed");
-            return;
-        };
+        let _server = private_server::Postgres::start(directory.path())
+            .expect("this test needs PostgreSQL (apt-get install postgresql)");
         let options = PgConnectOptions::new().socket(directory.path()).username("postgres");
         let mut database = PgConnection::connect_with(&options).await.unwrap();
         assert_eq!(sell(&mut database, "memory://").await.unwrap(), (true, 99));

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, geteuid, getpgrp, setpgid};
-use tenure_testkit::{Server, ServerKind, TempDir, eventually};
+use tenure_testkit::{Server, ServerKind, TempDir, eventually, skipped};
 
 use crate::tool::{
     PATIENCE, TENURE, Tenure, copy_program, is_free, is_running, key, pid_in, shared,
@@ -16,12 +16,12 @@ use crate::tool::{
 /// The variable that turns this program into a command that leaves its process group.
 const LEAVE: &str = "TENURE_TEST_LEAVES_ITS_GROUP";
 
-/// The command: it joins the process group of a child, and reports that. Without the variable the
-/// test passes.
+/// The command: it joins the process group of a child, and reports that.
 #[test]
+#[ignore = "no test, but the command that the tests beside it run"]
 fn leave() {
     use std::os::unix::process::CommandExt as _;
-    let Some(ready) = std::env::var_os(LEAVE) else { return };
+    let Some(ready) = std::env::var_os(LEAVE) else { return skipped("only tests start it") };
     let mut child = Command::new("sleep");
     // The child outlives the command, and must not delay readers of the command's output.
     let child = child.arg("300").stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
@@ -36,7 +36,8 @@ fn leave() {
 fn leaver(ready: &std::path::Path, words: &[&str]) -> Tenure {
     let run = Tenure::new().server(shared()).env(LEAVE, ready.to_str().unwrap());
     let program = std::env::current_exe().unwrap().display().to_string();
-    run.args(words).args([&program, "--exact", "loss::outside_group::leave", "--test-threads=1"])
+    let only_leave = ["--ignored", "--exact", "loss::outside_group::leave", "--test-threads=1"];
+    run.args(words).args([&program]).args(only_leave)
 }
 
 #[test]
@@ -65,11 +66,11 @@ fn a_command_that_left_its_group_is_killed_when_the_lock_is_lost() {
 }
 
 /// Takes the place of `sudo`: a program that changes all of its credentials to root's. Only root
-/// can create one, so the tests skip it for other users.
+/// can create one: the user namespace of any other user has a single user id.
 #[test]
 fn a_command_that_cannot_be_signalled_is_named_at_once() {
     if !geteuid().is_root() {
-        return;
+        return skipped("it needs two users; run it as root");
     }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();

@@ -1,5 +1,5 @@
-//! Many hosts start the same job every second, for a minute of real time. Only the soak has that
-//! minute.
+//! Many hosts start the same job every second, in real time: for a minute in the soak, and else
+//! for a little more than two periods.
 
 use std::{
     collections::BTreeSet,
@@ -27,12 +27,14 @@ const HOST_DATE: &str = "date";
 fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str) {
     // A run prints when its job began.
     let script = format!("{date} +%s%6N");
-    let until = Instant::now() + Duration::from_secs(60);
+    let until = Instant::now() + Duration::from_secs(scale(11, 60) as u64);
     let call_until_then = |clock| {
         let mut calls = Vec::new();
         while Instant::now() < until {
             let once = Tenure::to("once").env("TENURE_SERVERS", servers).clock(clock);
-            calls.push(once.args(["-q", "--every", "5s", &hosts.key]).sh(&script).run());
+            let called = Instant::now();
+            let call = once.args(["-q", "--every", "5s", &hosts.key]).sh(&script).run();
+            calls.push((call, i64::try_from(called.elapsed().as_micros()).unwrap()));
             thread::sleep(Duration::from_secs(1));
         }
         calls
@@ -44,19 +46,34 @@ fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str
         calls.flat_map(|(host, calls)| calls.into_iter().map(move |call| (host, call))).collect()
     });
 
-    let (mut runs, mut runners, mut refused) = (Vec::new(), BTreeSet::new(), 0);
-    for (host, call) in &calls {
+    let mut runs = Vec::new();
+    let mut runners = BTreeSet::new();
+    let mut refused = 0;
+    for (host, (call, took_us)) in &calls {
         assert!(matches!(call.code, Some(0 | 75)) && call.stderr.is_empty(), "{call:?}");
         refused += usize::from(call.code == Some(75));
         if let Ok(began) = call.stdout.trim().parse::<i64>() {
-            // The lock was granted shortly before, perhaps in the period before.
-            runs.push(period_at(began - 1_000_000)..=period_at(began));
+            // The period was chosen during the call, and before the job began.
+            runs.push(period_at(began - took_us)..=period_at(began));
             runners.insert(host);
         }
     }
-    runs.sort_by_key(|periods| (*periods.start(), *periods.end()));
-    let in_turn = |first| (first..).zip(&runs).all(|(period, run)| run.contains(&period));
-    assert!(runs.len() >= 12 && runs[0].clone().any(in_turn), "not once in each period: {runs:?}");
+    // One run follows the other, and each needs a later period than the one before it.
+    runs.sort_by_key(|periods| (*periods.end(), *periods.start()));
+    let mut last = i64::MIN;
+    for periods in &runs {
+        last = (last + 1).max(*periods.start());
+        assert!(periods.contains(&last), "twice in a period: {runs:?}");
+    }
+    assert!(!runs.is_empty(), "{calls:?}");
+    // A busy host may make no call in a whole period, so only the soak demands a run in each.
+    if scale(0, 1) == 1 {
+        let in_turn = |first| (first..).zip(&runs).all(|(period, run)| run.contains(&period));
+        assert!(
+            runs.len() >= 12 && runs[0].clone().any(in_turn),
+            "a period without a run: {runs:?}"
+        );
+    }
     println!(
         "figure: {what}: {} periods, each with one run, on {} hosts; {refused} of {} calls refused",
         runs.len(),
@@ -67,9 +84,6 @@ fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str
 
 #[test]
 fn ten_hosts_run_a_job_once_per_period_for_a_minute() {
-    if scale(0, 1) == 0 {
-        return;
-    }
     let servers = ServerKind::ALL.map(Server::start);
     opened(&servers);
     let three = servers.each_ref().map(|server| server.url() + "?durable=yes").join(",");

@@ -1,12 +1,12 @@
 //! A system that is short of resources.
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
-use tenure_testkit::{Server, ServerKind, TempDir};
+use tenure_testkit::{Server, ServerKind, TempDir, with_mounts};
 
 use crate::{
     setups::Setups,
-    tool::{TENURE, copy_program, in_a_session, key},
+    tool::{TENURE, copy_program, in_a_session, is_free, key},
 };
 
 /// Runs the tool with each limit of descriptors, from too few to enough.
@@ -41,31 +41,23 @@ fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
     }
 }
 
-/// Runs the tool with each limit of threads and processes, from too few to enough, as a user
-/// without other processes. Only root can change the user, and root itself has no such limit.
+/// Runs the tool with each limit of threads and processes, from too few to enough.
 #[test]
 fn a_shortage_of_threads_is_reported_and_leaves_no_lock() {
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();
     let tool = dir.path().join("tenure");
     copy_program(TENURE, &tool);
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let user = 4_000_000 + std::process::id();
     let home = dir.path().join("home");
     fs::create_dir(&home).unwrap();
     fs::set_permissions(&home, fs::Permissions::from_mode(0o700)).unwrap();
-    std::os::unix::fs::chown(&home, Some(user), Some(user)).unwrap();
     let by_name = format!("redis://localhost:{}", server.port().unwrap());
     let store = format!("file://{}/locks.db", home.display());
     for servers in [&server.url(), &by_name, &store] {
         let mut codes = Vec::new();
         for limit in 1..=5 {
-            let mut command = in_a_session();
-            let user = user.to_string();
-            command.args(["setpriv", "--reuid", &user, "--regid", &user, "--clear-groups"]);
+            let mut command = without_other_processes(&home);
             command.arg("prlimit").arg(format!("--nproc={limit}")).arg(&tool);
             command.args(["run", "--wait", "0", "--server", servers, "k", "sh", "-c", "exit 7"]);
             let output = command.output().unwrap();
@@ -76,10 +68,29 @@ fn a_shortage_of_threads_is_reported_and_leaves_no_lock() {
             let case = format!("{servers} with {limit}: {code} {message}");
             assert!(code == 7 && message.is_empty() || code == 71 && reported, "{case}");
             assert!(message.lines().count() <= 1, "{case}");
+            assert!(is_free(&server, "k"), "{case}");
             codes.push(code);
         }
         assert_eq!((codes[0], codes[4]), (71, 7), "{servers}: {codes:?}");
     }
+}
+
+/// The beginning of a command whose user owns this directory, and has no other processes that count
+/// against its limit.
+fn without_other_processes(home: &Path) -> Command {
+    let mut command = in_a_session();
+    if rustix::process::geteuid().is_root() {
+        // Root itself has no such limit.
+        let user = 4_000_000 + std::process::id();
+        std::os::unix::fs::chown(home, Some(user), Some(user)).unwrap();
+        let user = user.to_string();
+        command.args(["setpriv", "--reuid", &user, "--regid", &user, "--clear-groups"]);
+    } else {
+        // Since Linux 5.14, each user namespace has its own count.
+        let namespace = with_mounts("exec \"$@\"");
+        command.arg(namespace.get_program()).args(namespace.get_args()).arg("sh");
+    }
+    command
 }
 
 /// This is enough for three servers.

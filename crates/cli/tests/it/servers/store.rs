@@ -179,7 +179,7 @@ fn a_store_that_is_a_mount_point_exits_69() {
 #[test]
 fn a_store_of_another_user_exits_69_and_names_file_and_user() {
     if !rustix::process::geteuid().is_root() {
-        is_indeterminate(Path::new("/etc/passwd"), &["belongs to another user (number 0)"]);
+        is_indeterminate(Path::new("/etc/passwd"), &["belongs to another user (uid 0)"]);
         return;
     }
     let dir = TempDir::new();

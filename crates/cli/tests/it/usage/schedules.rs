@@ -1,18 +1,17 @@
 //! What docs/schedules.md shows for cron, systemd and containers.
 
 use std::{
-    fs,
-    io::{self, Write as _},
+    fs, io,
     os::unix::fs::{PermissionsExt, symlink},
     path::Path,
-    process::{Command, Output, Stdio},
-    thread,
+    process::{Child, Command, Output, Stdio},
     time::Duration,
 };
 
-use tenure_testkit::{Server, ServerKind, TempDir, scale, with_mounts};
+use rustix::process::Pid;
+use tenure_testkit::{Server, ServerKind, TempDir, eventually, scale, skipped, with_mounts};
 
-use crate::tool::{TENURE, Tenure, in_a_session};
+use crate::tool::{PATIENCE, TENURE, Tenure, in_a_session, is_running};
 
 const DOCUMENT: &str = include_str!("../../../../../docs/schedules.md");
 
@@ -114,15 +113,15 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
     assert_eq!(run_all([0, 75, 0]), [1; 4]);
 }
 
-/// Runs cron itself for three minutes, with each line of the crontab in every minute. Nobody else
-/// sees its files. What it mails is written to a file.
+/// Runs cron itself for one minute, or three in the soak, with each line of the crontab in every
+/// minute. Nobody else sees its files. What it mails is written to a file.
 #[test]
 fn cron_runs_the_crontab_and_sends_no_mail() {
-    if scale(0, 1) == 0 {
-        return;
-    }
     if !Path::new(CRON).exists() {
-        return not_run("cron is not installed: the crontab", "apt-get install cron");
+        return skipped("cron is not installed (apt-get install cron)");
+    }
+    if !rustix::process::geteuid().is_root() {
+        return skipped("cron sets the groups of its jobs; run it as root");
     }
     let host = Host::new();
     host.install("sendmail", &format!("cat >> {}", host.path("mail")));
@@ -143,16 +142,36 @@ fn cron_runs_the_crontab_and_sends_no_mail() {
          mount --bind /dev/null /etc/crontab && cp $0/sendmail /usr/sbin && \
          install -m 600 $0/crontab /var/spool/cron/crontabs/root && exec \"$@\"",
     );
-    let mut cron =
-        cron.arg(host.directory.path()).args([&host.path("cron"), "-f"]).spawn().unwrap();
-    thread::sleep(Duration::from_secs(185));
-    cron.kill().unwrap();
-    cron.wait().unwrap();
-    let runs = ["report.sh", "fetch", "import", "invoices.sh"].map(|program| host.runs(program));
-    assert_eq!(runs, [1, 3, 3, 1]);
-    let mail = fs::read_to_string(host.path("mail")).unwrap();
-    let is_text = |line: &&str| !line.is_empty() && !line.contains(": ");
-    assert_eq!(mail.lines().filter(is_text).collect::<Vec<_>>(), ["mail"; 3], "{mail}");
+    let cron = cron.arg(host.directory.path()).args([&host.path("cron"), "-f"]).spawn().unwrap();
+    let cron = KilledOnDrop(cron);
+    let minutes = scale(1, 3);
+    let mail = || fs::read_to_string(host.path("mail")).unwrap_or_default();
+    let texts = || -> Vec<String> {
+        let is_text = |line: &&str| !line.is_empty() && !line.contains(": ");
+        mail().lines().filter(is_text).map(str::to_owned).collect()
+    };
+    let limit = Duration::from_secs(60) * u32::try_from(minutes).unwrap() + PATIENCE;
+    eventually(limit, "the last line has run in each minute", || texts().len() >= minutes);
+    let runs = || ["report.sh", "fetch", "import", "invoices.sh"].map(|program| host.runs(program));
+    eventually(PATIENCE, "each job has run", || runs() == [1, minutes, minutes, 1]);
+    let children = format!("/proc/{0}/task/{0}/children", cron.0.id());
+    let is_idle = || {
+        let children = fs::read_to_string(&children).unwrap();
+        let mut children = children.split_whitespace().map(|pid| pid.parse().unwrap());
+        !children.any(|pid| is_running(Pid::from_raw(pid).unwrap()))
+    };
+    eventually(PATIENCE, "all mail is sent", is_idle);
+    assert_eq!(texts(), vec!["mail"; minutes], "{}", mail());
+}
+
+struct KilledOnDrop(Child);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        // Both fail if it has ended already.
+        drop(self.0.kill());
+        drop(self.0.wait());
+    }
 }
 
 const CRON: &str = "/usr/sbin/cron";
@@ -170,7 +189,7 @@ fn systemd_accepts_the_units() {
     }
     let Output { status, stdout, stderr } = match verify.output() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return not_run("systemd is not installed: its units", "apt-get install systemd");
+            return skipped("systemd is not installed (apt-get install systemd)");
         }
         output => output.unwrap(),
     };
@@ -196,10 +215,4 @@ fn the_command_lines_of_the_containers_run() {
         assert!(container.args(&line).status().unwrap().success(), "{line:?}");
         assert_eq!(host.runs(program), 1, "{line:?}");
     }
-}
-
-/// The test harness hides the output of macros for successful tests.
-fn not_run(what: &str, cure: &str) {
-    let notice = format!("\n*** {what} of docs/schedules.md NOT tested ({cure}) ***\n");
-    io::stderr().write_all(notice.as_bytes()).unwrap();
 }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use tenure::{Loss, LossReason, NodeErrorKind, ReleaseError, blocking::Lock};
+use tenure_testkit::skipped;
 
 use super::{Store, connect, indeterminate};
 
@@ -141,13 +142,13 @@ fn a_directory_behind_a_link_is_used_unless_another_user_owns_the_link() {
     let direct = connect(&real.join("locks.db")).lock("k");
     assert!(direct.try_acquire().unwrap().is_none(), "it is one store");
     guard.release().unwrap();
-    // Only root can give links away.
-    if rustix::process::geteuid().is_root() {
-        lchown(&link, Some(4242), None).unwrap();
-        let words = [link.to_str().unwrap(), "symbolic link of another user (uid 4242)"];
-        let lock = connect(&link.join("locks.db")).lock("k");
-        is_refused(&lock, NodeErrorKind::UnfitStore, &words);
+    if !rustix::process::geteuid().is_root() {
+        return skipped("only root can give a link to another user");
     }
+    lchown(&link, Some(4242), None).unwrap();
+    let words = [link.to_str().unwrap(), "symbolic link of another user (uid 4242)"];
+    let lock = connect(&link.join("locks.db")).lock("k");
+    is_refused(&lock, NodeErrorKind::UnfitStore, &words);
 }
 
 /// SQLite would keep a journal for each name, and roll back only that one.
@@ -233,7 +234,7 @@ fn another_user_s_file_is_refused_and_left_alone() {
         is_refused(
             &connect(Path::new("/etc/passwd")).lock("k"),
             NodeErrorKind::UnfitStore,
-            &["/etc/passwd", "number 0"],
+            &["/etc/passwd", "uid 0"],
         );
         return;
     }
@@ -276,8 +277,11 @@ fn another_user_s_directory_is_refused_and_left_alone() {
         let taken = connect(&file).lock("k").try_acquire().map(|guard| guard.is_some());
         // These directories are outside the test's own directory.
         drop((fs::remove_file(&file), fs::remove_file(file.with_extension("db-journal"))));
+        for directory in ["db-waiters", "db-synced"] {
+            drop(fs::remove_dir_all(file.with_extension(directory)));
+        }
         assert!(taken.unwrap(), "nobody holds it");
-        return;
+        return skipped("only root can give a directory to another user");
     }
     let directory = store.directory.path();
     chown(directory, Some(4242), None).unwrap();
