@@ -118,7 +118,16 @@ impl Opened {
                 }
             }
         };
-        match (op, &mut reply) {
+        self.sync_records(op, &mut reply)?;
+        Ok(reply)
+    }
+
+    /// Syncs a record that the op has written, or completes one that it has read.
+    fn sync_records(&self, op: &Op, reply: &mut Reply) -> Result<(), Fault> {
+        match (op, reply) {
+            (Op::Checked { op, .. }, Reply::Checked { reply, .. }) => {
+                self.sync_records(op, reply)?
+            }
             (Op::ReadRecord { key, name }, Reply::Record { record, wall_us }) => {
                 if let Some(kept) = self.synced.record(&wire::record_key(key, name), *wall_us)?
                     && record.as_ref().is_none_or(|record| kept.is_newer_than(record))
@@ -135,7 +144,7 @@ impl Opened {
             }
             _ => {}
         }
-        Ok(reply)
+        Ok(())
     }
 
     /// Checks the file if the host has rebooted, and reads the range of numbers.
@@ -145,7 +154,7 @@ impl Opened {
             let _turn = turns.take()?;
             table::recover(connection, boot)
         };
-        if let Some(numbers) = synced.enter_boot(boot.id(), recover)? {
+        if let Some(numbers) = synced.enter_boot(boot, recover)? {
             return Ok(numbers);
         }
         // Nothing is created beside a file that is no store.

@@ -16,6 +16,7 @@ use rusqlite::{Connection, OptionalExtension as _, Transaction, TransactionBehav
 use tenure_core::{JobRecord, LockKey, Ttl};
 
 use super::{
+    boot::Boot,
     place::{self, Identity, Unfit},
     table::{self, Fault, signed, sum},
     turn::Turns,
@@ -50,7 +51,7 @@ impl Synced {
     /// reboot runs `recover`, while the other clients wait for their turn.
     pub(super) fn enter_boot(
         &self,
-        boot: &str,
+        boot: &Boot,
         recover: impl FnOnce() -> Result<u64, Fault>,
     ) -> Result<Option<Numbers>, Fault> {
         if !self.exists() {
@@ -60,7 +61,7 @@ impl Synced {
         let mut unrecovered = None;
         let numbers = self.transact(|transaction| {
             let Some((written_in, numbers)) = read_numbers(transaction)? else { return Ok(None) };
-            if written_in == boot {
+            if written_in == boot.id() {
                 return Ok(Some(numbers));
             }
             let floor = match recover() {
@@ -70,7 +71,8 @@ impl Synced {
                     return Ok(None);
                 }
             };
-            write_numbers(transaction, boot, Numbers { floor, ceiling: floor }).map(Some)
+            let ceiling = floor.max(boot.time().wall_us) + RESERVED_US;
+            write_numbers(transaction, boot.id(), Numbers { floor, ceiling }).map(Some)
         })?;
         unrecovered.map_or(Ok(numbers), Err)
     }
