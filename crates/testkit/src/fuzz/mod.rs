@@ -14,6 +14,7 @@
 
 mod mutate;
 
+use std::any::Any;
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -29,40 +30,68 @@ use crate::workspace_dir;
 ///
 /// # Panics
 /// If the test panics. The input is first minimised, written to `target/fuzz/TARGET`, and printed.
-pub fn fuzz<O: Hash>(target: &str, mut test: impl FnMut(&[u8]) -> O) {
-    let mut pool = seeds(target);
-    assert!(!pool.is_empty(), "fuzz/{target} has no seeds");
+pub fn fuzz<O: Hash>(target: &str, test: impl FnMut(&[u8]) -> O) {
+    let seeds = seeds(target);
+    assert!(!seeds.is_empty(), "fuzz/{target} has no seeds");
     let budget = Duration::from_millis(setting("TENURE_FUZZ_MS", 500));
-    let mut mutator = Mutator::new(setting("TENURE_FUZZ_SEED", 1));
-    let mut outcomes = HashSet::new();
-    let mut run = |input: &[u8]| match catch_unwind(AssertUnwindSafe(|| test(input))) {
-        Ok(outcome) => Ok(outcomes.insert(hash(&outcome))),
-        Err(panic) => Err(panic),
-    };
-    let seeds = pool.len();
+    let mutator = Mutator::new(setting("TENURE_FUZZ_SEED", 1));
     let began = Instant::now();
-    let mut inputs = 0_u64;
     // Checked only now and then, since reading the clock takes longer than some parsers.
-    while !inputs.is_multiple_of(64) || inputs < seeds as u64 || began.elapsed() < budget {
-        let seed = usize::try_from(inputs)
-            .ok()
-            .and_then(|index| pool.get(index).filter(|_| index < seeds));
-        let input = seed.cloned().unwrap_or_else(|| mutator.input(&pool));
+    let is_over = |inputs: usize| inputs.is_multiple_of(64) && began.elapsed() >= budget;
+    match search(seeds, mutator, is_over, test) {
+        #[expect(clippy::print_stdout, reason = "figures are part of the output of tests")]
+        Ok(Searched { inputs, outcomes }) => {
+            println!("fuzz {target}: {inputs} inputs, {outcomes} outcomes");
+        }
+        Err(Found { input, panic }) => {
+            report(target, &input);
+            resume_unwind(panic);
+        }
+    }
+}
+
+/// The extent of a search that found nothing.
+#[derive(Debug)]
+struct Searched {
+    inputs: usize,
+    outcomes: usize,
+}
+
+/// A minimised input for which the test panics.
+#[derive(Debug)]
+struct Found {
+    input: Vec<u8>,
+    panic: Box<dyn Any + Send>,
+}
+
+/// Calls the test with each seed, and then with mutations until `is_over` for the number of inputs.
+fn search<O: Hash>(
+    seeds: Vec<Vec<u8>>,
+    mut mutator: Mutator,
+    is_over: impl Fn(usize) -> bool,
+    mut test: impl FnMut(&[u8]) -> O,
+) -> Result<Searched, Found> {
+    let mut run = |input: &[u8]| catch_unwind(AssertUnwindSafe(|| hash(&test(input))));
+    let mut pool = seeds.clone();
+    let mut seeds = seeds.into_iter();
+    let mut outcomes = HashSet::new();
+    let mut inputs = 0;
+    while seeds.len() > 0 || !is_over(inputs) {
+        let input = seeds.next().unwrap_or_else(|| mutator.input(&pool));
         inputs += 1;
         match run(&input) {
-            Ok(is_new) if is_new && pool.len() < LARGEST_POOL => pool.push(input),
-            Ok(_) => {}
+            Ok(outcome) => {
+                if outcomes.insert(outcome) && pool.len() < LARGEST_POOL {
+                    pool.push(input);
+                }
+            }
             Err(panic) => {
-                let small = smaller(input, |input| run(input).is_err());
-                report(target, &small);
-                resume_unwind(panic);
+                let input = smaller(input, |input| run(input).is_err());
+                return Err(Found { input, panic });
             }
         }
     }
-    #[expect(clippy::print_stdout, reason = "figures are part of the output of tests")]
-    {
-        println!("fuzz {target}: {inputs} inputs, {} outcomes", outcomes.len());
-    }
+    Ok(Searched { inputs, outcomes: outcomes.len() })
 }
 
 /// Limits the seeds and the inputs that were added to them.
@@ -125,21 +154,29 @@ mod tests {
     /// Finds a failure that needs several bytes in the right order, and minimises it.
     #[test]
     fn a_failure_is_found_and_minimized() {
-        let mut mutator = Mutator::new(1);
-        let mut pool = vec![b"*3\r\n$1\r\n7\r\n:1\r\n_\r\n".to_vec()];
-        // A deep path that is only found step by step.
-        let depth = |input: &[u8]| b"-9$".iter().zip(input).take_while(|(a, b)| a == b).count();
-        let mut seen = HashSet::new();
-        let found = (0..2_000_000).find_map(|_| {
-            let input = mutator.input(&pool);
-            let outcome = depth(&input);
-            if seen.insert(outcome) {
-                pool.push(input.clone());
-            }
-            (outcome == 3).then_some(input)
-        });
-        let small = smaller(found.expect("it is found"), |input| depth(input) == 3);
-        assert_eq!(small, b"-9$");
+        let seeds = vec![b"*3\r\n$1\r\n7\r\n:1\r\n_\r\n".to_vec()];
+        // A deep path that is only found step by step, from the inputs with a new outcome.
+        let test = |input: &[u8]| {
+            let depth = b"-9$+:".iter().zip(input).take_while(|(a, b)| a == b).count();
+            assert!(depth < 5, "too deep");
+            depth
+        };
+        let found = search(seeds, Mutator::new(1), |inputs| inputs >= 2_000_000, test).unwrap_err();
+        assert_eq!(found.input, b"-9$+:");
+        assert_eq!(found.panic.downcast_ref(), Some(&"too deep"));
+    }
+
+    #[test]
+    fn each_seed_is_tried_even_without_time() {
+        let seeds = vec![b"a".to_vec(), b"bb".to_vec(), b"c".to_vec()];
+        let mut tried = Vec::new();
+        let test = |input: &[u8]| {
+            tried.push(input.to_vec());
+            input.len()
+        };
+        let searched = search(seeds.clone(), Mutator::new(1), |_| true, test).unwrap();
+        assert_eq!(tried, seeds);
+        assert_eq!([searched.inputs, searched.outcomes], [3, 2]);
     }
 
     #[test]
