@@ -1,0 +1,154 @@
+//! What a release wrote opens whole in today's command.
+
+use std::fs;
+use std::process::Command;
+
+use rustix::process::{Pid, Signal, WaitOptions, geteuid, kill_process, waitpid};
+use serde_json::Value;
+use tenure_testkit::{ServerKind, TempDir, eventually, with_mounts};
+
+use crate::jobs::{Jobs, KEY, waiters};
+use crate::place::Place;
+use crate::tool::{PATIENCE, Process, Ran, Tool};
+use crate::versions::Versions;
+
+pub(super) fn a_server_opens_whole(versions: &Versions) {
+    for kind in ServerKind::ALL {
+        opens_whole(versions, &Place::server(kind));
+    }
+}
+
+pub(super) fn a_quorum_opens_whole(versions: &Versions) {
+    opens_whole(versions, &Place::quorum(versions));
+}
+
+pub(super) fn a_store_opens_whole(versions: &Versions) {
+    opens_whole(versions, &Place::store());
+}
+
+pub(super) fn the_local_store_is_the_same_file(versions: &Versions) {
+    let home = TempDir::new();
+    let run = |tool, arguments: &str| Ran::of(at_home(tool, &home, "").args(arguments.split(' ')));
+    run(&versions.old, "acquire --local --ttl 1h --label old key").code(0);
+    assert_eq!(run(&versions.today, "status --local --json key").json()["holder"], "old");
+}
+
+/// The command of a user whose account has this home, so that `--local` spares the real one.
+pub(super) fn at_home(tool: &Tool, home: &TempDir, servers: &str) -> Command {
+    let account = |user| format!("user{user}:x:{user}:0::{}:/bin/sh\n", home.path().display());
+    let accounts = home.path().join("passwd");
+    // In a namespace of its own, the user may be root.
+    fs::write(&accounts, account(0) + &account(geteuid().as_raw())).expect("write a file");
+    let mut command = with_mounts("mount --bind \"$0\" /etc/passwd && exec tenure \"$@\"");
+    tool.prepare(command.arg(accounts), servers);
+    command
+}
+
+fn opens_whole(versions: &Versions, place: &Place) {
+    let data = Written::by_the_release(versions, place);
+    data.assert_whole();
+    data.assert_usable();
+}
+
+/// Held locks, waiters, numbers and records of runs, which a release wrote.
+pub(super) struct Written<'a> {
+    versions: &'a Versions,
+    address: &'a str,
+    /// What `acquire --json` printed for each held lock.
+    held: Vec<(&'static str, Value)>,
+    /// The number of the lock [`RELEASED`].
+    last_number: Value,
+    /// The waiters for [`KEY`]. They are stopped, so that they change nothing.
+    waiters: Vec<(&'static str, Process)>,
+}
+
+const RELEASED: &str = "released";
+
+impl<'a> Written<'a> {
+    pub(super) fn by_the_release(versions: &'a Versions, place: &'a Place) -> Self {
+        let old = &versions.old;
+        let address = place.address.as_str();
+        let acquire = |key| old.run(address, &format!("acquire --ttl 1h --label ann --json {key}"));
+        // The keys beside a lock have other names if it has a hash tag.
+        let held = [KEY, "{tag}:1", "größe"].map(|key| (key, acquire(key).code(0).json()));
+        let released = acquire(RELEASED).code(0).json();
+        old.run(address, &format!("release --token {} {RELEASED}", token(&released))).code(0);
+        if versions.release.has_once_and_init() {
+            old.run(address, "once --every 366d --label bob succeeded -- true").code(0);
+            old.run(address, "once --period v1 --label bob failed -- false").code(1);
+        }
+        let mut waiters = Vec::new();
+        let has_queue = place.servers.len() <= 1;
+        if has_queue {
+            let jobs = Jobs::at(address);
+            waiters.extend(["first", "second"].map(|label| (label, jobs.queue(old, label))));
+            waiters.iter().for_each(|(_, waiter)| stop_outside_of_a_transaction(waiter));
+        }
+        let last_number = released["fence"].clone();
+        Self { versions, address, held: held.into(), last_number, waiters }
+    }
+
+    /// Reads everything with today's command, and changes nothing.
+    pub(super) fn assert_whole(&self) {
+        let status = |key| self.versions.today.status(self.address, key);
+        for (key, acquired) in &self.held {
+            let status = status(key);
+            assert_eq!(status["holder"], "ann", "{status}");
+            assert_eq!(status["last_fence"], acquired["fence"], "{status}");
+            // An hour, less the time of the check.
+            let left = status["ttl_ms"].as_u64().unwrap_or_default();
+            assert!((1_800_000..=3_600_000).contains(&left), "{status}");
+            if *key == KEY {
+                let labels: Vec<_> = self.waiters.iter().map(|(label, _)| *label).collect();
+                assert_eq!(waiters(&status), labels, "{status}");
+            }
+        }
+        let released = status(RELEASED);
+        assert_eq!(released["held"], false, "{released}");
+        assert_eq!(released["last_fence"], self.last_number, "{released}");
+        if self.versions.release.has_once_and_init() {
+            for state in ["succeeded", "failed"] {
+                let run = &status(state)["last_run"];
+                assert!(run["state"] == state && run["holder"] == "bob", "{run}");
+            }
+        }
+    }
+
+    /// Goes on with today's command where the release has left off.
+    pub(super) fn assert_usable(mut self) {
+        self.waiters.clear();
+        let run = |arguments: &str| self.versions.today.run(self.address, arguments);
+        for (key, acquired) in &self.held {
+            let token = token(acquired);
+            run(&format!("run -n {key} -- true")).code(75);
+            run(&format!("extend --ttl 1h --token {token} {key}")).code(0);
+            run(&format!("release --token {token} {key}")).code(0);
+            let next = run(&format!("acquire --ttl 1m --json {key}")).code(0).json();
+            assert!(next["fence"].as_u64() > acquired["fence"].as_u64(), "{next} after {acquired}");
+        }
+        if self.versions.release.has_once_and_init() {
+            run("once --every 366d succeeded -- false").code(0);
+            run("once --period v1 failed -- true").code(75);
+        }
+    }
+}
+
+fn token(acquired: &Value) -> &str {
+    acquired["token"].as_str().expect("a token")
+}
+
+/// Stops a process at a moment at which it has locked no file, since it would block a store.
+fn stop_outside_of_a_transaction(process: &Process) {
+    let pid = Pid::from_child(&process.child);
+    let number = process.child.id().to_string();
+    eventually(PATIENCE, "a waiter is outside of a transaction", || {
+        kill_process(pid, Signal::STOP).expect("stop a child");
+        waitpid(Some(pid), WaitOptions::UNTRACED).expect("wait until a child has stopped");
+        let locks = fs::read_to_string("/proc/locks").expect("read the locks on files");
+        let is_inside = locks.split_whitespace().any(|word| word == number);
+        if is_inside {
+            kill_process(pid, Signal::CONT).expect("continue a child");
+        }
+        !is_inside
+    });
+}

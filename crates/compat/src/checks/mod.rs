@@ -1,0 +1,53 @@
+//! The checks, and the releases to which each applies.
+
+mod acl;
+mod answers;
+mod data;
+mod exclusion;
+mod flags;
+mod library;
+mod migration;
+mod once;
+mod queue;
+mod quorum;
+
+use crate::releases::Release;
+use crate::versions::Versions;
+
+#[derive(Debug)]
+pub(crate) struct Check {
+    pub(crate) name: &'static str,
+    pub(crate) applies: fn(&Release) -> bool,
+    pub(crate) run: fn(&Versions),
+}
+
+pub(crate) const CHECKS: &[Check] = &[
+    check("data: a server", always, data::a_server_opens_whole),
+    check("data: a quorum", always, data::a_quorum_opens_whole),
+    check("data: a store", always, data::a_store_opens_whole),
+    check("data: the local store", always, data::the_local_store_is_the_same_file),
+    check("data: a store, killed while it opens", always, migration::survives_a_kill_at_any_point),
+    check("data: a store with a running holder", always, migration::keeps_or_ends_a_running_holder),
+    check("together: exclusion", always, exclusion::jobs_take_turns),
+    check("together: hand-over to today", always, queue::hands_over_to_today),
+    check("together: hand-over from today", Release::shares_wire_format, queue::is_handed_over_to),
+    check("together: order at a server", Release::shares_wire_format, queue::order_at_a_server),
+    check("together: order at a store", Release::shares_store, queue::order_at_a_store),
+    check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),
+    check("together: markers", Release::has_once_and_init, quorum::markers_mean_the_same),
+    check("together: once", Release::has_once_and_init, once::a_job_runs_once),
+    check("command: flags, variables and settings", always, flags::all_are_accepted),
+    check("command: exit codes and JSON", always, answers::are_the_same),
+    check("command: the documented ACL", acl::is_documented, acl::is_enough),
+    check("library: programs", always, library::programs_compile),
+    check("library: features", always, library::features_remain),
+    check("library: metrics and events", always, library::metrics_and_events_remain),
+];
+
+const fn check(name: &'static str, applies: fn(&Release) -> bool, run: fn(&Versions)) -> Check {
+    Check { name, applies, run }
+}
+
+fn always(_: &Release) -> bool {
+    true
+}

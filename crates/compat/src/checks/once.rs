@@ -1,0 +1,63 @@
+//! A release and today's command share one job of `tenure once`.
+
+use std::thread;
+
+use tenure_testkit::ServerKind;
+
+use crate::jobs::{Jobs, KEY, end};
+use crate::place::Place;
+use crate::tool::{Ran, Tool};
+use crate::versions::Versions;
+
+pub(super) fn a_job_runs_once(versions: &Versions) {
+    for [first, second] in versions.both_ways() {
+        let mut places = vec![Place::server(ServerKind::Redis70), Place::quorum_opened_by(first)];
+        if versions.release.shares_store() {
+            places.push(Place::store());
+        }
+        for place in &places {
+            // The longest period, whose end a check hardly ever meets.
+            for period in ["--every 366d", "--period success"] {
+                a_success_is_not_repeated(first, second, place, period);
+            }
+            a_failure_is_repeated_on_request(first, second, place);
+            one_of_many_runs(versions, place);
+        }
+    }
+}
+
+fn a_success_is_not_repeated(first: &Tool, second: &Tool, place: &Place, period: &str) {
+    let jobs = Jobs::at(&place.address);
+    let options = format!("once --ttl 1h {period}");
+    let job = jobs.start(first, &options, "first");
+    jobs.wait_for_begin("first");
+    Ran::of(&mut jobs.command(second, &options, "second")).code(75);
+    end(job);
+    Ran::of(&mut jobs.command(second, &options, "second")).code(0);
+    assert_eq!(jobs.labels(), ["first"]);
+}
+
+fn a_failure_is_repeated_on_request(first: &Tool, second: &Tool, place: &Place) {
+    let once = |tool: &Tool, options: &str, program: &str| {
+        tool.run(&place.address, &format!("once --period failure {options} {KEY} -- {program}"))
+    };
+    once(first, "", "false").code(1);
+    once(second, "", "true").code(75);
+    once(second, "--retry 1", "false").code(1);
+    once(first, "--retry 1", "true").code(75);
+    let run = &first.status(&place.address, KEY)["last_run"];
+    assert!(run["attempt"] == 2 && run["exit_code"] == 1, "{run}");
+}
+
+fn one_of_many_runs(versions: &Versions, place: &Place) {
+    let jobs = Jobs::at(&place.address);
+    let once = |tool: &Tool| Ran::of(&mut jobs.command(tool, "once --period race", "racer"));
+    thread::scope(|scope| {
+        for tool in versions.both_ways().concat() {
+            scope.spawn(move || once(tool));
+        }
+    });
+    // A release may run the job nowhere if the votes of a quorum are split.
+    once(&versions.today).code(0);
+    assert_eq!(jobs.labels(), ["racer"]);
+}

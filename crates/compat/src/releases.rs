@@ -1,0 +1,114 @@
+//! The list of releases. `docs/compatibility.md` says how to add one.
+
+use std::path::PathBuf;
+
+use tenure_testkit::workspace_dir;
+
+/// All releases, the oldest first.
+pub(crate) const RELEASES: [Release; 2] = [
+    Release {
+        commit: "7f74ce7",
+        store_feature: "file",
+        wire_format: 1,
+        store_layout: 1,
+        // CHANGELOG.md has an upgrade step for each of these.
+        withdrawn: &[
+            // Variants that name the key now, or have a `Loss` in place of a `LossReason`.
+            "AcquireError::Config",
+            "AcquireError::EngineStopped",
+            "ExtendError::Config",
+            "ExtendError::EngineStopped",
+            "ExtendError::NotHeld",
+            "InspectError::Config",
+            "InspectError::EngineStopped",
+            "ReleaseError::Config",
+            "ReleaseError::EngineStopped",
+            "ReleaseError::NotHeld",
+            "RevalidateError::EngineStopped",
+            "RevalidateError::NotHeld",
+            "RunError::Lost::reason",
+            "Lease::ensure_held",
+            "LockGuard::ensure_held",
+            "blocking::LockGuard::ensure_held",
+            // Other fields, or more of them.
+            "AcquireError::TimedOut can be built",
+            "Held can be built",
+            "Inspection can be built",
+            "Inspection::waiting",
+            "KeyError::Reserved can be built",
+            "KeyError::Reserved::suffix",
+            "RunError::Lost can be built",
+            "Waiter can be built",
+            // Renamed.
+            "tenure_node_news_total",
+            "tenure_untold_total",
+            "tenure.node.clock_jumped",
+            "tenure.node.young",
+        ],
+    },
+    Release {
+        commit: "cb1315d",
+        store_feature: "sqlite",
+        wire_format: 2,
+        store_layout: 2,
+        withdrawn: &[],
+    },
+];
+
+/// Today's clients share queues and quorums with those of this wire format and of later ones.
+const OLDEST_SHARED_WIRE_FORMAT: u32 = 2;
+/// Today's clients share a store with those of this layout. They migrate an older one.
+const OLDEST_SHARED_STORE_LAYOUT: u32 = 2;
+
+/// A commit that users have.
+#[derive(Debug)]
+pub(crate) struct Release {
+    pub(crate) commit: &'static str,
+    /// The command's feature for the embedded store.
+    pub(crate) store_feature: &'static str,
+    wire_format: u32,
+    store_layout: u32,
+    /// What today's version does not offer: items of the frozen program, metrics and events.
+    pub(crate) withdrawn: &'static [&'static str],
+}
+
+impl Release {
+    /// Whether this is the release of `commit`, or a later one.
+    pub(crate) fn is_at_least(&self, commit: &str) -> bool {
+        let position = |commit| RELEASES.iter().position(|release| release.commit == commit);
+        position(self.commit) >= Some(position(commit).expect("the commit of a release"))
+    }
+
+    /// Whether it has `tenure once` and `tenure init`.
+    pub(crate) fn has_once_and_init(&self) -> bool {
+        self.is_at_least("cb1315d")
+    }
+
+    pub(crate) fn shares_wire_format(&self) -> bool {
+        self.wire_format >= OLDEST_SHARED_WIRE_FORMAT
+    }
+
+    pub(crate) fn shares_store(&self) -> bool {
+        self.store_layout >= OLDEST_SHARED_STORE_LAYOUT
+    }
+
+    /// Where its sources and its command are kept between runs.
+    pub(crate) fn dir(&self) -> PathBuf {
+        work_dir().join(self.commit)
+    }
+
+    /// Its files, as `git archive` gives them.
+    pub(crate) fn source(&self) -> PathBuf {
+        self.dir().join("source")
+    }
+
+    /// The programs in this repository that were written against it.
+    pub(crate) fn frozen(&self) -> PathBuf {
+        workspace_dir().join("crates/compat/frozen").join(self.commit)
+    }
+}
+
+/// The directory of everything that this program builds.
+pub(crate) fn work_dir() -> PathBuf {
+    workspace_dir().join("target/compat")
+}
