@@ -1,72 +1,87 @@
-//! `cargo xtask ci` runs all checks for a change, and `cargo xtask check` all but the tests.
+//! `cargo xtask ci` runs all checks for a change, and `cargo xtask check` those that need no server.
 
 use std::time::{Duration, Instant};
 
 use crate::command::{CommandFailure, cargo, run as run_command};
-use crate::{dependencies, fuzz, test, tidy};
+use crate::dependencies::{self, Coverage};
+use crate::install::InstallOptions;
+use crate::{fuzz, programs, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    run_steps(&STEPS, args)
+    run_steps(&[CHECKS, WITH_SERVERS].concat(), args)
 }
 
-/// Runs all steps except the tests, which are last.
-pub(crate) fn check() -> Result<(), CommandFailure> {
-    let (_test, checks) = STEPS.split_last().unwrap_or((&STEPS[0], &[]));
-    run_steps(checks, &[])
+/// Runs the steps that need no server.
+pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
+    run_steps(CHECKS, args)
 }
 
 /// Runs the steps in order, and stops at the first failure.
 fn run_steps(steps: &[(&'static str, CiStep)], args: &[String]) -> Result<(), CommandFailure> {
-    let mut times = Vec::new();
+    InstallOptions::parse(args)?;
+    let mut rows = Vec::new();
     let mut outcome = Ok(());
     for &(name, step) in steps {
         println!("=== {name}");
         let started = Instant::now();
-        outcome = step(args);
-        times.push((name, started.elapsed()));
-        if let Err(failure) = &mut outcome {
-            *failure = failure.within(name);
+        let remark = match step(args) {
+            Ok(Coverage::Complete) => String::new(),
+            Ok(Coverage::Without(what)) => format!("NOT CHECKED: {what}"),
+            Err(failure) => {
+                outcome = Err(failure.within(name));
+                "FAILED".to_owned()
+            }
+        };
+        rows.push((name, started.elapsed(), remark));
+        if outcome.is_err() {
             break;
         }
     }
-    println!("{}", table(&times, outcome.is_ok()));
+    println!("{}", table(&rows));
     outcome
 }
 
-type CiStep = fn(&[String]) -> Result<(), CommandFailure>;
+type CiStep = fn(&[String]) -> Result<Coverage, CommandFailure>;
 
 /// The steps that compile nothing come first, so that their faults show within seconds.
-const STEPS: [(&str, CiStep); 9] = [
-    ("fmt", |_| run_command(&mut cargo(&["fmt", "--all", "--", "--check"]))),
-    ("tidy", |_| tidy::run()),
-    ("clippy", |_| clippy(&["--workspace", "--all-features"])),
+const CHECKS: &[(&str, CiStep)] = &[
+    ("fmt", |_| complete(run_command(&mut cargo(&["fmt", "--all", "--", "--check"])))),
+    ("tidy", |_| complete(tidy::run())),
+    ("clippy", |_| complete(clippy(&["--workspace", "--all-features"]))),
     // The library and the command without features.
-    ("plain", |_| clippy(&["-p", "tenure", "-p", "tenure-cli", "--no-default-features"])),
+    ("plain", |_| complete(clippy(&["-p", "tenure", "-p", "tenure-cli", "--no-default-features"]))),
     ("doc", |_| {
         let args =
             ["doc", "--workspace", "--all-features", "--no-deps", "--document-private-items"];
-        run_command(cargo(&args).env("RUSTDOCFLAGS", "-Dwarnings"))
+        complete(run_command(cargo(&args).env("RUSTDOCFLAGS", "-Dwarnings")))
     }),
-    ("deny", |_| dependencies::deny()),
-    ("oldest", |_| dependencies::oldest_rust()),
-    ("fuzz", |_| fuzz::run_for(fuzz::MINUTE, 1, "")),
-    ("test", test::run),
+    ("deny", |args| dependencies::deny(InstallOptions::leading(args).0)),
+    ("oldest", |args| dependencies::oldest_rust(InstallOptions::leading(args).0)),
+    ("fuzz", |_| complete(fuzz::run_for(fuzz::MINUTE, 1, ""))),
 ];
+
+/// The tests have installed the servers when `compat` begins.
+const WITH_SERVERS: &[(&str, CiStep)] =
+    &[("test", |args| complete(test::run(args))), ("compat", |_| complete(programs::compat(&[])))];
+
+fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFailure> {
+    outcome.map(|()| Coverage::Complete)
+}
 
 fn clippy(what: &[&str]) -> Result<(), CommandFailure> {
     let mut command = cargo(&["clippy", "--all-targets"]);
     run_command(command.args(what).args(["--", "-D", "warnings"]))
 }
 
-fn table(times: &[(&str, Duration)], passed: bool) -> String {
+/// A line for each step, with its time and a remark.
+fn table(rows: &[(&str, Duration, String)]) -> String {
     let mut lines = vec![String::new()];
-    for (nth, (name, time)) in times.iter().enumerate() {
-        let failed = !passed && nth + 1 == times.len();
-        let mark = if failed { "  FAILED" } else { "" };
-        lines.push(format!("{name:<8}{:>8.1} s{mark}", time.as_secs_f64()));
+    for (name, time, remark) in rows {
+        let line = format!("{name:<8}{:>8.1} s  {remark}", time.as_secs_f64());
+        lines.push(line.trim_end().to_owned());
     }
-    let total: Duration = times.iter().map(|(_, time)| *time).sum();
+    let total: Duration = rows.iter().map(|(_, time, _)| *time).sum();
     lines.push(format!("{:<8}{:>8.1} s", "total", total.as_secs_f64()));
     lines.join("\n")
 }
@@ -79,10 +94,11 @@ mod tests {
 
     #[test]
     fn the_table_names_the_step_that_failed() {
-        let times = [("fmt", Duration::from_millis(1250)), ("clippy", Duration::from_secs(61))];
-        let shown = table(&times, false);
+        let rows = [
+            ("fmt", Duration::from_millis(1250), String::new()),
+            ("clippy", Duration::from_secs(61), "FAILED".to_owned()),
+        ];
         let lines = ["", "fmt          1.2 s", "clippy      61.0 s  FAILED", "total       62.2 s"];
-        assert_eq!(shown.lines().collect::<Vec<_>>(), lines);
-        assert!(!table(&times, true).contains("FAILED"));
+        assert_eq!(table(&rows).lines().collect::<Vec<_>>(), lines);
     }
 }

@@ -1,43 +1,117 @@
 //! Checks the dependencies: their licences and sources, and whether they work with the oldest
-//! supported Rust. A check whose tool is missing says so, and how to install it.
+//! supported Rust.
+//!
+//! With `--install`, and so in CI, a missing tool is installed, or the check fails. Otherwise the
+//! check says that it did not run.
 
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::command::{CommandFailure, cargo, root, run, run_quietly};
+use crate::command::{CommandFailure, root, run, run_quietly};
+use crate::install::InstallOptions;
+use crate::install::conda::{self, CondaPackage};
+
+/// How much of a check that has not failed was carried out.
+#[derive(Debug)]
+pub(crate) enum Coverage {
+    Complete,
+    /// What was left out, and why.
+    Without(String),
+}
+
+/// Checks what `deny.toml` says.
+pub(crate) fn deny(options: InstallOptions) -> Result<Coverage, CommandFailure> {
+    let dir = tools().join(CARGO_DENY.name);
+    let installed = dir.join("bin/cargo-deny");
+    let is_in_path = run_quietly(Command::new("cargo-deny").arg("--version")).is_ok();
+    if !is_in_path && !installed.is_file() {
+        let advice = "run `cargo install --locked cargo-deny`";
+        if !options.install {
+            return Ok(missing("cargo-deny", advice));
+        }
+        conda::install(&[&CARGO_DENY], &dir, advice)?;
+    }
+    let program = if installed.is_file() { installed } else { "cargo-deny".into() };
+    let deny = |args: &[&str]| {
+        let mut command = Command::new(&program);
+        command.args(args).current_dir(root());
+        command
+    };
+    run(&mut deny(&["--all-features", "check", "bans", "licenses", "sources"]))?;
+    // The database is in no package registry, and some hosts reach nothing else.
+    if let Err(failure) = run_quietly(&mut deny(&["fetch", "db"])) {
+        println!("{failure}");
+        return Ok(Coverage::Without("advisories, since their database cannot be fetched".into()));
+    }
+    run(&mut deny(&["--all-features", "check", "advisories"]))?;
+    Ok(Coverage::Complete)
+}
+
+/// Compiles what is published with the oldest supported Rust.
+pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFailure> {
+    let dir = tools().join(RUST.name);
+    let mut rustup = Command::new("rustup");
+    rustup.args(["which", "--toolchain", OLDEST, "rustc"]).env("RUSTUP_AUTO_INSTALL", "0");
+    let rustc =
+        run_quietly(&mut rustup).map_or_else(|_| dir.join("bin/rustc"), |path| path.trim().into());
+    if !rustc.is_file() {
+        let advice = format!("run `rustup toolchain install {OLDEST} --profile minimal`");
+        if !options.install {
+            return Ok(missing(&format!("Rust {OLDEST}"), &advice));
+        }
+        conda::install(&[&RUST, &RUST_STD], &dir, &advice)?;
+    }
+    let mut check = Command::new(rustc.with_file_name("cargo"));
+    check.env("RUSTC", &rustc).current_dir(root());
+    check.args(["check", "--locked", "-p", "tenure", "-p", "tenure-cli", "--all-features"]);
+    // A directory of its own keeps the results of both versions.
+    check.args(["--target-dir", "target/oldest"]);
+    // The C libraries are compiled, too, but never run.
+    check.args(["--config", "profile.dev.debug=false"]);
+    run(&mut check)?;
+    Ok(Coverage::Complete)
+}
+
+fn missing(tool: &str, advice: &str) -> Coverage {
+    Coverage::Without(format!("{tool} is missing; add --install, or {advice}"))
+}
+
+fn tools() -> PathBuf {
+    root().join("target/tools")
+}
 
 /// The oldest supported Rust, as the workspace's manifest says.
 const OLDEST: &str = env!("CARGO_PKG_RUST_VERSION");
 
-/// Checks what `deny.toml` says.
-pub(crate) fn deny() -> Result<(), CommandFailure> {
-    if run_quietly(&mut cargo(&["deny", "--version"])).is_err() {
-        println!("did not run: cargo-deny is missing; `cargo install --locked cargo-deny`");
-        return Ok(());
-    }
-    run(&mut cargo(&["deny", "--all-features", "check", "bans", "licenses", "sources"]))?;
-    if run_quietly(&mut cargo(&["deny", "fetch", "db"])).is_err() {
-        println!("advisories did not run: their database cannot be reached");
-        return Ok(());
-    }
-    run(&mut cargo(&["deny", "--all-features", "check", "advisories"]))
-}
+const CARGO_DENY: CondaPackage = CondaPackage {
+    platform: "linux-64",
+    name: "cargo-deny-0.19.0-hb17b654_0",
+    sha256: "2fde7b941f0dbffabd1bbf73bd28bc7f68b122b3aa096fb8da26feca76000ce8",
+    files: &["bin/cargo-deny"],
+};
 
-/// Compiles what is published with the oldest supported Rust.
-pub(crate) fn oldest_rust() -> Result<(), CommandFailure> {
-    let with_oldest = |program: &str| {
-        let mut command = Command::new("rustup");
-        command.args(["run", OLDEST, program]).current_dir(root());
-        command
-    };
-    if run_quietly(with_oldest("rustc").arg("--version")).is_err() {
-        println!(
-            "did not run: Rust {OLDEST} is missing; \
-             `rustup toolchain install {OLDEST} --profile minimal`"
-        );
-        return Ok(());
+const RUST: CondaPackage = CondaPackage {
+    platform: "linux-64",
+    name: "rust-1.88.0-h1a8d7c4_0",
+    sha256: "dd68c0e4788660826421548adeb855f8c9c3b559303ad356c56892bb4fa2f455",
+    files: &["bin/cargo", "bin/rustc", "lib"],
+};
+
+const RUST_STD: CondaPackage = CondaPackage {
+    platform: "noarch",
+    name: "rust-std-x86_64-unknown-linux-gnu-1.88.0-h2c6d0dc_0",
+    sha256: "a89f522fb261ab744ea1e4e8a8929a66d7c28e58b4b7e02462dcb644887c9dce",
+    files: &["lib"],
+};
+
+#[cfg(test)]
+mod tests {
+    use super::{OLDEST, RUST, RUST_STD};
+
+    #[test]
+    fn the_pinned_rust_is_the_oldest_supported_one() {
+        for package in [RUST, RUST_STD] {
+            assert!(package.name.contains(&format!("-{OLDEST}.")), "{}", package.name);
+        }
     }
-    // A directory of its own keeps the results of both versions.
-    run(with_oldest("cargo")
-        .args(["check", "--locked", "-p", "tenure", "-p", "tenure-cli", "--all-features"])
-        .args(["--target-dir", "target/oldest"]))
 }

@@ -24,8 +24,9 @@ fn main() -> ExitCode {
     let (task, rest) = args.split_first().map_or(("", args.as_slice()), |(t, r)| (t.as_str(), r));
     let outcome = match task {
         "ci" => ci::run(rest),
-        "check" => ci::check(),
+        "check" => ci::check(rest),
         "test" => test::run(rest),
+        "compat" => programs::compat(rest),
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
@@ -55,10 +56,12 @@ fn main() -> ExitCode {
 const USAGE: &str = "\
 usage: cargo xtask TASK
 
-  ci                             run all checks for a change, and print their times
-  check                          the same without the tests
+  ci [--install]                 run all checks for a change, and print their times
+  check [--install]              the same without the tests and compat
   test [--install] [-- ARGS]     run the tests; ARGS are for `cargo test`
   test --portable [--install]    run them with the replacements for other Unix systems
+  compat [--install] [FILTER]    check today's code against the releases
+  compat freeze COMMIT           write the program that uses each public item of a release
   fuzz [--seconds N] [--seed N] [TARGET]
                                  fuzz the parsers (default: 60 s in total)
   soak flakes [--rounds N]       run the tests in rounds on a busy host
@@ -73,4 +76,4 @@ usage: cargo xtask TASK
                                  run other lock libraries beside tenure, on the same keys
   services [--install]           emulate the services of docs/servers.md, and print what works
 
---install installs missing servers for the tests. It is the default if CI is set.";
+--install installs missing servers and tools. It is the default if CI is set.";

@@ -1,11 +1,20 @@
-//! `cargo xtask bench`, `interop`, `services` and `sim`: run programs from other crates.
+//! `cargo xtask bench`, `compat`, `interop`, `services` and `sim`: run programs from other crates.
 
 use crate::command::{self, CommandFailure, cargo};
 use crate::install::{self, InstallOptions};
+use crate::test;
 
 /// Runs a benchmark with these arguments, except a leading `--install`.
 pub(crate) fn bench(args: &[String]) -> Result<(), CommandFailure> {
     run_with_servers("tenure-bench", args)
+}
+
+/// Checks today's code against the releases, with these arguments, except a leading `--install`.
+pub(crate) fn compat(args: &[String]) -> Result<(), CommandFailure> {
+    let (options, args) = InstallOptions::leading(args);
+    test::prepare(options)?;
+    // Not optimized: it only starts other programs.
+    command::run(cargo(&["run", "--quiet", "--package", "tenure-compat", "--"]).args(args))
 }
 
 /// Runs other lock libraries beside tenure with these arguments, except a leading `--install`.

@@ -30,13 +30,14 @@ pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {
     })
 }
 
-/// Runs `cargo test` for the workspace, or for the packages in the arguments.
+/// Runs `cargo test` for the workspace, or for the packages in the arguments. A crate with a failed
+/// test does not hide the results of the others.
 pub(crate) fn run_tests(
     flags: &[&str],
     rest: &[String],
     variables: &[(&str, &str)],
 ) -> Result<(), CommandFailure> {
-    let mut command = many_at_once(cargo(&["test"]));
+    let mut command = many_at_once(cargo(&["test", "--no-fail-fast"]));
     if !names_packages(rest) {
         command.arg("--workspace");
     }

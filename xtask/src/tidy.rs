@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn findings_come_in_order_and_the_marker_excuses_a_line() {
-        let path = ["", "home", "ann", "file"].join("/");
+        let path = ["", "root", "file"].join("/");
         let text = format!("//! Doc.\n// {path}\n// {path} {MARKER}\n// {path}\n");
         let promise = source("SAFETY.md", "1. It holds: `proof`.\n");
         let proof = source("tests/a.rs", "fn proof() {}\n");
