@@ -24,8 +24,9 @@ use crate::{
 ///
 /// A [`Failure`] if the lock was not acquired, or the token cannot be printed.
 pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
-    let mut events = Events::watch().map_err(cannot_watch)?;
     let (_client, lock) = lock(&wanted.lock)?;
+    // Only now, since a signal must end the tool while it waits for a password from a pipe.
+    let mut events = Events::watch().map_err(cannot_watch)?;
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
     let key = wanted.lock.shown.as_str();

@@ -2,6 +2,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
+use rustix::process::Signal;
 use tenure_testkit::{Server, ServerKind, TempDir};
 
 use crate::tool::{TENURE, Tenure, key};
@@ -116,4 +117,19 @@ fn one_pipe_serves_a_quorum_its_reconnects_and_the_command() {
     // The release is confirmed, or there would be a warning.
     assert_eq!(ran.stderr, "held\n");
     assert!(ran.stdout.ends_with("nested\n") && !ran.stdout.contains("s3cret"), "{}", ran.stdout);
+}
+
+#[test]
+fn a_signal_ends_the_wait_for_a_pipe() {
+    for (verb, args) in [("acquire", &["--ttl", "9", "k"][..]), ("status", &["k"])] {
+        let dir = TempDir::new();
+        let fifo = dir.path().join("fifo");
+        assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
+        let tool = Tenure::to(verb).server(crate::tool::shared());
+        let running = tool.args(["--password-file", fifo.to_str().unwrap()]).args(args).start();
+        // Returns when the tool has opened the other end.
+        let _writer = fs::OpenOptions::new().write(true).open(&fifo).unwrap();
+        running.signal(Signal::TERM);
+        assert_eq!(running.wait().code, None, "{verb}");
+    }
 }
