@@ -157,6 +157,7 @@ fn a_removed_authority_is_no_longer_trusted_and_the_loss_says_so() {
     fs::remove_file(&rotation.files.cert).unwrap();
     fs::copy(&rotation.new.ca, &rotation.files.ca).unwrap();
     rotation.cut();
+    eventually(LIMIT, "the lease ends", || guard.valid_for().is_none());
     assert_eq!(guard.lost(), LossReason::Expired);
     let failure = guard.renewal_failure().expect("renewals failed");
     assert_eq!(failure.errors.first().kind(), NodeErrorKind::CertificateUntrusted, "{failure}");
