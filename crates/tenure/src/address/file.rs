@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::{self, BufRead as _, BufReader, Read},
+    io::{self, BufReader},
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{self, Path, PathBuf},
 };
@@ -10,7 +10,10 @@ use std::{
 use rustix::fs::OFlags;
 use tenure_core::Shown;
 
-use super::pipes::{self, Pipes};
+use super::{
+    extent::Extent,
+    pipes::{self, Pipes},
+};
 
 /// A file that an address names. Somebody may replace it while the client runs.
 pub(super) struct NamedFile {
@@ -26,14 +29,6 @@ enum Content {
     InFile { path: PathBuf, extent: Extent },
     /// That of a pipe.
     Kept(Vec<u8>),
-}
-
-/// The part of a file that matters.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
-    FirstLine,
-    #[cfg(feature = "tls")]
-    Whole,
 }
 
 impl NamedFile {
@@ -99,31 +94,6 @@ fn open_regular(path: &Path) -> io::Result<File> {
         return Err(io::Error::other("it is no longer a regular file"));
     }
     Ok(file)
-}
-
-impl Extent {
-    fn read(self, file: impl Read) -> io::Result<Vec<u8>> {
-        let (what, max_kib) = match self {
-            // More than any password: servers limit the argument of a command to this length
-            // before the login.
-            Self::FirstLine => ("its first line", 64),
-            // Ten times the size of a system's whole set of authorities.
-            #[cfg(feature = "tls")]
-            Self::Whole => ("it", 4 * 1024),
-        };
-        let mut file = file.take(max_kib * 1024 + 1);
-        let mut bytes = Vec::new();
-        match self {
-            // Byte by byte, so that the rest of a pipe stays for its next reader.
-            Self::FirstLine => BufReader::with_capacity(1, &mut file).read_until(b'\n', &mut bytes),
-            #[cfg(feature = "tls")]
-            Self::Whole => file.read_to_end(&mut bytes),
-        }?;
-        if file.limit() == 0 {
-            return Err(io::Error::other(format!("{what} is longer than {max_kib} KiB")));
-        }
-        Ok(bytes)
-    }
 }
 
 /// The permission of all other users to read a file.

@@ -7,6 +7,7 @@
 mod absolute;
 mod credential;
 mod credentials;
+mod extent;
 mod file;
 mod password;
 mod pipes;

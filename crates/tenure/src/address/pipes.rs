@@ -14,7 +14,7 @@ use rustix::{
     io::retry_on_intr,
 };
 
-use super::file::Extent;
+use super::extent::Extent;
 use crate::platform;
 
 /// What was read from such files, for all addresses that name them. Clones share it.

@@ -8,7 +8,8 @@ use super::{
     Endpoint, Login, ServerAddress, ServerSettings,
     credential::{self, Credential},
     decode,
-    file::{Extent, NamedFile},
+    extent::Extent,
+    file::NamedFile,
     settings::{ENCODE, Settings, names_file, pairs},
 };
 

@@ -20,11 +20,7 @@ use tokio_rustls::rustls::{
 };
 
 use self::{authorities::Authorities, identity::Identity, renewal::Renewal, verifier::Verifier};
-use super::{
-    ServerSettings,
-    file::{Extent, NamedFile},
-    pipes::Pipes,
-};
+use super::{ServerSettings, extent::Extent, file::NamedFile, pipes::Pipes};
 
 /// A setting of an address: its name and its value.
 type Setting = (&'static str, String);

@@ -1,0 +1,37 @@
+//! How much of a file is read.
+
+use std::io::{self, BufRead as _, BufReader, Read};
+
+/// The part of a file that matters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    FirstLine,
+    #[cfg(feature = "tls")]
+    Whole,
+}
+
+impl Extent {
+    /// Reads this part, and fails if it is too long.
+    pub(super) fn read(self, file: impl Read) -> io::Result<Vec<u8>> {
+        let (what, max_kib) = match self {
+            // More than any password: servers limit the argument of a command to this length
+            // before the login.
+            Self::FirstLine => ("its first line", 64),
+            // Ten times the size of a system's whole set of authorities.
+            #[cfg(feature = "tls")]
+            Self::Whole => ("it", 4 * 1024),
+        };
+        let mut file = file.take(max_kib * 1024 + 1);
+        let mut bytes = Vec::new();
+        match self {
+            // Byte by byte, so that the rest of a pipe stays for its next reader.
+            Self::FirstLine => BufReader::with_capacity(1, &mut file).read_until(b'\n', &mut bytes),
+            #[cfg(feature = "tls")]
+            Self::Whole => file.read_to_end(&mut bytes),
+        }?;
+        if file.limit() == 0 {
+            return Err(io::Error::other(format!("{what} is longer than {max_kib} KiB")));
+        }
+        Ok(bytes)
+    }
+}
