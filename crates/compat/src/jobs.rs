@@ -102,7 +102,7 @@ pub(crate) fn waiters(status: &serde_json::Value) -> Vec<String> {
 #[derive(Debug)]
 pub(crate) struct Hold {
     label: String,
-    number: u64,
+    pub(crate) number: u64,
 }
 
 fn holds_in(journal: &str) -> Result<Vec<Hold>, String> {

@@ -31,6 +31,7 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: exclusion", always, exclusion::jobs_take_turns),
     check("together: hand-over to today", always, queue::hands_over_to_today),
     check("together: hand-over from today", Release::shares_wire_format, queue::is_handed_over_to),
+    check("together: hand-overs at a store", Release::shares_store, queue::hand_overs_at_a_store),
     check("together: order at a server", Release::shares_wire_format, queue::order_at_a_server),
     check("together: order at a store", Release::shares_store, queue::order_at_a_store),
     check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),

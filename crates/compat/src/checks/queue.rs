@@ -1,5 +1,7 @@
 //! Waiters of a release and of today's command share one queue.
 
+use std::time::{Duration, SystemTime};
+
 use tenure_testkit::{Server, ServerKind, eventually};
 
 use crate::jobs::{Jobs, KEY, end};
@@ -54,6 +56,25 @@ pub(super) fn assert_prompt(from: &Tool, to: &Tool, server: &Server, address: &s
         "{to} ignored the message of {from}:\n{}\nIt found the lock by a poll: {calls:#?}",
         commands[message]
     );
+}
+
+/// A store has no MONITOR, but a number shows when it was granted: it is the time in microseconds.
+pub(super) fn hand_overs_at_a_store(versions: &Versions) {
+    for [from, to] in versions.both_ways() {
+        let place = Place::store();
+        let jobs = Jobs::at(&place.address);
+        let holder = jobs.hold(from, "holder");
+        // As in `assert_prompt`, the waiter must not be the head, which polls.
+        let head = jobs.queue(to, "head");
+        let waiter = jobs.queue(to, "waiter");
+        drop(head);
+        end(holder);
+        let released_at = SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970");
+        jobs.wait_for_begin("waiter");
+        end(waiter);
+        let granted_at = Duration::from_micros(jobs.holds()[1].number);
+        assert!(granted_at <= released_at, "{to} let the grant of {from} run out, and got another");
+    }
 }
 
 pub(super) fn order_at_a_server(versions: &Versions) {
