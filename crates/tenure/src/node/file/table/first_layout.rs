@@ -7,14 +7,7 @@
 use rusqlite::{Transaction, params};
 use tenure_core::{FENCE_FLOOR_TTL, wire};
 
-use super::{
-    Fault,
-    chain::Chain,
-    duration_ms, entry_sum,
-    record::StoredLock,
-    schema::{TABLES, ask},
-    signed,
-};
+use super::{Fault, ask, chain::Chain, duration_ms, entry_sum, record::StoredLock, signed};
 use crate::node::file::boot::Boot;
 
 /// Whether the file has exactly the tables of layout 1, which did not set an application id.
@@ -27,13 +20,17 @@ pub(super) fn is_in(transaction: &Transaction<'_>) -> rusqlite::Result<bool> {
         && columns("queue")? == "key score member")
 }
 
-/// Replaces the tables by those of the current layout, with the same locks, waiters and numbers.
-pub(super) fn convert(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
+/// Replaces the tables by those that `tables` creates, with the same locks, waiters and numbers.
+pub(super) fn convert(
+    transaction: &Transaction<'_>,
+    boot: &Boot,
+    tables: &str,
+) -> Result<(), Fault> {
     check_clock(transaction, boot)?;
     transaction.execute_batch(
         "ALTER TABLE locks RENAME TO old_locks; ALTER TABLE queue RENAME TO old_queue",
     )?;
-    transaction.execute_batch(TABLES)?;
+    transaction.execute_batch(tables)?;
     Chain(transaction).create(locks(transaction, boot)?)?;
     copy_queues(transaction)?;
     transaction.execute_batch("DROP TABLE old_locks; DROP TABLE old_queue")?;

@@ -9,7 +9,7 @@ mod schema;
 
 use std::{cell::Cell, collections::BTreeSet, time::Duration};
 
-use rusqlite::{OpenFlags, Transaction, params};
+use rusqlite::{OpenFlags, Transaction, params, types::FromSql};
 use tenure_core::{Channel, FENCE_FLOOR_TTL, LockKey, NodeTime, Row, Stored, StoredValue, wire};
 
 use self::{
@@ -226,6 +226,11 @@ fn members(row: &Row) -> &QueueMembers {
         Some(StoredValue::Sorted(members)) => members,
         _ => NONE,
     }
+}
+
+/// The single value that a statement returns.
+fn ask<T: FromSql>(transaction: &Transaction<'_>, sql: &str) -> rusqlite::Result<T> {
+    transaction.query_row(sql, [], |row| row.get(0))
 }
 
 fn entry_sum(key: &[u8], score: i64, member: &[u8]) -> i64 {

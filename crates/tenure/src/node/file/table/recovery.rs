@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use rusqlite::{Connection, config::DbConfig};
 
 use super::{
-    Fault,
+    Fault, ask,
     chain::Chain,
     record::{COLUMNS, StoredLock},
-    schema::{ask, begin},
+    schema::begin,
 };
 use crate::node::file::boot::Boot;
 

@@ -1,8 +1,8 @@
 //! Creates the tables, and recognises existing stores.
 
-use rusqlite::{Connection, Transaction, TransactionBehavior, types::FromSql};
+use rusqlite::{Connection, Transaction, TransactionBehavior};
 
-use super::{Fault, chain::Chain, first_layout};
+use super::{Fault, ask, chain::Chain, first_layout};
 use crate::node::file::boot::Boot;
 
 /// Begins the first transaction of a connection, in a file that has the tables of this layout.
@@ -34,7 +34,9 @@ fn prepare(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
             transaction.execute_batch(TABLES)?;
             Chain(transaction).create(Vec::new())?;
         }
-        (0, 1) if first_layout::is_in(transaction)? => first_layout::convert(transaction, boot)?,
+        (0, 1) if first_layout::is_in(transaction)? => {
+            first_layout::convert(transaction, boot, TABLES)?
+        }
         (PROGRAM, _) if version > VERSION => return Err(Fault::later_layout(version, VERSION)),
         (PROGRAM, _) => return Err(Fault::Damaged(format!("no store has layout {version}"))),
         _ => return Err(Fault::Unusable("it is the database of another program".into())),
@@ -42,10 +44,6 @@ fn prepare(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
     transaction.pragma_update(None, "application_id", PROGRAM)?;
     transaction.pragma_update(None, "user_version", VERSION)?;
     Ok(())
-}
-
-pub(super) fn ask<T: FromSql>(transaction: &Transaction<'_>, sql: &str) -> rusqlite::Result<T> {
-    transaction.query_row(sql, [], |row| row.get(0))
 }
 
 /// Overwriting the journal in place takes fewer system calls than deleting it. Deleted rows are
@@ -59,7 +57,7 @@ const PROGRAM: i64 = 0x7465_6e75;
 const VERSION: i64 = 2;
 
 /// The tables. The index is for the sweep.
-pub(super) const TABLES: &str = "\
+const TABLES: &str = "\
 CREATE TABLE locks (
     key BLOB PRIMARY KEY,
     next BLOB,
