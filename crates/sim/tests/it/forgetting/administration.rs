@@ -139,6 +139,7 @@ fn three_failovers_and_backups_never_make_two_holders() {
 
 #[test]
 fn clients_of_two_releases_never_make_two_holders() {
-    let config = ForgettingConfig { declared: 0, ..at_one_server(&ADMINISTRATION, 2) };
-    holds_in_part(Rule::Mixed, &config);
+    // The two rules differ in what they make of these.
+    let faults = [Fault::FailedBack, Fault::Renamed];
+    holds_in_part(Rule::Mixed, &at_one_server(&faults, 2));
 }
