@@ -5,7 +5,8 @@ use std::thread;
 
 /// Says that the current test, or a part of it, does not run, and why.
 ///
-/// The test harness has no result for that, and hides what `eprintln!` writes in a test that passes.
+/// The test harness has no result for that, and hides what `eprintln!` writes in a test that
+/// passes.
 pub fn skipped(why: &str) {
     let test = thread::current();
     let notice = format!("\n*** SKIPPED in {}: {why} ***\n", test.name().unwrap_or("a test"));

@@ -101,8 +101,8 @@ impl Opened {
         Some(socket)
     }
 
-    /// Carries out one op, and syncs what a power loss must not take from it. Waits up to `patience`
-    /// for other processes.
+    /// Carries out one op, and syncs what a power loss must not take from it. Waits up to
+    /// `patience` for other processes.
     pub(super) fn apply(&mut self, op: &Op, patience: Duration) -> Result<Reply, Fault> {
         self.connection.busy_timeout(patience)?;
         let mut numbers = match self.numbers {

@@ -150,8 +150,8 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
 }
 
 /// How much longer than its time limit an op may take while others are busy. If a release is
-/// abandoned, all waiters must wait until the lease ends. A record waits for the disk, which its job
-/// may have kept busy. An acquisition has its caller's limit, and a renewal is repeated.
+/// abandoned, all waiters must wait until the lease ends. A record waits for the disk, which its
+/// job may have kept busy. An acquisition has its caller's limit, and a renewal is repeated.
 pub(super) fn patience(op: &Op) -> Duration {
     match op {
         Op::Release { .. }
