@@ -18,7 +18,7 @@ const LEAVE: &str = "TENURE_TEST_LEAVES_ITS_GROUP";
 
 /// The command: it joins the process group of a child, and reports that.
 #[test]
-#[ignore = "no test, but the command that the tests beside it run"]
+#[ignore = "no test, but the command that the tests beside it run"] // tidy: allow
 fn leave() {
     use std::os::unix::process::CommandExt as _;
     let Some(ready) = std::env::var_os(LEAVE) else { return skipped("only tests start it") };
