@@ -26,6 +26,12 @@ impl Package {
         write("Cargo.toml", &manifest(release, root));
         write("src/api.rs", api);
         write("src/lib.rs", &library(release));
+        let edits = if root == release.source() { &[] } else { release.edits_of_examples };
+        copy_programs(
+            &release.source().join("crates/tenure/examples"),
+            &dir.join("examples"),
+            edits,
+        );
         fs::copy(root.join("Cargo.lock"), dir.join("Cargo.lock")).expect("copy the lock file");
         Self { dir }
     }
@@ -89,7 +95,7 @@ fn manifest(release: &Release, root: &Path) -> String {
     let released = described(&release.source(), "tenure");
     let features: Vec<_> = features(&released).into_iter().map(|(name, _)| name).collect();
     let library = root.join("crates/tenure");
-    let mut manifest = format!(
+    format!(
         r#"[workspace]
 
 [package]
@@ -115,14 +121,22 @@ unused = "allow"
 debug = "line-tables-only"
 "#,
         commit = release.commit,
-    );
-    let targets = released["targets"].as_array().into_iter().flatten();
-    for example in targets.filter(|target| target["kind"][0] == "example") {
-        let name = &example["name"];
-        let path = &example["src_path"];
-        manifest += &format!("\n[[example]]\nname = {name}\npath = {path}\n");
+    )
+}
+
+/// Copies a directory of programs, and replaces texts in them.
+fn copy_programs(from: &Path, to: &Path, edits: &[(&str, &str)]) {
+    fs::create_dir_all(to).expect("make a directory");
+    for entry in fs::read_dir(from).expect("list the examples").flatten() {
+        let copy = to.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy_programs(&entry.path(), &copy, edits);
+            continue;
+        }
+        let text = fs::read_to_string(entry.path()).expect("read an example");
+        let text = edits.iter().fold(text, |text, (old, new)| text.replace(old, new));
+        fs::write(copy, text).expect("write an example");
     }
-    manifest
 }
 
 /// The root module: the frozen programs, and a function for each program in the documents.

@@ -45,6 +45,7 @@ pub(crate) const RELEASES: [Release; 2] = [
             "tenure.node.clock_jumped",
             "tenure.node.young",
         ],
+        edits_of_examples: &[("RunError::Lost { reason,", "RunError::Lost { loss: reason,")],
     },
     Release {
         commit: "cb1315d",
@@ -52,6 +53,7 @@ pub(crate) const RELEASES: [Release; 2] = [
         wire_format: 2,
         store_layout: 2,
         withdrawn: &[],
+        edits_of_examples: &[],
     },
 ];
 
@@ -70,6 +72,8 @@ pub(crate) struct Release {
     store_layout: u32,
     /// What today's version does not offer: items of the frozen program, metrics and events.
     pub(crate) withdrawn: &'static [&'static str],
+    /// The upgrade steps that its examples need for that: a text, and its replacement.
+    pub(crate) edits_of_examples: &'static [(&'static str, &'static str)],
 }
 
 impl Release {
