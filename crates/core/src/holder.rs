@@ -35,7 +35,10 @@ impl HolderLabel {
     }
 
     /// The percent-encoded label, as stored in a token.
-    pub(crate) fn encoded(&self) -> &str {
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn encoded(&self) -> &str {
         &self.0
     }
 
@@ -107,6 +110,22 @@ pub enum Holder {
     ForeignType(Arc<str>),
 }
 
+impl Held {
+    /// Whether the key holds data, so that waiting for it is pointless: a value of another type, or
+    /// a long string, JSON or XML without a TTL. An empty string may be a lock whose TTL is set by
+    /// a second command.
+    #[must_use]
+    pub fn is_data(&self) -> bool {
+        match &self.holder {
+            Holder::Tenure(_) => false,
+            Holder::ForeignType(_) => true,
+            Holder::Foreign(value) => {
+                self.ttl_left == TtlLeft::Never && !value.is_empty() && !self.holder.may_be_lock()
+            }
+        }
+    }
+}
+
 impl Holder {
     /// How many bytes of a foreign value are kept, since a value may have 512 MiB. Our longest
     /// token has 225 bytes, so a truncated value never equals one.
@@ -115,7 +134,10 @@ impl Holder {
     /// Reads the holder from the value at a lock's key.
     ///
     /// A token of ours is 32 hex digits, `@`, and a label without spaces; anything else is foreign.
-    pub(crate) fn from_value(value: &[u8]) -> Self {
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_value(value: &[u8]) -> Self {
         let value = value.get(..Self::MAX_FOREIGN_BYTES).unwrap_or(value);
         let ours = std::str::from_utf8(value).ok().and_then(|text| text.split_once('@'));
         match ours {

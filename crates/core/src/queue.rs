@@ -12,10 +12,20 @@ use crate::{FencingToken, LockKey, Shown, Token, Ttl};
 pub struct Channel(Arc<[u8]>);
 
 impl Channel {
-    /// The channel of a new connection, from 64 random bits.
+    /// The channel of a new client of a store, from 64 random bits.
     #[must_use]
     pub fn new(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}"))
+    }
+
+    /// The channel of a new connection to a server, from 64 random bits.
+    ///
+    /// Its end tells scripts that the client reads grants with a number. The first two releases
+    /// have channels like [`Channel::new`], and each reads only its own form of the message, so
+    /// scripts send both forms there.
+    #[must_use]
+    pub fn of_connection(random: u64) -> Self {
+        Self::named(&format!("tenure:{random:016x}:2"))
     }
 
     /// The channel of a lock: `tenure:free:` followed by the key. No two locks share a channel, and
@@ -204,6 +214,13 @@ impl Notification {
         };
         words.next().is_none().then_some(notification)
     }
+
+    /// The token in a grant of wire format 1, which has no number; `None` for any other message.
+    /// Its waiter must confirm the grant.
+    #[must_use]
+    pub fn read_unnumbered_grant(text: &str) -> Option<&str> {
+        text.strip_prefix("g ").filter(|token| !token.contains(' '))
+    }
 }
 
 /// Scores from here on are tombstones (this number plus milliseconds), and smaller ones are
@@ -248,8 +265,12 @@ pub(crate) const FIRST_TICKET: u64 = 100_000_000_000_000;
 /// Entries examined per call: about 0.5 ms of server time if all are dead.
 pub(crate) const MAX_SERVED: usize = 64;
 
-/// Entries examined to find a successor watch.
-pub(crate) const MAX_WATCH_CANDIDATES: usize = 16;
+/// Entries examined to find a successor watch, if the lock passes within a client that is known to
+/// run. A client with thousands of waiters would otherwise have them all examined at each release.
+pub(crate) const NEAR_WATCH_CANDIDATES: usize = 16;
+
+/// The same if the lock passes to a client that may be stopped: about 10 ms of server time.
+pub(crate) const FAR_WATCH_CANDIDATES: usize = 4_096;
 
 #[cfg(test)]
 mod tests {
@@ -286,6 +307,14 @@ mod tests {
             "w ab@ 1",
         ] {
             assert_eq!(Notification::read(&to, text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_grant_without_a_number_is_read_as_one() {
+        assert_eq!(Notification::read_unnumbered_grant("g ab@h/1"), Some("ab@h/1"));
+        for text in ["g ab@h/1 7", "w ab@ 1 -", "f", "g"] {
+            assert_eq!(Notification::read_unnumbered_grant(text), None, "{text}");
         }
     }
 

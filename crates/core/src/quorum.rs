@@ -41,6 +41,17 @@ impl Quorum {
     pub const fn needed(self) -> usize {
         self.nodes / 2 + 1
     }
+
+    /// Whether a read has seen the newest record that was written to a majority. `witnesses` of the
+    /// `answered` nodes have lost no data since that record can have been written.
+    ///
+    /// A node that has lost data cannot show that there was no write, so every majority must
+    /// include a witness. If all nodes have answered, there is nothing more to learn.
+    #[must_use]
+    pub const fn has_read_enough(self, answered: usize, witnesses: usize) -> bool {
+        let meets_every_majority = witnesses > self.nodes - self.needed();
+        answered == self.nodes || answered >= self.needed() && meets_every_majority
+    }
 }
 
 #[cfg(test)]

@@ -14,7 +14,10 @@ pub struct Token(Arc<str>);
 
 impl Token {
     /// Creates the token of a new attempt from 128 random bits.
-    pub(crate) fn new(random: u128, label: &HolderLabel) -> Self {
+    // Public since the first release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(random: u128, label: &HolderLabel) -> Self {
         Self(format!("{random:032x}@{}", label.encoded()).into())
     }
 

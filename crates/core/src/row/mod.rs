@@ -149,8 +149,9 @@ impl Row {
                 };
                 let kept = cooling.and_then(|by| self.cool_down(at, token, by, ms, &mut outbox));
                 let invited = if cooling.is_none() { ms } else { 0 };
-                let reply =
-                    kept.unwrap_or_else(|| self.release(at, Some(token), invited, &mut outbox));
+                let own = entries.last().map(|entry| &entry.channel);
+                let reply = kept
+                    .unwrap_or_else(|| self.release(at, Some(token), own, invited, &mut outbox));
                 if number.is_some() {
                     outbox.notify_all(key, &reply);
                 }
@@ -225,9 +226,10 @@ impl Row {
         let waiting = place.filter(|_| may_wait);
         let joined = waiting.map(|place| (self.join(at, token, place), place));
         let suspect = place.and_then(|place| place.suspect.as_ref());
+        let own = waiting.map(|place| &place.entry.channel);
         let mut turn = None;
         if free {
-            match self.serve(at, Some(token), suspect, proposal, outbox) {
+            match self.serve(at, Some(token), own, suspect, proposal, outbox) {
                 Served::Me | Served::Nobody => return self.grant(at, token, ttl, proposal),
                 Served::More => {
                     if joined.is_some() {

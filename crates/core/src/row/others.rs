@@ -5,7 +5,7 @@ use super::{
     queue::{Outbox, tombstone},
 };
 use crate::{
-    Channel, Held, Holder, Ticket, Token, TtlLeft,
+    Held, Holder, Ticket, Token, TtlLeft,
     queue::{
         FIRST_TICKET, INVITATION_REST_US, MAX_KEPT_US, MAX_REST_US, MIN_REST_US, OTHERS,
         TOMBSTONE_MS, TOMBSTONES, TURN_MS, WAITERS_BETWEEN,
@@ -50,7 +50,7 @@ impl Row {
     pub(super) fn invite_others(&mut self, at: NodeTime, ms: u64, outbox: &mut Outbox<'_>) -> bool {
         let is_useful = ms > 0
             && self.score(OTHERS.as_bytes()).is_none()
-            && self.name_successor_watch(None, &Channel::nobody(), ms, outbox);
+            && self.name_successor_watch(None, ms, outbox);
         if is_useful {
             self.add(at.wall_us / 1_000 + ms, OTHERS.as_bytes().to_vec());
             self.keep_queue(at, 0);
@@ -73,7 +73,7 @@ impl Row {
         let ends = if score >= FIRST_TICKET {
             // Without it, this was the pause after an invitation.
             last_seen?;
-            if !self.name_successor_watch(me, &Channel::nobody(), TURN_MS, outbox) {
+            if !self.name_successor_watch(me, TURN_MS, outbox) {
                 self.remove(&seen());
                 return None;
             }

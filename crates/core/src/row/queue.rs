@@ -6,7 +6,10 @@ use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
     Channel, Entry, FencingToken, Holder, LockKey, Next, Notification, Place, Release, Reply,
     Ticket, Token, Ttl, Waiter,
-    queue::{MAX_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS, TOMBSTONES},
+    queue::{
+        FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
+        TOMBSTONES,
+    },
 };
 
 /// Entries and tombstones, sorted by score and then by member, as on a server.
@@ -51,6 +54,19 @@ impl Outbox<'_> {
         let received = (self.present)(notification.to());
         self.sent.extend(received.then_some(notification));
         received
+    }
+
+    /// Makes a waiter a successor watch. Returns whether the message was sent.
+    fn notify_watch(
+        &mut self,
+        token: &str,
+        to: Channel,
+        granted: &Channel,
+        grant_ttl_ms: u64,
+    ) -> bool {
+        let token = token.into();
+        let granted = granted.clone();
+        self.notify(Notification::SuccessorWatch { to, token, grant_ttl_ms, granted })
     }
 
     /// Notifies the waiters of a lock of several nodes if the lock was released and no waiter got
@@ -107,7 +123,7 @@ impl Row {
         let moved = moved.and_then(|previous| self.remove(&previous));
         let known = [old, moved, place.ticket.map(Ticket::get)].into_iter().flatten().min();
         let score = known.unwrap_or_else(|| {
-            let mut waiters = self.members().range(..(TOMBSTONES, Vec::new())).rev();
+            let mut waiters = self.entries().rev();
             // The next turn of other libraries may be two seconds ahead.
             let top = waiters.find(|(_, member)| member != OTHERS.as_bytes());
             at.wall_us.max(top.map_or(0, |(score, _)| score + 1))
@@ -180,11 +196,12 @@ impl Row {
     /// Hands a lock that is free or being released to the next live waiter.
     ///
     /// Dead entries are removed as they are found. A waiter that is removed by mistake rejoins with
-    /// its ticket.
+    /// its ticket. `own` is the channel of the caller's connection, if it has waited.
     pub(super) fn serve(
         &mut self,
         at: NodeTime,
         me: Option<&Token>,
+        own: Option<&Channel>,
         suspect: Option<&Channel>,
         proposal: Option<FencingToken>,
         outbox: &mut Outbox<'_>,
@@ -224,48 +241,94 @@ impl Row {
             let grant = Notification::Grant { to: channel.clone(), token: token.into(), number };
             if outbox.notify(grant) {
                 self.set(at, token.as_bytes(), grant_ttl, number);
-                _ = self.name_successor_watch(me, &channel, grant_ttl.as_millis(), outbox);
+                self.watch_hand_over(me, own, &channel, grant_ttl.as_millis(), outbox);
                 return Served::Waiter;
             }
         }
         Served::More
     }
 
-    /// Makes the next live waiter of another connection the successor watch of the waiter that got
-    /// the lock. If that is the caller itself, it is notified too, so that it learns the suspect.
-    /// Returns whether there is a successor watch.
+    /// Names the successor watches of a hand-over. A caller that waits is one of them, since it is
+    /// known to run, while the next waiter may be stopped, too.
+    fn watch_hand_over(
+        &mut self,
+        me: Option<&Token>,
+        own: Option<&Channel>,
+        granted: &Channel,
+        grant_ttl_ms: u64,
+        outbox: &mut Outbox<'_>,
+    ) {
+        let is_within_client = own == Some(granted);
+        let most = if is_within_client { NEAR_WATCH_CANDIDATES } else { FAR_WATCH_CANDIDATES };
+        let named = self.find_successor_watch(most, me, granted, grant_ttl_ms, outbox);
+        if let (Some(me), Some(own)) = (me, own)
+            && !is_within_client
+            && named.as_deref() != Some(me.as_str())
+        {
+            outbox.notify_watch(me.as_str(), own.clone(), granted, grant_ttl_ms);
+        }
+    }
+
+    /// Makes the next live waiter poll after this time, for which no waiter gets the lock. Returns
+    /// whether there is one.
     pub(super) fn name_successor_watch(
         &mut self,
+        me: Option<&Token>,
+        after_ms: u64,
+        outbox: &mut Outbox<'_>,
+    ) -> bool {
+        let nobody = Channel::nobody();
+        self.find_successor_watch(FAR_WATCH_CANDIDATES, me, &nobody, after_ms, outbox).is_some()
+    }
+
+    /// Notifies the first live waiter of another connection than `granted` among `most` entries,
+    /// or else the last waiter. If that is the caller itself, it is notified too, so that it learns
+    /// the suspect. Returns its token.
+    fn find_successor_watch(
+        &mut self,
+        most: usize,
         me: Option<&Token>,
         granted: &Channel,
         grant_ttl_ms: u64,
         outbox: &mut Outbox<'_>,
-    ) -> bool {
-        let mut index = 0;
-        for _ in 0..MAX_WATCH_CANDIDATES {
-            let first = self.members().iter().nth(index).cloned();
-            let Some((_, member)) = first.filter(|(score, _)| *score < TOMBSTONES) else {
-                return false;
-            };
-            match parse(&member) {
-                Some(Parsed { channel, .. }) if channel == *granted => index += 1,
-                None if member == OTHERS.as_bytes() => index += 1,
-                Some(Parsed { token, channel, .. }) => {
-                    // The caller may have no subscriber, but it is sending this request, so it is
-                    // alive.
-                    let is_me = me.is_some_and(|me| me.as_str() == token);
-                    let (token, granted) = (token.into(), granted.clone());
-                    let message =
-                        Notification::SuccessorWatch { to: channel, token, grant_ttl_ms, granted };
-                    if outbox.notify(message) || is_me {
-                        return true;
-                    }
-                    _ = self.remove(&member);
-                }
-                None => _ = self.remove(&member),
+    ) -> Option<String> {
+        let is_skipped = |member: &[u8]| {
+            member == OTHERS.as_bytes() || parse(member).is_some_and(|it| it.channel == *granted)
+        };
+        let mut name = |member: &[u8]| {
+            let Parsed { token, channel, .. } = parse(member)?;
+            let is_heard = outbox.notify_watch(token, channel, granted, grant_ttl_ms);
+            // The caller may have no subscriber, but it is sending this request, so it is alive.
+            let is_me = me.is_some_and(|me| me.as_str() == token);
+            (is_heard || is_me).then(|| token.to_owned())
+        };
+        let mut examined = 0;
+        let mut dead = Vec::new();
+        let mut named = None;
+        for entry in self.entries().take(most) {
+            examined += 1;
+            if is_skipped(&entry.1) {
+                continue;
             }
+            named = name(&entry.1);
+            if named.is_some() {
+                break;
+            }
+            dead.push(entry.clone());
         }
-        false
+        for entry in dead {
+            self.change_members(|members| members.remove(&entry));
+        }
+        if named.is_some() || examined < most {
+            return named;
+        }
+        let (_, last) = self.entries().rfind(|(_, member)| member != OTHERS.as_bytes())?;
+        if is_skipped(last) { None } else { name(last) }
+    }
+
+    /// The members before the tombstones, in order.
+    fn entries(&self) -> impl DoubleEndedIterator<Item = &(u64, Vec<u8>)> {
+        self.members().range(..(TOMBSTONES, Vec::new()))
     }
 
     /// Removes the waiters whose channel has no subscriber. Only for a node where a channel ends
@@ -281,8 +344,7 @@ impl Row {
 
     /// The waiters, in order.
     pub(super) fn waiters(&self) -> Vec<Waiter> {
-        let entries = self.members().range(..(TOMBSTONES, Vec::new()));
-        let entries = entries.filter(|(_, member)| member != OTHERS.as_bytes());
+        let entries = self.entries().filter(|(_, member)| member != OTHERS.as_bytes());
         let waiter = |(score, member): &(u64, Vec<u8>)| {
             let token = member.split(|&b| b == b' ').next().unwrap_or_default();
             let ticket = Ticket::new(*score).unwrap_or(Ticket::LAST);

@@ -17,16 +17,18 @@ impl Row {
         }
         match self.lock.as_ref().map(holder).filter(|holder| !any && !holder.may_be_lock()) {
             Some(holder) => Reply::Released { release: Release::Other(holder), next: Next::Nobody },
-            None => self.release(at, None, 0, outbox),
+            None => self.release(at, None, None, 0, outbox),
         }
     }
 
     /// Releases the lock if the token holds it, or in any case without a token, and hands it to the
-    /// next waiter. Leaves it free for other libraries first, for up to `invited_ms`.
+    /// next waiter. Leaves it free for other libraries first, for up to `invited_ms`. `own` is
+    /// the channel over which the token has waited.
     pub(super) fn release(
         &mut self,
         at: NodeTime,
         token: Option<&Token>,
+        own: Option<&Channel>,
         invited_ms: u64,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
@@ -46,7 +48,7 @@ impl Row {
         let next = if self.lock.is_some() && self.invite_others(at, invited_ms, outbox) {
             Next::Others
         } else {
-            self.serve(at, None, None, None, outbox).next()
+            self.serve(at, None, own, None, None, outbox).next()
         };
         if next != Next::Waiter {
             self.lock = None;
@@ -76,7 +78,7 @@ impl Row {
             value: StoredValue::Bytes(cooling.as_bytes().to_vec()),
             ends_ms: Some(at.ttl_ms + ms),
         };
-        self.name_successor_watch(None, &Channel::nobody(), ms, outbox);
+        self.name_successor_watch(None, ms, outbox);
         Some(Reply::Released { release, next: Next::Nobody })
     }
 }

@@ -26,7 +26,8 @@ local keys = not proves and redis.call('EXISTS', KEYS[1], KEYS[3])
 -- 2223 they have 16 digits, of which the first is below 8.
 if keys == 0 or keys and #ARGV == 6 and proposal == '' then
   local last, time = redis.pcall('GET', KEYS[2]), redis.call('TIME')
-  local clock = time[1] .. (#time[2] == 6 and '' or string.sub('00000', #time[2])) .. time[2]
+  local micros = time[2] .. '' -- a number at Dragonfly
+  local clock = time[1] .. (#micros == 6 and '' or string.sub('00000', #micros)) .. micros
   local text = proposal == '' and clock or proposal
   local is_usual = #text == 16 and text < '8'
     and (text == clock or math.abs(proposal - clock) <= 3600000000)

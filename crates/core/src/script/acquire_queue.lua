@@ -1,6 +1,6 @@
 -- Acquire, fourth part: the lock is free, but other waiters may precede the caller. A server that
 -- is out of memory accepts the SET after a ZPOPMIN.
-local next, turn = serve(token, suspect, proposal)
+local next, turn = serve(token, entry, suspect, proposal)
 if next == 'nobody' or next == 'me' then
   set(token, ttl, fence_ttl, number)
   return answer({request, 'granted', number})

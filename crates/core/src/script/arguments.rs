@@ -9,7 +9,8 @@ use crate::{
 /// Receives the next words of a request.
 pub(super) type WordSink<'a> = &'a mut dyn FnMut(&[CallWord<'_>]);
 
-/// Lists all keys that the op touches. Servers and Cluster proxies refuse undeclared ones.
+/// Lists all keys that the op touches. Servers and Cluster proxies refuse undeclared ones. A
+/// lock's key comes first, since a proxy sends a script to the server of its first key.
 pub(super) fn keys(op: &Op, add: WordSink<'_>) {
     match op {
         Op::Acquire { key, .. }
@@ -19,7 +20,7 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         | Op::Release { key, .. }
         | Op::ForceRelease { key, .. }
         | Op::Inspect { key, .. } => add(&[key.into(), Fence(key), Queue(key)]),
-        Op::ReadRecord { key, name } => add(&[(&key.record(name)).into()]),
+        Op::ReadRecord { key, name } => add(&[key.into(), (&key.record(name)).into()]),
         Op::WriteRecord { key, name, keep, keep_last, .. } => {
             let [(of_period, _), (of_last, _)] = wire::records(key, name, *keep, *keep_last);
             add(&[key, &of_period, &of_last].map(CallWord::from));

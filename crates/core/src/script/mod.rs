@@ -117,20 +117,98 @@ fn script_of(op: &Op) -> &'static Script {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
-    use crate::{LockKey, Token, Ttl};
+    use crate::{FencingToken, HolderLabel, JobRecord, LockKey, RecordName, Token, Ttl};
+
+    /// The numbered items of a section in a script's header, such as `KEYS    1 lock, 2 fence`.
+    fn items(script: &Script, section: &str) -> Vec<String> {
+        let (_, rest) = script.text.split_once(&format!("-- {section} ")).unwrap();
+        let mut lines = rest.lines();
+        let mut text = lines.next().unwrap().to_owned();
+        text.extend(lines.map_while(|line| line.strip_prefix("--        ")));
+        let mut items: Vec<String> = Vec::new();
+        for word in text.split_whitespace() {
+            if word == (items.len() + 1).to_string() {
+                items.push(String::new());
+            } else if let Some(item) = items.last_mut() {
+                *item += &format!("{word} ");
+            }
+        }
+        items
+    }
+
+    /// The word that a call must have for an item of a header.
+    fn word_for(item: &str, token: &Token, record: &JobRecord) -> String {
+        let record = record.to_string();
+        let meanings = [
+            ("lock", "k"),
+            ("fence", "{k}:tenure.fence"),
+            ("queue", "{k}:tenure.queue"),
+            ("record of the last run", "{k}:tenure.run.last"),
+            ("record of the run's period", "{k}:tenure.run.every.5000"),
+            ("record,", &record),
+            ("record", "{k}:tenure.run.every.5000"),
+            ("request number", "7"),
+            ("token", token.as_str()),
+            ("TTL (ms)", "1000"),
+            ("TTL of the fence key", "86401000"),
+            ("TTL of the first record", "1000"),
+            ("of the second", "2000"),
+            ("number", "9"),
+            ("proposal", "9"),
+            ("maximum number of listed waiters", "100"),
+            ("'1' to", "1"),
+        ];
+        let meaning = meanings.iter().find(|(begins, _)| item.starts_with(begins));
+        meaning.unwrap_or_else(|| panic!("no op here has {item:?}")).1.to_owned()
+    }
 
     #[test]
     fn arguments_are_in_the_order_that_the_headers_say() {
-        let key = LockKey::new("k").unwrap();
-        let token: Token = format!("{}@h", "0".repeat(32)).parse().unwrap();
-        let ttl = Ttl::new(std::time::Duration::from_secs(1)).unwrap();
-        let op = Op::Acquire { key, token: token.clone(), ttl, proposal: None, place: None };
-        let call = Call::new(&op, 7);
-        let words = call.to_words();
-        let words: Vec<_> = words.iter().map(|word| String::from_utf8_lossy(word)).collect();
-        assert_eq!(words[..4], ["3", "k", "{k}:tenure.fence", "{k}:tenure.queue"]);
-        assert_eq!(words[4..], ["7", token.as_str(), "1000", "86401000"]);
-        assert_eq!(call.word_count(), words.len());
+        let key = || LockKey::new("k").unwrap();
+        let token = || format!("{}@h", "0".repeat(32)).parse::<Token>().unwrap();
+        let [ttl, keep_last] = [1, 2].map(|s| Ttl::new(Duration::from_secs(s)).unwrap());
+        let number = FencingToken::new(9).unwrap();
+        let name = || RecordName::every(Duration::from_secs(5));
+        let record = JobRecord::started(number, 1, 1, HolderLabel::default());
+        for op in [
+            Op::Acquire { key: key(), token: token(), ttl, proposal: Some(number), place: None },
+            Op::Confirm { key: key(), token: token(), ttl, number },
+            Op::Resume { key: key(), token: token(), ttl },
+            Op::Steal { key: key(), token: token(), ttl, any: true },
+            Op::Release {
+                key: key(),
+                token: token(),
+                entries: Vec::new(),
+                leave_tombstone: true,
+                cool_down: None,
+                number: Some(number),
+            },
+            Op::ForceRelease { key: key(), token: token(), any: true },
+            Op::Inspect { key: key(), allow_stale: true },
+            Op::ReadRecord { key: key(), name: name() },
+            Op::WriteRecord {
+                key: key(),
+                token: token(),
+                name: name(),
+                record: record.clone(),
+                keep: ttl,
+                keep_last,
+            },
+        ] {
+            let call = Call::new(&op, 7);
+            let words = call.to_words();
+            assert_eq!(call.word_count(), words.len());
+            let words: Vec<_> = words.iter().map(|word| String::from_utf8_lossy(word)).collect();
+            let keys = items(call.script, "KEYS");
+            assert_eq!(words[0], keys.len().to_string(), "{}", call.script.name);
+            let header = [keys, items(call.script, "ARGV")].concat();
+            assert!(header.len() >= words.len() - 1, "{header:?}");
+            for (item, word) in header.iter().zip(&words[1..]) {
+                assert_eq!(*word, word_for(item, &token(), &record), "{}", call.script.name);
+            }
+        }
     }
 }

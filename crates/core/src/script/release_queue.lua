@@ -48,6 +48,8 @@ elseif number ~= '' then
 end
 local next
 if value and cooling ~= '' then
+  -- After another write, a server that is out of memory accepts the SET.
+  redis.call('PEXPIRE', KEYS[1], ARGV[6])
   redis.call('SET', KEYS[1], cooling, 'PX', ARGV[6])
   -- The next waiter polls when the key expires.
   name_successor_watch(nil, '-', ARGV[6])
@@ -57,7 +59,7 @@ elseif value and (ARGV[6] or '') ~= '' and not redis.pcall('ZSCORE', KEYS[3], OT
   put_back({OTHERS, digits(wall_ms() + ARGV[6])})
   next = 'others'
 else
-  next = serve()
+  next = serve(nil, #ARGV > 6 and ARGV[#ARGV])
 end
 if value and next ~= 'waiter' then
   if cooling == '' then redis.call('DEL', KEYS[1]) end

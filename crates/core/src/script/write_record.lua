@@ -11,6 +11,8 @@
 local request, token, record = ARGV[1], ARGV[2], ARGV[3]
 local value, other = read(1)
 if value == token then
+  -- After another write, a server that is out of memory accepts the SETs.
+  redis.call('PEXPIRE', KEYS[2], ARGV[4])
   redis.call('SET', KEYS[2], record, 'PX', ARGV[4])
   redis.call('SET', KEYS[3], record, 'PX', ARGV[5])
   return {request, 'written'}

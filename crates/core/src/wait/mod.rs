@@ -88,7 +88,14 @@ impl Waiting {
         self.ticket
     }
 
-    /// The channel to name as suspect in the next try, and only in that one.
+    /// The channel to name as suspect in the next try.
+    #[must_use]
+    pub const fn suspect(&self) -> Option<&Channel> {
+        self.suspect.as_ref()
+    }
+
+    /// Ends the suspicion, and returns the channel. A suspect counts for one try, and for the
+    /// requests that continue it after [`Reply::More`](crate::Reply::More).
     #[must_use]
     pub fn take_suspect(&mut self) -> Option<Channel> {
         self.suspect.take()
@@ -167,6 +174,14 @@ impl Waiting {
         }
         let behind = u32::try_from(position).unwrap_or(u32::MAX).min(MAX_STAGGERED);
         clip(deadline, now, now + left + AFTER_END + STAGGER * behind)
+    }
+
+    /// The latest poll of a client's first waiter for this lock, wherever it is in the queue. If the
+    /// holder has died, no release serves the queue, and all waiters ahead may have died with it.
+    #[must_use]
+    pub fn latest_poll(now: Timestamp, held: &Held) -> Timestamp {
+        let left = held.ttl_left.get().unwrap_or(MAX_POLL_INTERVAL).min(MAX_POLL_INTERVAL);
+        now + left + AFTER_END + STAGGER / 2
     }
 
     /// Records how long a round of votes of several nodes took.

@@ -19,7 +19,7 @@ pub(crate) fn channels() -> Vec<Channel> {
 
 /// The channels of connections.
 pub(crate) fn connections() -> Vec<Channel> {
-    (1..=6).map(Channel::new).collect()
+    (1..=6).map(Channel::of_connection).collect()
 }
 
 /// The channels that have a subscriber when a sequence begins, by index.

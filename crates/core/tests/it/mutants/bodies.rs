@@ -188,10 +188,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "release hands over no free lock",
         &["release"],
-        "  next = serve()",
-        "  next = value and serve() or 'nobody'",
+        "  next = serve(nil,",
+        "  next = not value and 'nobody' or serve(nil,",
     ),
-    Mutant("release hands nothing over", &["release"], "  next = serve()", "  next = 'nobody'"),
+    Mutant(
+        "release hands nothing over",
+        &["release"],
+        "  next = serve(nil,",
+        "  next = 'nobody' or serve(nil,",
+    ),
     Mutant("force_release deletes nothing", &["force_release"], FORCES, "waiter' then\n"),
     Mutant(
         "force_release leaves values of other types",

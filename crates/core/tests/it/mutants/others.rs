@@ -96,7 +96,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "their entry is a dead successor watch",
         HANDING,
-        "channel == granted or entry[1] == OTHERS",
+        "channel == granted or member == OTHERS",
         "channel == granted",
     ),
     Mutant(

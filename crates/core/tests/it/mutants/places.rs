@@ -37,14 +37,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a try overtakes the waiters",
         ACQUIRE,
-        "serve(token, suspect, proposal)\nif",
-        "entry and serve(token, suspect, proposal) or 'nobody'\nif",
+        "serve(token, entry, suspect, proposal)\nif",
+        "entry and serve(token, entry, suspect, proposal) or 'nobody'\nif",
     ),
     Mutant(
         "a new waiter overtakes the others",
         ACQUIRE,
-        "serve(token, suspect, proposal)\nif",
-        "not entry and serve(token, suspect, proposal) or 'nobody'\nif",
+        "serve(token, entry, suspect, proposal)\nif",
+        "not entry and serve(token, entry, suspect, proposal) or 'nobody'\nif",
     ),
     Mutant(
         "a waiter gives up after many dead entries",
@@ -120,7 +120,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "then place = last + 1 end",
         "then place = last end",
     ),
-    Mutant("tickets follow tombstones", ACQUIRE, "LAST_TICKET, '-inf'", "'+inf', '-inf'"),
+    Mutant(
+        "tickets follow tombstones",
+        ACQUIRE,
+        "LAST_TICKET, '-inf', 'WITH",
+        "'+inf', '-inf', 'WITH",
+    ),
     Mutant(
         "a ticket that a waiter brings is not stored",
         ACQUIRE,

@@ -147,8 +147,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a hand-over without a grant",
         HANDING,
-        "publish(channel, 'g ' .. token",
-        "publish(channel, 'w ' .. token",
+        "if publish(channel, 'g ' .. token",
+        "if publish(channel, 'w ' .. token",
     ),
     Mutant(
         "the waiter learns the number before its own",
@@ -162,25 +162,26 @@ pub(super) const MUTANTS: &[Mutant] = &[
         HAND,
         "set(channel, grant_ttl, digits(tonumber(grant_ttl) + 86400000), number)",
     ),
-    // The successor watch.
-    Mutant("no successor watch", HANDING, "name_successor_watch(me, channel, grant_ttl)", ""),
+    // The successor watch. The table of long queues has the mutants of its limits.
+    Mutant("no successor watch", HANDING, "    watch_hand_over(me,", "    type(me or 0,"),
     Mutant(
         "the successor watch is of the same connection",
         HANDING,
         "if channel == granted or",
         "if",
     ),
-    Mutant(
-        "a caller without a channel cannot be the successor watch",
-        &["acquire"],
-        "elseif token and token == me then",
-        "elseif false then",
-    ),
+    Mutant("a caller without a channel cannot watch", &["acquire"], " or token == me)", ")"),
     Mutant(
         "the caller is not notified that it is the successor watch",
         &["acquire"],
-        "elseif token and notify(channel, 'w ' .. token",
-        "elseif token and token ~= me and notify(channel, 'w ' .. token",
+        "return (notify_watch(token,",
+        "return (token ~= me and notify_watch(token,",
+    ),
+    Mutant(
+        "a caller behind the successor watch does not watch",
+        &["acquire"],
+        "    notify_watch(me, own, granted, grant_ttl)\n",
+        "",
     ),
     Mutant(
         "the successor watch does not get the suspect",
@@ -194,41 +195,19 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "' ' .. grant_ttl .. ' '",
         "' 1 '",
     ),
-    Mutant(
-        "a dead successor watch stays",
-        HANDING,
-        "redis.call('ZREM', KEYS[3], entry[1])",
-        "index = index + 1",
-    ),
+    Mutant("a dead successor watch stays", HANDING, "if named == false then", "if false then"),
     Mutant(
         "a tombstone becomes the successor watch",
         HANDING,
-        "#entry == 0 or tonumber(entry[2]) >= TOMBSTONES then",
-        "#entry == 0 then",
+        "if tonumber(page[i + 1]) >= TOMBSTONES then return false end",
+        "",
     ),
-    Mutant(
-        "there are two successor watches",
-        HANDING,
-        "grant_ttl .. ' ' .. granted) then\n      return true",
-        "grant_ttl .. ' ' .. granted) then\n      index = index + 1",
-    ),
+    Mutant("there are two successor watches", HANDING, "if named then return named end", ""),
     Mutant(
         "a value that is no queue prevents leaving the lock free",
         &["release"],
-        "redis.pcall('ZRANGE', KEYS[3], index",
-        "redis.call('ZRANGE', KEYS[3], index",
-    ),
-    Mutant(
-        "one candidate too many is read",
-        HANDING,
-        "MAX_WATCH_CANDIDATES = 16",
-        "MAX_WATCH_CANDIDATES = 17",
-    ),
-    Mutant(
-        "one candidate too few is read",
-        HANDING,
-        "MAX_WATCH_CANDIDATES = 16",
-        "MAX_WATCH_CANDIDATES = 15",
+        "redis.pcall('ZRANGE', KEYS[3], from",
+        "redis.call('ZRANGE', KEYS[3], from",
     ),
 ];
 

@@ -2,6 +2,7 @@
 //! of server, with the clock at [`START_US`].
 
 mod acquire;
+mod dialects;
 mod fence;
 mod notification;
 mod queue;

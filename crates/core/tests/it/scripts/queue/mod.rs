@@ -10,6 +10,7 @@ mod poll;
 mod serve;
 mod story;
 mod trouble;
+mod watch;
 
 use tenure_core::{Channel, CoolDown, Entry, Notification, Place, Ticket, wire};
 
