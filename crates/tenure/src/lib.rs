@@ -37,6 +37,7 @@
 //!   (Linux). It links `rusqlite` 0.40 with its bundled SQLite (`libsqlite3-sys` 0.38). A program
 //!   can link only one version of that library, so your own `rusqlite` must be 0.40 too. The
 //!   SQLite drivers of `sqlx` 0.8 and 0.9 need an older one and cannot be in the same program.
+//! * `file`: the earlier name of `sqlite`.
 //! * `tls`: encrypted connections, `rediss://` and `valkeys://`. An authority that the system
 //!   trusts, or one in the file that `?ca=/path/to/ca.pem` names, must have signed the server's
 //!   certificate.
@@ -145,8 +146,8 @@
 //! | `tenure_hold_seconds`: from the lock to its release | histogram | `class` |
 //! | `tenure_node_warnings_total`: warnings about a server | counter | `kind` |
 //!
-//! `kind` is `restarted`, `unmarked`, `run_hidden`, `same_server`, `not_primary`, `clock_stepped`
-//! or `number_ahead`.
+//! `kind` is `restarted`, `unmarked`, `run_hidden`, `same_server`, `not_primary`, `clock_stepped`,
+//! `number_ahead` or `evicts`.
 
 #[cfg(not(unix))]
 compile_error!(

@@ -20,6 +20,10 @@ pub struct NodeReport {
     /// What the server offers; `None` if that could not be tried, or for a store in a file or in
     /// memory.
     pub level: Option<Level>,
+    /// The server's `maxmemory-policy`, if it evicts keys when its memory is full. All keys of
+    /// tenure but the marker have a TTL, so any such policy may remove a held lock or the record of
+    /// a run. `None` if the server evicts nothing, or hides its policy.
+    pub eviction_policy: Option<String>,
 }
 
 /// What a server offers to the locks of this user. The client finds it by trying, whatever the

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Held, Holder, LockKey, Op, Reply, Token, Ttl};
+use tenure_core::{Held, Holder, JobRecord, LockKey, Op, RecordName, Reply, Token, Ttl};
 use tokio::sync::oneshot;
 
 use super::{
@@ -33,6 +33,14 @@ pub(crate) enum Command {
     /// Send one op to the nodes: an inspection, a forced release, or a release by token. No client
     /// of the lock uses a longer TTL than `max_ttl`.
     Ask { op: Op, max_ttl: Option<Ttl>, reply: oneshot::Sender<Result<Reply, NodeErrors>> },
+    /// Read the record of a job. With `since`, also find out whether a newer one may have been
+    /// written within this time.
+    ReadRecord {
+        key: LockKey,
+        name: RecordName,
+        since: Option<Ttl>,
+        reply: oneshot::Sender<Result<RecordRead, NodeErrors>>,
+    },
     /// Ask each node whether it would vote, on this lock if one is named, for locks with at most
     /// this TTL. Or open the nodes that have no marker. With a token, also acquire and release the
     /// lock at each node.
@@ -71,11 +79,26 @@ pub(crate) enum Acquired {
     Held {
         held: Held,
         waited: Duration,
+        /// Whether a wait ended while this very client held the lock.
+        is_own: bool,
     },
     /// Nobody holds the lock, so there is nothing to resume.
     Free,
     /// The value at the key is not a lock, and was left alone.
     NotALock(Holder),
+}
+
+/// What the nodes know about the runs of a job.
+#[derive(Debug)]
+pub(crate) struct RecordRead {
+    /// The newest record.
+    pub(crate) record: Option<JobRecord>,
+    /// The time by the nodes' clocks.
+    pub(crate) wall_us: u64,
+    /// Whether a node that answered has an older record, or none.
+    pub(crate) is_missing_somewhere: bool,
+    /// The errors of the nodes that failed, if they may be the only ones with a newer record.
+    pub(crate) doubt: Option<NodeErrors>,
 }
 
 /// A lease on its way to a guard, and inside it. Dropping it releases the lease.

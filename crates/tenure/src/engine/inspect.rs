@@ -46,23 +46,24 @@ impl Parts {
         let merge: Merge = match &op {
             Op::Inspect { .. } => inspected,
             Op::ForceRelease { .. } => forced,
-            Op::ReadRecord { .. } => records::newest,
             Op::WriteRecord { .. } => records::written,
             _ => released_by_token,
-        };
-        let forcing = match op {
-            Op::ForceRelease { key, token, .. } => Some((key, token)),
-            _ => None,
         };
         async move {
             let quorum = this.nodes.quorum();
             // Stops waiting as soon as the result is certain. A release by token still reaches the
             // other nodes. A forced release waits for all answers, since a request that nobody
             // waits for may never be sent.
-            let are_enough = |answers| forcing.is_none() && merge(quorum, answers).is_ok();
+            let is_forced = matches!(op, Op::ForceRelease { .. });
+            let are_enough = |answers| !is_forced && merge(quorum, answers).is_ok();
             let answers = each_until(calls, are_enough).await;
-            if let Some((key, token)) = forcing {
-                this.undo_unanswered(&key, &token, &answers);
+            if let Op::ForceRelease { key, token, .. } = &op {
+                this.undo_unanswered(key, token, &answers);
+            }
+            if let Op::Release { key, token, .. } | Op::ForceRelease { key, token, .. } = &op
+                && let [Ok(Reply::Released { next: Next::More, .. })] = answers.as_slice()
+            {
+                this.reaper.serve_rest(NodeId(0), key, token).await;
             }
             let out_of_step = || this.nodes.error(NodeId(0), NodeErrorKind::Protocol).into();
             // Without an error, either there is a result or a node sent the wrong kind of answer.
@@ -72,7 +73,12 @@ impl Parts {
 
     /// Asks one node. A fault of the lock's keys there is an error. With `max_ttl`, it is also an
     /// error if a node without a vote reports the lock as free.
-    fn ask_one(self: &Rc<Self>, id: NodeId, op: &Op, max_ttl: Option<Ttl>) -> PendingReply {
+    pub(super) fn ask_one(
+        self: &Rc<Self>,
+        id: NodeId,
+        op: &Op,
+        max_ttl: Option<Ttl>,
+    ) -> PendingReply {
         let key = op.keys().first().map(|key| (*key).clone());
         let (call, this) = (self.nodes.call(id, op.clone(), MAX_LIMIT), Rc::clone(self));
         // Queued behind the op, in case the node loses its data in between.
@@ -154,8 +160,14 @@ impl Parts {
                     marked.and_then(|marked| this.nodes.judge_checked(id, max_ttl, marked));
                 let of_key = key.as_ref().zip(look);
                 let of_key = of_key.and_then(|(key, look)| this.key_trouble(id, key, look));
-                let (is_store, trouble) = (node.is_store(), judged.err().or(of_key));
-                NodeReport { node: node.name().to_string(), is_store, is_opened, trouble, level }
+                NodeReport {
+                    node: node.name().to_string(),
+                    is_store: node.is_store(),
+                    is_opened,
+                    trouble: judged.err().or(of_key),
+                    level,
+                    eviction_policy: node.eviction_policy(),
+                }
             });
             reports.collect()
         }

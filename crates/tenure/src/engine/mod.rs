@@ -4,6 +4,7 @@
 //! and the same engine serves async callers on any executor, and blocking callers.
 
 mod acquire;
+mod batch;
 mod command;
 mod count;
 mod due_times;
@@ -27,11 +28,11 @@ use std::{
     thread::ThreadId,
 };
 
-use tenure_core::{LockKey, Token, Ttl};
+use tenure_core::{LockKey, Quorum, Token, Ttl};
 use tokio::sync::oneshot;
 
 pub(crate) use self::{
-    command::{Acquired, Command, Holding},
+    command::{Acquired, Command, Holding, RecordRead},
     lease::{LeaseCell, Leased},
     request::{AcquireRequest, How, ONE_ATTEMPT},
     voters::MarkerUse,
@@ -106,6 +107,11 @@ impl Engine {
     /// Whether several servers vote on each lock.
     pub(crate) fn has_several_nodes(&self) -> bool {
         self.0.servers.len() > 1
+    }
+
+    /// The number of servers that make a majority.
+    pub(crate) fn majority(&self) -> usize {
+        Quorum::new(self.0.servers.len()).unwrap_or(Quorum::ONE).needed()
     }
 
     fn is_running(&self) -> bool {

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{
-    FencingToken, Holder, HolderLabel, LeaseSettings, LockKey, Op, Token, Ttl, Wait,
-};
+use tenure_core::{FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Token, Ttl, Wait};
 
 use crate::event::Class;
 
@@ -61,9 +59,9 @@ pub(crate) enum How {
 impl How {
     /// Whether this kind of request refuses a value at the key as "not a lock". Waiting for it is
     /// useless.
-    pub(crate) fn refuses(&self, found: &Holder) -> bool {
+    pub(crate) fn refuses(&self, found: &Held) -> bool {
         match self {
-            Self::Try => matches!(found, Holder::ForeignType(_)),
+            Self::Try => found.is_data(),
             // A steal is refused for no other reason.
             Self::Steal { .. } => true,
             Self::Resume(_) => false,

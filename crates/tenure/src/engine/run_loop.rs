@@ -47,8 +47,8 @@ impl Parts {
                     // A caller may have stopped waiting just when it got the lock. Its release was
                     // queued after `Close`.
                     while let Some(command) = commands.try_recv() {
-                        if let Command::Release { lease, reply, open } = command {
-                            self.release(lease, reply, &open);
+                        if let Command::Release { .. } | Command::Detach { .. } = command {
+                            self.handle(command);
                         }
                     }
                     let unanswered = self.reaper.answers().await;
@@ -76,11 +76,14 @@ impl Parts {
                 let this = Rc::clone(self);
                 answer(reply, async move { this.flush(|| this.is_written()).await });
             }
-            Command::Detach { lease, open } => self.renewals.detach(lease, open),
+            Command::Detach { lease, open } => self.detach(lease, &open),
             Command::Ask { op: op @ Op::WriteRecord { .. }, reply, .. } => {
                 answer(reply, Rc::clone(self).write_record(op));
             }
             Command::Ask { op, max_ttl, reply } => answer(reply, self.ask_all(op, max_ttl)),
+            Command::ReadRecord { key, name, since, reply } => {
+                answer(reply, self.read_record(key, name, since));
+            }
             Command::Nodes { key, max_ttl, mode, trial, reply } => {
                 answer(reply, self.report(key, max_ttl, mode, trial.as_ref()));
             }
@@ -103,6 +106,12 @@ impl Parts {
         // If the lease is not in the table, an earlier command has ended it.
         if let Some(entry) = self.leases.remove(lease) {
             self.reaper.release_lease(entry, reply);
+        }
+    }
+
+    fn detach(&self, lease: LeaseId, _open: &OpenRelease) {
+        if let Some(entry) = self.leases.remove(lease) {
+            self.reaper.detach_lease(entry);
         }
     }
 

@@ -19,11 +19,12 @@ pub enum AcquireError {
         /// The error.
         error: ConfigError,
     },
-    /// Another client held the lock for the whole wait. No key of ours remains.
+    /// The lock was held for the whole wait. No key of this call remains.
     #[error(
-        "acquiring {}: another client still holds it after {waited:?}: {holder}; {}",
+        "acquiring {}: {} still holds it after {waited:?}: {holder}; {}",
         named(Some(key)),
-        end(*ttl_left)
+        if *is_own { "this client itself" } else { "another client" },
+        end(*ttl_left, *is_own)
     )]
     #[non_exhaustive]
     TimedOut {
@@ -36,9 +37,13 @@ pub enum AcquireError {
         /// The TTL that the key had left then. Without a TTL, the lock is held until somebody
         /// deletes the key.
         ttl_left: TtlLeft,
+        /// Whether the holder is a guard of this same client: another task, or the caller itself.
+        /// Always false after a single try.
+        is_own: bool,
     },
-    /// The value at the key cannot be a lock, so waiting would never succeed: it is not a string
-    /// or, for [`Lock::steal`](crate::Lock::steal), no lock library writes such a value. It was
+    /// The value at the key cannot be a lock, so waiting would never succeed: it is not a string,
+    /// it is a long string, JSON or XML without a TTL or,
+    /// for [`Lock::steal`](crate::Lock::steal), no lock library writes such a value. It was
     /// left alone, and no key of ours remains.
     #[error("{} cannot be a lock: it holds {found}; use another key", named(Some(key)))]
     #[non_exhaustive]
@@ -79,11 +84,51 @@ pub struct NoQuorum {
     /// The errors of the servers that neither granted nor refused the lock, or that granted it and
     /// could not confirm it, in the order of the addresses.
     pub failed: Vec<NodeError>,
+    step: FailedStep,
+}
+
+/// What could not be done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailedStep {
+    /// An attempt that has set no key.
+    Attempt,
+    /// An attempt whose answer was lost.
+    UnansweredAttempt,
+    /// Reading the record of a job.
+    Read,
+    /// Ruling out an earlier run of a job, although a majority has answered.
+    RuleOutRun,
+    /// Recording the start of a job.
+    RecordStart,
 }
 
 impl NoQuorum {
     pub(crate) fn new(granted: usize, needed: usize, failed: Vec<NodeError>) -> Self {
-        Self { key: None, granted, needed, failed }
+        Self { key: None, granted, needed, failed, step: FailedStep::Attempt }
+    }
+
+    pub(crate) fn of_step(self, step: FailedStep) -> Self {
+        Self { step, ..self }
+    }
+
+    /// Marks whether an attempt may have set the key.
+    pub(crate) fn may_hold(self, may_hold: bool) -> Self {
+        self.of_step(if may_hold { FailedStep::UnansweredAttempt } else { FailedStep::Attempt })
+    }
+
+    /// What the failed call may have left on the servers, for people; `None` if nothing.
+    #[must_use]
+    pub const fn aftermath(&self) -> Option<&'static str> {
+        match self.step {
+            FailedStep::UnansweredAttempt => {
+                Some("if the request arrived, its key may stay until its TTL ends")
+            }
+            FailedStep::RecordStart => Some(
+                "the job did not begin, but if the request arrived, it may count as a failed \
+                 attempt, so permit a retry",
+            ),
+            FailedStep::Attempt | FailedStep::Read | FailedStep::RuleOutRun => None,
+        }
     }
 
     /// The lock's key.
@@ -104,8 +149,11 @@ impl AcquireError {
 }
 
 /// What to try, depending on whether the holder's key has a TTL.
-const fn end(ttl_left: TtlLeft) -> &'static str {
+const fn end(ttl_left: TtlLeft, is_own: bool) -> &'static str {
     match ttl_left {
+        _ if is_own => {
+            "a lock is not re-entrant, so if the caller holds it, pass its lease on; else wait longer"
+        }
         TtlLeft::Ends(_) => "wait longer, or find out what the holder does",
         TtlLeft::Never => {
             "the key has no TTL, so it never expires: delete it if its holder is gone"
@@ -118,6 +166,16 @@ impl fmt::Display for NoQuorum {
         let Self { granted, needed, failed, .. } = self;
         let is_far = failed.iter().any(|error| error.kind() == NodeErrorKind::TooFar);
         match granted < needed {
+            _ if self.step == FailedStep::Read => {
+                f.write_str("could not read the job's last run")?;
+            }
+            _ if self.step == FailedStep::RuleOutRun => f.write_str(
+                "the job may have run in this period: a server that answered may have lost its \
+                 record, and another one failed",
+            )?,
+            _ if self.step == FailedStep::RecordStart => {
+                f.write_str("could not record the start of the job")?;
+            }
             _ if is_far => f.write_str("the lock could not be kept")?,
             true if *needed == 1 => f.write_str("could not determine whether the lock is free")?,
             true => write!(
@@ -134,7 +192,7 @@ impl fmt::Display for NoQuorum {
         for (error, between) in failed.iter().zip(iter::once(": ").chain(iter::repeat("; "))) {
             write!(f, "{between}{}", error.with_causes())?;
         }
-        Ok(())
+        self.aftermath().map_or(Ok(()), |aftermath| write!(f, "; {aftermath}"))
     }
 }
 

@@ -31,10 +31,21 @@ pub enum ConfigError {
         /// What is wrong with the address.
         reason: String,
     },
-    /// The engine's thread could not be started.
+    /// The operating system refused what the client needs: a thread, or random numbers.
     #[error("the client's engine cannot start: {reason}")]
     Engine {
         /// The operating system's message.
         reason: String,
     },
+}
+
+impl ConfigError {
+    /// The error if no token can be drawn.
+    pub(crate) fn no_randomness(error: &dyn std::fmt::Display) -> Self {
+        let reason = format!(
+            "the system gives no random numbers for a token: {error}; permit getrandom(2), or \
+             provide /dev/urandom"
+        );
+        Self::Engine { reason }
+    }
 }

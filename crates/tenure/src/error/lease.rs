@@ -16,12 +16,18 @@ pub struct Loss {
     pub reason: LossReason,
     /// The errors of the last renewal, if the lease expired because renewals failed.
     pub failure: Option<Box<RenewalFailure>>,
+    /// Whether the key still had the short TTL of a hand-over.
+    was_provisional: bool,
 }
 
 impl Loss {
     pub(crate) fn new(key: &LockKey, reason: LossReason, failure: Option<RenewalFailure>) -> Self {
         let failure = failure.filter(|_| reason == LossReason::Expired).map(Box::new);
-        Self { key: key.clone(), reason, failure }
+        Self { key: key.clone(), reason, failure, was_provisional: false }
+    }
+
+    pub(crate) fn provisional(self, was_provisional: bool) -> Self {
+        Self { was_provisional, ..self }
     }
 
     /// What to try.
@@ -29,6 +35,10 @@ impl Loss {
         match self.reason {
             _ if self.failure.as_ref().is_some_and(|failure| failure.is_refusal()) => {
                 "renewals must be permitted for as long as a lock is held"
+            }
+            LossReason::Expired | LossReason::Paused { .. } if self.was_provisional => {
+                "it was just handed over, and its key had a short TTL until the first renewal; \
+                 with min_validity, a lease begins with its full TTL"
             }
             LossReason::Expired if self.failure.is_some() => "a longer TTL survives longer outages",
             LossReason::Expired => "a longer TTL leaves more time to renew it",

@@ -15,6 +15,7 @@ mod nodes;
 mod renewal;
 mod run;
 
+pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
 pub use config::ConfigError;
 pub use inspect::InspectError;

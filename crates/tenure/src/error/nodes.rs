@@ -14,7 +14,8 @@ use super::NodeError;
 pub struct NodeErrors {
     /// The lock's key; set when the errors leave the engine.
     key: Option<LockKey>,
-    first: NodeError,
+    /// Boxed, since many results have room for these errors.
+    first: Box<NodeError>,
     others: Vec<NodeError>,
 }
 
@@ -22,7 +23,7 @@ impl NodeErrors {
     /// Collects these errors; `None` if there are none.
     pub(crate) fn of(errors: impl IntoIterator<Item = NodeError>) -> Option<Self> {
         let mut errors = errors.into_iter();
-        Some(Self { key: None, first: errors.next()?, others: errors.collect() })
+        Some(Self { key: None, first: Box::new(errors.next()?), others: errors.collect() })
     }
 
     /// Adds the lock's key.
@@ -50,13 +51,13 @@ impl NodeErrors {
 
     /// All failures, in the order in which they were reported.
     pub fn iter(&self) -> impl Iterator<Item = &NodeError> {
-        std::iter::once(&self.first).chain(&self.others)
+        std::iter::once(self.first()).chain(&self.others)
     }
 }
 
 impl From<NodeError> for NodeErrors {
     fn from(first: NodeError) -> Self {
-        Self { key: None, first, others: Vec::new() }
+        Self { key: None, first: Box::new(first), others: Vec::new() }
     }
 }
 

@@ -1,9 +1,12 @@
 //! What servers report about a lock, and whether they would grant it.
 
-use tenure_core::{Inspection, MarkerMode, Op, Reply, Token, wire};
+use tenure_core::{Inspection, MarkerMode, Op, Reply, Token};
 
 use super::{Lock, stopped};
-use crate::{error::InspectError, random, report::NodeReport};
+use crate::{
+    error::{InspectError, NodeError},
+    report::NodeReport,
+};
 
 /// Reports.
 impl Lock {
@@ -80,8 +83,15 @@ impl Lock {
     /// Dropping the future does not undo the request: the servers are still tried.
     pub async fn try_nodes(&self) -> Result<Vec<NodeReport>, InspectError> {
         let key = self.inspected_key()?;
-        let random = random::token().map_err(|_| stopped(&key))?;
-        self.report(Some(wire::token(random, &self.default_label))).await
+        loop {
+            let reports = self.report(Some(self.new_token(&key)?)).await?;
+            // A proxy may close the connection at its first command. The next one begins in another
+            // way, and the trial needs a new token, since its undo has cancelled this one.
+            let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
+            if !troubles.any(NodeError::is_of_first_contact) {
+                return Ok(reports);
+            }
+        }
     }
 
     async fn report(&self, trial: Option<Token>) -> Result<Vec<NodeReport>, InspectError> {

@@ -229,8 +229,7 @@ impl Lock {
     /// Dropping the future does not undo the request.
     pub async fn force_release(&self) -> Result<Option<Holder>, InspectError> {
         let key = self.inspected_key()?;
-        let random = random::token().map_err(|_| stopped(&key))?;
-        let token = wire::token(random, &self.default_label);
+        let token = self.new_token(&key)?;
         let op = Op::ForceRelease { key: key.clone(), token, any: self.options.overwrite_data };
         match self.ask_node(&key, op).await? {
             Reply::Released { release: Release::Released(holder), .. } => Ok(Some(holder)),
@@ -259,6 +258,15 @@ impl Lock {
         Ok(request.map_err(|(key, error)| InspectError::Config { key, error })?.key)
     }
 
+    /// A token for a request that leaves no lease.
+    fn new_token(&self, key: &LockKey) -> Result<Token, InspectError> {
+        let random = random::token().map_err(|error| InspectError::Config {
+            key: Some(key.clone()),
+            error: ConfigError::no_randomness(&error),
+        })?;
+        Ok(wire::token(random, &self.default_label))
+    }
+
     async fn acquire_waiting(&self, wait: Wait) -> Result<LockGuard, AcquireError> {
         match self.acquire_as(How::Try, wait).await? {
             Ok(guard) => Ok(guard),
@@ -284,8 +292,12 @@ impl Lock {
             .map_err(|error| error.of_lock(&key))?
         {
             Acquired::Yes(holding) => Ok(Ok(LockGuard::new(holding, engine.clone()))),
-            Acquired::Held { held, waited } => Ok(Err(Missed { key, waited, held: Some(held) })),
-            Acquired::Free => Ok(Err(Missed { key, waited: Duration::ZERO, held: None })),
+            Acquired::Held { held, waited, is_own } => {
+                Ok(Err(Missed { key, waited, held: Some(held), is_own }))
+            }
+            Acquired::Free => {
+                Ok(Err(Missed { key, waited: Duration::ZERO, held: None, is_own: false }))
+            }
             Acquired::NotALock(found) => Err(AcquireError::NotALock { key, found }),
         }
     }
@@ -324,14 +336,15 @@ struct Missed {
     key: LockKey,
     waited: Duration,
     held: Option<Held>,
+    is_own: bool,
 }
 
 impl Missed {
     fn into_error(self) -> AcquireError {
-        let Self { key, waited, held } = self;
+        let Self { key, waited, held, is_own } = self;
         match held {
             Some(Held { holder, ttl_left, .. }) => {
-                AcquireError::TimedOut { key, waited, holder, ttl_left }
+                AcquireError::TimedOut { key, waited, holder, ttl_left, is_own }
             }
             None => AcquireError::EngineStopped { key },
         }

@@ -1,6 +1,9 @@
 //! Jobs that run once per period, on one of many hosts.
 
-use std::time::Duration;
+use std::{
+    ops::ControlFlow::{self, Break, Continue},
+    time::Duration,
+};
 
 use tenure_core::{
     FencingToken, Holder, HolderLabel, JobRecord, JobState, JobTurn, LockKey, LossReason, Op,
@@ -13,8 +16,11 @@ use super::{
 };
 use crate::{
     clock,
-    engine::{How, ONE_ATTEMPT},
-    error::{AcquireError, InspectError, Loss, NoQuorum, ReleaseError},
+    engine::{Command, How, ONE_ATTEMPT, RecordRead},
+    error::{
+        AcquireError, ConfigError, FailedStep, InspectError, Loss, NoQuorum, NodeError, NodeErrors,
+        ReleaseError,
+    },
     guard::LockGuard,
 };
 
@@ -36,18 +42,22 @@ pub struct PastRun {
     /// How long until the job is due again, if the server's clock was set back by more than a
     /// period since this run. `None` if it was not, and for [`Lock::last_run`].
     pub due_again_in: Option<Duration>,
+    /// How much of its period was left for the call that found this run. `None` for a named period,
+    /// and for [`Lock::last_run`].
+    pub period_ends_in: Option<Duration>,
 }
 
 impl PastRun {
     fn new(record: JobRecord, wall_us: u64) -> Self {
         let JobRecord { number, attempt, state, holder, .. } = record;
         let began_ago = wire::age(number, wall_us);
-        Self { number, attempt, state, holder, began_ago, due_again_in: None }
+        Self { number, attempt, state, holder, began_ago, due_again_in: None, period_ends_in: None }
     }
 
     fn in_period(period: &Period, record: JobRecord, wall_us: u64) -> Self {
         let due_again_in = period.due_again_in(record.period, wall_us);
-        Self { due_again_in, ..Self::new(record, wall_us) }
+        let period_ends_in = period.left_at(wall_us);
+        Self { due_again_in, period_ends_in, ..Self::new(record, wall_us) }
     }
 }
 
@@ -146,12 +156,10 @@ impl PeriodRun {
     ///
     /// See [`PeriodRun::succeed`].
     pub async fn withdraw(mut self) -> Result<(), ReleaseError> {
-        self.record.attempt -= 1;
-        let state = JobState::Failed { took: Duration::ZERO, code: None };
-        let recorded = self.record(state).await;
-        let (key, token) = (self.guard.key().clone(), self.guard.detach());
-        // By its token, since a minimum hold is for jobs that have begun.
-        self.lock.release(&token).await?;
+        self.record = withdrawn(self.record);
+        let recorded = self.record(self.record.state).await;
+        let key = self.guard.key().clone();
+        self.lock.give_back(self.guard).await?;
         Self::judge(&key, recorded)
     }
 
@@ -176,7 +184,8 @@ impl PeriodRun {
         self.record.state = state;
         let Self { guard, lock, period, name, record, wall_us, began } = self;
         let wall_us = *wall_us + period::micros(clock::now().since(*began));
-        lock.write_record(guard, period, name, record, wall_us).await
+        let keep = period.keep_at(record.period, wall_us);
+        lock.insist_on_record(guard, name, record, keep).await
     }
 
     fn judge(key: &LockKey, recorded: Result<Recorded, InspectError>) -> Result<(), ReleaseError> {
@@ -197,7 +206,9 @@ impl Lock {
     /// run the job, and no other client runs it until the next period.
     ///
     /// This method never waits. The fencing number of the run is that of the lock. The servers
-    /// remember the period. If a single server loses its data, the job may run again.
+    /// remember the period. If a single server loses its data, the job may run again. Of several
+    /// servers, one that has lost data in this period cannot show that the job has not run; if too
+    /// few others answer, the call fails.
     ///
     /// # Errors
     ///
@@ -226,44 +237,139 @@ impl Lock {
     /// # }
     /// ```
     pub async fn once(&self, period: &Period) -> Result<Once, AcquireError> {
-        let key = self.key().ok().cloned();
         let name = period.record_name();
-        let name = name.map_err(|error| AcquireError::Config { key, error })?;
-        let past = |record, wall_us| PastRun::in_period(period, record, wall_us);
-        let (last, wall_us) = self.read_record(&name).await.map_err(not_acquired)?;
-        match JobTurn::of(last, period.number_at(wall_us), period.retries) {
-            JobTurn::Done(record) => return Ok(Once::Done(past(record, wall_us))),
-            JobTurn::Failed(record) if record.state != JobState::Started => {
-                return Ok(Once::Failed(past(record, wall_us)));
-            }
+        let name =
+            name.map_err(|error| AcquireError::Config { key: self.key().ok().cloned(), error })?;
+        let first = self.read_record(&name, None).await;
+        let first = first.map_err(|error| self.not_begun(FailedStep::Read, error))?;
+        let settled = match turn(period, &first) {
             // For a run without a result, only the lock shows whether its client is alive.
-            JobTurn::Failed(_) | JobTurn::Due { .. } => {}
+            Break(Once::Failed(run)) if run.state == JobState::Started => None,
+            turn => turn.break_value(),
+        };
+        if let Some(settled) = settled {
+            if first.is_missing_somewhere {
+                // The answer stands without this, and a later call tries again.
+                _ = Box::pin(self.restore_record(period, &name, first.wall_us)).await;
+            }
+            return Ok(settled);
         }
         let guard = match self.acquire_as(How::Try, ONE_ATTEMPT).await? {
             Ok(guard) => guard,
             Err(missed) => return Ok(Once::Running(missed.held.map(|held| held.holder))),
         };
-        // Another client may have run the job in the meantime.
-        let (last, wall_us) = self.read_record(&name).await.map_err(not_acquired)?;
-        let (number, attempt) = match JobTurn::of(last, period.number_at(wall_us), period.retries) {
-            JobTurn::Done(record) => return Ok(Once::Done(past(record, wall_us))),
-            JobTurn::Failed(record) => return Ok(Once::Failed(past(record, wall_us))),
-            JobTurn::Due { period, attempt } => (period, attempt),
+        let (record, wall_us) = match self.begin(&guard, period, &name, first.wall_us).await {
+            Ok(Continue(begun)) => begun,
+            Ok(Break(not_due)) => {
+                self.step_back(guard).await;
+                return Ok(not_due);
+            }
+            Err(error) => {
+                self.step_back(guard).await;
+                return Err(error);
+            }
         };
+        Ok(Once::Due(PeriodRun {
+            guard,
+            lock: self.clone(),
+            period: period.clone(),
+            name,
+            record,
+            began: clock::now(),
+            wall_us,
+        }))
+    }
+
+    /// Decides under the lock whether the job is due, and records its start. Returns the record and
+    /// the servers' time, or why the job does not begin.
+    async fn begin(
+        &self,
+        guard: &LockGuard,
+        period: &Period,
+        name: &RecordName,
+        earlier_us: u64,
+    ) -> Result<ControlFlow<Once, (JobRecord, u64)>, AcquireError> {
+        // Another client may have run the job since the first read.
+        let read = self.read_record(name, Some(period.open_for(earlier_us))).await;
+        let read = read.map_err(|error| self.not_begun(FailedStep::Read, error))?;
+        let (number, attempt) = match turn(period, &read) {
+            Continue(due) => due,
+            Break(settled) => {
+                _ = self.write_again(guard, period, name, &read).await;
+                return Ok(Break(settled));
+            }
+        };
+        if let Some(errors) = read.doubt {
+            return Err(self.no_quorum(FailedStep::RuleOutRun, &errors));
+        }
         let holder = match wire::holder(guard.token().as_bytes()) {
             Holder::Tenure(label) => label,
             _ => HolderLabel::default(),
         };
         let record = JobRecord::started(guard.fencing_token(), number, attempt, holder);
-        let began = clock::now();
-        let written = self.write_record(&guard, period, &name, &record, wall_us).await;
-        match written.map_err(not_acquired)? {
-            Recorded::Written => {}
-            Recorded::Gone => return Ok(Once::Running(None)),
-            Recorded::Other(holder) => return Ok(Once::Running(Some(holder))),
+        let keep = period.keep_at(number, read.wall_us);
+        let not_begun = match self.insist_on_record(guard, name, &record, keep).await {
+            Ok(Recorded::Written) => return Ok(Continue((record, read.wall_us))),
+            Ok(Recorded::Gone) => Ok(Break(Once::Running(None))),
+            Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),
+            Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
+        };
+        // Some servers may have recorded the start, which must not use up the job's attempt.
+        _ = self.write_record(guard, name, &withdrawn(record), keep).await;
+        not_begun
+    }
+
+    /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
+    async fn restore_record(
+        &self,
+        period: &Period,
+        name: &RecordName,
+        earlier_us: u64,
+    ) -> Option<()> {
+        let guard = self.acquire_as(How::Try, ONE_ATTEMPT).await.ok()?.ok()?;
+        if let Ok(read) = self.read_record(name, Some(period.open_for(earlier_us))).await {
+            // The server that lacks it may not be among those that answered this time.
+            let read = RecordRead { is_missing_somewhere: true, ..read };
+            _ = self.write_again(&guard, period, name, &read).await;
         }
-        let (lock, period) = (self.clone(), period.clone());
-        Ok(Once::Due(PeriodRun { guard, lock, period, name, record, began, wall_us }))
+        self.give_back(guard).await.ok()
+    }
+
+    /// Writes a record that some servers lack to all of them, so that it survives their next loss.
+    async fn write_again(
+        &self,
+        guard: &LockGuard,
+        period: &Period,
+        name: &RecordName,
+        read: &RecordRead,
+    ) -> Result<(), InspectError> {
+        let Some(record) = &read.record else { return Ok(()) };
+        if !read.is_missing_somewhere || read.doubt.is_some() {
+            return Ok(());
+        }
+        let last_name = RecordName::last();
+        let last = self.read_record(&last_name, None).await?.record;
+        let keep = period.keep_again(record, read.wall_us);
+        self.write_record(guard, name, record, keep).await?;
+        // Each write also replaces the record of the last run, which may be of another period.
+        if let Some(last) = last.filter(|last| last.is_newer_than(record)) {
+            self.write_record(guard, &last_name, &last, keep).await?;
+        }
+        Ok(())
+    }
+
+    /// Releases the lock of a job that does not begin. Unless a minimum hold would keep it, the
+    /// engine does that in the background, and repeats it after a failure.
+    async fn step_back(&self, guard: LockGuard) {
+        if self.options.min_hold.is_some() {
+            // After a failure, the key ends with its TTL.
+            _ = self.give_back(guard).await;
+        }
+    }
+
+    /// Releases the lock by its token, since a minimum hold is for jobs that have begun.
+    async fn give_back(&self, guard: LockGuard) -> Result<(), ReleaseError> {
+        self.release(&guard.detach()).await
     }
 
     /// Returns the last run that [`Lock::once`] began, in any period. Runs are remembered for a
@@ -277,18 +383,40 @@ impl Lock {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn last_run(&self) -> Result<Option<PastRun>, InspectError> {
-        let (record, wall_us) = self.read_record(&RecordName::last()).await?;
-        Ok(record.map(|record| PastRun::new(record, wall_us)))
+        let read = self.read_record(&RecordName::last(), None).await?;
+        Ok(read.record.map(|record| PastRun::new(record, read.wall_us)))
     }
 
     async fn read_record(
         &self,
         name: &RecordName,
-    ) -> Result<(Option<JobRecord>, u64), InspectError> {
+        since: Option<Ttl>,
+    ) -> Result<RecordRead, InspectError> {
         let key = self.inspected_key()?;
-        match self.ask_node(&key, Op::ReadRecord { key: key.clone(), name: name.clone() }).await? {
-            Reply::Record { record, wall_us } => Ok((record, wall_us)),
-            _ => Err(super::stopped(&key)),
+        let command =
+            |reply| Command::ReadRecord { key: key.clone(), name: name.clone(), since, reply };
+        let read = self.engine.ask(command).await.ok_or_else(|| super::stopped(&key))?;
+        read.map_err(|errors| InspectError::Unanswered(errors.of_lock(&key)))
+    }
+
+    /// Writes a record, and repeats that through an outage that the lease survives. Without its
+    /// start a job runs nowhere, and without its success it may run again.
+    async fn insist_on_record(
+        &self,
+        guard: &LockGuard,
+        name: &RecordName,
+        record: &JobRecord,
+        keep: Ttl,
+    ) -> Result<Recorded, InspectError> {
+        let end = clock::now() + MAX_OUTAGE;
+        loop {
+            // The engine pauses between its own tries, for up to two seconds in total.
+            let written = self.write_record(guard, name, record, keep).await;
+            let may_change = matches!(&written, Err(InspectError::Unanswered(errors))
+                if errors.iter().any(NodeError::is_retryable));
+            if !may_change || guard.valid_for().is_none() || clock::now() >= end {
+                return written;
+            }
         }
     }
 
@@ -296,12 +424,10 @@ impl Lock {
     async fn write_record(
         &self,
         guard: &LockGuard,
-        period: &Period,
         name: &RecordName,
         record: &JobRecord,
-        wall_us: u64,
+        keep: Ttl,
     ) -> Result<Recorded, InspectError> {
-        let keep = period.keep_at(record.period, wall_us);
         let op = Op::WriteRecord {
             key: guard.key().clone(),
             token: guard.token().clone(),
@@ -315,24 +441,45 @@ impl Lock {
             _ => Err(super::stopped(guard.key())),
         }
     }
-}
 
-/// The error of an acquisition that could not read the record.
-fn not_acquired(error: InspectError) -> AcquireError {
-    match error {
-        InspectError::Config { key, error } => AcquireError::Config { key, error },
-        InspectError::Unanswered(errors) => {
-            let failed: Vec<_> = errors.iter().cloned().collect();
-            let none = AcquireError::NoQuorum(NoQuorum::new(0, failed.len(), failed));
-            match errors.key() {
-                Some(key) => none.of_lock(key),
-                None => none,
-            }
-        }
-        InspectError::NotALock { key, found } => AcquireError::NotALock { key, found },
-        InspectError::EngineStopped { key: Some(key) } => AcquireError::EngineStopped { key },
-        InspectError::EngineStopped { key: None } => {
-            AcquireError::NoQuorum(NoQuorum::new(0, 1, Vec::new()))
+    /// The error of a job whose record could not be read or written.
+    fn not_begun(&self, step: FailedStep, error: InspectError) -> AcquireError {
+        match error {
+            InspectError::Config { key, error } => AcquireError::Config { key, error },
+            InspectError::Unanswered(errors) => self.no_quorum(step, &errors),
+            InspectError::NotALock { key, found } => AcquireError::NotALock { key, found },
+            InspectError::EngineStopped { .. } => match self.key() {
+                Ok(key) => AcquireError::EngineStopped { key: key.clone() },
+                Err(error) => AcquireError::Config { key: None, error: ConfigError::Key(error) },
+            },
         }
     }
+
+    fn no_quorum(&self, step: FailedStep, errors: &NodeErrors) -> AcquireError {
+        let failed = errors.iter().cloned().collect();
+        let mut none = NoQuorum::new(0, self.engine.majority(), failed).of_step(step);
+        none.key = self.key().ok().cloned();
+        AcquireError::NoQuorum(none)
+    }
 }
+
+/// Continues with the period and the attempt that are due according to a read, or breaks with the
+/// run that settles the period.
+fn turn(period: &Period, read: &RecordRead) -> ControlFlow<Once, (u64, u32)> {
+    let past = |record| PastRun::in_period(period, record, read.wall_us);
+    match JobTurn::of(read.record.clone(), period.number_at(read.wall_us), period.retries) {
+        JobTurn::Due { period, attempt } => Continue((period, attempt)),
+        JobTurn::Done(record) => Break(Once::Done(past(record))),
+        JobTurn::Failed(record) => Break(Once::Failed(past(record))),
+    }
+}
+
+/// The record of a run that did not begin after all, and so does not count as an attempt.
+fn withdrawn(mut record: JobRecord) -> JobRecord {
+    record.attempt -= 1;
+    record.state = JobState::Failed { took: Duration::ZERO, code: None };
+    record
+}
+
+/// How long a caller waits for the servers to take a record: a restart, or a failover.
+const MAX_OUTAGE: Duration = Duration::from_secs(10);

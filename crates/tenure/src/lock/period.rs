@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{HolderLabel, RecordName, Ttl};
+use tenure_core::{HolderLabel, JobRecord, JobState, RecordName, Ttl, wire};
 
 #[cfg(doc)]
 use super::Lock;
@@ -15,6 +15,7 @@ use crate::error::ConfigError;
 pub struct Period {
     which: Which,
     pub(super) retries: u32,
+    delay: Duration,
 }
 
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl Period {
     /// least a week.
     #[must_use]
     pub const fn every(length: Duration) -> Self {
-        Self { which: Which::Every(length), retries: 0 }
+        Self { which: Which::Every(length), retries: 0, delay: Duration::ZERO }
     }
 
     /// A period with this name, of 1 to 64 bytes, such as a date or a release number.
@@ -42,7 +43,7 @@ impl Period {
     #[must_use]
     pub fn named(name: impl Into<String>) -> Self {
         let (name, keep) = (name.into(), DEFAULT_KEEP);
-        Self { which: Which::Named { name, keep }, retries: 0 }
+        Self { which: Which::Named { name, keep }, retries: 0, delay: Duration::ZERO }
     }
 
     /// How long a named period is remembered, from 1 s to 366 days. This has no effect on other
@@ -61,6 +62,24 @@ impl Period {
     #[must_use]
     pub const fn retries(mut self, more: u32) -> Self {
         self.retries = more;
+        self
+    }
+
+    /// Makes the call belong to the period of this long ago; zero by default.
+    ///
+    /// A caller that pauses for a random time, so that not all hosts ask at once, passes that time
+    /// here. Otherwise hosts that started together could find themselves in two periods. This has
+    /// no effect on a named period.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// let pause = Duration::from_secs(45);
+    /// let period = tenure::Period::every(Duration::from_secs(60)).delayed_by(pause);
+    /// ```
+    #[must_use]
+    pub const fn delayed_by(mut self, delay: Duration) -> Self {
+        self.delay = delay;
         self
     }
 
@@ -87,12 +106,12 @@ impl Period {
         }
     }
 
-    /// The number of the period at this time; zero for a named period.
+    /// The number of the period that a call at this time belongs to; zero for a named period.
     pub(super) fn number_at(&self, wall_us: u64) -> u64 {
         match self.which {
             Which::Every(length) => {
                 let length = micros(length);
-                (wall_us + length / 2) / length
+                (wall_us.saturating_sub(micros(self.delay)) + length / 2) / length
             }
             Which::Named { .. } => 0,
         }
@@ -102,8 +121,29 @@ impl Period {
     /// the clock was set back by more than a period since the run.
     pub(super) fn due_again_in(&self, number: u64, wall_us: u64) -> Option<Duration> {
         let Which::Every(length) = self.which else { return None };
-        let is_ahead = number > self.number_at(wall_us) + 1;
+        let is_ahead = number > Self::every(length).number_at(wall_us) + 1;
         is_ahead.then(|| Duration::from_micros(end_us(number, length).saturating_sub(wall_us)))
+    }
+
+    /// How much of its period was left when the call began; `None` for a named period.
+    pub(super) fn left_at(&self, wall_us: u64) -> Option<Duration> {
+        let Which::Every(length) = self.which else { return None };
+        let began_us = wall_us.saturating_sub(micros(self.delay));
+        Some(Duration::from_micros(end_us(self.number_at(wall_us), length) - began_us))
+    }
+
+    /// The longest time since a run in this period can have been recorded.
+    pub(super) fn open_for(&self, wall_us: u64) -> Ttl {
+        let span = match self.which {
+            Which::Every(length) => {
+                let began_us =
+                    end_us(self.number_at(wall_us), length).saturating_sub(micros(length));
+                // The clocks of the servers may differ by this much.
+                Duration::from_micros(wall_us.saturating_sub(began_us)) + MIN_PERIOD
+            }
+            Which::Named { keep, .. } => keep,
+        };
+        Ttl::new(span).unwrap_or(Ttl::MIN_TTL)
     }
 
     /// How long to keep the record of period `number`, from now on.
@@ -116,6 +156,20 @@ impl Period {
             Which::Named { keep, .. } => keep,
         };
         Ttl::new(keep.max(MIN_PERIOD)).unwrap_or(Ttl::MIN_TTL)
+    }
+
+    /// The same for an earlier record that is written again. A named period is not remembered for
+    /// longer because of that.
+    pub(super) fn keep_again(&self, record: &JobRecord, wall_us: u64) -> Ttl {
+        let Which::Named { keep, .. } = self.which else {
+            return self.keep_at(record.period, wall_us);
+        };
+        let took = match record.state {
+            JobState::Succeeded { took } | JobState::Failed { took, .. } => took,
+            _ => Duration::ZERO,
+        };
+        let ended_ago = wire::age(record.number, wall_us).unwrap_or_default().saturating_sub(took);
+        Ttl::new(keep.saturating_sub(ended_ago).max(MIN_PERIOD)).unwrap_or(Ttl::MIN_TTL)
     }
 }
 
@@ -156,6 +210,15 @@ mod tests {
         // Clocks of several servers may disagree by less than a period.
         assert_eq!(period.due_again_in(3, 120 * SECOND), None);
         assert_eq!(period.due_again_in(4, 120 * SECOND), Some(Duration::from_secs(150)));
+    }
+
+    #[test]
+    fn a_delayed_call_belongs_to_the_period_in_which_it_began() {
+        let period = Period::every(Duration::from_secs(60)).delayed_by(Duration::from_secs(55));
+        assert_eq!(period.number_at(175 * SECOND), 2);
+        assert_eq!(period.left_at(175 * SECOND), Some(Duration::from_secs(30)));
+        assert_eq!(period.open_for(175 * SECOND).get(), Duration::from_secs(86));
+        assert_eq!(period.due_again_in(4, 175 * SECOND), None, "no clock was set back");
     }
 
     #[test]

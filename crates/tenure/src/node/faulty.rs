@@ -93,6 +93,18 @@ impl Node for FaultyNode {
         self.node.is_store()
     }
 
+    fn is_sharded(&self) -> bool {
+        self.node.is_sharded()
+    }
+
+    fn set_sharded(&self) {
+        self.node.set_sharded();
+    }
+
+    fn eviction_policy(&self) -> Option<String> {
+        self.node.eviction_policy()
+    }
+
     fn notifies_waiters(&self) -> bool {
         self.node.notifies_waiters()
     }

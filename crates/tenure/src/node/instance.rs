@@ -2,6 +2,8 @@
 
 use std::{rc::Rc, sync::Arc};
 
+use tenure_core::Shown;
+
 /// One instance of a server, as identified through the connections to it.
 ///
 /// Each connection belongs to one instance. If an address leads to a new instance, the server has
@@ -18,17 +20,28 @@ pub(crate) struct ServerInstance {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerInfo {
     pub(crate) id: Option<Arc<str>>,
+    /// The policy by which it evicts keys, unless it evicts none.
+    pub(crate) eviction_policy: Option<String>,
 }
 
 impl ServerInfo {
     /// Parses the reply to `INFO server`.
     pub(crate) fn read(info: &str) -> Self {
-        let field = |name: &str| {
-            let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-            value.map(str::trim).filter(|value| !value.is_empty())
-        };
-        Self { id: field("run_id").map(Into::into) }
+        Self { id: field(info, "run_id").map(Into::into), eviction_policy: None }
     }
+
+    /// Adds the reply to `INFO memory`. Without a limit of memory, no policy evicts anything.
+    pub(crate) fn read_memory(&mut self, info: &str) {
+        let policy = field(info, "maxmemory_policy").filter(|policy| *policy != "noeviction");
+        if field(info, "maxmemory") != Some("0") {
+            self.eviction_policy = policy.map(|policy| Shown::new(policy).to_string());
+        }
+    }
+}
+
+fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    value.map(str::trim).filter(|value| !value.is_empty())
 }
 
 impl ServerInstance {

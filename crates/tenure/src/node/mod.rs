@@ -79,6 +79,21 @@ pub(crate) trait Node: fmt::Debug {
     /// that; the waiter then confirms its grant.
     fn update_proof(&self, _key: &LockKey, _waiter: &Rc<QueueWaiter>) {}
 
+    /// Whether the address may lead to several servers, or to one that checks slots. Then a script
+    /// must concern one lock only.
+    fn is_sharded(&self) -> bool {
+        false
+    }
+
+    /// Records that a script for several locks has reached the wrong server for one of them.
+    fn set_sharded(&self) {}
+
+    /// The policy by which the server evicts keys when its memory is full; `None` if it evicts
+    /// none, or does not say so.
+    fn eviction_policy(&self) -> Option<String> {
+        None
+    }
+
     /// Whether waiters are notified of their turn. If not, they poll.
     fn notifies_waiters(&self) -> bool;
 

@@ -98,9 +98,10 @@ impl QueueWaiter {
     }
 
     /// The same for a waiter that holds the lock. A grant removes its entry from the queue, so only
-    /// late commands matter.
-    pub(crate) fn residue_as_holder(&self) -> Residue {
-        if self.ambiguous.get() { self.residue() } else { Residue::default() }
+    /// late commands matter. But if it `has_queued`, its release names the entry, which tells the
+    /// node that the other waiters of this connection belong to a client that runs.
+    pub(crate) fn residue_as_holder(&self, has_queued: bool) -> Residue {
+        if self.ambiguous.get() || has_queued { self.residue() } else { Residue::default() }
     }
 
     /// The TTL of its provisional grants.
@@ -209,7 +210,16 @@ impl Waiters {
             }
             Notification::Free { to } => return self.listeners.notify(to.as_bytes()),
         };
-        let waiter = self.by_token.borrow().get(&*token).and_then(Weak::upgrade);
+        self.notify(&token, event);
+    }
+
+    /// Has the waiter with this token acquire now.
+    pub(super) fn wake(&self, token: &str) {
+        self.notify(token, WaiterEvent::Acquire);
+    }
+
+    fn notify(&self, token: &str, event: WaiterEvent) {
+        let waiter = self.by_token.borrow().get(token).and_then(Weak::upgrade);
         if let Some(waiter) = waiter {
             waiter.notify(event);
         }
@@ -268,9 +278,9 @@ mod tests {
         let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
         _ = waiter.place(&Channel::new(9), &RetryContext::default());
         assert_eq!(waiter.residue().entries.len(), 1);
-        assert!(waiter.residue_as_holder().entries.is_empty());
+        assert!(waiter.residue_as_holder(false).entries.is_empty());
         waiter.set_ambiguous();
-        let residue = waiter.residue_as_holder();
+        let residue = waiter.residue_as_holder(false);
         assert!(residue.ambiguous && residue.entries.len() == 1);
     }
 }

@@ -17,7 +17,7 @@ use crate::{
         parts::Parts,
         request::{AcquireRequest, How, ONE_ATTEMPT},
     },
-    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+    error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind},
     node::{PendingReply, QueueWaiter, RetryContext},
     random,
 };
@@ -52,8 +52,10 @@ impl<'a> Acquisition<'a> {
         let token = match &request.how {
             How::Resume(token) => token.clone(),
             How::Try | How::Steal { .. } => {
-                let stopped = |_| AcquireError::EngineStopped { key: request.key.clone() };
-                let random = random::token().map_err(stopped)?;
+                let random = random::token().map_err(|error| AcquireError::Config {
+                    key: Some(request.key.clone()),
+                    error: ConfigError::no_randomness(&error),
+                })?;
                 wire::token(random, &request.label)
             }
         };
@@ -75,7 +77,7 @@ impl<'a> Acquisition<'a> {
             && self.may_rely_on(proof, number)
         {
             (self.sent, self.is_provisional) = (proof.sent(), true);
-            let hold = NodeHold::granted(self.waiter.residue_as_holder(), clock::now());
+            let hold = NodeHold::granted(self.waiter.residue_as_holder(true), clock::now());
             self.holds = vec![hold];
             return AttemptResult::Acquired(number);
         }
@@ -102,7 +104,9 @@ impl<'a> Acquisition<'a> {
         self.seen = self.seen.max(round.attempt.seen());
         match &result {
             AttemptResult::Acquired(_) => self.holds = round.placement(),
-            AttemptResult::Held(_) => waiting.handle_round(clock::now().since(self.sent)),
+            AttemptResult::Held(_) | AttemptResult::Indeterminate(_, Some(_)) => {
+                waiting.handle_round(clock::now().since(self.sent));
+            }
             _ => {}
         }
         result
@@ -118,6 +122,9 @@ impl<'a> Acquisition<'a> {
         // The token of a resumed lease holds the lock already, so its requests are never undone.
         self.open = !is_resumed;
         let answer = self.call(waiting, limit.span).await;
+        if !matches!(answer, Ok(Reply::More)) {
+            drop(waiting.take_suspect());
+        }
         let (now, nodes) = (clock::now(), &self.parts.nodes);
         let latest = settings.ttl.latest_grant(self.sent, min_validity.unwrap_or_default());
         let late = || nodes.error(NodeId(0), NodeErrorKind::TimedOut).maybe_applied();
@@ -127,6 +134,9 @@ impl<'a> Acquisition<'a> {
         };
         // `Queued` and `Free` are not votes.
         let result = match answer {
+            Ok(Reply::Queued { held, .. }) if held.is_data() => {
+                AttemptResult::NotALock(held.holder)
+            }
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
                 self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
                 return AttemptResult::Queued { held, ticket, position };
@@ -135,13 +145,14 @@ impl<'a> Acquisition<'a> {
             Ok(Reply::Free) => AttemptResult::Free,
             answer => match read_vote(nodes, NodeId(0), key, answer) {
                 (Vote::Granted(number), _) if now < latest => {
-                    let hold = NodeHold::granted(self.waiter.residue_as_holder(), now);
+                    let residue = self.waiter.residue_as_holder(waiting.ticket().is_some());
+                    let hold = NodeHold::granted(residue, now);
                     self.holds = vec![if is_resumed { hold.resumed() } else { hold }];
                     AttemptResult::Acquired(number)
                 }
                 // A grant that arrives too late is undone like an unknown one.
                 (Vote::Granted(_), _) => failed(Some(limits::too_late(late(), *min_validity))),
-                (Vote::Refused { held, .. }, _) if how.refuses(&held.holder) => {
+                (Vote::Refused { held, .. }, _) if how.refuses(&held) => {
                     AttemptResult::NotALock(held.holder)
                 }
                 (Vote::Refused { held, .. }, _) => AttemptResult::Held(held),
@@ -158,14 +169,16 @@ impl<'a> Acquisition<'a> {
         result
     }
 
-    /// Whether the lease may begin with the short TTL of a provisional grant. A lease that is not
-    /// renewed, or not in time, needs its own TTL at once.
+    /// Whether the lease may begin with the short TTL of a provisional grant. A lease needs its own
+    /// TTL at once if it is not renewed, or not in time, or if its key must outlast its holder.
     fn may_rely_on(&self, proof: GrantProof, number: FencingToken) -> bool {
-        let AcquireRequest { settings, min_validity, .. } = self.request;
+        let AcquireRequest { settings, min_validity, min_hold, .. } = self.request;
         proof.covers(clock::now(), number, self.waiter.grant_ttl())
             && !self.waiter.is_ambiguous()
             && settings.renewed
+            && settings.max_hold.is_none_or(|longest| longest > self.waiter.grant_ttl().get())
             && min_validity.is_none()
+            && min_hold.is_none()
             && limits::can_be_renewed(
                 self.waiter.grant_ttl(),
                 self.parts.nodes.first().round_trip(),
@@ -222,14 +235,15 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    fn call(&self, waiting: &mut Waiting, limit: Duration) -> PendingReply {
+    fn call(&self, waiting: &Waiting, limit: Duration) -> PendingReply {
         let op = self.request.op(self.waiter.token().clone(), None);
         let node = self.parts.nodes.first();
         if !matches!(op, Op::Acquire { .. }) || self.request.wait == ONE_ATTEMPT {
             return node.call(op, limit);
         }
-        let (ticket, suspect) = (waiting.ticket(), waiting.take_suspect());
-        node.call_waiting(op, &self.waiter, RetryContext { ticket, suspect }, limit)
+        let context =
+            RetryContext { ticket: waiting.ticket(), suspect: waiting.suspect().cloned() };
+        node.call_waiting(op, &self.waiter, context, limit)
     }
 
     /// Adds the granted lease to the table.

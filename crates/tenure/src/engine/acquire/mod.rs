@@ -9,7 +9,7 @@ mod vote;
 
 use std::rc::Rc;
 
-use tenure_core::Waiting;
+use tenure_core::{Held, Timestamp, Waiting};
 
 use self::{acquisition::Acquisition, attempt_result::AttemptResult};
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
         count::Counted,
         limits::MAX_LIMIT,
         parts::Parts,
-        request::AcquireRequest,
+        request::{AcquireRequest, How, ONE_ATTEMPT},
         wait::ReleaseSubscription,
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
@@ -71,7 +71,11 @@ impl Parts {
         let patience = began + MAX_LIMIT;
         let mut waiting = Waiting::new(began, *wait);
         let mut acquisition = Acquisition::begin(self, request, None)?;
-        let (mut subscription, mut was_slow, mut is_endless) = (None, false, false);
+        let mut subscription = None;
+        let mut was_slow = false;
+        let mut is_endless = false;
+        // An attempt may have set the key, although its answer was lost.
+        let mut may_hold = false;
         let mut granted = None;
         loop {
             if std::mem::take(&mut was_slow) {
@@ -80,7 +84,6 @@ impl Parts {
             let result = acquisition.attempt(&mut waiting, granted.take()).await;
             let now = clock::now();
             let (random, mut parked) = (random::jitter(), None);
-            let busy = |held| Ok(Acquired::Held { held, waited: now.since(began) });
             if !is_endless && let Some(held) = result.endless() {
                 is_endless = true;
                 event::held_without_end(key, class, &held.holder);
@@ -112,7 +115,7 @@ impl Parts {
                     // The token is in no queue, and its keys are undone, so the next attempt needs
                     // a new one.
                     acquisition = Acquisition::begin(self, request, acquisition.seen)?;
-                    let Some(next) = next else { return busy(held) };
+                    let Some(next) = next else { return Ok(self.busy(request, held, began)) };
                     next
                 }
                 AttemptResult::Queued { held, ticket, position } => {
@@ -123,17 +126,17 @@ impl Parts {
                     } else {
                         waiting.handle_held(now, held.ttl_left, random)
                     };
-                    let Some(next) = next else { return busy(held) };
+                    let Some(next) = next else { return Ok(self.busy(request, held, began)) };
                     let is_parked = is_parked && !waiting.loses_races();
                     parked = is_parked.then(|| position == 0 && held.holder.is_foreign());
-                    next
+                    if is_parked { poller.first_poll(key, &held, next) } else { next }
                 }
                 AttemptResult::Indeterminate(none, held) => {
                     none.failed.iter().for_each(|error| event::indeterminate(key, class, error));
                     was_slow = held.is_none() && is_slow(&none);
                     let may_be_connecting = now < patience && is_slow(&none);
                     let next = match held {
-                        Some(held) => waiting.handle_held(now, held.ttl_left, random),
+                        Some(held) => acquisition.next_try(&mut waiting, now, &held, random),
                         None if may_be_connecting || may_agree(&none) || is_busy_store(&none) => {
                             waiting.handle_not_yet(now, random)
                         }
@@ -142,7 +145,12 @@ impl Parts {
                     if !acquisition.waiter.is_queued() {
                         acquisition = Acquisition::begin(self, request, acquisition.seen)?;
                     }
-                    next.filter(|_| self.may_change(&none)).ok_or(AcquireError::NoQuorum(none))?
+                    may_hold |= none.failed.iter().any(NodeError::may_be_applied)
+                        && !matches!(request.how, How::Resume(_));
+                    match next {
+                        Some(next) if self.may_change(&none) => next,
+                        _ => return Err(AcquireError::NoQuorum(none.may_hold(may_hold))),
+                    }
                 }
             };
             if nodes.sole().is_some() {
@@ -153,6 +161,13 @@ impl Parts {
                 subscription.pause(&mut waiting, next).await;
             }
         }
+    }
+
+    /// The result of a wait that began at this time, and ended while the lock was held.
+    fn busy(&self, request: &AcquireRequest, held: Held, began: Timestamp) -> Acquired {
+        // Not for single tries, which are frequent, since this examines every lease.
+        let is_own = request.wait != ONE_ATTEMPT && self.leases.holds(&request.key);
+        Acquired::Held { held, waited: clock::now().since(began), is_own }
     }
 
     /// Opens the connections and measures the distance. An attempt on a far server with a short TTL

@@ -128,8 +128,8 @@ impl<'a> QuorumRound<'a> {
     /// The result if too many nodes refused for a majority.
     fn held(&self, held: Held) -> AttemptResult {
         let found = |node_state: &NodeState| match node_state.vote() {
-            Some(Vote::Refused { held, .. }) => {
-                Some(held.holder.clone()).filter(|found| self.request.how.refuses(found))
+            Some(Vote::Refused { held, .. }) if self.request.how.refuses(held) => {
+                Some(held.holder.clone())
             }
             _ => None,
         };

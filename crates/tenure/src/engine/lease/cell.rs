@@ -5,7 +5,7 @@ use std::{
     pin::pin,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     task::{Poll, ready},
     time::Duration,
@@ -43,6 +43,8 @@ pub(crate) struct LeaseCell {
     paused: AtomicU64,
     /// How often an expiry was reported.
     ran_out: AtomicU64,
+    /// Whether the key still has the short TTL of a hand-over.
+    is_provisional: AtomicBool,
     /// The reason of a final loss. Boxed, since a lease has none while it is held.
     lost: OnceLock<Box<LossReason>>,
     changed: Notify,
@@ -68,6 +70,7 @@ impl LeaseCell {
             excuse: AtomicU64::new(0),
             paused: AtomicU64::new(0),
             ran_out: AtomicU64::new(0),
+            is_provisional: AtomicBool::new(false),
             lost: OnceLock::new(),
             changed: Notify::new(),
             failing: Mutex::new(None),
@@ -88,7 +91,12 @@ impl LeaseCell {
 
     /// The error for a loss of this lease with this reason.
     pub(crate) fn lost_by(&self, reason: LossReason) -> Loss {
-        Loss::new(&self.key, reason, self.renewal_failure())
+        let loss = Loss::new(&self.key, reason, self.renewal_failure());
+        loss.provisional(self.is_provisional.load(Ordering::Acquire))
+    }
+
+    pub(in crate::engine) fn set_provisional(&self, is_provisional: bool) {
+        self.is_provisional.store(is_provisional, Ordering::Release);
     }
 
     pub(crate) fn ensure_held(&self) -> Result<(), Loss> {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use tenure_core::{
-    FencingToken, LeaseState, LossReason, NodeId, RenewRequest, Timestamp, Token, Ttl,
+    FencingToken, LeaseState, LockKey, LossReason, NodeId, RenewRequest, Timestamp, Token, Ttl,
 };
 
 use super::{
@@ -125,6 +125,7 @@ impl Leases {
         let cell = LeaseCell::new(key.clone(), token, number, Arc::clone(&self.status));
         let cell = Arc::new(cell);
         cell.set_deadline(lease.deadline(), lease.excuse());
+        cell.set_provisional(lease.is_provisional());
         let due = lease.poll_timeout();
         // The life of the number depends on the TTL, which a provisional grant does not have.
         let number_kept = if lease.is_provisional() { Duration::ZERO } else { KEEP_NUMBER_EVERY };
@@ -179,6 +180,7 @@ impl Leases {
                     event::held_again(entry.cell.key(), &entry.class);
                     self.watch_later(id, entry);
                 }
+                entry.cell.set_provisional(entry.lease.is_provisional());
                 entry.cell.set_deadline(entry.lease.deadline(), entry.lease.excuse());
             }
         }
@@ -274,6 +276,12 @@ impl Leases {
             entry.lease.final_loss(now)
         });
         over.unwrap_or(Some(LossReason::Released))
+    }
+
+    /// Whether this client holds the lock.
+    pub(in crate::engine) fn holds(&self, key: &LockKey) -> bool {
+        let entries = self.entries.borrow();
+        entries.values().any(|entry| entry.cell.key() == key && entry.lease.lost().is_none())
     }
 
     /// The TTL that renewals of a lease ask for.

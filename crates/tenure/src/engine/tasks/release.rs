@@ -3,8 +3,8 @@
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{
-    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, Reply, Timestamp,
-    Token, wire,
+    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, RenewRequest, Reply,
+    Timestamp, Token, wire,
 };
 
 use super::{
@@ -22,6 +22,7 @@ use crate::{
         voters::{MajorityCount, Nodes},
     },
     error::{NodeError, NodeErrorKind},
+    event,
     node::{LATEST_ARRIVAL, Residue},
     random, task,
 };
@@ -172,6 +173,57 @@ impl Reaper {
         entry.settle();
     }
 
+    /// Ends a lease that its holder detached. If its key still has the short TTL of a provisional
+    /// grant, it gets that of the lease. Closing the client waits for that as for a release.
+    pub(in crate::engine) fn detach_lease(self: &Rc<Self>, entry: LeaseEntry) {
+        if entry.lease.is_provisional() && entry.lease.lost().is_none() {
+            let renewal = RenewRequest {
+                key: entry.cell.key().clone(),
+                token: entry.cell.token().clone(),
+                ttl: entry.lease.ttl(),
+                keeps_number: true,
+            };
+            let class = entry.class.clone();
+            let until = entry.lease.deadline();
+            // It counts as retrying from the start, since the exit must wait for its answer.
+            let counted = (self.begin_job(false), self.retrying.begin());
+            let reaper = Rc::clone(self);
+            let first = self.nodes.first().call(Op::Renew(vec![renewal.clone()]), MAX_LIMIT);
+            task::spawn(async move {
+                let mut answer = first.await;
+                while let Err(error) = answer {
+                    event::renewal_failed(&renewal.key, &class, &error);
+                    if !error.is_retryable() || clock::now() >= until {
+                        break;
+                    }
+                    reaper.timers.sleep_until(clock::now() + MIN_PAUSE).await;
+                    let again = Op::Renew(vec![renewal.clone()]);
+                    answer = reaper.nodes.first().call(again, MAX_LIMIT).await;
+                }
+                drop(counted);
+            });
+        }
+        entry.settle();
+    }
+
+    /// Serves a queue whose release has stopped after many dead waiters. Without a holder's token,
+    /// a release takes the lock from nobody.
+    pub(in crate::engine) async fn serve_rest(&self, node: NodeId, key: &LockKey, token: &Token) {
+        let pending = PendingRelease {
+            node,
+            key: key.clone(),
+            token: token.clone(),
+            residue: Residue::default(),
+            number: None,
+            cool_down: None,
+            until: clock::now() + MAX_SERVING,
+        };
+        // After an error, the waiters' own polls find the free lock.
+        while let Ok((_, Next::More)) = self.ask_release(&pending).await
+            && clock::now() < pending.until
+        {}
+    }
+
     fn release_on_node(
         self: &Rc<Self>,
         pending: PendingRelease,
@@ -184,6 +236,10 @@ impl Reaper {
         let (reaper, job) = (Rc::clone(self), self.begin_job(is_vacant));
         task::spawn(async move {
             let first = first.await;
+            if !is_one_of_several && matches!(first, Ok((_, Next::More))) {
+                // Before the caller gets its answer, since its process may end then.
+                reaper.serve_rest(pending.node, &pending.key, &pending.token).await;
+            }
             release.borrow_mut().answered(&first);
             if let Ok((_, next)) = first {
                 let was_handed_over = next == Next::Waiter;
@@ -285,6 +341,9 @@ const LATE_RETRY: Duration = Duration::from_secs(1);
 /// When to check whether a lock has a holder again that was left free for other libraries. This is
 /// after the end of their turn.
 const LEFT_FREE_CHECK: Duration = Duration::from_millis(400);
+
+/// Each request removes dead waiters, so only a server that lies needs this limit.
+const MAX_SERVING: Duration = Duration::from_secs(10);
 
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_secs(1);

@@ -3,10 +3,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::HashMap,
-    future::Future,
-    pin::Pin,
     rc::Rc,
-    sync::Arc,
     time::Duration,
 };
 
@@ -16,10 +13,10 @@ use tokio::sync::oneshot;
 use crate::{
     clock::{self, Timers},
     engine::{
+        batch::may_concern_some,
         count::{Counted, OpenCount},
         lease::{LeaseId, Leased, Leases, Purpose},
         limits::{MAX_LIMIT, op_limit},
-        status::OpenRelease,
         voters::{KeyState, MajorityCount, Nodes, QuorumResult},
     },
     error::{ConfigError, ExtendError, NodeError, NodeErrorKind, RevalidateError},
@@ -28,6 +25,9 @@ use crate::{
 
 /// A lease, and the request that renews it.
 type LeaseRenewal = (LeaseId, RenewRequest);
+
+/// The states of a batch's keys on one node, and why "ours" is no vote there, if that is so.
+type BatchAnswer = (Vec<KeyState>, Option<NodeError>);
 
 /// The renewal of several leases on all nodes, with the result for each lease.
 struct Round {
@@ -140,28 +140,46 @@ impl Renewals {
         result
     }
 
-    /// Renews a batch on one node. If the user may not access one of the keys, the batch is split
-    /// in halves, so that the other leases are still renewed.
-    fn renew(
-        self: Rc<Self>,
-        node: NodeId,
-        round: Rc<Round>,
-        mut batch: Vec<LeaseRenewal>,
-    ) -> Pin<Box<dyn Future<Output = ()>>> {
-        Box::pin(async move {
-            let (states, ineligible) = match self.ask_renewals(node, &batch).await {
-                Ok(answer) => answer,
-                Err(error) if error.kind() == NodeErrorKind::NoPermission && batch.len() > 1 => {
-                    let second = batch.split_off(batch.len() / 2);
-                    task::spawn(Rc::clone(&self).renew(node, Rc::clone(&round), batch));
-                    return task::spawn(Rc::clone(&self).renew(node, round, second));
+    /// Renews a batch on one node. No lease fails because of the others in its batch: it is asked
+    /// for alone before a refusal or a loss counts.
+    async fn renew(self: Rc<Self>, node: NodeId, round: Rc<Round>, batch: Vec<LeaseRenewal>) {
+        let renew_alone = |renewal: LeaseRenewal, was_missed: bool| {
+            let (id, _) = renewal;
+            let answer = self.ask_renewals(node, &[renewal]);
+            let this = Rc::clone(&self);
+            let round = Rc::clone(&round);
+            task::spawn(async move {
+                let (state, ineligible) = match answer.await {
+                    Ok((mut states, ineligible)) => (states.pop(), ineligible),
+                    Err(error) => (Some(KeyState::Indeterminate(error)), None),
+                };
+                if was_missed && matches!(state, Some(KeyState::Ours)) {
+                    this.nodes.get(node).set_sharded();
                 }
-                Err(error) => (vec![KeyState::Indeterminate(error); batch.len()], None),
-            };
-            for ((id, _), state) in batch.into_iter().zip(states) {
-                self.renewed(&round, id, node, state, ineligible.as_ref());
+                if let Some(state) = state {
+                    this.renewed(&round, id, node, state, ineligible.as_ref());
+                }
+            });
+        };
+        if self.nodes.get(node).is_sharded() {
+            return batch.into_iter().for_each(|renewal| renew_alone(renewal, false));
+        }
+        let (states, ineligible) = match self.ask_renewals(node, &batch).await {
+            Ok(answer) => answer,
+            Err(error) if batch.len() > 1 && may_concern_some(&error) => {
+                return batch.into_iter().for_each(|renewal| renew_alone(renewal, false));
             }
-        })
+            Err(error) => (vec![KeyState::Indeterminate(error); batch.len()], None),
+        };
+        for (index, (renewal, state)) in batch.into_iter().zip(states).enumerate() {
+            // A proxy sends the script to the server of its first key, which may not have the
+            // others.
+            if index > 0 && matches!(state, KeyState::Gone | KeyState::Other(_)) {
+                renew_alone(renewal, true);
+            } else {
+                self.renewed(&round, renewal.0, node, state, ineligible.as_ref());
+            }
+        }
     }
 
     /// Evaluates the state of one lease's key on one node. "Ours" does not count yet if the node
@@ -229,25 +247,6 @@ impl Renewals {
         }
     }
 
-    /// Ends a lease that its holder detached. If its key still has the short TTL of a provisional
-    /// grant, it gets that of the lease. Until then, this counts as an open release.
-    pub(in crate::engine) fn detach(&self, id: LeaseId, open: OpenRelease) {
-        let Some(entry) = self.leases.remove(id) else { return };
-        if entry.lease.is_provisional() {
-            let (cell, class) = (Arc::clone(&entry.cell), entry.class.clone());
-            let (key, token) = (cell.key().clone(), cell.token().clone());
-            let renewal = RenewRequest { key, token, ttl: entry.lease.ttl(), keeps_number: true };
-            let answer = self.nodes.first().call(Op::Renew(vec![renewal]), MAX_LIMIT);
-            task::spawn(async move {
-                if let Err(error) = answer.await {
-                    event::renewal_failed(cell.key(), &class, &error);
-                }
-                drop(open);
-            });
-        }
-        entry.settle();
-    }
-
     /// Asks the nodes to prove that a lease's key has existed since the grant.
     pub(in crate::engine) async fn proved(
         self: Rc<Self>,
@@ -282,31 +281,34 @@ impl Renewals {
         self.begin_round(vec![(id, renewal)], purpose).await.ok()
     }
 
-    /// Asks one node to raise the TTLs of a batch. Returns the states of the keys there, and why
-    /// "ours" is no vote, if that is so.
-    async fn ask_renewals(
+    /// Asks one node to raise the TTLs of a batch. The request is queued when this returns.
+    fn ask_renewals(
         &self,
         node: NodeId,
         batch: &[LeaseRenewal],
-    ) -> Result<(Vec<KeyState>, Option<NodeError>), NodeError> {
+    ) -> impl Future<Output = Result<BatchAnswer, NodeError>> + use<> {
         let ttls = || batch.iter().map(|(_, renewal)| renewal.ttl);
         let limit = ttls().min().map_or(MAX_LIMIT, |ttl| op_limit(&self.nodes, node, ttl));
         let max_ttl = batch.iter().find_map(|(id, _)| self.leases.max_ttl(*id));
         let longest = max_ttl.or_else(|| ttls().max()).unwrap_or(Ttl::MIN_TTL);
         let renewals = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
-        let answer = self.nodes.call_checked(node, Op::Renew(renewals), longest, limit).await?;
-        let Reply::Renewed(answers) = answer.reply else {
-            return Err(self.nodes.error(node, NodeErrorKind::Protocol));
-        };
-        let state = |answer| match answer {
-            RenewalAnswer::Renewed => KeyState::Ours,
-            RenewalAnswer::Gone => KeyState::Gone,
-            RenewalAnswer::Other(holder) => KeyState::Other(holder),
-            RenewalAnswer::Refused(words) => {
-                KeyState::Indeterminate(self.nodes.get(node).refusal(&words))
-            }
-        };
-        Ok((answers.into_iter().map(state).collect(), answer.ineligible))
+        let answer = self.nodes.call_checked(node, Op::Renew(renewals), longest, limit);
+        let nodes = Rc::clone(&self.nodes);
+        async move {
+            let answer = answer.await?;
+            let Reply::Renewed(answers) = answer.reply else {
+                return Err(nodes.error(node, NodeErrorKind::Protocol));
+            };
+            let state = |answer| match answer {
+                RenewalAnswer::Renewed => KeyState::Ours,
+                RenewalAnswer::Gone => KeyState::Gone,
+                RenewalAnswer::Other(holder) => KeyState::Other(holder),
+                RenewalAnswer::Refused(words) => {
+                    KeyState::Indeterminate(nodes.get(node).refusal(&words))
+                }
+            };
+            Ok((answers.into_iter().map(state).collect(), answer.ineligible))
+        }
     }
 }
 

@@ -7,19 +7,22 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     rc::Rc,
     time::Duration,
 };
 
 use tenure_core::{
-    Channel, FencingToken, LockKey, Op, Poll, PollAnswer, Reply, Timestamp, Waiting,
+    Channel, FencingToken, Held, LockKey, Op, Poll, PollAnswer, Reply, Timestamp, Waiting,
 };
 
 use crate::{
     clock::{self, Timers},
-    engine::{count::OpenCount, due_times::DueTimes, limits::MAX_LIMIT, voters::Nodes},
-    error::NodeErrorKind,
+    engine::{
+        batch::may_concern_some, count::OpenCount, due_times::DueTimes, limits::MAX_LIMIT,
+        voters::Nodes,
+    },
+    error::NodeError,
     node::{Awaited, Node, QueueWaiter, WaiterEvent, Watch, Watched},
     random, task,
 };
@@ -32,6 +35,9 @@ pub(in crate::engine) struct QueuePoller {
     /// This client's acquisitions in progress, parked or not.
     acquiring: Rc<OpenCount>,
     parked: RefCell<HashMap<u64, Parked>>,
+    /// The parked waiters of each lock. The first polls soon after each lease that it has read,
+    /// wherever it is in the queue, so the others can poll rarely.
+    by_lock: RefCell<BTreeSet<(LockKey, u64)>>,
     /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
     /// it.
     due: DueTimes<u64>,
@@ -109,9 +115,7 @@ struct Registration<'a> {
 
 impl Drop for Registration<'_> {
     fn drop(&mut self) {
-        if let Some(parked) = self.poller.parked.borrow_mut().remove(&self.id) {
-            self.poller.due.remove(parked.due, self.id);
-        }
+        self.poller.unregister(self.id);
     }
 }
 
@@ -126,6 +130,7 @@ impl QueuePoller {
             timers: Rc::clone(timers),
             acquiring: Rc::clone(acquiring),
             parked: RefCell::default(),
+            by_lock: RefCell::default(),
             due: DueTimes::new(),
             calls: OpenCount::default(),
             next_id: Cell::default(),
@@ -193,9 +198,49 @@ impl QueuePoller {
     fn register(&self, mut parked: Parked) -> Registration<'_> {
         let id = self.next_id.replace(self.next_id.get() + 1);
         self.due.insert(parked.plan(parked.due), id);
+        self.by_lock.borrow_mut().insert((parked.key.clone(), id));
         self.parked.borrow_mut().insert(id, parked);
         self.due.wake_by(self.next(clock::now()));
         Registration { poller: self, id }
+    }
+
+    /// Stops polling for a waiter. The first one of a lock leaves its next poll to the second.
+    fn unregister(&self, id: u64) {
+        let mut parked = self.parked.borrow_mut();
+        let Some(leaving) = parked.remove(&id) else { return };
+        self.due.remove(leaving.due, id);
+        self.by_lock.borrow_mut().remove(&(leaving.key.clone(), id));
+        let Some(next_id) = self.first_of(&leaving.key).filter(|next_id| *next_id > id) else {
+            return;
+        };
+        let Some(next) = parked.get_mut(&next_id) else { return };
+        let due = leaving.due.max(clock::now() + MAX_AHEAD);
+        // A due time in the past belongs to a poll in progress, whose answer plans the next.
+        if due < next.due {
+            self.due.remove(next.due, next_id);
+            next.due = due;
+            self.due.insert(due, next_id);
+        }
+    }
+
+    /// This client's first parked waiter for a lock.
+    fn first_of(&self, key: &LockKey) -> Option<u64> {
+        let by_lock = self.by_lock.borrow();
+        let (first_key, id) = by_lock.range((key.clone(), 0)..).next()?;
+        (first_key == key).then_some(*id)
+    }
+
+    /// When to poll for a waiter that is about to be parked, if its place suggests `next`.
+    pub(in crate::engine) fn first_poll(
+        &self,
+        key: &LockKey,
+        held: &Held,
+        next: Timestamp,
+    ) -> Timestamp {
+        match self.first_of(key) {
+            Some(_) => next,
+            None => next.min(Waiting::latest_poll(clock::now(), held)),
+        }
     }
 
     /// When to wake up: when the first poll is due. With several acquisitions, also often enough to
@@ -253,7 +298,13 @@ impl QueuePoller {
             PollAnswer::Waits { held, position } => {
                 let node = &**self.nodes.first();
                 let watched = *position > 0 || one.is_watched(held.holder.is_foreign(), node);
-                Waiting::next_poll(one.deadline, now, held, *position, watched, random::jitter())
+                let random = random::jitter();
+                let next = Waiting::next_poll(one.deadline, now, held, *position, watched, random);
+                if self.first_of(&one.key) == Some(id) {
+                    next.map(|next| next.min(Waiting::latest_poll(now, held)))
+                } else {
+                    next
+                }
             }
         };
         match next {
@@ -290,25 +341,34 @@ impl QueuePoller {
         }
     }
 
-    /// Polls for a batch. If the user may not access one of the locks, the batch is split in
-    /// halves, so that the other waiters are still polled for.
+    /// Polls for a batch, which is sorted by lock. Each lock gets its own request if the node needs
+    /// that, or has refused the batch for the sake of some of them.
     async fn poll(&self, batch: Vec<(u64, Poll)>) {
-        let mut batches = vec![batch];
-        while let Some(mut batch) = batches.pop() {
-            let polls = batch.iter().map(|(_, poll)| poll.clone()).collect();
-            let answers = match self.nodes.first().call(Op::Poll(polls), MAX_LIMIT).await {
-                Ok(Reply::Polled(answers)) => answers,
-                Err(error) if error.kind() == NodeErrorKind::NoPermission && batch.len() > 1 => {
-                    let second = batch.split_off(batch.len() / 2);
-                    batches.extend([second, batch]);
-                    continue;
-                }
-                // Each waiter's own attempt finds out what is wrong, and whether to keep waiting.
-                Ok(_) | Err(_) => vec![PollAnswer::Go; batch.len()],
-            };
-            for ((id, _), answer) in batch.iter().zip(&answers) {
-                self.answer(*id, answer);
+        let node = self.nodes.first();
+        let ask = |polls: &[(u64, Poll)]| {
+            node.call(Op::Poll(polls.iter().map(|(_, poll)| poll.clone()).collect()), MAX_LIMIT)
+        };
+        let locks = || batch.chunk_by(|(_, one), (_, other)| one.key == other.key);
+        if !node.is_sharded() {
+            match ask(&batch).await {
+                Err(error) if locks().count() > 1 && may_concern_some(&error) => {}
+                answer => return self.answer_all(&batch, answer),
             }
+        }
+        let calls: Vec<_> = locks().map(ask).collect();
+        for (polls, call) in locks().zip(calls) {
+            self.answer_all(polls, call.await);
+        }
+    }
+
+    fn answer_all(&self, polls: &[(u64, Poll)], answer: Result<Reply, NodeError>) {
+        let answers = match answer {
+            Ok(Reply::Polled(answers)) => answers,
+            // Each waiter's own attempt finds out what is wrong, and whether to keep waiting.
+            Ok(_) | Err(_) => vec![PollAnswer::Go; polls.len()],
+        };
+        for ((id, _), answer) in polls.iter().zip(&answers) {
+            self.answer(*id, answer);
         }
     }
 }

@@ -33,20 +33,43 @@ pub(super) fn is_noscript(words: &str) -> bool {
     first_word(words) == "NOSCRIPT"
 }
 
+/// Whether the server refuses a script whose keys are in several slots.
+pub(super) fn is_cross_slot(words: &str) -> bool {
+    first_word(words) == "CROSSSLOT"
+}
+
 /// Whether the server never runs this command, because it does not know it or does not permit it
 /// for this user.
 pub(super) fn refuses(words: &str, command: &str) -> bool {
-    let words = words.to_ascii_lowercase();
-    let quoted = |quote: char| words.contains(&format!("{quote}{command}{quote}"));
-    (words.starts_with("noperm") || words.starts_with("err unknown"))
-        && (quoted('\'') || quoted('`'))
+    let words = without_arguments(words).to_ascii_lowercase();
+    let is_named = |quote: char| {
+        let quoted = format!("{quote}{command}{quote}");
+        let is_denied = words.starts_with("noperm") && words.contains(&format!("{quoted} command"));
+        is_denied || words.starts_with("err unknown") && words.contains(&quoted)
+    };
+    is_named('\'') || is_named('`')
 }
 
 /// Whether a service refuses a script because it sends messages. Our scripts do not fail if they
 /// must not send any, so only a check of their text causes such an error.
-pub(super) fn refuses_messages(words: &str) -> bool {
-    let words = words.to_ascii_lowercase();
-    ["publish", "pubsub"].iter().any(|command| words.contains(command))
+///
+/// `inputs` are the names that the server may repeat: the user, the key, and the token. No word in
+/// them counts, since a script without messages removes the waiters of other clients.
+pub(super) fn refuses_messages(words: &str, inputs: &[&[u8]]) -> bool {
+    let mut words = without_arguments(words).to_owned();
+    for input in inputs.iter().filter_map(|input| std::str::from_utf8(input).ok()) {
+        if names_messages(input) {
+            words = words.replace(input, " ");
+        }
+    }
+    // The codes of Redis itself, such as OOM, have other reasons.
+    let is_general = matches!(first_word(&words), "ERR" | "NOPERM");
+    is_general && names_messages(&words)
+}
+
+fn names_messages(text: &str) -> bool {
+    let mut words = text.split(|letter: char| !letter.is_ascii_alphabetic());
+    words.any(|word| word.eq_ignore_ascii_case("publish") || word.eq_ignore_ascii_case("pubsub"))
 }
 
 /// Whether a new connection may lead to a server that can serve us, or log in where this one no
@@ -79,7 +102,7 @@ fn kind(words: &str) -> NodeErrorKind {
 /// Errors that begin only with ERR, recognised by their texts in Redis 6 to 8 and Valkey 8 and 9.
 fn kind_of_err(words: &str) -> NodeErrorKind {
     use NodeErrorKind as Kind;
-    let words = words.to_ascii_lowercase();
+    let words = without_arguments(words).to_ascii_lowercase();
     let any = |parts: &[&str]| parts.iter().any(|part| words.contains(part));
     if any(&["unknown command", "unknown redis command", "unknown subcommand"]) {
         Kind::UnknownCommand
@@ -105,10 +128,14 @@ fn first_word(words: &str) -> &str {
     words.split_ascii_whitespace().next().unwrap_or_default()
 }
 
-/// Removes the repeated command, which may contain a whole script, and limits the length.
+/// Removes the repeated arguments, which may contain a whole script.
+fn without_arguments(words: &str) -> &str {
+    words.split(", with args").next().unwrap_or(words)
+}
+
+/// The server's own words, of limited length.
 fn shortened(words: &str) -> String {
-    let words = words.split(", with args").next().unwrap_or(words);
-    Shown::new(words).to_string()
+    Shown::new(without_arguments(words)).to_string()
 }
 
 #[cfg(test)]
@@ -168,6 +195,26 @@ mod tests {
         }
         assert!(!refuses("NOSCRIPT No matching script. Please use EVAL.", "evalsha"));
         assert!(!refuses("NOPERM No permissions to access a key", "evalsha"));
+    }
+
+    #[test]
+    fn words_that_the_server_repeats_decide_nothing() {
+        let inputs: [&[u8]; 3] = [b"publish", b"pubsub:7", b"0123@publish-job"];
+        for words in [
+            "NOPERM User publisher has no permissions to run the 'evalsha' command",
+            "NOPERM User publish has no permissions to run the 'evalsha' command",
+            "NOPERM User u has no permissions to access the '{pubsub:7}:tenure.fence' key",
+            "ERR unknown command 'EVAL', with args beginning with: 'redis.pcall('PUBLISH''",
+            "OOM command not allowed; PUBLISH is not the reason",
+        ] {
+            assert!(!refuses_messages(words, &inputs), "{words}");
+        }
+        let words = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
+        assert!(refuses_messages(words, &inputs) && refuses_messages(words, &[b"P"]));
+        assert!(!refuses("NOPERM User u has no permissions to access the 'eval' key", "eval"));
+        let words = "ERR unknown command 'X', with args beginning with: 'eval' 'invalid password'";
+        assert!(!refuses(words, "eval"));
+        assert_eq!(kind("ERR no, with args: 'max number of clients'"), NodeErrorKind::Refused);
     }
 
     #[test]

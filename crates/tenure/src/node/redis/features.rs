@@ -1,10 +1,13 @@
 //! The optional features of a server, found out by trying them.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 use tokio::sync::Notify;
 
-use crate::{event, report::Level};
+use crate::{
+    event::{self, NodeWarning},
+    report::Level,
+};
 
 /// The state of one feature.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,6 +28,9 @@ pub(super) struct Features {
     tracking: Cell<Feature>,
     /// The server refuses scripts that send messages. A new connection changes nothing.
     refuses_messages: Cell<bool>,
+    /// Scripts must not concern several locks. A new connection changes nothing.
+    is_sharded: Cell<bool>,
+    eviction_policy: RefCell<Option<String>>,
     changed: Notify,
     /// The lowest level that was logged.
     logged: Cell<Option<Level>>,
@@ -52,6 +58,27 @@ impl Features {
     /// Records that the server refuses scripts that send messages. Returns whether that is new.
     pub(super) fn lose_messages(&self) -> bool {
         !self.refuses_messages.replace(true)
+    }
+
+    pub(super) fn is_sharded(&self) -> bool {
+        self.is_sharded.get()
+    }
+
+    pub(super) fn set_sharded(&self) {
+        self.is_sharded.set(true);
+    }
+
+    pub(super) fn eviction_policy(&self) -> Option<String> {
+        self.eviction_policy.borrow().clone()
+    }
+
+    /// Records what a new connection has read, and logs a policy that is new.
+    pub(super) fn set_eviction_policy(&self, node: &str, policy: Option<String>) {
+        let before = self.eviction_policy.replace(policy.clone());
+        if let Some(policy) = policy.filter(|policy| before.as_ref() != Some(policy)) {
+            let words = format!("its maxmemory-policy is {policy}; set it to noeviction");
+            event::node_warning(node, NodeWarning::Evicts, &words);
+        }
     }
 
     pub(super) fn set_notifications(&self, node: &str, feature: Feature) {

@@ -30,8 +30,8 @@ pub(super) enum Opening {
 
 /// The state of the first commands.
 ///
-/// `HELLO` switches to RESP3 and logs in, `SELECT` selects the database, and `INFO server`
-/// identifies the server instance. After a broken connection, `CLIENT KILL ID` ends the old one on
+/// `HELLO` switches to RESP3 and logs in, `SELECT` selects the database, and `INFO` names the server
+/// instance and its eviction policy. After a broken connection, `CLIENT KILL ID` ends the old one on
 /// the server, so none of its commands can run later.
 ///
 /// If a server refuses `HELLO`, the next connection uses RESP2. This connection first waits for the
@@ -68,6 +68,7 @@ enum Step {
     Auth,
     Select,
     Info,
+    Memory,
     Ping,
     /// Ends the connection with this client id.
     Kill(i64),
@@ -156,6 +157,8 @@ impl Greeting {
 
     fn ask_info(&mut self, out: &mut BytesMut) {
         self.send(Step::Info, &[b"INFO", b"server"], out);
+        // Redis 6 accepts only one section.
+        self.send(Step::Memory, &[b"INFO", b"memory"], out);
     }
 
     /// Whether ops may be written now.
@@ -245,6 +248,7 @@ impl Greeting {
             }
             (Step::Auth | Step::Select | Step::Ping, _) => {}
             (Step::Info, reply) => self.info(&reply, old, out),
+            (Step::Memory, reply) => self.info.read_memory(text(&reply).unwrap_or_default()),
             (Step::Kill(client), reply) => {
                 // Whatever the number is, the client is gone now.
                 let is_dead = matches!(reply, Incoming::Reply(Answer::Int(_)));
@@ -256,14 +260,11 @@ impl Greeting {
 
     fn hello(&mut self, fields: &[(String, Answer)]) {
         self.has_resp3 = true;
-        for (name, value) in fields {
-            match (name.as_str(), value) {
-                ("id", Answer::Int(id)) => self.client = Some(*id),
-                ("role", Answer::Bytes(role)) if role != b"master" && !self.accepts_replica => {
-                    self.refusal = Some(NodeError::new(&self.name, NodeErrorKind::ReadOnly));
-                }
-                _ => {}
-            }
+        if let Some(Answer::Int(id)) = field(fields, "id") {
+            self.client = Some(*id);
+        }
+        if is_replica(fields) && !self.accepts_replica {
+            self.refusal = Some(NodeError::new(&self.name, NodeErrorKind::ReadOnly));
         }
     }
 
@@ -313,6 +314,15 @@ pub(super) fn log_in(address: &ServerAddress, out: &mut BytesMut) -> bool {
         [Some(&b"AUTH"[..]), user, Some(password)].into_iter().flatten().collect();
     resp::encode(out, &command);
     true
+}
+
+/// Whether the reply to `HELLO` is that of a replica.
+pub(super) fn is_replica(fields: &[(String, Answer)]) -> bool {
+    matches!(field(fields, "role"), Some(Answer::Bytes(role)) if role != b"master")
+}
+
+fn field<'a>(fields: &'a [(String, Answer)], name: &str) -> Option<&'a Answer> {
+    fields.iter().find(|(other, _)| other == name).map(|(_, value)| value)
 }
 
 /// Whether the server may have refused only `HELLO`, not this client.

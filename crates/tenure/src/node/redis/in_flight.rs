@@ -20,6 +20,8 @@ pub(super) enum Expected {
     },
     /// A read of a lock's last number, which updates the waiter's proof.
     LastNumber { waiter: Weak<QueueWaiter>, sent: Timestamp },
+    /// The question whether the server is still a primary.
+    Role,
     /// A login with new credentials.
     Login,
     /// The subscription to the connection's own channel. The server confirms it by a push message,
@@ -34,12 +36,6 @@ pub(super) enum Expected {
     Tracking(TrackingCommand),
 }
 
-impl Expected {
-    fn is_release(&self) -> bool {
-        matches!(self, Self::Op { request, .. } if matches!(request.op, Op::Release { .. }))
-    }
-}
-
 /// The unanswered requests of a connection.
 #[derive(Default)]
 pub(super) struct InFlight {
@@ -51,8 +47,12 @@ pub(super) struct InFlight {
 
 impl InFlight {
     pub(super) fn push(&mut self, expected: Expected) {
-        if expected.is_release() {
-            self.needed = self.answered + self.queue.len();
+        if let Expected::Op { request, in_full, .. } = &expected
+            && matches!(request.op, Op::Release { .. })
+        {
+            // The server may have evicted the script, which only the answer shows.
+            let itself = usize::from(!*in_full);
+            self.needed = self.answered + self.queue.len() + itself;
         }
         self.queue.push_back(expected);
     }
@@ -100,7 +100,8 @@ impl InFlight {
     /// Whether the server still executes all written releases if the connection is closed now.
     ///
     /// A server that fails to send an answer to a closed connection discards its unread input. So
-    /// everything before the last release must have been answered, other releases too.
+    /// everything before the last release must have been answered, other releases too. So must
+    /// that release itself, unless its whole script was sent.
     pub(super) fn may_be_closed(&self) -> bool {
         self.answered >= self.needed
     }

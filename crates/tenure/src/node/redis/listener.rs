@@ -137,6 +137,7 @@ async fn listen(shared: Rc<Shared>, state: Rc<ListenerState>) {
             }
             ChannelMessage::Own => shared.settle_notifications(&state.pubsub.borrow()),
             ChannelMessage::Notification(wake) => shared.waiters.deliver(wake),
+            ChannelMessage::UnnumberedGrant(token) => shared.waiters.wake(&token),
             ChannelMessage::Noise => {}
         }
     }

@@ -116,6 +116,18 @@ impl Node for RedisNode {
         self.shared.wake();
     }
 
+    fn is_sharded(&self) -> bool {
+        self.shared.features.is_sharded()
+    }
+
+    fn set_sharded(&self) {
+        self.shared.features.set_sharded();
+    }
+
+    fn eviction_policy(&self) -> Option<String> {
+        self.shared.features.eviction_policy()
+    }
+
     fn notifies_waiters(&self) -> bool {
         self.shared.features.notifications() != Feature::Unavailable
     }

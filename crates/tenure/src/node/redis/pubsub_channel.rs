@@ -29,6 +29,8 @@ pub(super) enum ChannelMessage {
     Own,
     /// A notification for a waiter.
     Notification(Notification),
+    /// A grant to this token by a client of wire format 1, which sends no number.
+    UnnumberedGrant(String),
     /// An irrelevant message.
     Noise,
 }
@@ -37,7 +39,7 @@ impl PubSubChannel {
     /// Creates a channel with a random name, so that only this connection subscribes to it.
     pub(super) fn new() -> Self {
         Self {
-            channel: Channel::new(random::jitter()),
+            channel: Channel::of_connection(random::jitter()),
             is_subscribed: false,
             is_verifying: false,
             receives: false,
@@ -118,7 +120,11 @@ impl PubSubChannel {
                 ChannelMessage::Own
             }
             Some("message") => {
-                let wake = text(2).and_then(|text| Notification::read(&self.channel, text));
+                let text = text(2).unwrap_or_default();
+                if let Some(token) = Notification::read_unnumbered_grant(text) {
+                    return ChannelMessage::UnnumberedGrant(token.to_owned());
+                }
+                let wake = Notification::read(&self.channel, text);
                 wake.map_or(ChannelMessage::Noise, ChannelMessage::Notification)
             }
             _ => ChannelMessage::Noise,

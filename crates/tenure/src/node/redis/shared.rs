@@ -157,6 +157,7 @@ impl Shared {
         let mut run = self.instance.borrow_mut();
         let met = ServerInstance::met(info, run.as_ref());
         *run = Some(met);
+        self.features.set_eviction_policy(&self.name, info.eviction_policy.clone());
     }
 
     /// Marks notifications as verified once both parts of the verification have succeeded.

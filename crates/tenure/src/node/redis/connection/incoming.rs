@@ -9,13 +9,13 @@ use tenure_core::{
 
 use super::{
     super::{
-        fault,
+        fault, greeting,
         pubsub_channel::ChannelMessage,
         resp::Incoming,
         subscriptions::{self, Message},
         tracking::{self, Changed, TrackingCommand},
     },
-    Connection, Expected, Feature, NodeError, OldConnections, Request, Tracking,
+    Connection, Expected, Feature, NodeError, NodeErrorKind, OldConnections, Request, Tracking,
     outgoing::{Form, RefusedForm},
 };
 use crate::clock;
@@ -55,7 +55,8 @@ impl Connection {
                 self.reply(request, in_full, incoming)
             }
             Some(Expected::LastNumber { waiter, sent }) => match incoming {
-                Incoming::Error(_) => Ok(()),
+                // Kvrocks answers with nil if the key does not exist.
+                Incoming::Error(_) | Incoming::Reply(Answer::Other) => Ok(()),
                 Incoming::Reply(Answer::Bytes(value)) => {
                     if let Some(waiter) = waiter.upgrade() {
                         waiter.update_proof(sent, &value);
@@ -63,6 +64,12 @@ impl Connection {
                     Ok(())
                 }
                 _ => Err(self.protocol("a reply of another kind than a key's value")),
+            },
+            Some(Expected::Role) => match incoming {
+                Incoming::Map(fields) if greeting::is_replica(&fields) => {
+                    Err(self.shared.error(NodeErrorKind::ReadOnly).with_source("it was demoted"))
+                }
+                _ => Ok(()),
             },
             Some(Expected::Login) => {
                 if let Incoming::Error(words) = incoming {
@@ -118,8 +125,8 @@ impl Connection {
             },
             TrackingCommand::Read(key) => match incoming {
                 Incoming::Error(_) => Ok(()),
-                Incoming::Reply(answer @ Answer::Bytes(_)) => {
-                    // If the key does not exist, the value is empty.
+                Incoming::Reply(answer @ (Answer::Bytes(_) | Answer::Other)) => {
+                    // If the key does not exist, the value is empty, or nil at Kvrocks.
                     let value = tracking::bytes(&answer).filter(|value| !value.is_empty());
                     self.shared.watches.seen(&key, value);
                     Ok(())
@@ -196,6 +203,7 @@ impl Connection {
         match self.pubsub.receive(fields) {
             ChannelMessage::Own => self.shared.settle_notifications(&self.pubsub),
             ChannelMessage::Notification(wake) => self.shared.waiters.deliver(wake),
+            ChannelMessage::UnnumberedGrant(token) => self.shared.waiters.wake(&token),
             ChannelMessage::Subscribed => {
                 if matches!(self.in_flight.next(), Some(Expected::Subscribed)) {
                     self.in_flight.pop();
@@ -254,7 +262,8 @@ impl Connection {
             }
             // A service checked the script before it ran, so nothing was applied.
             Incoming::Error(words)
-                if fault::refuses_messages(&words) && self.shared.features.lose_messages() =>
+                if self.refuses_messages(&request, &words)
+                    && self.shared.features.lose_messages() =>
             {
                 self.mark_unavailable();
                 self.send_again(request);
@@ -270,6 +279,9 @@ impl Connection {
                 Ok(())
             }
             Incoming::Error(words) => {
+                if fault::is_cross_slot(&words) {
+                    self.shared.features.set_sharded();
+                }
                 let error = self.shared.refusal(&words);
                 let over = fault::wants_reconnect(error.kind()).then(|| error.clone());
                 request.answer(Err(error));
@@ -295,6 +307,20 @@ impl Connection {
                 Err(error)
             }
         }
+    }
+
+    /// Whether this error says that the request's script must not send messages.
+    fn refuses_messages(&self, request: &Request, words: &str) -> bool {
+        let (Op::Acquire { key, token, .. }
+        | Op::Release { key, token, .. }
+        | Op::ForceRelease { key, token, .. }) = request.op.unchecked()
+        else {
+            return false;
+        };
+        let login = self.shared.address.credentials();
+        let user = login.as_ref().and_then(|login| login.user.as_ref());
+        let user = user.map_or("", |user| user.expose());
+        fault::refuses_messages(words, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
     }
 
     /// Queues an op again that was not applied because the server has lost its scripts. Drops it if

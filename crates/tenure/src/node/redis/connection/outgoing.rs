@@ -51,6 +51,10 @@ impl Connection {
         let may_go = |request: &Request, is_first| is_greeted || request.may_follow_hello(is_first);
         let mut queue = shared.queue.borrow_mut();
         queue.retain(|request| !request.is_pointless());
+        if is_greeted && queue.iter().any(|request| matches!(request.op.unchecked(), Op::Renew(_)))
+        {
+            self.ask_role();
+        }
         while queue.front().is_some_and(|request| may_go(request, self.in_flight.is_empty()))
             && let Some(mut request) = queue.pop_front()
         {
@@ -67,6 +71,15 @@ impl Connection {
         if is_greeted {
             self.read_last_numbers();
             self.probe();
+        }
+    }
+
+    /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
+    /// `replica-read-only no` it accepts renewals that the new primary never sees.
+    fn ask_role(&mut self) {
+        if self.greeting.has_resp3() {
+            resp::encode(&mut self.out, &[b"HELLO", b"3"]);
+            self.in_flight.push(Expected::Role);
         }
     }
 
