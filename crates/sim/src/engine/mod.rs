@@ -18,6 +18,7 @@
 
 mod agenda;
 mod arrivals;
+mod crossings;
 mod host;
 mod invariants;
 mod network;

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, Entry, LockKey, MarkerCheck, MarkerMode, Op, Place, Poll, RenewRequest, Token, Ttl,
-    script, wire,
+    Channel, Entry, HolderLabel, JobRecord, LockKey, MarkerCheck, MarkerMode, Op, Place, Poll,
+    RecordName, RenewRequest, Token, Ttl, script, wire,
 };
+
+use super::program::PERIOD;
 
 /// The request in a script call.
 pub(super) struct ScriptRequest {
@@ -79,6 +81,15 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         }
         "inspect" => Op::Inspect { key: key(), allow_stale: args[1] == b"1" },
         "clock" => Op::Clock,
+        "read_record" => Op::ReadRecord { key: key(), name: record_name(&key(), &keys[1]) },
+        "write_record" => Op::WriteRecord {
+            key: key(),
+            token: token(&args[0]),
+            name: record_name(&key(), &keys[1]),
+            record: JobRecord::read(&args[1]).expect("a record"),
+            keep: ttl(number(&args[2])),
+            keep_last: ttl(number(&args[3])),
+        },
         "renew" => Op::Renew(renewals(keys, args)),
         "poll" => Op::Poll(
             keys.chunks(2)
@@ -92,6 +103,12 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         ),
         name => unreachable!("no scenario runs the script {name}"),
     }
+}
+
+fn record_name(lock: &LockKey, key: &[u8]) -> RecordName {
+    let period = RecordName::period(&HolderLabel::new(PERIOD).expect("a name"));
+    let is_meant = |name: &RecordName| wire::record_key(lock, name).as_bytes() == key;
+    [period, RecordName::last()].into_iter().find(is_meant).expect("the record of a job")
 }
 
 /// Each group of leases begins with three arguments: its size, its TTL, and that of the fence keys.

@@ -2,7 +2,9 @@
 
 use std::{cell::RefCell, future::poll_fn, rc::Rc, task::Poll, time::Duration};
 
-use tenure::{Client, Lease, Lock, LockGuard, LockOptions, LossReason, Renewal, Wait};
+use tenure::{
+    Client, Lease, Lock, LockGuard, LockOptions, LossReason, Once, Period, Renewal, Token, Wait,
+};
 use tokio::task::JoinSet;
 
 use super::{
@@ -18,6 +20,11 @@ pub(super) struct Claims {
     pub(super) all: Vec<Claim>,
     /// A client knows that one of its keys may remain until its TTL ends.
     pub(super) may_stay: bool,
+    /// The clients that began the job, in order.
+    pub(super) runs: Vec<usize>,
+    pub(super) detached: Vec<Detached>,
+    /// A client that got the lock later than its plan permits, and by how many milliseconds.
+    pub(super) late: Option<(usize, u64)>,
     /// The log of events, if requested.
     pub(super) story: Option<Vec<String>>,
 }
@@ -48,6 +55,19 @@ pub(super) struct Claim {
     pub(super) is_over: bool,
 }
 
+/// A lease that its holder has left to its TTL.
+#[derive(Debug)]
+pub(super) struct Detached {
+    pub(super) client: usize,
+    pub(super) key: usize,
+    pub(super) token: Token,
+    /// Its TTL ends no earlier, since it counts from a moment within the call.
+    pub(super) until: u64,
+}
+
+/// The name of the period of every job.
+pub(super) const PERIOD: &str = "today";
+
 /// The program of one client.
 pub(super) struct ClientProgram {
     pub(super) index: usize,
@@ -65,10 +85,10 @@ impl ClientProgram {
     /// Holds all planned locks, and closes the client.
     pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
         let mut others = JoinSet::new();
-        for _ in 1..plan.tasks {
-            others.spawn_local(Rc::clone(&self).hold_all(plan.holds.clone()));
+        for task in 1..plan.tasks as u64 {
+            others.spawn_local(Rc::clone(&self).hold_all(task, plan.holds.clone()));
         }
-        Rc::clone(&self).hold_all(plan.holds).await;
+        Rc::clone(&self).hold_all(0, plan.holds).await;
         others.join_all().await;
         match self.client.clone().close().await {
             Ok(()) => self.log(|| "has ended".to_owned()),
@@ -76,9 +96,9 @@ impl ClientProgram {
         }
     }
 
-    async fn hold_all(self: Rc<Self>, holds: Vec<PlannedHold>) {
+    async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>) {
         for hold in &holds {
-            self.sleep(hold.pause_ms).await;
+            self.sleep(hold.pause_ms + task * hold.stagger_ms).await;
             self.hold(hold).await;
         }
     }
@@ -92,6 +112,9 @@ impl ClientProgram {
         let lock = self.client.lock(key_name(hold.key)).with_options(options);
         let began = self.now();
         self.log(|| format!("wants {}", key_name(hold.key)));
+        if hold.end == HoldEnd::Job {
+            return self.job(hold, &lock, began).await;
+        }
         let acquired = match hold.cancelled_after_ms {
             Some(limit) => {
                 tokio::select! {
@@ -109,7 +132,30 @@ impl ClientProgram {
         }
     }
 
+    async fn job(&self, hold: &PlannedHold, lock: &Lock, began: u64) {
+        let run = match lock.once(&Period::named(PERIOD)).await {
+            Ok(Once::Due(run)) => run,
+            // To restore a record, the call may have held the lock, and released it by its token.
+            Ok(skipped) => return self.stays(|| format!("skips the job: {skipped:?}")),
+            Err(error) => return self.log(|| format!("did not begin the job: {error}")),
+        };
+        self.log(|| "runs the job".to_owned());
+        self.claims.borrow_mut().runs.push(self.index);
+        let claim = self.claim(hold.key, run.guard().lease(), began);
+        let loss = self.until_lost(run.guard(), hold.hold_ms).await;
+        self.claims.borrow_mut().all[claim].is_over = true;
+        if loss.is_none()
+            && let Err(error) = run.succeed().await
+        {
+            self.log(|| format!("did not record its success: {error}"));
+        }
+    }
+
     async fn held(&self, hold: &PlannedHold, lock: &Lock, guard: LockGuard, began: u64) {
+        let now_ms = self.now() / 1_000_000;
+        if let Some(due_ms) = hold.due_ms.filter(|due_ms| now_ms > *due_ms) {
+            self.claims.borrow_mut().late = Some((self.index, now_ms - due_ms));
+        }
         let claim = self.claim(hold.key, guard.lease(), began);
         if hold.end == HoldEnd::Extend
             && let Err(error) = guard.extend(Duration::from_millis(Scenario::MAX_TTL_MS)).await
@@ -154,7 +200,14 @@ impl ClientProgram {
                     Err(error) => self.stays(|| format!("did not release it: {error}")),
                 }
             }
-            (None, HoldEnd::Release | HoldEnd::Extend | HoldEnd::Revalidate) => {
+            (None, HoldEnd::Detach) => {
+                let until = began + hold.ttl_ms * 990_000;
+                let token = guard.detach();
+                let detached = Detached { client: self.index, key: hold.key, token, until };
+                self.claims.borrow_mut().detached.push(detached);
+                self.stays(|| "has detached it".to_owned());
+            }
+            (None, HoldEnd::Release | HoldEnd::Extend | HoldEnd::Revalidate | HoldEnd::Job) => {
                 self.released(guard).await;
             }
         }

@@ -1,8 +1,8 @@
 //! Encodes the results of ops as the replies of their scripts.
 
 use tenure_core::{
-    Closure, Confirmation, Eligibility, FenceFault, FencingToken, MarkerCause, Next, PollAnswer,
-    Release, RenewalAnswer, Reply, TtlLeft,
+    Closure, Confirmation, Eligibility, FenceFault, FencingToken, JobRecord, MarkerCause, Next,
+    PollAnswer, Recorded, Release, RenewalAnswer, Reply, TtlLeft,
 };
 
 use super::resp::ServerValue;
@@ -87,9 +87,18 @@ fn add(fields: &mut Vec<ServerValue>, reply: &Reply, values: &[KeyValue]) {
             add(fields, reply, values);
             fields.extend(eligible(*eligibility));
         }
-        Reply::Inspected(_) | Reply::Record { .. } | Reply::Recorded(_) => {
-            unreachable!("clients of the simulation only acquire, renew and release")
+        Reply::Record { record, wall_us } => {
+            fields.push(ServerValue::text(wall_us.to_string()));
+            fields.push(ServerValue::Bytes(
+                record.as_ref().map(JobRecord::to_bytes).unwrap_or_default(),
+            ));
         }
+        Reply::Recorded(Recorded::Written) => fields.push(word("written")),
+        Reply::Recorded(Recorded::Gone) => fields.push(word("gone")),
+        Reply::Recorded(Recorded::Other(_)) => {
+            fields.extend([word("held"), ServerValue::Bytes(value.after)]);
+        }
+        Reply::Inspected(_) => unreachable!("no client of the simulation inspects a lock"),
     }
 }
 

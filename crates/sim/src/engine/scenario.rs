@@ -32,6 +32,8 @@ pub(super) struct ClientPlan {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PlannedHold {
     pub(super) pause_ms: u64,
+    /// Each further task of the client pauses this much longer.
+    pub(super) stagger_ms: u64,
     pub(super) key: usize,
     pub(super) ttl_ms: u64,
     pub(super) is_renewed: bool,
@@ -39,6 +41,8 @@ pub(super) struct PlannedHold {
     pub(super) wait_ms: Option<u64>,
     /// When the caller gives up, whatever happens.
     pub(super) cancelled_after_ms: Option<u64>,
+    /// When the caller must have the lock, since the beginning of the run.
+    pub(super) due_ms: Option<u64>,
     pub(super) hold_ms: u64,
     pub(super) end: HoldEnd,
 }
@@ -47,11 +51,13 @@ impl PlannedHold {
     /// Waits as long as necessary, and releases the lock soon.
     pub(super) const BRIEF: Self = Self {
         pause_ms: 1,
+        stagger_ms: 0,
         key: 0,
         ttl_ms: Scenario::MAX_TTL_MS,
         is_renewed: true,
         wait_ms: None,
         cancelled_after_ms: None,
+        due_ms: None,
         hold_ms: 5,
         end: HoldEnd::Release,
     };
@@ -70,6 +76,10 @@ pub(super) enum HoldEnd {
     Extend,
     /// After an expiry, the holder tries to prove that its key has existed throughout.
     Revalidate,
+    /// The guard is detached, and the key is left to its TTL.
+    Detach,
+    /// The lock is that of a job, which must run at most once.
+    Job,
 }
 
 /// A fault, with its time.
@@ -123,9 +133,8 @@ pub(super) enum PlannedFaultKind {
 }
 
 impl Scenario {
-    /// Generates the scenario of a seed.
-    #[must_use]
-    pub fn of(seed: u64) -> Self {
+    /// Draws holds and faults at random, or now and then a stopped process.
+    pub(super) fn random(seed: u64) -> Self {
         let mut draw = Draw::new(seed);
         if draw.chance(6) {
             return stopped_holder(seed, &mut draw);
@@ -207,6 +216,7 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Scenario {
         cancelled_after_ms: None,
         hold_ms: draw.between_ms(1_000, 3_000),
         end: HoldEnd::Revalidate,
+        ..PlannedHold::BRIEF
     };
     let stopped_at = draw.between_ms(60, 600);
     let stopped_for = ttl_ms + draw.between_ms(300, 2_000);
@@ -289,10 +299,11 @@ fn hold(draw: &mut Draw, keys: usize, servers: usize) -> PlannedHold {
         cancelled_after_ms: draw.chance(20).then(|| draw.spread(1_500)),
         hold_ms: draw.spread(3_000),
         end,
+        ..PlannedHold::BRIEF
     }
 }
 
-fn fault(
+pub(super) fn fault(
     draw: &mut Draw,
     clients: usize,
     servers: usize,

@@ -113,7 +113,9 @@ impl SimulatedServer {
         let mut at = self.time(now_ns);
         at.ttl_ms += u64::try_from(self.stepped_back_us / 1_000).expect("steps back are summed");
         let mut left = Vec::new();
-        for (key, row) in self.table.rows() {
+        // The other rows are the records of jobs.
+        let locks = self.table.rows().filter(|(key, _)| LockKey::new(key.as_bytes()).is_ok());
+        for (key, row) in locks {
             let (mut row, is_released) = (row.clone(), row.lock.is_none());
             row.expire(at);
             if let Some(stored) = &row.lock {

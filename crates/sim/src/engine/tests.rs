@@ -1,6 +1,7 @@
 //! Scenarios that have broken an invariant before.
 
 use super::{
+    crossings,
     random::Draw,
     run_engine,
     scenario::{
@@ -82,4 +83,32 @@ fn a_stop_is_noticed_if_only_one_of_several_waiters_is_parked() {
         let run = run_engine(&scenario, true);
         assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
     }
+}
+
+fn none_breaks_a_rule(seeds: u64, scenario: fn(u64, &mut Draw) -> Scenario) {
+    for seed in 0..seeds {
+        let run = run_engine(&scenario(seed, &mut Draw::new(seed)), true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        assert!(run.holds > 0, "{seed}:\n{}", run.story.join("\n"));
+    }
+}
+
+#[test]
+fn a_lease_that_is_detached_after_a_hand_over_keeps_its_ttl() {
+    none_breaks_a_rule(300, crossings::detached_after_hand_over);
+}
+
+#[test]
+fn a_long_queue_of_a_stopped_or_killed_process_delays_the_next_waiter_briefly() {
+    none_breaks_a_rule(100, crossings::long_queue);
+}
+
+#[test]
+fn a_server_that_lost_its_data_does_not_make_a_job_run_again() {
+    none_breaks_a_rule(100, crossings::job_after_a_loss);
+}
+
+#[test]
+fn one_of_the_hosts_that_start_together_runs_the_job() {
+    none_breaks_a_rule(500, crossings::jobs_together);
 }

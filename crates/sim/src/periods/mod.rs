@@ -17,6 +17,8 @@
 //! [`Kind::RanTwice`]: crate::Kind::RanTwice
 
 mod model;
+#[cfg(test)]
+mod quorum;
 mod state;
 
 pub use state::{PeriodsConfig, PeriodsFlaw};

@@ -1,12 +1,15 @@
 //! The invariants, one per file.
 
+mod detached;
 mod exclusion;
+mod job;
 mod left_behind;
 mod loss;
 mod lost_waiter;
 mod numbers;
 mod order;
 mod own_keys;
+mod prompt;
 mod proof;
 
 use std::fmt;
@@ -39,22 +42,30 @@ impl fmt::Display for Breach {
 type Rule = (&'static str, fn(&EngineWorld<'_>) -> Option<String>);
 
 /// Checked after every event.
-const AT_EACH_MOMENT: [Rule; 6] = [
+const AT_EACH_MOMENT: [Rule; 8] = [
     ("exclusion", exclusion::breach),
     ("numbers", numbers::breach),
     ("loss in time", loss::breach),
     ("only own keys", own_keys::breach),
     ("order", order::breach),
     ("proof", proof::breach),
+    ("prompt", prompt::breach),
+    ("at most one run", job::ran_twice),
 ];
 
 pub(super) fn at_each_moment(world: &EngineWorld<'_>) -> Option<Breach> {
     first(&AT_EACH_MOMENT, world)
 }
 
+const AT_THE_END: [Rule; 3] = [
+    ("no lost waiter", lost_waiter::breach),
+    ("a detached lease lasts", detached::breach),
+    ("at least one run", job::ran_nowhere),
+];
+
 /// Checked when all clients should have finished.
 pub(super) fn at_the_end(world: &EngineWorld<'_>) -> Option<Breach> {
-    first(&[("no lost waiter", lost_waiter::breach)], world)
+    first(&AT_THE_END, world)
 }
 
 /// Checked when everything on its way has arrived.
