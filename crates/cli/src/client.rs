@@ -16,17 +16,20 @@ use crate::{
 ///
 /// A [`Failure`] that explains what is wrong with the address, without repeating possible secrets.
 pub(crate) fn connect(server: &ServerArgs) -> Result<Client, Failure> {
+    let client = connect_silently(server)?;
+    client.warnings().iter().for_each(|warning| print_message(warning));
+    Ok(client)
+}
+
+/// Like [`connect`], but leaves the warnings to the caller.
+pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
     let mut parts = server.addresses.split(|c: char| c == ',' || c.is_whitespace());
     if parts.any(|part| part.starts_with("memory://")) {
         let what = "memory:// is private to this process, so a lock there excludes nobody";
         let failure = Failure::new(exit::USAGE, what);
         return Err(failure.hint("use --local to lock on this host, or give a server's address"));
     }
-    let client = builder(server).clone().connect().map_err(|error| of_config(&error))?;
-    for warning in client.warnings() {
-        print_message(warning);
-    }
-    Ok(client)
+    builder(server).clone().connect().map_err(|error| of_config(&error))
 }
 
 /// The addresses for another process. Each contains its own password file, so that no other server

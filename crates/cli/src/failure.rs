@@ -29,6 +29,8 @@ pub(crate) enum Skipped {
     Busy,
     /// The job has failed in this period.
     Failed,
+    /// The job has succeeded in this period.
+    Done,
 }
 
 impl Failure {
@@ -113,6 +115,10 @@ pub(crate) fn indeterminate(what: &str, error: &(dyn Error + 'static)) -> Failur
     let nodes = nodes_errors(error);
     let why = match error.downcast_ref() {
         Some(AcquireError::NoQuorum(none)) if none.needed > 1 => none.to_string(),
+        Some(AcquireError::NoQuorum(none)) => match none.aftermath() {
+            Some(aftermath) => format!("{}; {aftermath}", reasons(error)),
+            None => reasons(error),
+        },
         _ => reasons(error),
     };
     // If so many servers cannot be reached for that reason, the problem is this host.

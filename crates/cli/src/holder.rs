@@ -1,6 +1,6 @@
 //! Describes the holder of a lock, and the last run of a job.
 
-use tenure::{Inspection, JobState, PastRun, TtlLeft};
+use tenure::{Holder, Inspection, JobState, PastRun, TtlLeft};
 
 use crate::duration::seconds;
 
@@ -8,8 +8,7 @@ use crate::duration::seconds;
 pub(crate) fn described(inspection: &Inspection) -> Option<String> {
     let held = inspection.held.as_ref()?;
     let mut text = held.holder.to_string();
-    // A minimum hold: the holder has released the lock, and nobody renews it.
-    if let (true, TtlLeft::Ends(left)) = (text.ends_with("cooling down"), held.ttl_left) {
+    if let (true, TtlLeft::Ends(left)) = (is_cooling_down(&held.holder), held.ttl_left) {
         return Some(format!("{text} (free in {})", seconds(left)));
     }
     if let Some(since) = inspection.held_for() {
@@ -24,12 +23,19 @@ pub(crate) fn described(inspection: &Inspection) -> Option<String> {
     Some(text)
 }
 
-/// Who ran a job, when, and how that ended.
-pub(crate) fn of_run(run: &PastRun) -> String {
+/// Whether the holder has released the lock, which only stays held for its minimum hold.
+pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
+    !holder.is_foreign() && holder.to_string().ends_with("cooling down")
+}
+
+/// Who ran a job, when, and how that ended. `may_run` says whether the run may still hold its lock.
+pub(crate) fn of_run(run: &PastRun, may_run: bool) -> String {
     let ago = run.began_ago.map(|ago| format!(" {} ago", seconds(ago))).unwrap_or_default();
     let (holder, number) = (&run.holder, run.number);
     let end = match run.state {
-        JobState::Started => "it has not ended".to_owned(),
+        JobState::Started if may_run => "it has not ended".to_owned(),
+        JobState::Started => "it recorded no end: its process died, or lost the lock".to_owned(),
+        JobState::Failed { .. } if run.attempt == 0 => "its command could not start".to_owned(),
         JobState::Succeeded { took } => format!("it succeeded after {}", seconds(took)),
         JobState::Failed { took, code: Some(code) } => {
             format!("it failed with code {code} after {}", seconds(took))

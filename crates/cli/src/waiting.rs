@@ -15,7 +15,7 @@ use crate::{
     exit,
     failure::{self, Failure},
     holder::described,
-    level::below_best,
+    level::shortcomings,
     messages::print_message,
     system::Moment,
 };
@@ -73,7 +73,7 @@ pub(crate) fn until_signal<T>(
     // not delay the lock or a signal.
     let timer = ReportTimer::default();
     let mut report = pin!(report_waiting(lock, reporting, &timer));
-    let mut is_reporting = true;
+    let mut is_reporting = !reporting.settings.may_be_skipped_quietly;
     loop {
         match events.poll(acquiring.as_mut()) {
             Some(Ok(acquired)) => return Ok(acquired),
@@ -145,7 +145,7 @@ async fn report_waiting(lock: &Lock, reporting: WaitReporting<'_>, timer: &Repor
         print_message(&format!("waiting for the lock {key}: {trouble}"));
     }
     if settings.verbose {
-        nodes.iter().filter_map(below_best).for_each(|words| print_message(&words));
+        nodes.iter().flat_map(shortcomings).for_each(|words| print_message(&words));
     }
     // A store has no outages, and the checks of hundreds of waiters would keep it busy.
     if nodes.iter().any(|node| node.is_store) {

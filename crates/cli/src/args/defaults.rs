@@ -22,7 +22,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct Defaults(Vec<OptionDefault>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct OptionDefault {
     /// The subcommand, or all that have the option.
     verb: Option<String>,
@@ -129,6 +129,21 @@ impl Defaults {
         let (verb, option) = (verb.map(|verb| verb.get_name().to_owned()), option.to_owned());
         self.0.push(OptionDefault { verb, option, values, source: source.to_owned() });
         Ok(())
+    }
+
+    /// The same without the defaults of these options.
+    ///
+    /// # Errors
+    ///
+    /// A [`Failure`] if one of them cannot have a default.
+    pub(super) fn without(&self, options: &[&str]) -> Result<Self, Failure> {
+        let all = || OPTIONS.into_iter().chain(["password-file"]);
+        if let Some(name) = options.iter().find(|name| !all().any(|option| option == **name)) {
+            let what = format!("--no-default: {}", unknown("default", name, all()));
+            return Err(Failure::new(exit::USAGE, what));
+        }
+        let kept = self.0.iter().filter(|default| !options.contains(&&*default.option));
+        Ok(Self(kept.cloned().collect()))
     }
 
     /// Sets them in the definition of the command line.

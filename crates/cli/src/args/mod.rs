@@ -16,7 +16,7 @@ mod settings;
 use std::ffi::OsString;
 
 use clap::{
-    Command,
+    ArgMatches, Command,
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
@@ -25,7 +25,7 @@ pub(crate) use self::{
     force::ForceArgs,
     options::ServerArgs,
     ping::PingArgs,
-    run::{RESERVE, ReportTarget, RunArgs},
+    run::{JobArgs, RESERVE, ReportTarget, RunArgs},
     script::{
         AcquireArgs, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs, StealArgs, TOKEN,
         WaitArgs,
@@ -77,7 +77,15 @@ pub(crate) fn parse(line: impl IntoIterator<Item = OsString>) -> Result<CommandL
 }
 
 fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Failure> {
-    let matches = match defaults.apply(tenure_for(line)).try_get_matches_from(line) {
+    let parse = |defaults: &Defaults| defaults.apply(tenure_for(line)).try_get_matches_from(line);
+    let mut parsed = parse(defaults);
+    if let Some((_, matches)) = parsed.as_ref().ok().and_then(ArgMatches::subcommand) {
+        let ignored: Vec<_> = options::ignored_defaults(matches).collect();
+        if !ignored.is_empty() {
+            parsed = parse(&defaults.without(&ignored)?);
+        }
+    }
+    let matches = match parsed {
         Ok(matches) => matches,
         Err(error) => {
             let source = defaults.source_of(&error);
@@ -218,7 +226,7 @@ fn with_verbs(verbs: &[Verb]) -> Command {
             "See `tenure <COMMAND> --help` for a command, `tenure --help` for the exit codes.",
         )
         .after_long_help(exit::table())
-        .subcommands(verbs.iter().map(|(_, command)| command()))
+        .subcommands(verbs.iter().map(|(_, command)| options::with_no_default(command())))
 }
 
 #[cfg(test)]

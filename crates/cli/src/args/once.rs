@@ -7,7 +7,7 @@ use tenure::{Period, Wait};
 
 use super::{
     options,
-    run::{self, RunArgs},
+    run::{self, JobArgs, RunArgs},
 };
 use crate::{exit, failure::Failure};
 
@@ -25,7 +25,9 @@ pub(super) fn read(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, F
     };
     let retries = matches.get_one("retry").copied().unwrap_or_default();
     let wanted = RunArgs::waiting(matches, line, Wait::Within(Duration::ZERO))?;
-    Ok(RunArgs { period: Some(period.retries(retries)), ..wanted })
+    let job =
+        JobArgs { period: period.retries(retries), length: matches.get_one("every").copied() };
+    Ok(RunArgs { period: Some(job), ..wanted })
 }
 
 pub(super) fn command() -> Command {
@@ -74,7 +76,9 @@ run CMD leaves the period to the others.
 
 A period is remembered until the end of the next one, so a host that is late does not run CMD
 again. Hosts' clocks do not matter. Periods are centered on the multiples of their length: a job
-that cron starts at 10:00 belongs to 10:00, on hosts that are a little early, too.
+that cron starts at 10:00 belongs to 10:00, on hosts that are a little early, too. A call belongs
+to the period in which it began, whatever --jitter adds. A call that is skipped shortly before the
+end of its period says so, unless it has --quiet: periods of a day end at noon UTC.
 
 A CMD that runs longer than its period is not started a second time: the next period's run is
 skipped until it has ended.

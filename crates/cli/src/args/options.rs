@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use clap::{Arg, ArgAction, ArgMatches, parser::ValueSource, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parser};
 use tenure::{ClientBuilder, Token, Wait};
 
 use crate::{
@@ -45,10 +45,34 @@ pub(super) fn servers() -> [Arg; 3] {
     let file = Arg::new("password-file").long("password-file").value_name("FILE");
     let file = file.help("File with the password (default: TENURE_PASSWORD_FILE)").long_help(
         "File whose first line is the password of the servers whose URLs contain none; it is read \
-         again for each connection (default: TENURE_PASSWORD_FILE). Other users can read a \
-         password in a URL in the list of processes",
+         again for each connection, or once if it is a pipe (default: TENURE_PASSWORD_FILE). Other \
+         users can read a password in a URL in the list of processes",
     );
     [server, file, local]
+}
+
+/// Adds `--no-default` to a command that has a server, and so options with defaults.
+pub(super) fn with_no_default(command: Command) -> Command {
+    if command.get_arguments().all(|arg| arg.get_id() != "server") {
+        return command;
+    }
+    let no_default = Arg::new("no-default")
+        .long("no-default")
+        .value_name("OPTION")
+        .action(ArgAction::Append)
+        .value_delimiter(',')
+        .help("Ignore the configured default of this option")
+        .long_help(
+            "Ignore the default that a configuration file or a variable gives this option, such as \
+             min-hold; separate several by commas",
+        );
+    command.arg(no_default)
+}
+
+/// The options whose defaults `--no-default` turns off, by their long names.
+pub(super) fn ignored_defaults(matches: &ArgMatches) -> impl Iterator<Item = &str> {
+    let names = matches.try_get_many::<String>("no-default").ok().flatten();
+    names.into_iter().flatten().map(|name| name.trim_start_matches('-'))
 }
 
 /// The servers, and how to log in.
@@ -93,6 +117,7 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
     }
     let file = match matches.get_one::<String>("password-file") {
         Some(path) => path.clone(),
+        None if ignored_defaults(matches).any(|option| option == "password-file") => String::new(),
         None => of_environment("TENURE_PASSWORD_FILE")?,
     };
     Ok(ServerArgs::new(addresses, Some(file).filter(|path| !path.is_empty())))
@@ -228,6 +253,12 @@ pub(super) fn is_verbose(matches: &ArgMatches) -> bool {
     let is_quiet = matches.try_contains_id("quiet").is_ok_and(|has_it| has_it)
         && matches.value_source("quiet") == Some(ValueSource::CommandLine);
     matches.get_flag("verbose") && !is_quiet
+}
+
+/// Whether the command has `--quiet`, and it applies.
+pub(super) fn is_quiet(matches: &ArgMatches) -> bool {
+    let is_set = matches.try_get_one("quiet").ok().flatten() == Some(&true);
+    is_set && !is_verbose(matches)
 }
 
 /// A required `--ttl`.

@@ -23,7 +23,7 @@ pub(crate) struct RunArgs {
     /// How to acquire the lock.
     pub(crate) acquire: AcquireSettings,
     /// The periods in each of which the command runs once.
-    pub(crate) period: Option<Period>,
+    pub(crate) period: Option<JobArgs>,
     /// The longest time that the lock may be held.
     pub(crate) max_hold: Option<Duration>,
     /// The lock stays held for at least this long, even if the command ends earlier.
@@ -50,6 +50,14 @@ pub(crate) struct RunArgs {
     pub(crate) program: OsString,
     /// Its arguments.
     pub(crate) args: Vec<OsString>,
+}
+
+/// The periods of `tenure once`.
+#[derive(Debug)]
+pub(crate) struct JobArgs {
+    pub(crate) period: Period,
+    /// Their length, unless the period has a name.
+    pub(crate) length: Option<Duration>,
 }
 
 /// The destination of the report.
@@ -139,12 +147,12 @@ impl RunArgs {
             acquire: AcquireSettings::read(matches, ttl, wait),
             period: None,
             max_hold: matches.get_one("max-hold").copied(),
-            min_hold: matches.get_one("min-hold").copied(),
+            min_hold: matches.get_one("min-hold").copied().filter(|least| *least != Duration::ZERO),
             waits_for_group: matches.get_flag("wait-group"),
             on_lost: matches.get_one("on-lost").cloned(),
             kill_after,
             warnings,
-            quiet: matches.get_flag("quiet") && !options::is_verbose(matches),
+            quiet: options::is_quiet(matches),
             jitter: matches.get_one("jitter").copied().unwrap_or_default(),
             names_server: !matches.get_flag("no-env"),
             report: matches

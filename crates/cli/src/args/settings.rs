@@ -25,6 +25,8 @@ pub(crate) struct AcquireSettings {
     pub(crate) busy: u8,
     /// Whether to report progress on standard error.
     pub(crate) verbose: bool,
+    /// Whether the call must print nothing if it gives up on a lock that is held.
+    pub(crate) may_be_skipped_quietly: bool,
 }
 
 impl AcquireSettings {
@@ -38,6 +40,7 @@ impl AcquireSettings {
             label: matches.get_one("label").cloned(),
             busy: matches.try_get_one("busy").ok().flatten().copied().unwrap_or(exit::BUSY),
             verbose: options::is_verbose(matches),
+            may_be_skipped_quietly: options::is_quiet(matches) && wait != Wait::Forever,
         }
     }
 

@@ -76,16 +76,27 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
 
 /// The four steps of a run: connect, acquire, supervise, release.
 fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
-    let mut events = Events::watch().map_err(failure::cannot_watch)?;
     let key = failure::quoted(wanted.key.as_encoded_bytes());
     if wanted.period.is_some() {
         // It would use up the run of a job that another host can run.
         check_program(&wanted.program)?;
     }
     let (client, lock) = connect(wanted)?;
-    wanted.warnings.iter().for_each(|warning| print_message(warning));
-    pause(wanted.jitter, &mut events)?;
-    let held = acquire(wanted, &key, &lock, &mut events, record)?;
+    // Only now, since a signal must end the tool while it waits for a password from a pipe.
+    let mut events = Events::watch().map_err(failure::cannot_watch)?;
+    let warn = || {
+        let warnings = client.warnings().iter().chain(&wanted.warnings);
+        warnings.for_each(|warning| print_message(warning));
+    };
+    if !wanted.quiet {
+        warn();
+    }
+    let delay = pause(wanted.jitter, &mut events)?;
+    let held = acquire(wanted, &key, &lock, delay, &mut events, record)?;
+    // Only on the host that runs the command, since cron sends mail for any output.
+    if wanted.quiet {
+        warn();
+    }
     let number = held.guard().fencing_token();
     let (reason, failure) = match supervise(wanted, held.guard(), &mut events, record) {
         Ok(Ended { lost: Some(reason), .. }) => {
@@ -129,7 +140,7 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
 
 /// Creates the client and the lock. Sends nothing.
 fn connect(wanted: &RunArgs) -> Result<(Client, Lock), Failure> {
-    let client = client::connect(&wanted.server)?;
+    let client = client::connect_silently(&wanted.server)?;
     // With less, the command would be ended at once.
     let mut options = wanted.acquire.lock_options().min_validity(wanted.kill_after + RESERVE);
     if let Some(longest) = wanted.max_hold {
@@ -142,19 +153,25 @@ fn connect(wanted: &RunArgs) -> Result<(Client, Lock), Failure> {
     Ok((client, lock))
 }
 
-/// Waits for a random part of this time, unless a signal ends the wait.
-fn pause(jitter: Duration, events: &mut Events) -> Result<(), Failure> {
+/// Waits for a random part of this time, unless a signal ends the wait. Returns how long it took.
+fn pause(jitter: Duration, events: &mut Events) -> Result<Duration, Failure> {
+    if jitter.is_zero() {
+        return Ok(Duration::ZERO);
+    }
     // The standard library seeds its hash maps at random.
     let random = u32::try_from(RandomState::new().build_hasher().finish() >> 32).unwrap_or(0);
-    let until = Moment::now() + jitter.mul_f64(f64::from(random) / f64::from(u32::MAX));
-    waiting::ready_by(Some(until), pending::<()>(), events).map(drop)
+    let began = Moment::now();
+    let until = began + jitter.mul_f64(f64::from(random) / f64::from(u32::MAX));
+    waiting::ready_by(Some(until), pending::<()>(), events)?;
+    Ok(Moment::now().since(began))
 }
 
-/// Waits for the lock, and records the result.
+/// Waits for the lock, and records the result. The call began `delay` ago.
 fn acquire(
     wanted: &RunArgs,
     key: &str,
     lock: &Lock,
+    delay: Duration,
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<HeldLock, Failure> {
@@ -163,7 +180,7 @@ fn acquire(
     let reporting = WaitReporting { key, settings };
     let acquired = match &wanted.period {
         None => waiting::acquire(lock, events, reporting).map(HeldLock::Run),
-        Some(period) => under_lock::begin(period, lock, events, reporting)
+        Some(job) => under_lock::begin(job, delay, lock, events, reporting)
             .map(|run| HeldLock::Period(Box::new(run))),
     };
     record.waited(began.elapsed());

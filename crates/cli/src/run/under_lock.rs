@@ -1,11 +1,13 @@
 //! The lock that a command runs under: an ordinary lock, or the lock of a periodic job.
 
+use std::time::Duration;
+
 use tenure::{
-    Client, Lock, LockGuard, NodeError, NodeErrorKind, Once, PastRun, Period, PeriodRun,
-    ReleaseError,
+    Client, Lock, LockGuard, NodeError, NodeErrorKind, Once, PastRun, PeriodRun, ReleaseError,
 };
 
 use crate::{
+    args::JobArgs,
     duration::seconds,
     events::Events,
     failure::{Failure, Skipped},
@@ -59,19 +61,22 @@ impl HeldLock {
     }
 }
 
-/// Begins the job of a period, unless it is done, is running elsewhere, or has failed.
+/// Begins the job of a period, unless it is done, is running elsewhere, or has failed. The call
+/// belongs to the period of `delay` ago.
 ///
 /// # Errors
 ///
 /// A [`Failure`] with the reason. Its code is 0 if the job is already done.
 pub(super) fn begin(
-    period: &Period,
+    job: &JobArgs,
+    delay: Duration,
     lock: &Lock,
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<PeriodRun, Failure> {
     let WaitReporting { key, settings } = reporting;
-    match waiting::until_signal(lock.once(period), lock, events, reporting)? {
+    let period = job.period.clone().delayed_by(delay);
+    match waiting::until_signal(lock.once(&period), lock, events, reporting)? {
         Once::Due(run) => Ok(run),
         Once::Done(PastRun { due_again_in: Some(left), .. })
         | Once::Failed(PastRun { due_again_in: Some(left), .. }) => {
@@ -83,8 +88,19 @@ pub(super) fn begin(
             let hint = "to run it earlier, use another KEY";
             Err(Failure::new(settings.busy, what).hint(hint))
         }
+        Once::Done(run) if may_be_early(job, &run) => {
+            let left = seconds(run.period_ends_in.unwrap_or_default());
+            let what = format!(
+                "the job {key} is skipped, {left} before the end of its period: {}",
+                of_run(&run, false)
+            );
+            let hint = "if this call was meant for the next period, as after a change to summer \
+                        time, name the period: --period \"$(date +%F)\"";
+            Err(Failure { skipped: Some(Skipped::Done), ..Failure::new(0, what) }.hint(hint))
+        }
         Once::Done(run) if settings.verbose => {
-            Err(Failure::new(0, format!("the job {key} is done for this period: {}", of_run(&run))))
+            let run = of_run(&run, false);
+            Err(Failure::new(0, format!("the job {key} is done for this period: {run}")))
         }
         Once::Done(_) => Err(Failure::silent(0)),
         Once::Running(holder) => {
@@ -93,10 +109,20 @@ pub(super) fn begin(
             Err(Failure::skip(settings.busy, what, holder))
         }
         Once::Failed(run) => {
-            let what = format!("the job {key} has failed in this period: {}", of_run(&run));
+            let what = format!("the job {key} has failed in this period: {}", of_run(&run, false));
             let failure = Failure::skip(settings.busy, what, None);
             let failure = Failure { skipped: Some(Skipped::Failed), ..failure };
             Err(failure.hint("--retry N lets it run again"))
         }
     }
+}
+
+/// Whether a skipped call may have been meant for the next period: it came in the last sixteenth of
+/// its period, and the run in the first half. For a day that covers the hour of summer time.
+fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
+    let (Some(length), Some(left), Some(ago)) = (job.length, run.period_ends_in, run.began_ago)
+    else {
+        return false;
+    };
+    left <= length / 16 && ago > length / 2
 }

@@ -12,7 +12,7 @@ use crate::{
     events::Events,
     exit,
     failure::{Failure, cannot_watch, indeterminate, not_a_lock, of_config},
-    holder::described,
+    holder::{described, is_cooling_down},
     messages::{flush, print_message},
     waiting::{self, WaitReporting},
 };
@@ -47,6 +47,10 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
     let (lock, key) = (blocking_lock(args)?.with_options(options), &args.shown);
     confirm(&lock, key, "release", force)?;
     match lock.force_release() {
+        Ok(Some(holder)) if is_cooling_down(&holder) => {
+            print_message(&format!("ended the minimum hold of the lock {key}: {holder}"));
+            Ok(0)
+        }
         Ok(Some(holder)) => {
             print_message(&format!(
                 "released the lock {key}, which was held by {holder}; the holder continues to work \

@@ -2,7 +2,7 @@
 
 use std::{future::pending, time::Duration};
 
-use tenure::{Held, Holder, InspectError, Inspection, NodeError};
+use tenure::{InspectError, Inspection, NodeError};
 
 use super::lock;
 use crate::{
@@ -23,8 +23,10 @@ use crate::{
 /// A [`Failure`] if the lock is held for the whole wait, if its state is unknown, or if the value
 /// at the key cannot be a lock.
 pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
+    let (_client, lock) = lock(&wanted.lock)?;
+    let key = &wanted.lock.shown;
+    // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
-    let ((_client, lock), key) = (lock(&wanted.lock)?, &wanted.lock.shown);
     let began = Moment::now();
     let end = wanted.longest.map(|longest| began + longest);
     let (mut was_held, mut was_silent) = (false, false);
@@ -36,9 +38,8 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
         match answer {
             Some(Ok(inspection)) => {
                 let Some(holder) = described(&inspection) else { return free(&inspection, key) };
-                if let Some(Held { holder: found @ Holder::ForeignType(_), .. }) = &inspection.held
-                {
-                    return Err(not_a_lock(key, found).hint("name another key"));
+                if let Some(held) = inspection.held.as_ref().filter(|held| held.is_data()) {
+                    return Err(not_a_lock(key, &held.holder).hint("name another key"));
                 }
                 if is_over {
                     let what = format!("the lock {key} is held by {holder}");

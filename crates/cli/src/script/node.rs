@@ -3,15 +3,15 @@
 use tenure::{NodeError, NodeReport};
 
 use super::trouble_of;
-use crate::{failure::chain, json::Object, level::below_best};
+use crate::{failure::chain, json::Object, level::shortcomings};
 
-/// One line says whether the server votes, and another what it does not offer.
+/// One line says whether the server votes, and others what it does not offer.
 pub(super) fn lines(report: &NodeReport) -> String {
     let votes = match &report.trouble {
         Some(error) => trouble_of(error),
         None => format!("{} may vote", report.node),
     };
-    [Some(votes), below_best(report)].into_iter().flatten().map(|line| line + "\n").collect()
+    [votes].into_iter().chain(shortcomings(report)).map(|line| line + "\n").collect()
 }
 
 pub(super) fn json(report: &NodeReport) -> Object {
@@ -22,6 +22,7 @@ pub(super) fn json(report: &NodeReport) -> Object {
         .text("reason", reason.as_deref())
         .number("votes_in_ms", report.trouble.as_ref().and_then(votes_in_ms))
         .text("level", report.level.map(|level| level.to_string()).as_deref())
+        .text("eviction_policy", report.eviction_policy.as_deref())
 }
 
 /// The time until a server votes by itself.

@@ -15,7 +15,7 @@ use crate::{
     failure::{Failure, chain, indeterminate, of_config},
     holder::{described, of_run},
     json::Object,
-    level::below_best,
+    level::shortcomings,
     output::show,
 };
 
@@ -40,16 +40,18 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     let (inspection, nodes, last_run) = asked(&lock, wanted.allow_stale);
     let nodes = nodes.map_err(failed)?;
     // A single server always votes.
-    let names_the_servers = nodes.len() > 1 || nodes.iter().any(|node| below_best(node).is_some());
+    let names_the_servers =
+        nodes.len() > 1 || nodes.iter().any(|node| !shortcomings(node).is_empty());
     let nodes = if names_the_servers { nodes } else { Vec::new() };
     let inspection = inspection.map_err(failed);
     let known = inspection.as_ref().ok();
     let text = if wanted.json {
         json(wanted.lock.key.as_encoded_bytes(), known, &last_run, &nodes)
     } else {
+        let may_run = known.is_none_or(|inspection| inspection.held.is_some());
         let last_run = match &last_run {
             None => None,
-            Some(Ok(run)) => run.as_ref().map(of_run),
+            Some(Ok(run)) => run.as_ref().map(|run| of_run(run, may_run)),
             Some(Err(error)) => known.map(|_| format!("unknown: {}", chain(error))),
         };
         let last_run = last_run.map(|run| format!("last run: {run}\n"));

@@ -1,5 +1,6 @@
 //! `tenure once`: a command that runs once per period, on one of many hosts.
 
+mod edges;
 mod faults;
 mod hosts;
 mod minute;

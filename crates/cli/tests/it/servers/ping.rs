@@ -76,3 +76,16 @@ fn ping_uses_a_key_that_the_user_may_use() {
     ping(&url).args([&key]).run().code(75).stdout("").mentions(&[&key, "held by", "somebody"]);
     assert_eq!(server.cmd(&["GET", &key]), Value::Bulk(b"somebody".to_vec()));
 }
+
+#[test]
+fn ping_and_status_name_a_policy_that_evicts_locks() {
+    let evicts = ["--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru"];
+    let server = Server::builder(ServerKind::Redis70).args(evicts).start();
+    let ping = Tenure::to("ping").server(&server).run().code(0).stdout;
+    let status = Tenure::to("status").server(&server).args(["k"]).run().code(1).stdout;
+    for text in [ping, status] {
+        assert!(text.contains("(volatile-lru)") && text.contains("noeviction"), "{text}");
+    }
+    let json = Tenure::to("ping").server(&server).args(["--json"]).run().code(0).stdout;
+    assert!(json.contains("\"eviction_policy\":\"volatile-lru\""), "{json}");
+}

@@ -121,7 +121,12 @@ fn one_pipe_serves_a_quorum_its_reconnects_and_the_command() {
 
 #[test]
 fn a_signal_ends_the_wait_for_a_pipe() {
-    for (verb, args) in [("acquire", &["--ttl", "9", "k"][..]), ("status", &["k"])] {
+    for (verb, args) in [
+        ("acquire", &["--ttl", "9", "k"][..]),
+        ("status", &["k"]),
+        ("run", &["k", "true"]),
+        ("wait", &["k"]),
+    ] {
         let dir = TempDir::new();
         let fifo = dir.path().join("fifo");
         assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
