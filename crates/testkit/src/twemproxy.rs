@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::spawner::{Program, spawn};
 use crate::{Server, ServerEndpoint, TempDir, eventually};
 
-/// The program twemproxy in front of a server, on a Unix socket. Dropping it ends the program.
+/// The program twemproxy in front of servers, on a Unix socket. Dropping it ends the program.
 #[derive(Debug)]
 pub struct Twemproxy {
     address: ServerEndpoint,
@@ -32,17 +32,26 @@ impl Twemproxy {
     /// is not installed.
     #[must_use]
     pub fn before(server: &Server) -> Option<Self> {
+        Self::before_all([server])
+    }
+
+    /// The same for several servers, among which it divides the keys, without a `hash_tag`.
+    #[must_use]
+    pub fn before_all<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Option<Self> {
         let binary = Self::program()?;
-        let ServerEndpoint::Unix(target) = server.address() else {
-            panic!("{} is not a Unix socket", server.address());
-        };
         let dir = TempDir::new();
         let socket = dir.path().join("s");
-        let configuration = format!(
-            "tests:\n  listen: {} 0700\n  redis: true\n  servers:\n    - {}:1 server\n",
-            socket.display(),
-            target.display()
+        // Its default hash sends keys that differ only in their last byte to one server.
+        let mut configuration = format!(
+            "tests:\n  listen: {} 0700\n  redis: true\n  hash: md5\n  servers:\n",
+            socket.display()
         );
+        for (index, server) in servers.into_iter().enumerate() {
+            let ServerEndpoint::Unix(target) = server.address() else {
+                panic!("{} is not a Unix socket", server.address());
+            };
+            configuration += &format!("    - {}:1 server{index}\n", target.display());
+        }
         fs::write(dir.path().join("configuration"), configuration).expect("write a file");
         let process = spawn(program(binary, dir.path())).expect("start nutcracker");
         let address = ServerEndpoint::Unix(socket);

@@ -7,7 +7,8 @@
 //! - [`acquire`], [`renew`], [`release`], [`loss`]: the life of a lease.
 //! - [`wait`]: the wait queue. [`exclusion`]: never two holders, whatever goes wrong.
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
-//! - [`periods`]: jobs that run once per period.
+//! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
+//! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
 //! - [`levels`]: servers and proxies that refuse some commands.
 //! - [`wire`], [`errors`], [`client`]: connections, what is reported, and the program around it.
 //! - `store`: the embedded store's own: other processes, its file and its disk.
@@ -25,6 +26,7 @@
 )]
 
 mod acquire;
+mod administration;
 mod by_hand;
 mod client;
 mod contract;
@@ -34,6 +36,7 @@ mod errors;
 mod exclusion;
 mod fake;
 mod fencing;
+mod jobs;
 mod levels;
 mod loss;
 mod nodes;
@@ -44,6 +47,7 @@ mod release;
 mod renew;
 mod results;
 mod servers;
+mod shards;
 #[cfg(feature = "sqlite")]
 mod store;
 #[cfg(feature = "tls")]

@@ -3,7 +3,7 @@
 use std::{sync::OnceLock, thread, time::Duration};
 
 use tenure::blocking::Client;
-use tenure_testkit::{Builder, Proxy, Server, ServerKind, Value, eventually};
+use tenure_testkit::{Builder, Proxy, Server, ServerKind, Twemproxy, Value, eventually};
 
 use crate::LIMIT;
 
@@ -135,3 +135,18 @@ pub(crate) fn calls(server: &Server, name: &str) -> i64 {
     let line = stats.text().unwrap().lines().find_map(|line| line.strip_prefix(&prefix));
     line.and_then(|line| line.split(',').next()).map_or(0, |calls| calls.parse().unwrap())
 }
+
+/// The shared cluster of one shard.
+pub(crate) fn cluster() -> &'static Server {
+    static CLUSTER: OnceLock<Server> = OnceLock::new();
+    CLUSTER.get_or_init(|| Server::builder(ServerKind::Valkey91).cluster().start())
+}
+
+/// The address of twemproxy, which divides the keys among three shared servers.
+pub(crate) fn sharded() -> String {
+    static PROXY: OnceLock<Twemproxy> = OnceLock::new();
+    let start = || Twemproxy::before_all(several(3)).expect(NO_TWEMPROXY);
+    PROXY.get_or_init(start).url()
+}
+
+pub(crate) const NO_TWEMPROXY: &str = "twemproxy is missing: run `cargo xtask test --install`";

@@ -19,6 +19,7 @@ pub struct Builder {
     kind: ServerKind,
     tcp: bool,
     durable: bool,
+    is_cluster: bool,
     password: Option<String>,
     clock: Option<Clock>,
     certificate: Option<Certificate>,
@@ -31,6 +32,7 @@ impl Builder {
             kind,
             tcp: false,
             durable: false,
+            is_cluster: false,
             password: None,
             clock: None,
             certificate: None,
@@ -42,6 +44,12 @@ impl Builder {
     pub fn tcp(mut self) -> Self {
         self.tcp = true;
         self
+    }
+
+    /// Makes it a cluster of one shard, which serves all slots. It listens on a port.
+    pub fn cluster(mut self) -> Self {
+        self.is_cluster = true;
+        self.tcp()
     }
 
     /// Writes every change to disk before the reply (`appendfsync always`).
@@ -111,7 +119,7 @@ impl Builder {
             process.start().unwrap_or_else(|e| panic!("cannot start {}: {e}", self.kind));
             match wait_until_ready(&mut process, &address, self.password.as_deref()) {
                 Ok(()) => {
-                    return Server {
+                    let server = Server {
                         kind: self.kind,
                         address,
                         tls_port,
@@ -120,6 +128,10 @@ impl Builder {
                         process: Arc::new(Mutex::new(process)),
                         dir,
                     };
+                    if self.is_cluster {
+                        serve_all_slots(&server);
+                    }
+                    return server;
                 }
                 // Another process took the port after we had found it free.
                 Err(_) if process::log(dir.path()).contains("already in use") => {}
@@ -161,6 +173,11 @@ impl Builder {
         set("--appendonly", if self.durable { "yes" } else { "no" }.into());
         if self.durable {
             set("--appendfsync", "always".into());
+        }
+        if self.is_cluster {
+            set("--cluster-enabled", "yes".into());
+            // By default the bus has the server's port plus 10 000, which may not exist.
+            set("--cluster-port", free_port().to_string().into());
         }
         if let Some(password) = &self.password {
             set("--requirepass", password.into());
@@ -231,6 +248,14 @@ fn answering_process(address: &ServerEndpoint, password: Option<&str>) -> io::Re
 fn free_port() -> u16 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("find a free port");
     listener.local_addr().expect("the address of a listener").port()
+}
+
+fn serve_all_slots(server: &Server) {
+    let reply = server.cmd(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]);
+    assert!(reply.is_ok(), "{reply:?}");
+    crate::eventually(START_LIMIT, "the cluster is up", || {
+        server.cmd(&["CLUSTER", "INFO"]).text().is_some_and(|info| info.contains("state:ok"))
+    });
 }
 
 /// Generous, since the machine may be compiling on all cores.

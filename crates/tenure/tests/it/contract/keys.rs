@@ -2,7 +2,7 @@
 
 use tenure::{LockOptions, TtlLeft};
 
-use super::place::Place;
+use super::place::{Place, Store};
 use crate::secs;
 
 pub(super) fn odd_keys_are_used_exactly_as_given(at: &Place) {
@@ -26,6 +26,12 @@ pub(super) fn odd_keys_are_used_exactly_as_given(at: &Place) {
         let key = [name, part].concat();
         let lock = client.lock(&key);
         assert_eq!(lock.key().unwrap().as_bytes(), key);
+        // No other key is in the slot of one that has a `}` but no hash tag.
+        if matches!(at.store, Store::Cluster) && part.contains(&b'}') && part != b"{tag}" {
+            let error = lock.acquire().unwrap_err();
+            assert!(error.to_string().contains("CROSSSLOT"), "{error}");
+            continue;
+        }
         let guard = lock.acquire().unwrap();
         assert_eq!(guard.key().as_bytes(), key);
         assert!(lock.try_acquire().unwrap().is_none(), "{:?} twice", guard.key());

@@ -1,13 +1,14 @@
 //! The contract: one set of promises that every store keeps, async and blocking.
 //!
-//! Each case is written once, for a [`Place`](place::Place), and runs in twenty of them: in memory,
-//! in a file, on each kind of server, behind proxies that refuse commands, on three and five
-//! servers that vote, and over TLS. A promise that holds in all places belongs here. The other
-//! folders test the special features of one place, and faults.
+//! Each case is written once, for a [`Place`](place::Place), and runs in all of them: in memory, in
+//! a file, on each kind of server, behind proxies that refuse commands or divide the keys, in a
+//! cluster, on three and five servers that vote, and over TLS. A promise that holds in all places
+//! belongs here. The other folders test the special features of one place, and faults.
 
 mod acquire;
 mod extend;
 mod force;
+mod grants;
 mod handover;
 mod keys;
 mod labels;
@@ -62,6 +63,11 @@ macro_rules! contract {
                     a_stolen_lock_is_lost_to_its_new_holder,
                     a_lock_released_by_force_is_lost_to_its_holder,
                     force_release_names_the_holder;
+                grants:
+                    a_detached_lease_keeps_its_ttl_after_its_client_is_closed,
+                    a_minimum_hold_does_not_depend_on_how_the_lock_came,
+                    many_leases_are_all_renewed_and_a_loss_concerns_only_its_own,
+                    a_job_hands_its_lock_over_and_stays_done;
                 handover:
                     a_detached_lease_is_resumed_by_another_client,
                     a_lease_is_resumed_while_its_guard_lives,
@@ -81,7 +87,8 @@ macro_rules! contract {
                     the_handle_of_the_work_ends_with_the_release,
                     a_closed_client_holds_nothing_and_says_so;
                 nodes:
-                    every_healthy_node_votes;
+                    every_healthy_node_votes,
+                    a_new_client_finds_that_every_node_grants_locks;
                 numbers:
                     each_grant_has_a_larger_number,
                     an_extension_and_a_resumption_keep_the_number;
@@ -91,6 +98,7 @@ macro_rules! contract {
                     a_client_that_dies_has_failed,
                     a_job_that_cannot_begin_is_left_to_others,
                     a_job_is_not_begun_while_another_runs,
+                    each_of_many_jobs_runs_once,
                     a_bad_period_is_refused;
                 release:
                     a_dropped_guard_releases,
@@ -136,6 +144,8 @@ contract! {
     no_channels_async: Refusing(crate::levels::Restriction::NoChannels), Async;
     checked_scripts_blocking: Refusing(crate::levels::Restriction::ChecksScripts), Blocking;
     twemproxy_blocking: Twemproxy, Blocking;
+    sharded_proxy_async: Sharded, Async;
+    cluster_blocking: Cluster, Blocking;
     three_nodes_async: Quorum(3), Async;
     three_nodes_blocking: Quorum(3), Blocking;
     five_nodes_async: Quorum(5), Async;

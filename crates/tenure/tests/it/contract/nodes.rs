@@ -27,3 +27,10 @@ pub(super) fn every_healthy_node_votes(at: &Place) {
     let bad = lock.with_options(LockOptions::new().max_ttl(secs(9))).nodes();
     assert!(matches!(bad, Err(InspectError::Config { .. })), "{bad:?}");
 }
+
+/// The trial is the first request of its connection, which a proxy may close at `HELLO`.
+pub(super) fn a_new_client_finds_that_every_node_grants_locks(at: &Place) {
+    let reports = at.client().lock(&at.key).try_nodes().unwrap();
+    assert!(reports.iter().all(|report| report.trouble.is_none()), "{reports:?}");
+    at.becomes_free();
+}

@@ -81,6 +81,17 @@ pub(super) fn a_job_is_not_begun_while_another_runs(at: &Place) {
     run.succeed().unwrap();
 }
 
+/// Their keys, and those of their records, are spread over all servers behind a proxy.
+pub(super) fn each_of_many_jobs_runs_once(at: &Place) {
+    let client = at.client();
+    for job in 0..8 {
+        let lock = client.lock(format!("{}:{job}", at.key));
+        due(lock.once(&release_7()).unwrap()).succeed().unwrap();
+        assert!(matches!(lock.once(&release_7()).unwrap(), Once::Done(_)), "{job}");
+        assert!(lock.last_run().unwrap().is_some(), "{job}");
+    }
+}
+
 pub(super) fn a_bad_period_is_refused(at: &Place) {
     let lock = at.client().lock(&at.key);
     for period in [Period::named(""), Period::every(ms(999)), release_7().keep(ms(1))] {

@@ -1,11 +1,11 @@
 //! Where a case runs, and how it calls the library.
 
-use std::{sync::Mutex, time::Duration};
+use std::{sync::Mutex, thread, time::Duration};
 
-use tenure::Inspection;
+use tenure::{Inspection, Level, NodeReport};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually, unique_key};
 
-use super::subject::{Client, Lock, Way};
+use super::subject::{Client, Guard, Lock, Way};
 use crate::{
     LIMIT,
     levels::{self, Restriction},
@@ -25,11 +25,26 @@ pub(crate) enum Store {
     Refusing(Restriction),
     /// A server behind twemproxy.
     Twemproxy,
+    /// Three servers behind twemproxy, which sends a script to the server of its first key.
+    Sharded,
+    /// A cluster of one shard, which refuses a script with keys of two slots.
+    Cluster,
     /// This many servers of all kinds, which vote.
     Quorum(usize),
     /// One, two or three of these servers, over TLS.
     #[cfg(feature = "tls")]
     Tls(usize),
+}
+
+/// How a lock came to its holder. After a hand-over, its key has a short TTL at first.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Grant {
+    Free,
+    HandedOver,
+}
+
+impl Grant {
+    pub(crate) const ALL: [Self; 2] = [Self::Free, Self::HandedOver];
 }
 
 /// A store, a way to call the library, and a key that no other case uses.
@@ -61,6 +76,8 @@ impl Place {
             Store::Server(kind) => servers::shared(kind).url(),
             Store::Refusing(restriction) => restriction.shared(ServerKind::Redis70).url(),
             Store::Twemproxy => levels::twemproxy(),
+            Store::Sharded => servers::sharded(),
+            Store::Cluster => servers::cluster().url(),
             Store::Quorum(nodes) => self.uneven(nodes),
             #[cfg(feature = "tls")]
             Store::Tls(nodes) => crate::tls::shared(nodes),
@@ -91,8 +108,8 @@ impl Place {
         }
     }
 
-    /// The server to inspect without the library. `None` for the table in memory, a file and a
-    /// quorum.
+    /// The server to inspect without the library. `None` for the table in memory, a file, and
+    /// several servers.
     pub(crate) fn server(&self) -> Option<&'static Server> {
         match self.store {
             Store::Memory => None,
@@ -100,6 +117,8 @@ impl Place {
             Store::File => None,
             Store::Server(kind) => Some(servers::shared(kind)),
             Store::Refusing(_) | Store::Twemproxy => Some(servers::shared(ServerKind::Redis70)),
+            Store::Cluster => Some(servers::cluster()),
+            Store::Sharded => None,
             // A majority may have the key, but this server may not have it yet.
             Store::Quorum(_) => None,
             #[cfg(feature = "tls")]
@@ -115,6 +134,33 @@ impl Place {
             Store::Tls(nodes) if nodes > 1 => Some(nodes),
             _ => None,
         }
+    }
+
+    /// Acquires the lock, which is free or is handed over by another client.
+    pub(crate) fn acquire(&self, grant: Grant, lock: &Lock) -> Guard {
+        match grant {
+            Grant::Free => lock.acquire_within(LIMIT).unwrap(),
+            Grant::HandedOver => {
+                let other = self.client().lock(lock.key().unwrap().as_bytes());
+                let guard = other.acquire_within(LIMIT).unwrap();
+                self.acquire_after(lock, || guard.release().unwrap())
+            }
+        }
+    }
+
+    /// Waits for the lock, and has its holder release it. Where waiters have a queue, that happens
+    /// once this one is in it.
+    pub(crate) fn acquire_after(&self, lock: &Lock, release: impl FnOnce()) -> Guard {
+        let is_notified = |report: &NodeReport| report.level != Some(Level::C);
+        let has_queue = self.voters().is_none() && lock.nodes().unwrap().iter().all(is_notified);
+        thread::scope(|scope| {
+            let waiter = scope.spawn(|| lock.acquire_within(LIMIT).unwrap());
+            if has_queue {
+                eventually(LIMIT, "it waits", || lock.inspect().unwrap().waiting == Some(1));
+            }
+            release();
+            waiter.join().unwrap()
+        })
     }
 
     pub(crate) fn inspect(&self) -> Inspection {

@@ -32,7 +32,7 @@ fn every_event_and_metric_is_documented() {
         include_str!("../../../../../docs/logs.md"),
         include_str!("../../../../../docs/metrics.md"),
     ];
-    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+    let lines = code.lines().filter(|line| !line.trim_start().starts_with(['/', '#']));
     let texts = lines.flat_map(|line| line.split('"').skip(1).step_by(2));
     for text in texts.filter(|text| !text.contains('{')) {
         let quoted = format!("`{text}");

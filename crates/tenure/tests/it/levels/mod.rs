@@ -8,7 +8,7 @@ mod waiting;
 use std::{sync::OnceLock, time::Duration};
 
 use tenure::{LockOptions, blocking::Client};
-use tenure_testkit::{ServerKind, Twemproxy};
+use tenure_testkit::Twemproxy;
 
 pub(crate) use self::restrictions::Restriction;
 use crate::{secs, servers};
@@ -24,11 +24,8 @@ fn options() -> LockOptions {
     LockOptions::new().ttl(TTL)
 }
 
-/// The address of the shared server behind twemproxy; or behind its emulation, where the program is
-/// not installed.
+/// The address of the shared server behind twemproxy.
 pub(crate) fn twemproxy() -> String {
-    static PROGRAM: OnceLock<Option<Twemproxy>> = OnceLock::new();
-    let program = PROGRAM.get_or_init(|| Twemproxy::before(servers::any()));
-    let emulated = || Restriction::Closes.shared(ServerKind::Redis70).url();
-    program.as_ref().map_or_else(emulated, Twemproxy::url)
+    static PROGRAM: OnceLock<Twemproxy> = OnceLock::new();
+    PROGRAM.get_or_init(|| Twemproxy::before(servers::any()).expect(servers::NO_TWEMPROXY)).url()
 }

@@ -34,14 +34,16 @@ fn a_server_that_refuses_its_own_sessions_costs_no_request() {
             let server = server.start();
             let named = Client::connect(&at(&server, &(ca_of(&own) + &showing(&own)))).unwrap();
             for client in [named, configured(&server, config_showing(&own))] {
-                for _ in 0..3 {
-                    works(&client);
+                let refusals = || server.log().matches("session id context").count();
+                works(&client);
+                // The client learns it from a reconnect that succeeds in time, and then offers none.
+                eventually(LIMIT, "a reconnect offers no session", || {
+                    let before = refusals();
                     server.cmd(&["CLIENT", "KILL", "SKIPME", "yes"]);
-                }
+                    works(&client);
+                    refusals() == before
+                });
             }
-            // Each client learns it once.
-            let log = server.log();
-            assert!(log.matches("session id context").count() <= 2, "{kind} {version}: {log}");
         }
     });
 }

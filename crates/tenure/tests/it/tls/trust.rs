@@ -72,10 +72,8 @@ fn a_trusted_certificate_without_its_key_is_refused() {
             let port = shake_hands(Arc::new(config));
             let address = format!("rediss://127.0.0.1:{port}?{}", ca_of(&certificate));
             let error = refusal(&Client::connect(&address).unwrap());
-            assert!(
-                format!("{error:?}").contains("does not have it"),
-                "{version:?} {form:?}: {error:?}"
-            );
+            let cause = std::error::Error::source(&error).unwrap().to_string();
+            assert!(cause.contains("does not have it"), "{version:?} {form:?}: {error:?}");
         }
     }
 }

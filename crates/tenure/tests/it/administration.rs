@@ -1,0 +1,77 @@
+//! What operators do to a server in the ordinary course: its settings, its users, and failovers.
+
+use tenure::{LossReason, NodeErrorKind};
+use tenure_testkit::{Proxy, Server, ServerKind, eventually};
+
+use crate::{
+    LIMIT, LONG, ms, secs,
+    servers::{self, connect, private, with_each_kind},
+    wait::line::Line,
+};
+
+#[test]
+fn a_policy_that_evicts_keys_is_reported() {
+    with_each_kind(|kind| {
+        let server = Server::start(kind);
+        let reported = |limit, policy| {
+            assert!(server.cmd(&["CONFIG", "SET", "maxmemory", limit]).is_ok());
+            assert!(server.cmd(&["CONFIG", "SET", "maxmemory-policy", policy]).is_ok());
+            connect(&server.url()).nodes().unwrap().remove(0).eviction_policy
+        };
+        assert_eq!(reported("1gb", "volatile-lru").as_deref(), Some("volatile-lru"));
+        assert_eq!(reported("1gb", "allkeys-lfu").as_deref(), Some("allkeys-lfu"));
+        assert_eq!(reported("1gb", "noeviction"), None);
+        assert_eq!(reported("0", "volatile-lru"), None);
+    });
+}
+
+#[test]
+fn a_demoted_primary_that_accepts_writes_renews_no_lease() {
+    with_each_kind(|kind| {
+        let server = Server::builder(kind).args(["--replica-read-only", "no"]).start();
+        let new_primary = private().start();
+        let guard = connect(&server.url()).lock("k").ttl(secs(2)).acquire_within(LIMIT).unwrap();
+        // The old primary keeps its keys, since it cannot reach the new one.
+        new_primary.kill();
+        let port = new_primary.port().unwrap().to_string();
+        assert!(server.cmd(&["REPLICAOF", "127.0.0.1", &port]).is_ok());
+        eventually(LIMIT, "the lease ends", || guard.valid_for().is_none());
+        assert_eq!(guard.lost(), LossReason::Expired);
+        let failure = guard.renewal_failure().unwrap();
+        assert_eq!(failure.errors.first().kind(), NodeErrorKind::ReadOnly, "{failure}");
+    });
+}
+
+/// Redis 7.4 and Valkey 8 evict scripts by themselves.
+#[test]
+fn a_release_at_the_end_of_a_client_survives_the_loss_of_its_script() {
+    let server = private().start();
+    let proxy = Proxy::to(&server);
+    let lock = connect(&proxy.url()).lock("k").ttl(LONG);
+    lock.acquire().unwrap().release().unwrap();
+    let guard = lock.acquire().unwrap();
+    assert!(server.cmd(&["SCRIPT", "FLUSH"]).is_ok());
+    proxy.delay_replies(ms(5));
+    drop(guard);
+    drop(lock);
+    servers::eventually_free(&server, "k");
+}
+
+/// The server repeats the user's name in its refusal of `EVALSHA`.
+#[test]
+fn a_user_named_like_a_command_hands_locks_over() {
+    let server = Server::builder(ServerKind::Valkey91).tcp().start();
+    for user in ["publisher", "publish", "my-pubsub"] {
+        let rules = ["ACL", "SETUSER", user, "on", ">pw", "~*", "&*", "+@all", "-evalsha"];
+        assert!(server.cmd(&rules).is_ok());
+        let url = format!("redis://{user}:pw@127.0.0.1:{}", server.port().unwrap());
+        let lock = connect(&url).lock(user).ttl(LONG);
+        lock.acquire().unwrap().release().unwrap();
+        let guard = lock.acquire().unwrap();
+        let other = connect(&server.url()).lock(user);
+        let mut line = Line::before(other.clone());
+        (0..3).for_each(|_| line.join(&other));
+        guard.release().unwrap();
+        (0..3).for_each(|who| assert_eq!(line.next().who, who));
+    }
+}
