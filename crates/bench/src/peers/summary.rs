@@ -25,8 +25,9 @@ pub(super) fn summary(record: &Record, language: Language) -> String {
     lines.join("\n")
 }
 
-/// A row, its measure and unit, and what it is for a reader who sees only this line.
-const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
+/// A row, its measure and unit, and what it is for a reader who sees only this line. The time
+/// of a free lock varies too much between hosts to stand here.
+const LINES: [(BenchRow, &str, &str, Bilingual); 3] = [
     (
         BenchRow::HotKey,
         "wait_p99_ms",
@@ -44,12 +45,6 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
             "holder killed: the next one, after the TTL",
             "持有者被杀死：TTL 结束到下一个持有者",
         ),
-    ),
-    (
-        BenchRow::CycleApart,
-        "p50_us",
-        " µs",
-        Bilingual("free lock: acquire and release", "空闲的锁：加锁加释放"),
     ),
     (BenchRow::Pairs, "pairs_per_s", "/s", Bilingual("256 locks at once", "同时使用 256 把锁")),
 ];
