@@ -73,7 +73,7 @@ pub(crate) fn until_signal<T>(
     // not delay the lock or a signal.
     let timer = ReportTimer::default();
     let mut report = pin!(report_waiting(lock, reporting, &timer));
-    let mut is_reporting = !reporting.settings.may_be_skipped_quietly;
+    let mut is_reporting = reporting.settings.explains_wait;
     loop {
         match events.poll(acquiring.as_mut()) {
             Some(Ok(acquired)) => return Ok(acquired),

@@ -9,7 +9,6 @@ pub(crate) const RELEASES: [Release; 2] = [
     Release {
         commit: "7f74ce7",
         store_feature: "file",
-        wire_format: 1,
         store_layout: 1,
         // CHANGELOG.md has an upgrade step for each of these.
         withdrawn: &[
@@ -50,15 +49,12 @@ pub(crate) const RELEASES: [Release; 2] = [
     Release {
         commit: "cb1315d",
         store_feature: "sqlite",
-        wire_format: 2,
         store_layout: 2,
         withdrawn: &[],
         edits_of_examples: &[],
     },
 ];
 
-/// Today's clients share queues and quorums with those of this wire format and of later ones.
-const OLDEST_SHARED_WIRE_FORMAT: u32 = 2;
 /// Today's clients share a store with those of this layout. They migrate an older one.
 const OLDEST_SHARED_STORE_LAYOUT: u32 = 2;
 
@@ -68,7 +64,6 @@ pub(crate) struct Release {
     pub(crate) commit: &'static str,
     /// The command's feature for the embedded store.
     pub(crate) store_feature: &'static str,
-    wire_format: u32,
     store_layout: u32,
     /// What today's version does not offer: items of the frozen program, metrics and events.
     pub(crate) withdrawn: &'static [&'static str],
@@ -86,10 +81,6 @@ impl Release {
     /// Whether it has `tenure once` and `tenure init`.
     pub(crate) fn has_once_and_init(&self) -> bool {
         self.is_at_least("cb1315d")
-    }
-
-    pub(crate) fn shares_wire_format(&self) -> bool {
-        self.wire_format >= OLDEST_SHARED_WIRE_FORMAT
     }
 
     pub(crate) fn shares_store(&self) -> bool {

@@ -25,8 +25,9 @@ pub(crate) struct AcquireSettings {
     pub(crate) busy: u8,
     /// Whether to report progress on standard error.
     pub(crate) verbose: bool,
-    /// Whether the call must print nothing if it gives up on a lock that is held.
-    pub(crate) may_be_skipped_quietly: bool,
+    /// Whether to say why a wait takes long. A single try does not wait, and a quiet call that may
+    /// give up must print nothing.
+    pub(crate) explains_wait: bool,
 }
 
 impl AcquireSettings {
@@ -40,7 +41,11 @@ impl AcquireSettings {
             label: matches.get_one("label").cloned(),
             busy: matches.try_get_one("busy").ok().flatten().copied().unwrap_or(exit::BUSY),
             verbose: options::is_verbose(matches),
-            may_be_skipped_quietly: options::is_quiet(matches) && wait != Wait::Forever,
+            explains_wait: match wait {
+                Wait::Forever => true,
+                Wait::Within(Duration::ZERO) => options::is_verbose(matches),
+                Wait::Within(_) => !options::is_quiet(matches),
+            },
         }
     }
 

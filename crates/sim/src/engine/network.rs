@@ -23,6 +23,8 @@ use super::{
 pub(super) struct Network {
     seed: u64,
     is_slow: bool,
+    /// Whether no message takes more than a few milliseconds, so that deadlines measure the clients.
+    is_quick: bool,
     connections: Vec<Rc<RefCell<NetworkLink>>>,
     /// For each client and server, the time until which nothing gets through between them.
     silent_until: Vec<Vec<u64>>,
@@ -59,7 +61,9 @@ impl Network {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let Scenario { seed, is_slow, servers, .. } = *scenario;
         let silent_until = vec![vec![0; servers]; scenario.clients.len()];
-        Self { seed, is_slow, connections: Vec::new(), silent_until }
+        let mut holds = scenario.clients.iter().flat_map(|client| &client.holds);
+        let is_quick = holds.any(|hold| hold.due_ms.is_some());
+        Self { seed, is_slow, is_quick, connections: Vec::new(), silent_until }
     }
 
     pub(super) fn link(&self, id: ConnectionId) -> Rc<RefCell<NetworkLink>> {
@@ -107,6 +111,7 @@ impl Network {
             0..30 if self.is_slow => 1_000 + drawn / 100 % 250_000,
             0..88 => 30 + drawn / 100 % 400,
             88..97 => 500 + drawn / 100 % 5_000,
+            _ if self.is_quick => 5_000,
             _ => 5_000 + drawn / 100 % 120_000,
         };
         let from = now.max(self.silent_until[link.client][link.server]);

@@ -3,7 +3,7 @@
 use std::thread;
 
 use tenure::{
-    Renewal,
+    LossReason, Renewal,
     blocking::{Client, LockGuard},
 };
 use tenure_testkit::{Server, ServerKind, Twemproxy, eventually, unique_key};
@@ -18,7 +18,7 @@ const TTL: Duration = secs(6);
 /// Waits until a lease would have ended without a renewal.
 fn outlast_a_ttl(client: &Client) {
     let lock = client.lock(unique_key("clock")).ttl(TTL + ms(200)).renewal(Renewal::Manual);
-    lock.acquire_within(LIMIT).unwrap().lost();
+    assert_eq!(lock.acquire_within(LIMIT).unwrap().lost(), LossReason::Expired);
 }
 
 fn hold(client: &Client, leases: usize) -> Vec<LockGuard> {

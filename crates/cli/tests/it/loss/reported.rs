@@ -147,7 +147,7 @@ fn max_hold_ends_the_command_and_frees_the_lock() {
 fn kill_after_must_fit_into_the_ttl() {
     let mut monitor = shared().monitor();
     let key = key();
-    for (ttl, kill_after) in [("6", "2.9"), ("1", "1"), ("500ms", "130ms")] {
+    for (ttl, kill_after) in [("6", "3.9"), ("1", "1"), ("500ms", "230ms")] {
         let options = ["--ttl", ttl, "--kill-after", kill_after, &key];
         let ran = Tenure::new().server(shared()).args(options).sh("echo ran").run();
         ran.code(64).stdout("").mentions(&["--kill-after is ", "at most", "longer --ttl"]);
@@ -156,6 +156,10 @@ fn kill_after_must_fit_into_the_ttl() {
     assert!(!seen.iter().any(|line| line.contains(&key)), "{seen:?}");
     let options = ["--ttl", "6", "--kill-after", "2.8", &key];
     Tenure::new().server(shared()).args(options).sh("echo ran").run().code(0).stdout("ran\n");
+    // Up to two thirds of the TTL, it is shortened.
+    let options = ["--ttl", "6", "--kill-after", "3.8", &key];
+    let ran = Tenure::new().server(shared()).args(options).sh("echo ran").run();
+    ran.code(0).stdout("ran\n").mentions(&["at most 2869 ms, so that is used"]);
 }
 
 /// The first renewal is sent at a third of the validity, and its reply takes some time.

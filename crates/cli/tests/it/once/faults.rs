@@ -26,7 +26,7 @@ fn a_job_whose_host_dies_runs_again_only_with_retry() {
         // The lock expires with its TTL, but the record of the period remains.
         let next = Tenure::new().env("TENURE_SERVERS", servers).args([&key, "true"]);
         next.run().code(0);
-        once(servers, &key, &[], "echo ran").code(75).mentions(&["it has not ended"]);
+        once(servers, &key, &[], "echo ran").code(75).mentions(&["its process died"]);
         once(servers, &key, &["--retry", "1"], "echo ran").code(0).stdout("ran\n");
         once(servers, &key, &["--retry", "1"], "echo ran").code(0).stdout("");
     }

@@ -35,7 +35,7 @@ fn status_says_of_each_server_whether_it_votes() {
     assert!(json.contains("\"held\":null,"), "{json}");
     let votes = format!(
         "\"nodes\":[{{\"node\":\"{one}\",\"votes\":true,\"reason\":null,\"votes_in_ms\":null,\
-         \"level\":\"A\"}},"
+         \"level\":\"A\",\"eviction_policy\":null}},"
     );
     let votes_not = format!("{{\"node\":\"{young}\",\"votes\":false,\"reason\":\"the server ");
     assert!(json.contains(&(votes + &votes_not)), "{json}");

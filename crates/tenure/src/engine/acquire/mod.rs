@@ -68,7 +68,6 @@ impl Parts {
         let AcquireRequest { key, class, wait, .. } = request;
         let Self { nodes, timers, poller, .. } = self;
         let began = clock::now();
-        let patience = began + MAX_LIMIT;
         let mut waiting = Waiting::new(began, *wait);
         let mut acquisition = Acquisition::begin(self, request, None)?;
         let mut subscription = None;
@@ -134,7 +133,7 @@ impl Parts {
                 AttemptResult::Indeterminate(none, held) => {
                     none.failed.iter().for_each(|error| event::indeterminate(key, class, error));
                     was_slow = held.is_none() && is_slow(&none);
-                    let may_be_connecting = now < patience && is_slow(&none);
+                    let may_be_connecting = now < began + MAX_LIMIT && is_slow(&none);
                     let next = match held {
                         Some(held) => acquisition.next_try(&mut waiting, now, &held, random),
                         None if may_be_connecting || may_agree(&none) || is_busy_store(&none) => {

@@ -99,7 +99,8 @@ impl<'a> QuorumRound<'a> {
             let is_short = has_unreachable || outcome.is_some();
             match outcome {
                 // Waiting a moment longer tells the error about missing servers which of them work.
-                Some(Outcome::Unknown { .. }) if self.has_open() && clock::now() < patience => {}
+                Some(Outcome::Unknown { .. })
+                    if self.open().count() > 0 && clock::now() < patience => {}
                 Some(Outcome::Acquired(number)) => return AttemptResult::Acquired(number),
                 Some(Outcome::Held(held)) => return self.held(held),
                 Some(Outcome::Unknown { .. } | Outcome::TooLate) => return self.unknown(),
@@ -119,10 +120,10 @@ impl<'a> QuorumRound<'a> {
         }
     }
 
-    /// Whether a node that was not known to be unreachable has not answered yet.
-    fn has_open(&self) -> bool {
-        let is_open = |node: &NodeRequest| !node.answered && node.trouble.is_none();
-        self.requests.iter().any(|node| is_open(node) && node.unreachable.is_none())
+    /// The nodes that have not answered yet, and were not known to be unreachable.
+    fn open(&self) -> impl Iterator<Item = &NodeRequest> {
+        let is_open = |node: &&NodeRequest| !node.answered && node.trouble.is_none();
+        self.requests.iter().filter(is_open).filter(|node| node.unreachable.is_none())
     }
 
     /// The result if too many nodes refused for a majority.
@@ -144,7 +145,9 @@ impl<'a> QuorumRound<'a> {
     fn unknown(&self) -> AttemptResult {
         let needed = self.nodes.quorum().needed();
         let is_over = clock::now() >= self.attempt.sent() + self.limit.span;
-        let (mut granted, mut failed, mut refused) = (0, Vec::new(), Vec::new());
+        let mut granted = 0;
+        let mut failed = Vec::new();
+        let mut refused = Vec::new();
         for ((id, _), (request, node_state)) in
             self.nodes.iter().zip(self.requests.iter().zip(self.attempt.node_states()))
         {
@@ -154,16 +157,18 @@ impl<'a> QuorumRound<'a> {
                 Some(Vote::Refused { held, .. }) => refused.push(held.clone()),
                 Some(Vote::Granted(_)) => failed.extend(trouble),
                 Some(Vote::Unknown) | None => failed.push(trouble.unwrap_or_else(|| {
-                    let late = self.nodes.error(id, NodeErrorKind::TimedOut).maybe_applied();
+                    let late = self.nodes.error(id, NodeErrorKind::TimedOut);
                     if is_over {
-                        self.limit.explain(late)
+                        self.limit.explain(late.maybe_applied())
                     } else {
                         late.with_source("the other servers had already decided")
                     }
                 })),
             }
         }
-        let is_contended = granted < needed && granted + refused.len() >= needed;
+        // The nodes whose answers were not awaited may be up, too.
+        let open = if is_over { 0 } else { self.open().count() };
+        let is_contended = granted < needed && granted + refused.len() + open >= needed;
         let held = refused.into_iter().next().filter(|_| is_contended);
         AttemptResult::Indeterminate(NoQuorum::new(granted, needed, failed), held)
     }
