@@ -35,7 +35,7 @@ impl Twemproxy {
         Self::before_all([server])
     }
 
-    /// The same for several servers, among which it divides the keys, without a `hash_tag`.
+    /// The same for several servers, among which it divides the keys, regardless of hash tags.
     #[must_use]
     pub fn before_all<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Option<Self> {
         let binary = Self::program()?;

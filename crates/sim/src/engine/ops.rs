@@ -7,7 +7,8 @@ use tenure_core::{
     RecordName, RenewRequest, Token, Ttl, script, wire,
 };
 
-use super::program::PERIOD;
+/// The name of the period of every job.
+pub(super) const PERIOD: &str = "today";
 
 /// The request in a script call.
 pub(super) struct ScriptRequest {

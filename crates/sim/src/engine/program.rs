@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use super::{
     agenda::Happening,
     network::Wires,
+    ops::PERIOD,
     scenario::{ClientPlan, HoldEnd, PlannedHold, Scenario},
     story,
 };
@@ -64,9 +65,6 @@ pub(super) struct Detached {
     /// Its TTL ends no earlier, since it counts from a moment within the call.
     pub(super) until: u64,
 }
-
-/// The name of the period of every job.
-pub(super) const PERIOD: &str = "today";
 
 /// The program of one client.
 pub(super) struct ClientProgram {
