@@ -38,7 +38,7 @@ use crate::{exit, failure::Failure};
 #[derive(Debug)]
 pub(crate) enum CommandLine {
     /// `tenure run`.
-    Run(RunArgs),
+    Run(Box<RunArgs>),
     /// `tenure acquire`.
     Acquire(AcquireArgs),
     /// `tenure extend`.
@@ -97,8 +97,8 @@ fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Fai
         }
     };
     match matches.subcommand() {
-        Some(("run", matches)) => RunArgs::read(matches, line).map(CommandLine::Run),
-        Some(("once", matches)) => once::read(matches, line).map(CommandLine::Run),
+        Some(("run", matches)) => RunArgs::read(matches, line).map(Box::new).map(CommandLine::Run),
+        Some(("once", matches)) => once::read(matches, line).map(Box::new).map(CommandLine::Run),
         Some(("acquire", matches)) => AcquireArgs::read(matches).map(CommandLine::Acquire),
         Some(("extend", matches)) => ExtendArgs::read(matches).map(CommandLine::Extend),
         Some(("release", matches)) => ReleaseArgs::read(matches).map(CommandLine::Release),

@@ -126,7 +126,7 @@ impl Opened {
     fn sync_records(&self, op: &Op, reply: &mut Reply) -> Result<(), Fault> {
         match (op, reply) {
             (Op::Checked { op, .. }, Reply::Checked { reply, .. }) => {
-                self.sync_records(op, reply)?
+                self.sync_records(op, reply)?;
             }
             (Op::ReadRecord { key, name }, Reply::Record { record, wall_us }) => {
                 if let Some(kept) = self.synced.record(&wire::record_key(key, name), *wall_us)?

@@ -185,7 +185,7 @@ fn a_slow_sync_delays_only_a_number_that_is_not_reserved() {
     guard.extend(secs(60)).unwrap();
     guard.release().unwrap();
     let far = client.lock("far");
-    let hurried = far.clone().with_options(LockOptions::new().ttl(ms(400)));
+    let hurried = client.lock("far").ttl(ms(400));
     let kind = indeterminate(hurried.try_acquire()).kind();
     assert!(is_held_up(kind), "{kind:?}");
     assert!(far.inspect().unwrap().held.is_none());

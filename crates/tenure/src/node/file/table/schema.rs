@@ -35,7 +35,7 @@ fn prepare(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> {
             Chain(transaction).create(Vec::new())?;
         }
         (0, 1) if first_layout::is_in(transaction)? => {
-            first_layout::convert(transaction, boot, TABLES)?
+            first_layout::convert(transaction, boot, TABLES)?;
         }
         (PROGRAM, _) if version > VERSION => return Err(Fault::later_layout(version, VERSION)),
         (PROGRAM, _) => return Err(Fault::Damaged(format!("no store has layout {version}"))),
