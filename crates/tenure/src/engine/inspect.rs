@@ -121,7 +121,7 @@ impl Parts {
         mode: MarkerUse,
         trial: Option<&Token>,
     ) -> impl Future<Output = Vec<NodeReport>> + use<> {
-        let calls = self.nodes.iter().map(|(id, node)| -> Answering<_> {
+        let calls = self.nodes.iter().map(|(id, _)| -> Answering<_> {
             let trial = key.clone().zip(trial.cloned());
             let op = trial.clone().map_or(Op::Clock, |(key, token)| {
                 let proposal = tenure_core::proposal(None, self.nodes.wall_us());
@@ -132,14 +132,15 @@ impl Parts {
             let look = key
                 .clone()
                 .map(|key| self.nodes.call(id, Op::Inspect { key, allow_stale: false }, MAX_LIMIT));
-            let (this, node, key) = (Rc::clone(self), Rc::clone(node), key.clone());
+            let this = Rc::clone(self);
+            let key = key.clone();
             Box::pin(async move {
                 let mut marked = marked.await;
                 if let Some(trial) = trial {
                     marked = this.end_trial(id, trial, marked).await;
                 }
                 let level = match marked {
-                    Ok(_) => node.level(key, MAX_LIMIT).await,
+                    Ok(_) => this.nodes.link(id, key.as_ref()).level(key, MAX_LIMIT).await,
                     Err(_) => None,
                 };
                 let look = match look {
@@ -166,7 +167,7 @@ impl Parts {
                     is_opened,
                     trouble: judged.err().or(of_key),
                     level,
-                    eviction_policy: node.eviction_policy(),
+                    eviction_policy: this.nodes.link(id, key.as_ref()).eviction_policy(),
                 }
             });
             reports.collect()

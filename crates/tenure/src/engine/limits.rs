@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{NodeId, Ttl, Wait, Waiting, loss_margin};
+use tenure_core::{LockKey, NodeId, Ttl, Wait, Waiting, loss_margin};
 
 use super::{
     request::{AcquireRequest, How},
@@ -84,7 +84,7 @@ fn by_ttl(nodes: &Nodes, request: &AcquireRequest) -> Limit {
     };
     let least = request.min_validity.unwrap_or_default().max(loss_margin(ttl));
     let of_use = ttl.validity().saturating_sub(least);
-    let trips = nodes.iter().map(|(_, node)| match node.round_trip() {
+    let trips = nodes.iter().map(|(id, _)| match nodes.link(id, Some(&request.key)).round_trip() {
         Duration::ZERO => UNMEASURED,
         trip => trip * TRIPS,
     });
@@ -94,8 +94,8 @@ fn by_ttl(nodes: &Nodes, request: &AcquireRequest) -> Limit {
 }
 
 /// The time limit of a node for a request about a lease with this TTL.
-pub(super) fn op_limit(nodes: &Nodes, node: NodeId, ttl: Ttl) -> Duration {
-    let trips = nodes.get(node).round_trip() * TRIPS;
+pub(super) fn op_limit(nodes: &Nodes, node: NodeId, key: &LockKey, ttl: Ttl) -> Duration {
+    let trips = nodes.link(node, Some(key)).round_trip() * TRIPS;
     command_limit(ttl.get()).max(trips.min(MAX_LIMIT))
 }
 
@@ -106,8 +106,9 @@ pub(super) fn can_be_renewed(ttl: Ttl, round_trip: Duration) -> bool {
 }
 
 /// The measured round trip within which a majority of the nodes answers.
-pub(super) fn round_trip(nodes: &Nodes) -> Duration {
-    let mut trips: Vec<_> = nodes.iter().map(|(_, node)| node.round_trip()).collect();
+pub(super) fn round_trip(nodes: &Nodes, key: &LockKey) -> Duration {
+    let trip = |(id, _)| nodes.link(id, Some(key)).round_trip();
+    let mut trips: Vec<_> = nodes.iter().map(trip).collect();
     trips.sort_unstable();
     trips.get(nodes.quorum().needed() - 1).copied().unwrap_or_default()
 }

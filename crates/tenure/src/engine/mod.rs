@@ -4,7 +4,6 @@
 //! and the same engine serves async callers on any executor, and blocking callers.
 
 mod acquire;
-mod batch;
 mod command;
 mod count;
 mod due_times;

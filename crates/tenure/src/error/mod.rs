@@ -12,6 +12,7 @@ mod inspect;
 mod lease;
 mod node;
 mod nodes;
+mod remedy;
 mod renewal;
 mod run;
 
@@ -23,6 +24,7 @@ pub use lease::{ExtendError, Loss, ReleaseError, RevalidateError};
 pub(crate) use node::is_shortage;
 pub use node::{NodeError, NodeErrorKind};
 pub use nodes::NodeErrors;
+pub(crate) use remedy::Remedy;
 pub use renewal::RenewalFailure;
 pub use run::RunError;
 

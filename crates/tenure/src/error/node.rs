@@ -5,6 +5,8 @@ use std::{error::Error, fmt, fs::File, io, sync::Arc, time::Duration};
 use rustix::io::Errno;
 use tenure_core::{FenceFault, LockKey, Shown, wire};
 
+use super::Remedy;
+
 /// The failure of one server: its error reply, or the reason why there was no reply.
 ///
 /// It never means contention: "held by another client" is an answer, not an error.
@@ -13,8 +15,7 @@ pub struct NodeError {
     node: Arc<str>,
     kind: NodeErrorKind,
     maybe_applied: bool,
-    is_temporary: bool,
-    at_first_contact: bool,
+    remedy: Remedy,
     is_store: bool,
     eligible_in: Option<Duration>,
     /// Replaces the words of the kind.
@@ -146,8 +147,7 @@ impl NodeError {
             node: Arc::clone(node),
             kind,
             maybe_applied: false,
-            is_temporary: false,
-            at_first_contact: false,
+            remedy: Remedy::of(kind),
             is_store: false,
             eligible_in: None,
             what: None,
@@ -196,23 +196,13 @@ impl NodeError {
         self
     }
 
-    /// Marks an error of a kind that usually lasts, but may end by itself here: the next connection
-    /// solves a reply that matches no request, and a password or a certificate may be replaced.
-    pub(crate) fn temporary(mut self) -> Self {
-        self.is_temporary = true;
-        self
+    /// Replaces the usual remedy of the kind.
+    pub(crate) fn remedied_by(self, remedy: Remedy) -> Self {
+        Self { remedy, ..self }
     }
 
-    /// Marks that the server closed the connection instead of answering the first command. The next
-    /// connection begins in another way, so to ask again is worth while.
-    pub(crate) fn at_first_contact(mut self) -> Self {
-        self.at_first_contact = true;
-        self
-    }
-
-    /// Whether the same may succeed at once, over a connection that begins in another way.
-    pub(crate) fn is_of_first_contact(&self) -> bool {
-        self.at_first_contact
+    pub(crate) fn remedy(&self) -> Remedy {
+        self.remedy
     }
 
     /// Sets the time until the node votes again by itself.
@@ -240,9 +230,7 @@ impl NodeError {
 
     /// Whether somebody must change a setting or replace a file before the same call can succeed.
     pub(super) fn is_refusal(&self) -> bool {
-        !self.is_retryable()
-            || self.kind == NodeErrorKind::NoCredentials
-            || self.is_temporary && self.kind != NodeErrorKind::Protocol
+        self.remedy.needs_somebody()
     }
 
     /// The error with all its causes.
@@ -281,49 +269,7 @@ impl NodeError {
     /// Whether the same call may succeed later without a change of settings.
     #[must_use]
     pub const fn is_retryable(&self) -> bool {
-        use NodeErrorKind as Kind;
-        match self.kind {
-            Kind::Unreachable
-            | Kind::TooManyClients
-            | Kind::NoResources
-            | Kind::NoCredentials
-            | Kind::TimedOut
-            | Kind::Disconnected
-            | Kind::ReadOnly
-            | Kind::Loading
-            | Kind::Busy
-            | Kind::OutOfMemory
-            | Kind::DiskFull
-            | Kind::CannotSave
-            | Kind::NoReplicas
-            | Kind::Restarted
-            | Kind::ClockStepped
-            | Kind::Down => true,
-            Kind::Protocol
-            | Kind::Denied
-            | Kind::CertificateUntrusted
-            | Kind::CertificateOfAuthority
-            | Kind::CertificateExpired
-            | Kind::CertificateNameMismatch
-            | Kind::ClientCertificateMissing
-            | Kind::ClientCertificateRefused => self.is_temporary,
-            Kind::PasswordMissing
-            | Kind::TooFar
-            | Kind::NoTls
-            | Kind::TlsRequired
-            | Kind::TlsRefused
-            | Kind::NoPermission
-            | Kind::WrongNode
-            | Kind::UnknownCommand
-            | Kind::FenceUnusable
-            | Kind::QueueUnusable
-            | Kind::RecordUnusable
-            | Kind::NumberAhead
-            | Kind::MarkerUnusable
-            | Kind::UnfitStore
-            | Kind::SameServer
-            | Kind::Refused => false,
-        }
+        self.remedy.permits_retry()
     }
 }
 

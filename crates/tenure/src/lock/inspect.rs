@@ -4,7 +4,7 @@ use tenure_core::{Inspection, MarkerMode, Op, Reply, Token};
 
 use super::{Lock, stopped};
 use crate::{
-    error::{InspectError, NodeError},
+    error::{InspectError, Remedy},
     report::NodeReport,
 };
 
@@ -88,7 +88,7 @@ impl Lock {
             // A proxy may close the connection at its first command. The next one begins in another
             // way, and the trial needs a new token, since its undo has cancelled this one.
             let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
-            if !troubles.any(NodeError::is_of_first_contact) {
+            if !troubles.any(|error| error.remedy() == Remedy::AskAgain) {
                 return Ok(reports);
             }
         }

@@ -4,10 +4,7 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op};
 
-use super::{
-    Node, PendingLevel, PendingReply, QueueWaiter, Reach, ReleaseListener, RetryContext,
-    ServerInstance, Watch, Watched,
-};
+use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, Sharding};
 use crate::{
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind},
@@ -83,74 +80,20 @@ impl Node for FaultyNode {
         self.node.name()
     }
 
-    fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
-        if FAULT.get().is_none() {
-            self.node.update_proof(key, waiter);
-        }
-    }
-
     fn is_store(&self) -> bool {
         self.node.is_store()
     }
 
-    fn is_sharded(&self) -> bool {
-        self.node.is_sharded()
+    fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {
+        Rc::clone(&self.node).link(key)
     }
 
-    fn set_sharded(&self) {
-        self.node.set_sharded();
-    }
-
-    fn eviction_policy(&self) -> Option<String> {
-        self.node.eviction_policy()
-    }
-
-    fn notifies_waiters(&self) -> bool {
-        self.node.notifies_waiters()
-    }
-
-    fn subscribe(&self, listener: &Rc<ReleaseListener>) {
-        self.node.subscribe(listener);
-    }
-
-    fn unsubscribe(&self, listener: &Rc<ReleaseListener>) {
-        self.node.unsubscribe(listener);
-    }
-
-    fn level(&self, key: Option<LockKey>, limit: Duration) -> PendingLevel {
-        self.node.level(key, limit)
-    }
-
-    fn round_trip(&self) -> Duration {
-        self.node.round_trip()
-    }
-
-    fn trouble(&self) -> Option<NodeError> {
-        self.node.trouble()
-    }
-
-    fn instance(&self) -> Option<Rc<ServerInstance>> {
-        self.node.instance()
-    }
-
-    fn is_out_of_reach(&self) -> bool {
-        self.node.is_out_of_reach()
-    }
-
-    fn reachable(&self) -> Reach {
-        self.node.reachable()
-    }
-
-    fn watch(&self, watch: &Rc<Watch>) -> Watched {
-        self.node.watch(watch)
+    fn sharding(&self) -> Option<&Sharding> {
+        self.node.sharding()
     }
 
     fn is_drained(&self) -> bool {
         self.node.is_drained()
-    }
-
-    fn old_connections_are_closed(&self) -> bool {
-        self.node.old_connections_are_closed()
     }
 
     fn refusal(&self, words: &str) -> NodeError {

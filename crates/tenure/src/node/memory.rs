@@ -8,10 +8,12 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Channel, Notification, Op, Reply, Table};
+use tenure_core::{Channel, LockKey, Notification, Op, Reply, Table};
 use tokio::sync::mpsc;
 
-use super::{Node, PendingReply, QueueWaiter, ReleaseListener, RetryContext, waiter::Waiters};
+use super::{
+    Link, Node, PendingReply, QueueWaiter, ReleaseListener, RetryContext, waiter::Waiters,
+};
 use crate::{clock, quiet::Work, random, task};
 
 /// A table in memory: the reference model behind a mutex.
@@ -139,10 +141,16 @@ impl Node for MemoryNode {
         self.call(op, limit)
     }
 
-    fn notifies_waiters(&self) -> bool {
-        true
+    fn link(self: Rc<Self>, _key: Option<&LockKey>) -> Rc<dyn Link> {
+        self
     }
 
+    fn is_drained(&self) -> bool {
+        true
+    }
+}
+
+impl Link for MemoryNode {
     fn subscribe(&self, listener: &Rc<ReleaseListener>) {
         if self.waiters.listeners.add(listener) {
             lock(&self.shared).listen(listener.channel(), &self.subscriber);
@@ -158,14 +166,6 @@ impl Node for MemoryNode {
             lock(&self.shared)
                 .retain_subscribers(|channel, subscriber| !is_ours(channel, subscriber));
         }
-    }
-
-    fn is_drained(&self) -> bool {
-        true
-    }
-
-    fn old_connections_are_closed(&self) -> bool {
-        true
     }
 }
 
@@ -185,7 +185,7 @@ mod tests {
         task::{Context, Waker},
     };
 
-    use tenure_core::{FencingToken, HolderLabel, LockKey, Ttl, wire};
+    use tenure_core::{FencingToken, HolderLabel, Ttl, wire};
 
     use super::*;
 

@@ -1,31 +1,28 @@
 //! Nodes: each is one server or store that votes.
 
+pub(crate) mod batch;
 #[cfg(feature = "testing")]
 mod faulty;
 #[cfg(feature = "sqlite")]
 mod file;
 mod instance;
+mod link;
 mod memory;
 mod redis;
 mod release_listener;
 mod waiter;
 mod watch;
 
+pub(crate) use batch::Sharding;
 #[cfg(feature = "testing")]
 pub(crate) use faulty::{Fault, set_fault};
 pub(crate) use instance::ServerInstance;
+pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
-use std::{
-    fmt,
-    future::{Future, ready},
-    pin::Pin,
-    rc::Rc,
-    sync::Arc,
-    time::Duration,
-};
+use std::{fmt, future::Future, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op, Reply};
 
@@ -34,19 +31,13 @@ use crate::{
     clock::Timers,
     error::{NodeError, NodeErrorKind},
     quiet::Work,
-    report::Level,
 };
 
 /// The pending answer of a node.
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
 
-/// What a node offers, once it was tried.
-pub(crate) type PendingLevel = Pin<Box<dyn Future<Output = Option<Level>>>>;
-
-/// Resolves when a node can be asked.
-pub(crate) type Reach = Pin<Box<dyn Future<Output = ()>>>;
-
-/// A node, used by the engine's thread only.
+/// One vote: it carries out ops, each at the server that has the op's lock. Used by the engine's
+/// thread only.
 pub(crate) trait Node: fmt::Debug {
     /// The name in errors and logs: the address without user and password.
     fn name(&self) -> &Arc<str>;
@@ -75,81 +66,17 @@ pub(crate) trait Node: fmt::Debug {
         limit: Duration,
     ) -> PendingReply;
 
-    /// Updates the waiter's proof in the background. Does nothing if the node does not support
-    /// that; the waiter then confirms its grant.
-    fn update_proof(&self, _key: &LockKey, _waiter: &Rc<QueueWaiter>) {}
+    /// The link to the server that has this lock now, or without a lock to any of its servers.
+    fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
 
-    /// Whether the address may lead to several servers, or to one that checks slots. Then a script
-    /// must concern one lock only.
-    fn is_sharded(&self) -> bool {
-        false
-    }
-
-    /// Records that a script for several locks has reached the wrong server for one of them.
-    fn set_sharded(&self) {}
-
-    /// The policy by which the server evicts keys when its memory is full; `None` if it evicts
-    /// none, or does not say so.
-    fn eviction_policy(&self) -> Option<String> {
+    /// `None` if all locks are certainly in one place.
+    fn sharding(&self) -> Option<&Sharding> {
         None
-    }
-
-    /// Whether waiters are notified of their turn. If not, they poll.
-    fn notifies_waiters(&self) -> bool;
-
-    /// Notifies the listener of each release of its lock, until it unsubscribes. Does nothing if
-    /// the node does not support that.
-    fn subscribe(&self, _listener: &Rc<ReleaseListener>) {}
-
-    /// Undoes [`Node::subscribe`].
-    fn unsubscribe(&self, _listener: &Rc<ReleaseListener>) {}
-
-    /// Tries what the node offers to locks, by scripts of a user that may use this key; `None` when
-    /// that is not known in time, or the node is no server.
-    fn level(&self, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
-        Box::pin(ready(None))
-    }
-
-    /// The measured round trip to the node; zero before the first measurement.
-    fn round_trip(&self) -> Duration {
-        Duration::ZERO
-    }
-
-    /// The error of the last attempt to connect, unless it succeeded.
-    fn trouble(&self) -> Option<NodeError> {
-        None
-    }
-
-    /// The server instance that the last connection has met. `None` before the first connection,
-    /// and for nodes that are not servers.
-    fn instance(&self) -> Option<Rc<ServerInstance>> {
-        None
-    }
-
-    /// Whether the last attempt to connect failed, and the next one is not due yet.
-    fn is_out_of_reach(&self) -> bool {
-        false
-    }
-
-    /// Resolves when it makes sense to send a request: at once, or after a failed attempt to
-    /// connect, when the next one may succeed. The node keeps trying to connect while a caller
-    /// awaits this, so callers need not send requests to find out.
-    fn reachable(&self) -> Reach {
-        Box::pin(ready(()))
-    }
-
-    /// Reports changes by others to the watch's key as soon as the node notices them, if it can do
-    /// so earlier than a request would.
-    fn watch(&self, _watch: &Rc<Watch>) -> Watched {
-        Watched::Never
     }
 
     /// Whether the program may exit: the operating system has every release, and nothing queued
     /// before a release can make the server discard it.
     fn is_drained(&self) -> bool;
-
-    /// Whether no command of an earlier connection can arrive any longer.
-    fn old_connections_are_closed(&self) -> bool;
 
     /// Translates the node's error for one of several keys in a request.
     fn refusal(&self, words: &str) -> NodeError {

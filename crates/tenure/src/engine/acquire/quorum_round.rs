@@ -64,11 +64,11 @@ impl<'a> QuorumRound<'a> {
             Self { nodes, request, token, op, limit, attempt, requests, sender, responses };
         while let Some(id) = round.attempt.poll_ask() {
             let ineligible = nodes.judge(id, request.max_ttl).err();
-            let unreachable = nodes.get(id).trouble();
+            let unreachable = nodes.link(id, None).trouble();
             round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
             round.send(id, round.op.clone());
         }
-        round.skip_unreachable(|id| nodes.get(id).is_out_of_reach());
+        round.skip_unreachable(|id| nodes.link(id, None).is_out_of_reach());
         round
     }
 

@@ -125,7 +125,7 @@ impl Reaper {
         }
         // A broken connection may still deliver the attempt after this release. It may have broken
         // unnoticed, after the attempt was given up.
-        if !self.nodes.get(pending.node).old_connections_are_closed() {
+        if !self.nodes.link(pending.node, Some(&pending.key)).old_connections_are_closed() {
             pending.residue.ambiguous = true;
             self.timers.sleep_until(clock::now() + LATE_RETRY).await;
             let again = self.ask_release(&pending).await;
@@ -149,7 +149,7 @@ impl Reaper {
         let cool_down = cool_down(&entry).filter(|_| lost.is_none());
         // With several nodes there is no queue, so there is no hand-over. Other libraries only use
         // servers, not the store or memory.
-        let is_server = self.nodes.first().instance().is_some();
+        let is_server = self.nodes.link_of(&key).instance().is_some();
         let invitation = self.invitations.next(&key, clock::now()).filter(|_| is_server);
         let cool_down = cool_down.or_else(|| Some((None, invitation?)));
         let release = ReleaseJob {
@@ -283,7 +283,7 @@ impl Reaper {
                     self.timers.sleep_until(clock::now() + pause).await;
                     // If a node is down, many releases may be waiting for it. They wait until it is
                     // reachable, instead of all retrying.
-                    let reachable = self.nodes.get(pending.node).reachable();
+                    let reachable = self.nodes.link(pending.node, Some(&pending.key)).reachable();
                     self.timers.timeout_at(pending.until, reachable).await;
                 }
                 Ok(_) | Err(_) => return result,

@@ -7,27 +7,30 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{LossReason, NodeId, Op, RenewRequest, RenewalAnswer, Reply, Timestamp, Ttl};
+use tenure_core::{
+    LockKey, LossReason, NodeId, Op, RenewRequest, RenewalAnswer, Reply, Timestamp, Ttl,
+};
 use tokio::sync::oneshot;
 
 use crate::{
     clock::{self, Timers},
     engine::{
-        batch::may_concern_some,
         count::{Counted, OpenCount},
         lease::{LeaseId, Leased, Leases, Purpose},
         limits::{MAX_LIMIT, op_limit},
         voters::{KeyState, MajorityCount, Nodes, QuorumResult},
     },
     error::{ConfigError, ExtendError, NodeError, NodeErrorKind, RevalidateError},
-    event, task,
+    event,
+    node::batch::{self, Batch},
+    task,
 };
 
 /// A lease, and the request that renews it.
 type LeaseRenewal = (LeaseId, RenewRequest);
 
-/// The states of a batch's keys on one node, and why "ours" is no vote there, if that is so.
-type BatchAnswer = (Vec<KeyState>, Option<NodeError>);
+/// The state of a lease's key on one node, and why "ours" is no vote there, if that is so.
+type NodeAnswer = (KeyState, Option<NodeError>);
 
 /// The renewal of several leases on all nodes, with the result for each lease.
 struct Round {
@@ -133,53 +136,15 @@ impl Renewals {
         let (asked, result) = oneshot::channel();
         let (asked, _open) = (Cell::new(Some(asked)), self.rounds.begin());
         let round = Rc::new(Round { sent: clock::now(), purpose, asked, leases, _open });
+        let ask = |node, batch| {
+            let on_node = RoundOnNode { renewals: Rc::clone(self), round: Rc::clone(&round), node };
+            task::spawn(batch::ask(Rc::clone(self.nodes.get(node)), on_node, batch));
+        };
         for (node, _) in self.nodes.iter().skip(1) {
-            task::spawn(Rc::clone(self).renew(node, Rc::clone(&round), batch.clone()));
+            ask(node, batch.clone());
         }
-        task::spawn(Rc::clone(self).renew(NodeId(0), round, batch));
+        ask(NodeId(0), batch);
         result
-    }
-
-    /// Renews a batch on one node. No lease fails because of the others in its batch: it is asked
-    /// for alone before a refusal or a loss counts.
-    async fn renew(self: Rc<Self>, node: NodeId, round: Rc<Round>, batch: Vec<LeaseRenewal>) {
-        let renew_alone = |renewal: LeaseRenewal, was_missed: bool| {
-            let (id, _) = renewal;
-            let answer = self.ask_renewals(node, &[renewal]);
-            let this = Rc::clone(&self);
-            let round = Rc::clone(&round);
-            task::spawn(async move {
-                let (state, ineligible) = match answer.await {
-                    Ok((mut states, ineligible)) => (states.pop(), ineligible),
-                    Err(error) => (Some(KeyState::Indeterminate(error)), None),
-                };
-                if was_missed && matches!(state, Some(KeyState::Ours)) {
-                    this.nodes.get(node).set_sharded();
-                }
-                if let Some(state) = state {
-                    this.renewed(&round, id, node, state, ineligible.as_ref());
-                }
-            });
-        };
-        if self.nodes.get(node).is_sharded() {
-            return batch.into_iter().for_each(|renewal| renew_alone(renewal, false));
-        }
-        let (states, ineligible) = match self.ask_renewals(node, &batch).await {
-            Ok(answer) => answer,
-            Err(error) if batch.len() > 1 && may_concern_some(&error) => {
-                return batch.into_iter().for_each(|renewal| renew_alone(renewal, false));
-            }
-            Err(error) => (vec![KeyState::Indeterminate(error); batch.len()], None),
-        };
-        for (index, (renewal, state)) in batch.into_iter().zip(states).enumerate() {
-            // A proxy sends the script to the server of its first key, which may not have the
-            // others.
-            if index > 0 && matches!(state, KeyState::Gone | KeyState::Other(_)) {
-                renew_alone(renewal, true);
-            } else {
-                self.renewed(&round, renewal.0, node, state, ineligible.as_ref());
-            }
-        }
     }
 
     /// Evaluates the state of one lease's key on one node. "Ours" does not count yet if the node
@@ -280,20 +245,41 @@ impl Renewals {
         let renewal = self.leases.renewal(id, ttl)?;
         self.begin_round(vec![(id, renewal)], purpose).await.ok()
     }
+}
 
-    /// Asks one node to raise the TTLs of a batch. The request is queued when this returns.
-    fn ask_renewals(
+/// The part of a round that one node answers.
+struct RoundOnNode {
+    renewals: Rc<Renewals>,
+    round: Rc<Round>,
+    node: NodeId,
+}
+
+impl Batch for RoundOnNode {
+    type Item = LeaseRenewal;
+    type Answer = NodeAnswer;
+
+    fn lock((_, renewal): &LeaseRenewal) -> &LockKey {
+        &renewal.key
+    }
+
+    fn denies((state, _): &NodeAnswer) -> bool {
+        !matches!(state, KeyState::Ours | KeyState::Indeterminate(_))
+    }
+
+    fn ask(
         &self,
-        node: NodeId,
         batch: &[LeaseRenewal],
-    ) -> impl Future<Output = Result<BatchAnswer, NodeError>> + use<> {
-        let ttls = || batch.iter().map(|(_, renewal)| renewal.ttl);
-        let limit = ttls().min().map_or(MAX_LIMIT, |ttl| op_limit(&self.nodes, node, ttl));
-        let max_ttl = batch.iter().find_map(|(id, _)| self.leases.max_ttl(*id));
-        let longest = max_ttl.or_else(|| ttls().max()).unwrap_or(Ttl::MIN_TTL);
-        let renewals = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
-        let answer = self.nodes.call_checked(node, Op::Renew(renewals), longest, limit);
-        let nodes = Rc::clone(&self.nodes);
+    ) -> impl Future<Output = Result<Vec<NodeAnswer>, NodeError>> + use<> {
+        let Renewals { nodes, leases, .. } = &*self.renewals;
+        let node = self.node;
+        let renewals: Vec<_> = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
+        let shortest = renewals.iter().min_by_key(|renewal| renewal.ttl);
+        let limit = shortest.map_or(MAX_LIMIT, |it| op_limit(nodes, node, &it.key, it.ttl));
+        let max_ttl = batch.iter().find_map(|(id, _)| leases.max_ttl(*id));
+        let longest = max_ttl.or_else(|| renewals.iter().map(|renewal| renewal.ttl).max());
+        let longest = longest.unwrap_or(Ttl::MIN_TTL);
+        let answer = nodes.call_checked(node, Op::Renew(renewals), longest, limit);
+        let nodes = Rc::clone(nodes);
         async move {
             let answer = answer.await?;
             let Reply::Renewed(answers) = answer.reply else {
@@ -307,8 +293,14 @@ impl Renewals {
                     KeyState::Indeterminate(nodes.get(node).refusal(&words))
                 }
             };
-            Ok((answers.into_iter().map(state).collect(), answer.ineligible))
+            Ok(answers.into_iter().map(|it| (state(it), answer.ineligible.clone())).collect())
         }
+    }
+
+    fn answered(&self, (id, _): LeaseRenewal, answer: Result<NodeAnswer, NodeError>) {
+        let failed = |error| (KeyState::Indeterminate(error), None);
+        let (state, ineligible) = answer.unwrap_or_else(failed);
+        self.renewals.renewed(&self.round, id, self.node, state, ineligible.as_ref());
     }
 }
 

@@ -25,7 +25,7 @@ impl Renewals {
         let (key, token) = (cell.key().clone(), cell.token().clone());
         let proposal = Some(cell.number());
         let op = Op::Acquire { key, token, ttl, proposal, place: None };
-        let limit = op_limit(&self.nodes, node, ttl);
+        let limit = op_limit(&self.nodes, node, cell.key(), ttl);
         let answer = self.nodes.call_checked(node, op, longest, limit);
         let renewals = Rc::clone(self);
         task::spawn(async move {
@@ -71,7 +71,7 @@ impl Renewals {
         if its < cell.number() {
             let (key, token, number) = (cell.key().clone(), cell.token().clone(), cell.number());
             let op = Op::Confirm { key, token, ttl, number };
-            let answer = self.nodes.call(node, op, op_limit(&self.nodes, node, ttl));
+            let answer = self.nodes.call(node, op, op_limit(&self.nodes, node, cell.key(), ttl));
             // Nothing depends on the answer: the release raises the number too.
             task::spawn(async move { drop(answer.await) });
         }

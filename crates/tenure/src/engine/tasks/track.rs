@@ -33,7 +33,7 @@ impl Renewals {
             }
         };
         let watch = Watch::new(cell.key().clone(), Awaited::Loss(cell.token().clone()), check);
-        let is_watched = self.nodes.first().watch(&watch) == Watched::Yes;
+        let is_watched = self.nodes.link_of(cell.key()).watch(&watch) == Watched::Yes;
         self.leases.with(id, |entry| entry.watch = is_watched.then_some(watch));
     }
 

@@ -12,8 +12,8 @@ use std::{
 };
 
 use tenure_core::{
-    Eligibility, FenceFault, FencingToken, LockKey, MarkerMode, NodeId, Op, Quorum, Reply,
-    Timestamp, Ttl,
+    Eligibility, FenceFault, FencingToken, LockKey, MarkerMode, NodeId, Op, Quorum, RecordName,
+    Reply, Timestamp, Ttl,
 };
 
 use super::{
@@ -24,7 +24,7 @@ use crate::{
     address::Address,
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind, NodeErrors},
-    node::{self, Node, PendingReply},
+    node::{self, Link, Node, PendingReply},
     quiet::Work,
 };
 
@@ -50,7 +50,8 @@ impl Nodes {
         let open = |address| node::open(address, timers, work);
         let nodes: Vec<_> = addresses.iter().map(open).collect();
         let record = |(node, of): (&Rc<dyn Node>, &Address)| {
-            VoterRecord::new(Rc::clone(node), of.database(), of.is_durable())
+            let link = Rc::clone(node).link(None);
+            VoterRecord::new(node.name(), link, of.database(), of.is_durable())
         };
         let records = RefCell::new(nodes.iter().zip(addresses).map(record).collect());
         let mut nodes = nodes.into_iter();
@@ -80,6 +81,16 @@ impl Nodes {
     /// The node with this index, which must exist.
     pub(in crate::engine) fn get(&self, id: NodeId) -> &Rc<dyn Node> {
         id.0.checked_sub(1).and_then(|index| self.others.get(index)).unwrap_or(&self.first)
+    }
+
+    /// The link of a node to the server that has this lock.
+    pub(in crate::engine) fn link(&self, id: NodeId, key: Option<&LockKey>) -> Rc<dyn Link> {
+        Rc::clone(self.get(id)).link(key)
+    }
+
+    /// The same for the first node, which has the queue if it is the only one.
+    pub(in crate::engine) fn link_of(&self, key: &LockKey) -> Rc<dyn Link> {
+        self.link(NodeId(0), Some(key))
     }
 
     /// Creates an error of this node.
@@ -281,11 +292,25 @@ impl Nodes {
         }
     }
 
-    /// Measures how long a majority takes to answer a request that changes nothing, up to
-    /// `longest`.
-    pub(in crate::engine) async fn measure(self: &Rc<Self>, longest: Duration) -> Duration {
+    /// Measures how long a majority of the lock's servers takes to answer a request that changes
+    /// nothing, up to `longest`.
+    pub(in crate::engine) async fn measure(
+        self: &Rc<Self>,
+        key: &LockKey,
+        longest: Duration,
+    ) -> Duration {
         let began = clock::now();
-        let calls = self.iter().map(|(id, _)| self.call(id, Op::Clock, longest));
+        let call = |(id, node): (NodeId, &Rc<dyn Node>)| {
+            // The clock is read wherever the marker is, which may be another shard.
+            let op = match node.sharding() {
+                Some(sharding) if sharding.is_known() => {
+                    Op::ReadRecord { key: key.clone(), name: RecordName::last() }
+                }
+                _ => Op::Clock,
+            };
+            self.call(id, op, longest)
+        };
+        let calls = self.iter().map(call);
         let needed = self.quorum().needed();
         let are_enough =
             |answers: Answers| answers.iter().filter(|answer| answer.is_ok()).count() >= needed;

@@ -11,12 +11,14 @@ use crate::{
     clock as local,
     error::{NodeError, NodeErrorKind},
     event::{self, NodeWarning},
-    node::{Node, ServerInstance},
+    node::{Link, ServerInstance},
 };
 
 #[derive(Debug)]
 pub(super) struct VoterRecord {
-    node: Rc<dyn Node>,
+    name: Arc<str>,
+    /// A node that votes beside others has only this one.
+    link: Rc<dyn Link>,
     /// The database that is selected on the node.
     database: u32,
     /// Whether the node keeps its keys over a restart, as its address says.
@@ -42,9 +44,22 @@ struct LoggedStates {
 }
 
 impl VoterRecord {
-    pub(super) fn new(node: Rc<dyn Node>, database: u32, is_durable: bool) -> Self {
-        let (clock, logged) = (WallClock::default(), LoggedStates::default());
-        Self { node, database, is_durable, instance: None, same_as: None, clock, logged }
+    pub(super) fn new(
+        name: &Arc<str>,
+        link: Rc<dyn Link>,
+        database: u32,
+        is_durable: bool,
+    ) -> Self {
+        Self {
+            name: Arc::clone(name),
+            link,
+            database,
+            is_durable,
+            instance: None,
+            same_as: None,
+            clock: WallClock::default(),
+            logged: LoggedStates::default(),
+        }
     }
 
     /// The id of the last known server instance, and the node's name; `None` for a second address.
@@ -52,13 +67,13 @@ impl VoterRecord {
         if self.same_as.is_some() {
             return None;
         }
-        Some((self.instance.as_ref()?.id.clone()?, Arc::clone(self.node.name())))
+        Some((self.instance.as_ref()?.id.clone()?, Arc::clone(&self.name)))
     }
 
     /// Whether the connection has met an unknown server instance. Always true for a second address,
     /// which may lead to another server by now.
     pub(super) fn has_changed(&self) -> bool {
-        let met = self.node.instance();
+        let met = self.link.instance();
         self.same_as.is_some()
             || met.as_ref().map(Rc::as_ptr) != self.instance.as_ref().map(Rc::as_ptr)
     }
@@ -69,7 +84,7 @@ impl VoterRecord {
     /// Of two addresses of one server, the one known first keeps its vote, since it may have voted
     /// in an attempt that is still running.
     pub(super) fn meet(&mut self, others: &[(Arc<str>, Arc<str>)]) {
-        let Some(instance) = self.node.instance() else { return };
+        let Some(instance) = self.link.instance() else { return };
         let same = others.iter().find(|(id, _)| instance.id.as_ref() == Some(id));
         let same_as = same.map(|(_, name)| Arc::clone(name));
         if let Some(other) = &same_as
@@ -91,7 +106,7 @@ impl VoterRecord {
 
     /// Logs once that the server is a replica.
     pub(super) fn check_role(&mut self) {
-        let trouble = self.node.trouble();
+        let trouble = self.link.trouble();
         let is_none = trouble.is_some_and(|error| error.kind() == NodeErrorKind::ReadOnly);
         if is_none && !self.logged.not_primary {
             self.log(NodeWarning::NotPrimary, "it is a replica, so it has no vote");
@@ -179,16 +194,16 @@ impl VoterRecord {
         if !was_ahead {
             self.log(NodeWarning::NumberAhead, &words);
         }
-        Some(NodeError::new(self.node.name(), NodeErrorKind::NumberAhead).with_source(words))
+        Some(NodeError::new(&self.name, NodeErrorKind::NumberAhead).with_source(words))
     }
 
     fn log(&self, warning: NodeWarning, words: &str) {
-        event::node_warning(self.node.name(), warning, words);
+        event::node_warning(&self.name, warning, words);
     }
 
     /// An error of this node. The request may still be executed, so it must be undone.
     fn error(&self, kind: NodeErrorKind) -> NodeError {
-        NodeError::new(self.node.name(), kind).maybe_applied()
+        NodeError::new(&self.name, kind).maybe_applied()
     }
 }
 

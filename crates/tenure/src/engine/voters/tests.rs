@@ -2,12 +2,12 @@
 
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};
 
-use tenure_core::{Closure, Eligibility, MarkerCause, Op, Timestamp, Ttl};
+use tenure_core::{Closure, Eligibility, MarkerCause, Timestamp, Ttl};
 
 use super::record::{VoterRecord, ahead_us, meet};
 use crate::{
     error::NodeErrorKind,
-    node::{Node, PendingReply, QueueWaiter, RetryContext, ServerInstance},
+    node::{Link, ServerInstance},
 };
 
 /// A node that only knows its server instance, and gets no requests.
@@ -17,39 +17,9 @@ struct Known {
     instance: RefCell<Option<Rc<ServerInstance>>>,
 }
 
-impl Node for Known {
-    fn name(&self) -> &Arc<str> {
-        &self.name
-    }
-
-    fn call(&self, _: Op, _: Duration) -> PendingReply {
-        unreachable!("nothing is asked of it")
-    }
-
-    fn call_waiting(
-        &self,
-        _: Op,
-        _: &Rc<QueueWaiter>,
-        _: RetryContext,
-        _: Duration,
-    ) -> PendingReply {
-        unreachable!("nobody waits for it")
-    }
-
-    fn notifies_waiters(&self) -> bool {
-        false
-    }
-
+impl Link for Known {
     fn instance(&self) -> Option<Rc<ServerInstance>> {
         self.instance.borrow().clone()
-    }
-
-    fn is_drained(&self) -> bool {
-        true
-    }
-
-    fn old_connections_are_closed(&self) -> bool {
-        true
     }
 }
 
@@ -58,8 +28,9 @@ fn nodes(count: u8, is_durable: bool) -> (Vec<Rc<Known>>, Vec<VoterRecord>) {
     let name = |index| char::from(b'a' + index).to_string().into();
     let known = |index| Rc::new(Known { name: name(index), instance: RefCell::default() });
     let nodes: Vec<_> = (0..count).map(known).collect();
-    let record =
-        |node: &Rc<Known>| VoterRecord::new(Rc::clone(node) as Rc<dyn Node>, 0, is_durable);
+    let record = |node: &Rc<Known>| {
+        VoterRecord::new(&node.name, Rc::clone(node) as Rc<dyn Link>, 0, is_durable)
+    };
     let records = nodes.iter().map(record).collect();
     (nodes, records)
 }

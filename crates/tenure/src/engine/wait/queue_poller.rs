@@ -18,12 +18,12 @@ use tenure_core::{
 
 use crate::{
     clock::{self, Timers},
-    engine::{
-        batch::may_concern_some, count::OpenCount, due_times::DueTimes, limits::MAX_LIMIT,
-        voters::Nodes,
-    },
+    engine::{count::OpenCount, due_times::DueTimes, limits::MAX_LIMIT, voters::Nodes},
     error::NodeError,
-    node::{Awaited, Node, QueueWaiter, WaiterEvent, Watch, Watched},
+    node::{
+        Awaited, Link, QueueWaiter, WaiterEvent, Watch, Watched,
+        batch::{self, Batch},
+    },
     random, task,
 };
 
@@ -79,13 +79,13 @@ impl Parked {
     /// Makes the node watch the key for the head of the queue, since no message reports that a lock
     /// was deleted by hand, or released by another library. Returns false if the head must poll
     /// often instead. `is_foreign`: a client of another library has the lock.
-    fn is_watched(&mut self, is_foreign: bool, node: &dyn Node) -> bool {
+    fn is_watched(&mut self, is_foreign: bool, link: &dyn Link) -> bool {
         if self.watch.is_some() {
             return true;
         }
         let awaited = if is_foreign { Awaited::ForeignRelease } else { Awaited::Release };
         let watch = watch_for(&self.waiter, self.key.clone(), awaited);
-        match node.watch(&watch) {
+        match link.watch(&watch) {
             Watched::Yes => {
                 self.watch = Some(watch);
                 true
@@ -159,7 +159,8 @@ impl QueuePoller {
                 Parked { key, waiter, deadline, asked, due: next, repeats: false, watch: None };
             if is_after_foreign {
                 // It may hold the lock for a moment only, and others take it again at once.
-                parked.is_watched(true, &**self.nodes.first());
+                let link = self.nodes.link_of(&parked.key);
+                parked.is_watched(true, &*link);
             }
             self.register(parked)
         });
@@ -180,12 +181,12 @@ impl QueuePoller {
                     if granted == Channel::nobody() {
                         // Their turn ends when one of them takes the lock.
                         let watch = watch_for(waiter, key.clone(), Awaited::Change);
-                        self.nodes.first().watch(&watch);
+                        self.nodes.link_of(key).watch(&watch);
                         drop(turn_of_others.replace(watch));
                     }
                     let now = clock::now();
                     if waiter.proof.get().is_some_and(|it| it.is_stale(now, waiter.grant_ttl())) {
-                        self.nodes.first().update_proof(key, waiter);
+                        self.nodes.link_of(key).update_proof(key, waiter);
                     }
                     until =
                         waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
@@ -296,8 +297,8 @@ impl QueuePoller {
         let next = match answer {
             PollAnswer::Go => None,
             PollAnswer::Waits { held, position } => {
-                let node = &**self.nodes.first();
-                let watched = *position > 0 || one.is_watched(held.holder.is_foreign(), node);
+                let link = self.nodes.link_of(&one.key);
+                let watched = *position > 0 || one.is_watched(held.holder.is_foreign(), &*link);
                 let random = random::jitter();
                 let next = Waiting::next_poll(one.deadline, now, held, *position, watched, random);
                 if self.first_of(&one.key) == Some(id) {
@@ -328,11 +329,13 @@ impl QueuePoller {
             if now.since(next) >= OVERSLEPT {
                 self.poll_for_all(now);
             }
-            let batch = self.take_due(now);
-            if !batch.is_empty() {
-                let (poller, calling) = (Rc::clone(&self), self.calls.begin());
+            let polls = self.take_due(now);
+            if !polls.is_empty() {
+                let node = Rc::clone(self.nodes.first());
+                let asked = batch::ask(node, Polls(Rc::clone(&self)), polls);
+                let calling = self.calls.begin();
                 task::spawn(async move {
-                    poller.poll(batch).await;
+                    asked.await;
                     drop(calling);
                 });
             }
@@ -340,36 +343,42 @@ impl QueuePoller {
             tokio::task::yield_now().await;
         }
     }
+}
 
-    /// Polls for a batch, which is sorted by lock. Each lock gets its own request if the node needs
-    /// that, or has refused the batch for the sake of some of them.
-    async fn poll(&self, batch: Vec<(u64, Poll)>) {
-        let node = self.nodes.first();
-        let ask = |polls: &[(u64, Poll)]| {
-            node.call(Op::Poll(polls.iter().map(|(_, poll)| poll.clone()).collect()), MAX_LIMIT)
-        };
-        let locks = || batch.chunk_by(|(_, one), (_, other)| one.key == other.key);
-        if !node.is_sharded() {
-            match ask(&batch).await {
-                Err(error) if locks().count() > 1 && may_concern_some(&error) => {}
-                answer => return self.answer_all(&batch, answer),
+/// The polls for parked waiters, by their numbers.
+struct Polls(Rc<QueuePoller>);
+
+impl Batch for Polls {
+    type Item = (u64, Poll);
+    type Answer = PollAnswer;
+
+    fn lock((_, poll): &Self::Item) -> &LockKey {
+        &poll.key
+    }
+
+    /// A wrong `Go` costs only the waiter's own attempt.
+    fn denies(_: &PollAnswer) -> bool {
+        false
+    }
+
+    fn ask(
+        &self,
+        polls: &[Self::Item],
+    ) -> impl Future<Output = Result<Vec<PollAnswer>, NodeError>> + use<> {
+        let count = polls.len();
+        let op = Op::Poll(polls.iter().map(|(_, poll)| poll.clone()).collect());
+        let reply = self.0.nodes.first().call(op, MAX_LIMIT);
+        async move {
+            match reply.await? {
+                Reply::Polled(answers) => Ok(answers),
+                _ => Ok(vec![PollAnswer::Go; count]),
             }
-        }
-        let calls: Vec<_> = locks().map(ask).collect();
-        for (polls, call) in locks().zip(calls) {
-            self.answer_all(polls, call.await);
         }
     }
 
-    fn answer_all(&self, polls: &[(u64, Poll)], answer: Result<Reply, NodeError>) {
-        let answers = match answer {
-            Ok(Reply::Polled(answers)) => answers,
-            // Each waiter's own attempt finds out what is wrong, and whether to keep waiting.
-            Ok(_) | Err(_) => vec![PollAnswer::Go; polls.len()],
-        };
-        for ((id, _), answer) in polls.iter().zip(&answers) {
-            self.answer(*id, answer);
-        }
+    fn answered(&self, (id, _): Self::Item, answer: Result<PollAnswer, NodeError>) {
+        // The waiter's own attempt finds out what is wrong, and whether to keep waiting.
+        self.0.answer(id, &answer.unwrap_or(PollAnswer::Go));
     }
 }
 

@@ -24,7 +24,7 @@ pub(in crate::engine) struct ReleaseSubscription {
 impl ReleaseSubscription {
     pub(in crate::engine) fn begin(nodes: &Rc<Nodes>, timers: &Rc<Timers>, key: &LockKey) -> Self {
         let listener = ReleaseListener::new(key);
-        nodes.iter().for_each(|(_, node)| node.subscribe(&listener));
+        nodes.iter().for_each(|(id, _)| nodes.link(id, None).subscribe(&listener));
         Self { nodes: Rc::clone(nodes), timers: Rc::clone(timers), listener }
     }
 
@@ -39,7 +39,7 @@ impl ReleaseSubscription {
 
 impl Drop for ReleaseSubscription {
     fn drop(&mut self) {
-        self.nodes.iter().for_each(|(_, node)| node.unsubscribe(&self.listener));
+        self.nodes.iter().for_each(|(id, _)| self.nodes.link(id, None).unsubscribe(&self.listener));
     }
 }
 

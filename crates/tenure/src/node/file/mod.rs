@@ -23,7 +23,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Channel, Op};
+use tenure_core::{Channel, LockKey, Op};
 use tokio::sync::{mpsc, oneshot};
 
 use self::{
@@ -31,7 +31,7 @@ use self::{
     store::{Store, patience},
     worker::{StoreRequest, Worker},
 };
-use super::{Node, PendingReply, QueueWaiter, RetryContext, waiter::Waiters};
+use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, waiter::Waiters};
 use crate::{
     address::Location,
     clock::{self, Timers},
@@ -138,15 +138,13 @@ impl Node for FileNode {
         true
     }
 
-    fn notifies_waiters(&self) -> bool {
-        true
+    fn link(self: Rc<Self>, _key: Option<&LockKey>) -> Rc<dyn Link> {
+        self
     }
 
     fn is_drained(&self) -> bool {
         self.pending.load(Ordering::Acquire) == 0
     }
-
-    fn old_connections_are_closed(&self) -> bool {
-        true
-    }
 }
+
+impl Link for FileNode {}

@@ -6,7 +6,7 @@ use tenure_core::Shown;
 
 use crate::{
     address::ServerAddress,
-    error::{NodeError, NodeErrorKind},
+    error::{NodeError, NodeErrorKind, Remedy},
 };
 
 /// Converts an error reply into a [`NodeError`]. The op was not applied, since a script's first
@@ -23,7 +23,7 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
     let error = NodeError::new(node, kind).with_source(shortened(&address.blot_out(words)));
     // There may soon be other credentials.
     let may_end = kind == NodeErrorKind::Denied && address.changing_login().is_some();
-    if may_end { error.temporary() } else { error }
+    if may_end { error.remedied_by(Remedy::NewCredentials) } else { error }
 }
 
 /// Whether the server does not have the script in its cache.
@@ -70,13 +70,6 @@ pub(super) fn refuses_messages(words: &str, inputs: &[&[u8]]) -> bool {
 fn names_messages(text: &str) -> bool {
     let mut words = text.split(|letter: char| !letter.is_ascii_alphabetic());
     words.any(|word| word.eq_ignore_ascii_case("publish") || word.eq_ignore_ascii_case("pubsub"))
-}
-
-/// Whether a new connection may lead to a server that can serve us, or log in where this one no
-/// longer is.
-pub(super) fn wants_reconnect(kind: NodeErrorKind) -> bool {
-    use NodeErrorKind as Kind;
-    matches!(kind, Kind::ReadOnly | Kind::Loading | Kind::Down | Kind::Denied)
 }
 
 fn kind(words: &str) -> NodeErrorKind {

@@ -28,8 +28,6 @@ pub(super) struct Features {
     tracking: Cell<Feature>,
     /// The server refuses scripts that send messages. A new connection changes nothing.
     refuses_messages: Cell<bool>,
-    /// Scripts must not concern several locks. A new connection changes nothing.
-    is_sharded: Cell<bool>,
     eviction_policy: RefCell<Option<String>>,
     changed: Notify,
     /// The lowest level that was logged.
@@ -58,14 +56,6 @@ impl Features {
     /// Records that the server refuses scripts that send messages. Returns whether that is new.
     pub(super) fn lose_messages(&self) -> bool {
         !self.refuses_messages.replace(true)
-    }
-
-    pub(super) fn is_sharded(&self) -> bool {
-        self.is_sharded.get()
-    }
-
-    pub(super) fn set_sharded(&self) {
-        self.is_sharded.set(true);
     }
 
     pub(super) fn eviction_policy(&self) -> Option<String> {

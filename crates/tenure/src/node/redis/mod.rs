@@ -33,8 +33,8 @@ use self::{
     shared::Shared,
 };
 use super::{
-    Node, PendingLevel, PendingReply, QueueWaiter, Reach, ReleaseListener, RetryContext,
-    ServerInstance, Watch, Watched,
+    Link, Node, PendingLevel, PendingReply, QueueWaiter, Reach, ReleaseListener, RetryContext,
+    ServerInstance, Sharding, Watch, Watched,
 };
 use crate::{
     address::ServerAddress,
@@ -111,17 +111,28 @@ impl Node for RedisNode {
         self.enqueue(op, Some((Rc::clone(waiter), context)), limit)
     }
 
+    fn link(self: Rc<Self>, _key: Option<&LockKey>) -> Rc<dyn Link> {
+        self
+    }
+
+    fn sharding(&self) -> Option<&Sharding> {
+        Some(&self.shared.sharding)
+    }
+
+    fn is_drained(&self) -> bool {
+        let queue = self.shared.queue.borrow();
+        !self.shared.unsafe_to_close.get() && queue.iter().all(Request::is_pointless)
+    }
+
+    fn refusal(&self, words: &str) -> NodeError {
+        self.shared.refusal(words)
+    }
+}
+
+impl Link for RedisNode {
     fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
         self.shared.stale_proofs.borrow_mut().push((key.clone(), Rc::downgrade(waiter)));
         self.shared.wake();
-    }
-
-    fn is_sharded(&self) -> bool {
-        self.shared.features.is_sharded()
-    }
-
-    fn set_sharded(&self) {
-        self.shared.features.set_sharded();
     }
 
     fn eviction_policy(&self) -> Option<String> {
@@ -160,7 +171,7 @@ impl Node for RedisNode {
         }
     }
 
-    fn reachable(&self) -> Reach {
+    fn reachable(self: Rc<Self>) -> Reach {
         let shared = Rc::clone(&self.shared);
         Box::pin(async move {
             let _waiting = shared.begin_waiting();
@@ -194,17 +205,8 @@ impl Node for RedisNode {
         })
     }
 
-    fn is_drained(&self) -> bool {
-        let queue = self.shared.queue.borrow();
-        !self.shared.unsafe_to_close.get() && queue.iter().all(Request::is_pointless)
-    }
-
     fn old_connections_are_closed(&self) -> bool {
         self.shared.cut_off.get()
-    }
-
-    fn refusal(&self, words: &str) -> NodeError {
-        self.shared.refusal(words)
     }
 }
 

@@ -24,7 +24,10 @@ use crate::{
     address::ServerAddress,
     clock::Timers,
     error::{NodeError, NodeErrorKind},
-    node::{QueueWaiter, ServerInstance, instance::ServerInfo, waiter::Waiters, watch::Watches},
+    node::{
+        QueueWaiter, ServerInstance, Sharding, instance::ServerInfo, waiter::Waiters,
+        watch::Watches,
+    },
 };
 
 /// State shared by the node's handle, its task and its connections.
@@ -62,6 +65,7 @@ pub(super) struct Shared {
     pub(super) instance: RefCell<Option<Rc<ServerInstance>>>,
     pub(super) waiters: Waiters,
     pub(super) features: Features,
+    pub(super) sharding: Rc<Sharding>,
     /// The smoothed round-trip time.
     pub(super) round_trip: Cell<Duration>,
     pub(super) watches: Watches,
@@ -102,6 +106,7 @@ impl Shared {
             instance: RefCell::default(),
             waiters: Waiters::default(),
             features: Features::default(),
+            sharding: Rc::default(),
             round_trip: Cell::default(),
             watches: Watches::default(),
             to_track: RefCell::default(),

@@ -280,10 +280,10 @@ impl Connection {
             }
             Incoming::Error(words) => {
                 if fault::is_cross_slot(&words) {
-                    self.shared.features.set_sharded();
+                    self.shared.sharding.discover();
                 }
                 let error = self.shared.refusal(&words);
-                let over = fault::wants_reconnect(error.kind()).then(|| error.clone());
+                let over = error.remedy().ends_connection().then(|| error.clone());
                 request.answer(Err(error));
                 over.map_or(Ok(()), Err)
             }

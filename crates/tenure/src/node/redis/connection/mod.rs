@@ -34,7 +34,7 @@ use super::{
 use crate::{
     address::Endpoint,
     busy_poll, clock,
-    error::{NodeError, NodeErrorKind, is_shortage},
+    error::{NodeError, NodeErrorKind, Remedy, is_shortage},
 };
 
 /// An open connection with its unanswered requests.
@@ -150,7 +150,7 @@ impl Connection {
             match is_reopened {
                 _ if request.outlasts(&error) => again.push_back(request),
                 true if request.is_repeatable() => again.push_back(request),
-                true => request.answer(Err(error.at_first_contact())),
+                true => request.answer(Err(error.remedied_by(Remedy::AskAgain))),
                 false => request.answer(Err(error)),
             }
         }
@@ -357,7 +357,7 @@ impl Connection {
 
     fn protocol(&self, error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> NodeError {
         let error = self.shared.error(NodeErrorKind::Protocol).with_source(error);
-        if self.greeting.is_over() { error.temporary() } else { error }
+        if self.greeting.is_over() { error.remedied_by(Remedy::Reconnect) } else { error }
     }
 }
 

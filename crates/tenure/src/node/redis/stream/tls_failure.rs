@@ -9,7 +9,7 @@ use tokio_rustls::rustls::{
 use super::tls_cause::TlsCause as Cause;
 use crate::{
     address::{Tls, Trust},
-    error::{NodeError, NodeErrorKind as Kind},
+    error::{NodeError, NodeErrorKind as Kind, Remedy},
     node::redis::Shared,
 };
 
@@ -50,7 +50,7 @@ pub(super) fn explain(
     // releases must outlast that, while a wrong setting fails at once.
     let has_worked = shared.instance.borrow().is_some();
     let may_be_rotation = has_worked && !matches!(kind, Kind::NoTls | Kind::TlsRefused);
-    Ok(if may_be_rotation { explained.temporary() } else { explained })
+    Ok(if may_be_rotation { explained.remedied_by(Remedy::NewCredentials) } else { explained })
 }
 
 pub(super) fn of_rustls(error: &io::Error) -> Option<&Error> {

@@ -1,0 +1,85 @@
+//! What can end the failure of a server.
+
+use super::NodeErrorKind;
+
+/// What must happen before a failed request can succeed. Each error is classified once, and
+/// connections, retries and messages all follow that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remedy {
+    /// Nothing: the server did not accept how the connection began, and the next one begins in
+    /// another way.
+    AskAgain,
+    /// Time must pass.
+    Wait,
+    /// A new connection may lead to a server that can serve.
+    Reconnect,
+    /// Somebody must replace a password or a certificate, which the client then reads by itself.
+    NewCredentials,
+    /// Somebody must correct the login in the address.
+    CorrectLogin,
+    /// Somebody must change another setting, of the client or of the server.
+    ChangeSetting,
+}
+
+impl Remedy {
+    /// The usual remedy for this kind of failure.
+    pub(super) const fn of(kind: NodeErrorKind) -> Self {
+        use NodeErrorKind as Kind;
+        match kind {
+            Kind::Unreachable
+            | Kind::TooManyClients
+            | Kind::NoResources
+            | Kind::TimedOut
+            | Kind::Disconnected
+            | Kind::Busy
+            | Kind::OutOfMemory
+            | Kind::DiskFull
+            | Kind::CannotSave
+            | Kind::NoReplicas
+            | Kind::Restarted
+            | Kind::ClockStepped => Self::Wait,
+            Kind::ReadOnly | Kind::Loading | Kind::Down => Self::Reconnect,
+            Kind::NoCredentials => Self::NewCredentials,
+            Kind::Denied => Self::CorrectLogin,
+            Kind::Protocol
+            | Kind::CertificateUntrusted
+            | Kind::CertificateOfAuthority
+            | Kind::CertificateExpired
+            | Kind::CertificateNameMismatch
+            | Kind::ClientCertificateMissing
+            | Kind::ClientCertificateRefused
+            | Kind::PasswordMissing
+            | Kind::TooFar
+            | Kind::NoTls
+            | Kind::TlsRequired
+            | Kind::TlsRefused
+            | Kind::NoPermission
+            | Kind::WrongNode
+            | Kind::UnknownCommand
+            | Kind::FenceUnusable
+            | Kind::QueueUnusable
+            | Kind::RecordUnusable
+            | Kind::NumberAhead
+            | Kind::MarkerUnusable
+            | Kind::UnfitStore
+            | Kind::SameServer
+            | Kind::Refused => Self::ChangeSetting,
+        }
+    }
+
+    /// Whether the same client may succeed later.
+    pub(super) const fn permits_retry(self) -> bool {
+        matches!(self, Self::AskAgain | Self::Wait | Self::Reconnect | Self::NewCredentials)
+    }
+
+    /// Whether the failure lasts until somebody does something.
+    pub(super) const fn needs_somebody(self) -> bool {
+        !matches!(self, Self::AskAgain | Self::Wait | Self::Reconnect)
+    }
+
+    /// Whether the connection that got this error is of no further use. A login may have ended
+    /// there, and work on the next one.
+    pub(crate) const fn ends_connection(self) -> bool {
+        matches!(self, Self::Reconnect | Self::NewCredentials | Self::CorrectLogin)
+    }
+}

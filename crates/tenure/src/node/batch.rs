@@ -1,0 +1,125 @@
+//! Requests for many locks: in one script where a node can take that, else in one for each lock.
+
+use std::{cell::Cell, rc::Rc};
+
+use tenure_core::LockKey;
+
+use super::Node;
+use crate::{
+    error::{NodeError, NodeErrorKind},
+    task,
+};
+
+/// Whether a script must concern one lock only: the node's address may lead to several servers, or
+/// to one that checks slots.
+#[derive(Debug, Default)]
+pub(crate) struct Sharding(Cell<bool>);
+
+impl Sharding {
+    pub(crate) fn is_known(&self) -> bool {
+        self.0.get()
+    }
+
+    /// Records that the node has shards. That never ends.
+    pub(super) fn discover(&self) {
+        self.0.set(true);
+    }
+}
+
+/// One kind of request for many items, such as renewals of leases.
+pub(crate) trait Batch: 'static {
+    type Item: 'static;
+    type Answer: 'static;
+
+    fn lock(item: &Self::Item) -> &LockKey;
+
+    /// Whether a server that does not have the item's lock could give this answer.
+    fn denies(answer: &Self::Answer) -> bool;
+
+    /// Asks for these items in one script, which is queued when this returns. There is one answer
+    /// for each.
+    fn ask(
+        &self,
+        items: &[Self::Item],
+    ) -> impl Future<Output = Result<Vec<Self::Answer>, NodeError>> + use<Self>;
+
+    /// Gets the final answer for one item.
+    fn answered(&self, item: Self::Item, answer: Result<Self::Answer, NodeError>);
+}
+
+/// Asks for all items. No item fails because of the others: it is asked for without them before a
+/// refusal or a denial counts.
+///
+/// Scripts for single locks continue after this has returned, so a server that hangs delays only
+/// its own locks.
+pub(crate) async fn ask<B: Batch>(node: Rc<dyn Node>, batch: B, items: Vec<B::Item>) {
+    let batch = Rc::new(batch);
+    let Some(first_lock) = items.first().map(B::lock).cloned() else { return };
+    if node.sharding().is_some_and(Sharding::is_known) {
+        return ask_for_each_lock(&batch, items, None);
+    }
+    let has_several_locks = items.iter().any(|item| *B::lock(item) != first_lock);
+    let answers = match batch.ask(&items).await {
+        Ok(answers) => answers,
+        Err(error) if has_several_locks && may_concern_some(&error) => {
+            return ask_for_each_lock(&batch, items, None);
+        }
+        Err(error) => {
+            return items.into_iter().for_each(|item| batch.answered(item, Err(error.clone())));
+        }
+    };
+    let mut doubted = Vec::new();
+    for (item, answer) in items.into_iter().zip(answers) {
+        // A proxy sends the script to the server of its first key, which may not have the others.
+        if B::denies(&answer) && *B::lock(&item) != first_lock {
+            doubted.push(item);
+        } else {
+            batch.answered(item, Ok(answer));
+        }
+    }
+    ask_for_each_lock(&batch, doubted, Some(&node));
+}
+
+/// Sends one script for each run of items with the same lock. `denied_by` has denied them in a
+/// larger script.
+fn ask_for_each_lock<B: Batch>(
+    batch: &Rc<B>,
+    items: Vec<B::Item>,
+    denied_by: Option<&Rc<dyn Node>>,
+) {
+    let mut items = items.into_iter().peekable();
+    while let Some(first) = items.next() {
+        let lock = B::lock(&first).clone();
+        let mut of_lock = vec![first];
+        while let Some(item) = items.next_if(|item| *B::lock(item) == lock) {
+            of_lock.push(item);
+        }
+        let answers = batch.ask(&of_lock);
+        let batch = Rc::clone(batch);
+        let denied_by = denied_by.cloned();
+        task::spawn(async move {
+            match answers.await {
+                Ok(answers) => {
+                    if !answers.iter().all(B::denies)
+                        && let Some(sharding) = denied_by.as_ref().and_then(|node| node.sharding())
+                    {
+                        sharding.discover();
+                    }
+                    for (item, answer) in of_lock.into_iter().zip(answers) {
+                        batch.answered(item, Ok(answer));
+                    }
+                }
+                Err(error) => {
+                    of_lock.into_iter().for_each(|item| batch.answered(item, Err(error.clone())));
+                }
+            }
+        });
+    }
+}
+
+/// Whether the refusal of a script may concern only some of its locks: the user may not access one
+/// of the keys, the keys are in several slots, or a proxy cannot reach the server of the first.
+fn may_concern_some(error: &NodeError) -> bool {
+    use NodeErrorKind as Kind;
+    matches!(error.kind(), Kind::NoPermission | Kind::WrongNode | Kind::Refused)
+}

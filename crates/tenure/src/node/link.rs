@@ -1,0 +1,92 @@
+//! Links: each is one connection of a node, or what stands for it in a store.
+
+use std::{
+    fmt,
+    future::{Future, ready},
+    pin::Pin,
+    rc::Rc,
+    time::Duration,
+};
+
+use tenure_core::LockKey;
+
+use super::{QueueWaiter, ReleaseListener, ServerInstance, Watch, Watched};
+use crate::{error::NodeError, report::Level};
+
+/// What a link offers, once it was tried.
+pub(crate) type PendingLevel = Pin<Box<dyn Future<Output = Option<Level>>>>;
+
+/// Resolves when a link can be used.
+pub(crate) type Reach = Pin<Box<dyn Future<Output = ()>>>;
+
+/// The way to the server that has a lock. The defaults suit a table that is always at hand.
+///
+/// The server of a lock may change, so nobody keeps a link for longer than one step.
+pub(crate) trait Link: fmt::Debug {
+    /// Whether waiters are notified of their turn. If not, they poll.
+    fn notifies_waiters(&self) -> bool {
+        true
+    }
+
+    /// Updates the waiter's proof in the background. Does nothing if the link does not support
+    /// that; the waiter then confirms its grant.
+    fn update_proof(&self, _key: &LockKey, _waiter: &Rc<QueueWaiter>) {}
+
+    /// Notifies the listener of each release of its lock, until it unsubscribes. Does nothing if
+    /// the link does not support that.
+    fn subscribe(&self, _listener: &Rc<ReleaseListener>) {}
+
+    /// Undoes [`Link::subscribe`].
+    fn unsubscribe(&self, _listener: &Rc<ReleaseListener>) {}
+
+    /// Reports changes by others to the watch's key as soon as the server notices them, if it can
+    /// do so earlier than a request would.
+    fn watch(&self, _watch: &Rc<Watch>) -> Watched {
+        Watched::Never
+    }
+
+    /// Tries what the server offers to locks, by scripts of a user that may use this key; `None`
+    /// when that is not known in time, or there is no server.
+    fn level(&self, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
+        Box::pin(ready(None))
+    }
+
+    /// The policy by which the server evicts keys when its memory is full; `None` if it evicts
+    /// none, or does not say so.
+    fn eviction_policy(&self) -> Option<String> {
+        None
+    }
+
+    /// The measured round trip; zero before the first measurement.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// The error of the last attempt to connect, unless it succeeded.
+    fn trouble(&self) -> Option<NodeError> {
+        None
+    }
+
+    /// The server instance that the last connection has met. `None` before the first connection,
+    /// and if there is no server.
+    fn instance(&self) -> Option<Rc<ServerInstance>> {
+        None
+    }
+
+    /// Whether the last attempt to connect failed, and the next one is not due yet.
+    fn is_out_of_reach(&self) -> bool {
+        false
+    }
+
+    /// Resolves when it makes sense to send a request: at once, or after a failed attempt to
+    /// connect, when the next one may succeed. The link keeps trying to connect while a caller
+    /// awaits this, so callers need not send requests to find out.
+    fn reachable(self: Rc<Self>) -> Reach {
+        Box::pin(ready(()))
+    }
+
+    /// Whether no command of an earlier connection can arrive any longer.
+    fn old_connections_are_closed(&self) -> bool {
+        true
+    }
+}
