@@ -4,6 +4,7 @@
 //! library never shares an executor with the faults that it simulates.
 //!
 //! - [`Server`]: a private Redis or Valkey server that tests can freeze, kill and restart.
+//! - [`Cluster`], [`SentinelGroup`]: several such servers, with failovers and migrations.
 //! - [`Clock`]: the wall clock of such a server, controlled by the test.
 //! - [`Proxy`]: a network between client and server that delays, drops and cuts.
 //! - [`RefusingProxy`]: a proxy that refuses commands, like those of many services.
@@ -47,6 +48,7 @@ mod skip;
 mod spawner;
 mod temp;
 mod tls_proxy;
+mod topology;
 mod twemproxy;
 mod value;
 mod wait;
@@ -67,6 +69,7 @@ pub use server::{Builder, Frozen, Server};
 pub use skip::skipped;
 pub use temp::TempDir;
 pub use tls_proxy::TlsProxy;
+pub use topology::{Cluster, ClusterBuilder, Migration, SentinelBuilder, SentinelGroup};
 pub use twemproxy::Twemproxy;
 pub use value::Value;
 pub use wait::{eventually, raised_at_the_end, scale, unique_key};

@@ -1,6 +1,7 @@
 //! Configures and starts servers.
 
 use std::ffi::OsString;
+use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
@@ -19,11 +20,23 @@ pub struct Builder {
     kind: ServerKind,
     tcp: bool,
     durable: bool,
-    is_cluster: bool,
+    mode: Mode,
     password: Option<String>,
     clock: Option<Clock>,
     certificate: Option<Certificate>,
     args: Vec<OsString>,
+}
+
+/// What the server is started as.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Mode {
+    Standalone,
+    /// A cluster of one shard.
+    WholeCluster,
+    /// A node of a cluster, without slots so far.
+    ClusterNode,
+    /// A sentinel, with the text of its configuration file.
+    Sentinel(String),
 }
 
 impl Builder {
@@ -32,7 +45,7 @@ impl Builder {
             kind,
             tcp: false,
             durable: false,
-            is_cluster: false,
+            mode: Mode::Standalone,
             password: None,
             clock: None,
             certificate: None,
@@ -48,7 +61,19 @@ impl Builder {
 
     /// Makes it a cluster of one shard, which serves all slots. It listens on a port.
     pub fn cluster(mut self) -> Self {
-        self.is_cluster = true;
+        self.mode = Mode::WholeCluster;
+        self.tcp()
+    }
+
+    /// Makes it a node of a cluster that has no slots, and knows no other node.
+    pub(crate) fn cluster_node(mut self) -> Self {
+        self.mode = Mode::ClusterNode;
+        self.tcp()
+    }
+
+    /// Makes it a sentinel with this configuration file.
+    pub(crate) fn sentinel(mut self, configuration: &str) -> Self {
+        self.mode = Mode::Sentinel(configuration.to_owned());
         self.tcp()
     }
 
@@ -109,6 +134,10 @@ impl Builder {
                 ServerEndpoint::Unix(dir.path().join("s"))
             };
             let tls_port = self.certificate.is_some().then(free_port);
+            if let Mode::Sentinel(configuration) = &self.mode {
+                let file = dir.path().join(SENTINEL_FILE);
+                fs::write(file, configuration).expect("write the sentinel's configuration");
+            }
             let program = process::program(
                 binary.clone(),
                 self.command_line(&address, tls_port, dir.path()),
@@ -128,7 +157,7 @@ impl Builder {
                         process: Arc::new(Mutex::new(process)),
                         dir,
                     };
-                    if self.is_cluster {
+                    if self.mode == Mode::WholeCluster {
                         serve_all_slots(&server);
                     }
                     return server;
@@ -151,6 +180,9 @@ impl Builder {
         dir: &Path,
     ) -> Vec<OsString> {
         let mut line: Vec<OsString> = Vec::new();
+        if matches!(self.mode, Mode::Sentinel(_)) {
+            line.extend([dir.join(SENTINEL_FILE).into(), "--sentinel".into()]);
+        }
         let mut set = |name: &str, value: OsString| line.extend([name.into(), value]);
         match address {
             ServerEndpoint::Unix(path) => {
@@ -174,7 +206,7 @@ impl Builder {
         if self.durable {
             set("--appendfsync", "always".into());
         }
-        if self.is_cluster {
+        if matches!(self.mode, Mode::WholeCluster | Mode::ClusterNode) {
             set("--cluster-enabled", "yes".into());
             // By default the bus has the server's port plus 10 000, which may not exist.
             set("--cluster-port", free_port().to_string().into());
@@ -258,6 +290,8 @@ fn serve_all_slots(server: &Server) {
     });
 }
 
+/// A sentinel keeps its state in this file of its directory.
+const SENTINEL_FILE: &str = "sentinel.conf";
 /// Generous, since the machine may be compiling on all cores.
 const START_LIMIT: Duration = Duration::from_secs(20);
 /// Another process takes the port about once in a thousand starts, but never five times in a row.

@@ -45,7 +45,7 @@ impl Drop for Frozen {
     }
 }
 
-fn is_stopped(pid: u32) -> bool {
+pub(super) fn is_stopped(pid: u32) -> bool {
     let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     tasks.into_iter().all(|task| {
         let stat = fs::read_to_string(task.path().join("stat")).unwrap_or_default();

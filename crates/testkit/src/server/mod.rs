@@ -8,6 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use std::time::Duration;
 
 pub use self::builder::Builder;
 pub use self::frozen::Frozen;
@@ -124,6 +125,20 @@ impl Server {
         self.raw().cmd(args)
     }
 
+    /// Sends one command on a new connection; `None` if the server is killed or frozen.
+    pub fn cmd_if_live<A: AsRef<[u8]>>(&self, args: &[A]) -> Option<Value> {
+        let pid = self.process().pid()?;
+        if frozen::is_stopped(pid) {
+            return None;
+        }
+        let mut raw = Raw::try_connect(&self.address).ok()?;
+        raw.set_patience(LIVE_PATIENCE);
+        if let Some(password) = self.password() {
+            raw.try_cmd(&["AUTH", password]).ok()?;
+        }
+        raw.try_cmd(args).ok()
+    }
+
     /// Starts to record the commands that the server receives.
     #[must_use]
     pub fn monitor(&self) -> Monitor {
@@ -197,5 +212,7 @@ impl Drop for Server {
     }
 }
 
+/// Only matters if another thread freezes the server during a command.
+const LIVE_PATIENCE: Duration = Duration::from_secs(5);
 /// How many log lines a failing test prints.
 const TAIL: usize = 40;

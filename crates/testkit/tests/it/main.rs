@@ -10,6 +10,7 @@ mod clock;
 mod fake;
 mod proxy;
 mod server;
+mod topology;
 
 use std::time::Duration;
 
