@@ -1,7 +1,8 @@
 //! Model checker for the protocol: it searches the wait queue state by state, with clients, their
 //! connections and one server, in every possible order of events. Three further models have several
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
-//! locks, and [`search_periods`] jobs that run once per period.
+//! locks, and [`search_periods`] jobs that run once per period. Three more have a primary that
+//! changes: [`search_migration`], [`search_failover`] and [`search_sentinels`].
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -94,6 +95,7 @@ mod server;
 mod state;
 mod step;
 mod time;
+mod topology;
 mod trace;
 mod violation;
 mod walk;
@@ -106,5 +108,9 @@ pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
 pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};
 pub use report::{Counterexample, Report};
 pub use search::{Limits, search};
+pub use topology::{
+    FailoverConfig, FailoverFlaw, MigrationConfig, MigrationFlaw, Promotion, SentinelsConfig,
+    SentinelsFlaw, search_failover, search_migration, search_sentinels,
+};
 pub use violation::{Kind, Violation};
 pub use walk::walk;

@@ -1,5 +1,7 @@
 //! Fingerprints of states. They are equal for states that differ only in the order of the clients.
 
+use std::hash::{Hash, Hasher};
+
 use crate::{
     attempt::{Belief, ClientAttempt, Force, Keep, Phase, WaiterNotification},
     config::Faults,
@@ -300,6 +302,26 @@ pub(crate) fn digest(bytes: &[u8]) -> Fingerprint {
     }
     let (a, b) = (fold(one ^ KEYS[1], two ^ KEYS[2]), fold(one ^ KEYS[3], two ^ KEYS[0]));
     u128::from(a) << 64 | u128::from(b)
+}
+
+/// The fingerprint of all fields of a state, for models that need no symmetry.
+pub(crate) fn print_fields(state: &impl Hash) -> Fingerprint {
+    let mut bytes = FieldBytes(Vec::with_capacity(256));
+    state.hash(&mut bytes);
+    digest(&bytes.0)
+}
+
+/// Collects what [`Hash`] writes, since 64 bits are too few to tell millions of states apart.
+struct FieldBytes(Vec<u8>);
+
+impl Hasher for FieldBytes {
+    fn finish(&self) -> u64 {
+        u64::try_from(digest(&self.0) & LOW).unwrap_or(0)
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
+    }
 }
 
 const LOW: u128 = u64::MAX as u128;

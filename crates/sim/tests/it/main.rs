@@ -14,4 +14,5 @@ mod numbers;
 mod periods;
 mod protocol;
 mod slower;
+mod topology;
 mod walks;
