@@ -2,7 +2,10 @@
 
 use tenure_testkit::fuzz;
 
-use crate::{Channel, Holder, HolderLabel, LockKey, Notification, Shown, Token};
+use crate::{
+    Channel, Holder, HolderLabel, LockKey, Notification, Shown, Token,
+    topology::{Redirection, Slot},
+};
 
 #[test]
 fn fuzz_tokens() {
@@ -41,6 +44,8 @@ fn fuzz_keys() {
         // A key derived from one lock is never the key of another.
         assert!(derived.iter().all(|derived| LockKey::new(derived).is_err()), "{derived:?}");
         assert_ne!(derived[0], derived[1]);
+        let is_in_slot = |derived: &Vec<u8>| Slot::of(derived) == Slot::of(input);
+        assert!(!key.has_slot_mates() || derived.iter().all(is_in_slot));
         assert!(key.to_string().chars().all(Shown::is_plain));
         1 + usize::from(derived[0].starts_with(input))
             + 2 * input.iter().filter(|b| b"{}".contains(b)).count()
@@ -66,5 +71,17 @@ fn fuzz_wakes() {
             assert_eq!(Notification::read(&to, &notification.text()).as_ref(), Some(notification));
         }
         notification.map(|notification| std::mem::discriminant(&notification))
+    });
+}
+
+#[test]
+fn fuzz_redirections() {
+    fuzz("redirections", |input| {
+        let words = std::str::from_utf8(input).unwrap_or_default();
+        let redirection = Redirection::read(words, "seed");
+        if let Some(Redirection::Moved(_, server) | Redirection::Ask(server)) = &redirection {
+            assert!(server.port() != 0 && server.to_string().chars().all(Shown::is_plain));
+        }
+        (redirection.map(|it| std::mem::discriminant(&it)), words.matches(':').count().min(4))
     });
 }

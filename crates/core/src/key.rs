@@ -112,13 +112,17 @@ impl LockKey {
         [before.as_bytes(), &self.0, after.as_bytes(), part.as_bytes()]
     }
 
-    /// Whether Cluster hashes only a part of the key: the non-empty text between the first `{` and
-    /// the next `}`.
     fn has_hash_tag(&self) -> bool {
-        let Some(open) = self.0.iter().position(|&b| b == b'{') else { return false };
-        let tag = self.0.iter().skip(open + 1).position(|&b| b == b'}');
-        tag.is_some_and(|length| length > 0)
+        hash_tag(&self.0).is_some()
     }
+}
+
+/// The part of a key that Cluster hashes, unless that is all of it: the non-empty text between the
+/// first `{` and the next `}`.
+pub(crate) fn hash_tag(key: &[u8]) -> Option<&[u8]> {
+    let rest = key.get(key.iter().position(|&byte| byte == b'{')? + 1..)?;
+    let tag = rest.get(..rest.iter().position(|&byte| byte == b'}')?)?;
+    (!tag.is_empty()).then_some(tag)
 }
 
 /// Shows the key as [`Shown`] does; [`LockKey::as_bytes`] is the key itself.

@@ -15,7 +15,7 @@
 //! 4. [`Wait`] and [`Waiting`]: attempts until a deadline.
 //!
 //! The crate `tenure` re-exports the part that users need. What only an engine needs of these types
-//! is in [`wire`].
+//! is in [`wire`], and what it needs to find the server of a lock is in [`topology`].
 
 mod attempt;
 mod backoff;
@@ -42,6 +42,7 @@ mod shown;
 mod table;
 mod timestamp;
 mod token;
+pub mod topology;
 mod ttl;
 mod wait;
 pub mod wire;

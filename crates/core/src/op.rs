@@ -170,6 +170,17 @@ impl Op {
     #[must_use]
     pub fn keys(&self) -> Vec<&LockKey> {
         match self {
+            Self::Renew(leases) => leases.iter().map(|lease| &lease.key).collect(),
+            Self::Poll(polls) => polls.iter().map(|poll| &poll.key).collect(),
+            Self::Checked { op, .. } => op.keys(),
+            _ => self.first_key().into_iter().collect(),
+        }
+    }
+
+    /// The first of [`Op::keys`], which decides where the op is sent.
+    #[must_use]
+    pub fn first_key(&self) -> Option<&LockKey> {
+        match self {
             Self::Acquire { key, .. }
             | Self::Confirm { key, .. }
             | Self::Release { key, .. }
@@ -178,11 +189,11 @@ impl Op {
             | Self::ForceRelease { key, .. }
             | Self::Inspect { key, .. }
             | Self::ReadRecord { key, .. }
-            | Self::WriteRecord { key, .. } => vec![key],
-            Self::Renew(leases) => leases.iter().map(|lease| &lease.key).collect(),
-            Self::Poll(polls) => polls.iter().map(|poll| &poll.key).collect(),
-            Self::Clock => Vec::new(),
-            Self::Checked { op, .. } => op.keys(),
+            | Self::WriteRecord { key, .. } => Some(key),
+            Self::Renew(leases) => leases.first().map(|lease| &lease.key),
+            Self::Poll(polls) => polls.first().map(|poll| &poll.key),
+            Self::Clock => None,
+            Self::Checked { op, .. } => op.first_key(),
         }
     }
 

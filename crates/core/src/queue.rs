@@ -2,7 +2,7 @@
 
 use std::{borrow::Borrow, fmt, sync::Arc};
 
-use crate::{FencingToken, LockKey, Shown, Token, Ttl};
+use crate::{FencingToken, LockKey, Shown, Token, Ttl, topology::Slot};
 
 /// The channel on which a connection is notified that one of its waiters has the lock. Its name is
 /// random and new for each connection, so it has a subscriber only while that connection is alive.
@@ -26,6 +26,19 @@ impl Channel {
     #[must_use]
     pub fn of_connection(random: u64) -> Self {
         Self::named(&format!("tenure:{random:016x}:2"))
+    }
+
+    /// The channel of a connection to a cluster node for the locks in one slot. It is in that slot
+    /// itself.
+    #[must_use]
+    pub fn of_slot(slot: Slot, random: u64) -> Self {
+        Self::named(&format!("tenure:{{{}}}:{random:016x}:2", slot.tag()))
+    }
+
+    /// The slot of a channel from [`Channel::of_slot`]; `None` for other names.
+    #[must_use]
+    pub fn slot_of(name: &[u8]) -> Option<Slot> {
+        name.starts_with(b"tenure:{").then(|| Slot::of(name))
     }
 
     /// The channel of a lock: `tenure:free:` followed by the key. No two locks share a channel, and

@@ -168,6 +168,14 @@ impl LeaseState {
         self.failing = true;
     }
 
+    /// Records that another server has the lock now. It may have missed the last renewal, so the
+    /// next one is due at once.
+    pub fn handle_move(&mut self, now: Timestamp) {
+        if self.settings.renewed {
+            self.renew_at = self.renew_at.min(now);
+        }
+    }
+
     /// Records a pause of this process, so that a loss caused by it is reported as
     /// [`LossReason::Paused`].
     pub fn handle_pause(&mut self, pause: Pause) {

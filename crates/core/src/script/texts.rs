@@ -67,7 +67,7 @@ mod tests {
         for script in ALL.iter().filter(|script| script.name != "inspect") {
             for command in commands(script.text) {
                 let is_proved = needed.contains(command.to_ascii_lowercase().as_str());
-                let can_be_missing = ["PUBSUB", "PUBLISH", "INFO"].contains(&command);
+                let can_be_missing = ["PUBSUB", "PUBLISH", "SPUBLISH", "INFO"].contains(&command);
                 assert!(is_proved ^ can_be_missing, "{command} in {}", script.name);
             }
         }

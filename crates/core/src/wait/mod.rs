@@ -88,6 +88,12 @@ impl Waiting {
         self.ticket
     }
 
+    /// Whether a try has found the lock held.
+    #[must_use]
+    pub const fn was_refused(&self) -> bool {
+        self.was_refused
+    }
+
     /// The channel to name as suspect in the next try.
     #[must_use]
     pub const fn suspect(&self) -> Option<&Channel> {

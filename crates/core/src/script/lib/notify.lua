@@ -1,16 +1,32 @@
 -- Library: messages to waiters.
 
--- Whether a connection is subscribed to its channel. PUBLISH would also count subscribers of
--- patterns. pcall, here and below: without permission for channels, the server must still release
--- locks.
-local function is_heard(channel)
-  local listening = redis.pcall('PUBSUB', 'NUMSUB', channel)
+-- In a cluster, a waiter's channel is in the slot of its lock. The waiter subscribes to it both as a
+-- sharded channel, whose messages stay in the shard, and as a classic one. That serves servers and
+-- users without sharded channels, and the scripts of earlier releases.
+local function is_sharded(channel)
+  return string.sub(channel, 8, 8) == '{'
+end
+
+local function has_subscriber(command, channel)
+  -- pcall, here and below: without permission for channels, the server must still release locks.
+  local listening = redis.pcall('PUBSUB', command, channel)
   return not listening.err and listening[2] > 0
 end
 
-local function publish(channel, message)
-  local receivers = redis.pcall('PUBLISH', channel, message)
+-- Whether a connection is subscribed to its channel. PUBLISH would also count subscribers of
+-- patterns.
+local function is_heard(channel)
+  return is_sharded(channel) and has_subscriber('SHARDNUMSUB', channel)
+    or has_subscriber('NUMSUB', channel)
+end
+
+local function is_received(receivers)
   return type(receivers) == 'number' and receivers > 0
+end
+
+local function publish(channel, message)
+  return is_sharded(channel) and is_received(redis.pcall('SPUBLISH', channel, message))
+    or is_received(redis.pcall('PUBLISH', channel, message))
 end
 
 local function notify(channel, message)

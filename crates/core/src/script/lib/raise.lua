@@ -1,7 +1,8 @@
 -- Library of the scripts that raise a TTL.
 
 -- Raises the TTL of a lock to at least this, and with a TTL for the fence key keeps its number for
--- longer. The write also happens if it changes nothing, so that a replica refuses it.
+-- longer. The write also happens if it changes nothing, so that a replica refuses it, and so that a
+-- WAIT behind it has something to wait for.
 local function raise(lock, fence, ttl, fence_ttl)
   -- Since Redis 7, one command is enough if the TTL is shorter. Others return 0, as for no TTL.
   if not redis.REDIS_VERSION_NUM or redis.call('PEXPIRE', KEYS[lock], ttl, 'GT') == 0 then

@@ -1,0 +1,14 @@
+//! Where a lock is: the slots of a cluster, and what sentinels say. The crate `tenure` does not
+//! re-export this.
+
+mod host_port;
+mod redirection;
+mod sentinels;
+mod slot;
+mod slot_map;
+
+pub use host_port::HostPort;
+pub use redirection::Redirection;
+pub use sentinels::{Opinion, choose_primary, read_sentinels};
+pub use slot::Slot;
+pub use slot_map::SlotMap;

@@ -1,0 +1,150 @@
+//! Which primary of a cluster has which slot.
+
+use super::{
+    HostPort, Slot,
+    host_port::{field, text},
+};
+use crate::script::Answer;
+
+/// The owners of a cluster's slots, as far as they are known, and all its nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SlotMap {
+    /// For each slot, the index of its owner among the nodes.
+    owners: Box<[u16]>,
+    nodes: Vec<HostPort>,
+}
+
+impl Default for SlotMap {
+    fn default() -> Self {
+        Self { owners: vec![NOBODY; Slot::COUNT.into()].into(), nodes: Vec::new() }
+    }
+}
+
+impl SlotMap {
+    /// Parses the reply to `CLUSTER SLOTS` of the node at `answering_host`, with each inner map as
+    /// a list of names and values. A node without a usable address is left out.
+    #[must_use]
+    pub fn read(reply: &Answer, answering_host: &str) -> Option<Self> {
+        let Answer::Array(ranges) = reply else { return None };
+        let mut map = Self::default();
+        for range in ranges {
+            let Answer::Array(range) = range else { return None };
+            let [Answer::Int(first), Answer::Int(last), primary, replicas @ ..] = &range[..] else {
+                return None;
+            };
+            let slots = usize::try_from(*first).ok()?..=usize::try_from(*last).ok()?;
+            let owner = node(primary, answering_host).map_or(NOBODY, |node| map.index_of(node));
+            map.owners.get_mut(slots)?.fill(owner);
+            for replica in replicas.iter().filter_map(|replica| node(replica, answering_host)) {
+                map.index_of(replica);
+            }
+        }
+        Some(map)
+    }
+
+    /// The primary that has a slot.
+    #[must_use]
+    pub fn owner(&self, slot: Slot) -> Option<&HostPort> {
+        self.nodes.get(usize::from(*self.owners.get(usize::from(slot.get()))?))
+    }
+
+    /// Corrects the owner of one slot.
+    pub fn set_owner(&mut self, slot: Slot, owner: HostPort) {
+        let index = self.index_of(owner);
+        if let Some(entry) = self.owners.get_mut(usize::from(slot.get())) {
+            *entry = index;
+        }
+    }
+
+    /// Whether this node has a slot.
+    #[must_use]
+    pub fn is_primary(&self, node: &HostPort) -> bool {
+        self.position(node).is_some_and(|index| self.owners.contains(&index))
+    }
+
+    /// All primaries and replicas.
+    #[must_use]
+    pub fn nodes(&self) -> &[HostPort] {
+        &self.nodes
+    }
+
+    fn position(&self, node: &HostPort) -> Option<u16> {
+        u16::try_from(self.nodes.iter().position(|known| known == node)?).ok()
+    }
+
+    /// Adds the node if it is new, and there is room.
+    fn index_of(&mut self, node: HostPort) -> u16 {
+        if let Some(index) = self.position(&node) {
+            return index;
+        }
+        match u16::try_from(self.nodes.len()) {
+            Ok(index) if index < MAX_NODES => {
+                self.nodes.push(node);
+                index
+            }
+            _ => NOBODY,
+        }
+    }
+}
+
+/// Reads `[endpoint, port, id, other names]`.
+fn node(node: &Answer, answering_host: &str) -> Option<HostPort> {
+    let Answer::Array(node) = node else { return None };
+    let [endpoint, port, rest @ ..] = &node[..] else { return None };
+    let host = match text(endpoint) {
+        // It should announce a host name, and has none.
+        Some("?") => rest.get(1).and_then(|names| text(field(names, "ip")?)),
+        host => host,
+    };
+    HostPort::read(host.filter(|host| !host.is_empty()).unwrap_or(answering_host), port)
+}
+
+const NOBODY: u16 = u16::MAX;
+
+/// Clusters are made for up to 1 000 primaries.
+const MAX_NODES: u16 = 4_096;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bytes(text: &str) -> Answer {
+        Answer::Bytes(text.into())
+    }
+
+    fn range(first: i64, last: i64, endpoints: &[(Answer, i64)]) -> Answer {
+        let node = |(endpoint, port): &(Answer, i64)| {
+            let names = Answer::Array(vec![bytes("ip"), bytes("10.0.0.9")]);
+            Answer::Array(vec![endpoint.clone(), Answer::Int(*port), bytes("id"), names])
+        };
+        let ends = [Answer::Int(first), Answer::Int(last)];
+        Answer::Array(ends.into_iter().chain(endpoints.iter().map(node)).collect())
+    }
+
+    #[test]
+    fn each_slot_has_its_owner_whatever_the_node_announces() {
+        let reply = Answer::Array(vec![
+            range(0, 9, &[(bytes("a"), 1), (bytes("replica"), 2)]),
+            range(10, 10, &[(bytes(""), 3)]),
+            range(11, 11, &[(Answer::Other, 4)]),
+            range(12, 12, &[(bytes("?"), 5)]),
+            range(13, 13, &[(bytes("a"), 0)]),
+        ]);
+        let mut map = SlotMap::read(&reply, "seed").unwrap();
+        let owner = |slot| map.owner(Slot::new(slot).unwrap()).map(ToString::to_string);
+        let owners = [9, 10, 11, 12, 13, 14].map(|slot| owner(slot).unwrap_or_default());
+        assert_eq!(owners, ["a:1", "seed:3", "seed:4", "10.0.0.9:5", "", ""]);
+        let replica = HostPort::new("replica", 2).unwrap();
+        assert!(map.nodes().contains(&replica) && !map.is_primary(&replica));
+        map.set_owner(Slot::new(0).unwrap(), replica.clone());
+        assert!(map.is_primary(&replica));
+    }
+
+    #[test]
+    fn a_range_outside_of_the_slots_is_no_map() {
+        for (first, last) in [(-1, 0), (0, 16_384), (5, 3)] {
+            let reply = Answer::Array(vec![range(first, last, &[(bytes("a"), 1)])]);
+            assert_eq!(SlotMap::read(&reply, "seed"), None, "{first} to {last}");
+        }
+    }
+}
