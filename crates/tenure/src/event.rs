@@ -172,6 +172,11 @@ pub(crate) fn node_lost(error: &NodeError, is_first: bool) {
     }
 }
 
+/// After a failover, or when a primary has given away its last slot.
+pub(crate) fn primary_replaced(node: &str, primary: &str) {
+    tracing::info!(node, primary, "a primary has no locks any longer");
+}
+
 /// An open connection keeps its login, and a new one tries the last credentials.
 pub(crate) fn login_not_renewed(error: &NodeError) {
     let cause = std::error::Error::source(error).map(tracing::field::display);

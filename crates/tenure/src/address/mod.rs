@@ -15,11 +15,12 @@ mod server;
 mod settings;
 #[cfg(feature = "tls")]
 mod tls;
+mod topology;
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
 use percent_encoding::percent_decode_str;
-use tenure_core::Shown;
+use tenure_core::{Shown, topology::HostPort};
 #[cfg(feature = "tls")]
 use tokio_rustls::rustls::ClientConfig;
 
@@ -30,7 +31,8 @@ pub use self::credentials::Credentials;
 pub(crate) use self::credentials::{CredentialSource, Login, SourceError};
 #[cfg(feature = "tls")]
 pub(crate) use self::tls::{Tls, Trust, without_resumption};
-use self::{password::Secret, pipes::Pipes};
+pub(crate) use self::topology::{Origin, Sentinels, Topology};
+use self::{password::Secret, pipes::Pipes, server::Hosts};
 use crate::error::ConfigError;
 
 /// One address.
@@ -67,8 +69,14 @@ impl fmt::Display for Location {
 
 /// A server's address and its credentials.
 pub(crate) struct ServerAddress {
+    /// The first one, if the topology has a list.
     pub(crate) place: Endpoint,
-    pub(crate) login: Option<Login>,
+    pub(crate) topology: Topology,
+    /// How many replicas must acknowledge a grant or a renewal.
+    pub(crate) replicas: u32,
+    /// `None` if the user has written this very address.
+    pub(crate) origin: Option<Origin>,
+    pub(crate) login: Option<Arc<Login>>,
     pub(crate) database: u32,
     /// Whether the server keeps its keys over a restart, as the user says.
     pub(crate) durable: bool,
@@ -101,6 +109,36 @@ pub(crate) enum Endpoint {
 }
 
 impl ServerAddress {
+    /// One server of this address's topology, with the same login, database and TLS.
+    /// `announced_by`: who has named it, unless the address lists it.
+    pub(crate) fn at(&self, server: &HostPort, announced_by: Option<Arc<str>>) -> Self {
+        Self {
+            place: Endpoint::Tcp { host: server.host().to_owned(), port: server.port() },
+            topology: Topology::Single,
+            replicas: self.replicas,
+            origin: Some(Origin { name: self.to_string().into(), announced_by }),
+            login: self.login.clone(),
+            database: self.database,
+            durable: self.durable,
+            #[cfg(feature = "tls")]
+            tls: self.tls.clone(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The host; for a socket, this one.
+    pub(crate) fn host(&self) -> &str {
+        match &self.place {
+            Endpoint::Tcp { host, .. } => host,
+            Endpoint::Unix(_) => "localhost",
+        }
+    }
+
+    /// The scheme of this address, without a topology.
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.is_encrypted() { "rediss" } else { "redis" }
+    }
+
     /// Whether connections begin with a TLS handshake.
     pub(crate) fn is_encrypted(&self) -> bool {
         #[cfg(feature = "tls")]
@@ -122,7 +160,7 @@ impl ServerAddress {
 
     /// The login, if the next one may need other credentials than the last.
     pub(crate) fn changing_login(&self) -> Option<(&Login, &Arc<dyn CredentialSource>)> {
-        let login = self.login.as_ref()?;
+        let login = self.login.as_deref()?;
         Some((login, login.source()?))
     }
 }
@@ -131,6 +169,7 @@ impl ServerAddress {
 impl fmt::Display for ServerAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.place {
+            _ if !matches!(self.topology, Topology::Single) => self.topology.fmt(f)?,
             Endpoint::Tcp { host, port } if host.contains(':') => write!(f, "[{host}]:{port}")?,
             Endpoint::Tcp { host, port } => write!(f, "{host}:{port}")?,
             Endpoint::Unix(path) => Shown::new(path.as_os_str().as_encoded_bytes()).fmt(f)?,
@@ -173,7 +212,13 @@ pub(crate) fn list(text: &str, common: &ServerSettings) -> Result<Vec<Address>, 
     let mut addresses: Vec<Address> = Vec::new();
     let parts = split(text);
     for (part, number) in parts.iter().zip(1..) {
-        let address = Address::read(part, common).map_err(|error| match error {
+        let address = Address::read(part, common).and_then(|address| match &address {
+            Address::Server(server) if parts.len() > 1 => {
+                topology::may_vote(server).map(|()| address)
+            }
+            _ => Ok(address),
+        });
+        let address = address.map_err(|error| match topology::with_form(error, part) {
             ConfigError::Address { reason } if parts.len() > 1 => ConfigError::Address {
                 reason: format!("number {number} of {}: {reason}", parts.len()),
             },
@@ -250,14 +295,23 @@ impl Address {
         let Some((scheme, rest)) = text.split_once("://") else {
             return Err(bad(format!("it does not start with `scheme://`; {SCHEMES}")));
         };
+        let plain = |hosts| server::tcp(rest, hosts, common).map(Self::server).map_err(bad);
         match scheme {
             "file" => store_at(rest).map_err(bad),
             "memory" => memory(rest).map_err(bad),
-            "redis" | "valkey" => server::tcp(rest, common).map(Self::server).map_err(bad),
+            "redis" | "valkey" => plain(Hosts::One),
             "redis+unix" | "valkey+unix" => {
                 server::unix(rest, common).map(Self::server).map_err(bad)
             }
-            "rediss" | "valkeys" => encrypted(rest, common).map_err(bad),
+            "rediss" | "valkeys" => encrypted(rest, Hosts::One, common).map_err(bad),
+            "redis-cluster" | "valkey-cluster" => plain(Hosts::Cluster),
+            "rediss-cluster" | "valkeys-cluster" => {
+                encrypted(rest, Hosts::Cluster, common).map_err(bad)
+            }
+            "redis-sentinel" | "valkey-sentinel" => plain(Hosts::Sentinels),
+            "rediss-sentinel" | "valkeys-sentinel" => {
+                encrypted(rest, Hosts::Sentinels, common).map_err(bad)
+            }
             _ => {
                 let named = OTHER_SCHEMES.iter().find(|other| **other == scheme);
                 let named = named.map_or_else(String::new, |other| format!(" `{other}`"));
@@ -298,19 +352,20 @@ impl Address {
 }
 
 const SCHEMES: &str = "this version knows `redis://`, `valkey://`, `rediss://`, `valkeys://`, \
-                       `redis+unix://`, `valkey+unix://`, `local:`, `file://` and `memory://`";
+                       each also with `-cluster` or `-sentinel`, `redis+unix://`, \
+                       `valkey+unix://`, `local:`, `file://` and `memory://`";
 
 /// Schemes that users may try. Errors repeat an unknown scheme only if it is one of these.
 const OTHER_SCHEMES: [&str; 7] =
-    ["http", "https", "redis-sentinel", "redis+sentinel", "redis-cluster", "tcp", "unix"];
+    ["http", "https", "sentinel", "redis+sentinel", "redis+cluster", "tcp", "unix"];
 
 #[cfg(feature = "tls")]
-fn encrypted(rest: &str, common: &ServerSettings) -> Result<Address, String> {
-    server::tls(rest, common).map(Address::server)
+fn encrypted(rest: &str, hosts: Hosts, common: &ServerSettings) -> Result<Address, String> {
+    server::tls(rest, hosts, common).map(Address::server)
 }
 
 #[cfg(not(feature = "tls"))]
-fn encrypted(_rest: &str, _common: &ServerSettings) -> Result<Address, String> {
+fn encrypted(_rest: &str, _hosts: Hosts, _common: &ServerSettings) -> Result<Address, String> {
     Err("TLS needs the crate's feature `tls`".into())
 }
 

@@ -1,32 +1,49 @@
 //! Parses the addresses of servers: `[user[:password]@]place[?query]`.
 
-use std::net::Ipv6Addr;
+use std::{net::Ipv6Addr, sync::Arc};
+
+use tenure_core::topology::HostPort;
 
 #[cfg(feature = "tls")]
 use super::tls::Tls;
 use super::{
-    Endpoint, Login, ServerAddress, ServerSettings,
+    Endpoint, Login, Sentinels, ServerAddress, ServerSettings, Topology,
     credential::{self, Credential},
     decode,
     extent::Extent,
     file::NamedFile,
-    settings::{ENCODE, Settings, names_file, pairs},
+    settings::{ENCODE, OF_SENTINELS, Settings, names_file, pairs},
 };
 
-/// Where the server listens, and the database from the path.
-type EndpointAndDatabase<'a> = (Endpoint, Option<&'a str>);
+/// What the hosts in an address are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Hosts {
+    /// There is a path in their place.
+    None,
+    One,
+    Cluster,
+    Sentinels,
+}
 
-/// Parses `[user[:password]@]host[:port][/database][?query]`.
-pub(super) fn tcp(rest: &str, common: &ServerSettings) -> Result<ServerAddress, String> {
+/// Parses `[user[:password]@]host[:port][,host[:port]…][/database][?query]`.
+pub(super) fn tcp(
+    rest: &str,
+    hosts: Hosts,
+    common: &ServerSettings,
+) -> Result<ServerAddress, String> {
     let (rest, settings) = plain(rest)?;
-    server(rest, &settings, common, host_and_port)
+    server(rest, &settings, common, hosts)
 }
 
 /// Parses the address of a server with TLS, in the same format.
 #[cfg(feature = "tls")]
-pub(super) fn tls(rest: &str, common: &ServerSettings) -> Result<ServerAddress, String> {
+pub(super) fn tls(
+    rest: &str,
+    hosts: Hosts,
+    common: &ServerSettings,
+) -> Result<ServerAddress, String> {
     let (rest, settings) = with_settings(rest)?;
-    let mut server = server(rest, &settings, common, host_and_port)?;
+    let mut server = server(rest, &settings, common, hosts)?;
     if let Endpoint::Tcp { host, .. } = &server.place {
         let settings = settings.of_tls()?;
         server.tls = Some(Tls::new(&settings, host, common, &mut server.warnings)?.into());
@@ -37,7 +54,7 @@ pub(super) fn tls(rest: &str, common: &ServerSettings) -> Result<ServerAddress, 
 /// Parses `[user[:password]@]/path/to/socket[?query]`.
 pub(super) fn unix(rest: &str, common: &ServerSettings) -> Result<ServerAddress, String> {
     let (rest, settings) = plain(rest)?;
-    server(rest, &settings, common, socket)
+    server(rest, &settings, common, Hosts::None)
 }
 
 /// Splits off the settings. Those of TLS are refused: their user expects an encrypted connection.
@@ -68,12 +85,24 @@ fn server(
     rest: &str,
     settings: &Settings<'_>,
     common: &ServerSettings,
-    read_place: fn(&str) -> Result<EndpointAndDatabase<'_>, String>,
+    hosts: Hosts,
 ) -> Result<ServerAddress, String> {
     // A password may contain a raw `@`, so the last one counts.
     let (login, place) = rest.rsplit_once('@').unwrap_or(("", rest));
-    let (place, path_database) = read_place(place)?;
-    let in_path = path_database.map(database).transpose()?;
+    let mut warnings = Vec::new();
+    let (place, topology, path) = if hosts == Hosts::None {
+        (socket(place)?, Topology::Single, "")
+    } else {
+        let (authority, path) = place.split_once('/').unwrap_or((place, ""));
+        let (first, topology) = topology(authority, hosts, settings, common, &mut warnings)?;
+        (Endpoint::Tcp { host: first.host().to_owned(), port: first.port() }, topology, path)
+    };
+    if hosts != Hosts::Sentinels
+        && let Some(name) = OF_SENTINELS.iter().find(|name| settings.get(name).is_some())
+    {
+        return Err(format!("`{name}` is a setting for sentinels"));
+    }
+    let in_path = if path.is_empty() { None } else { Some(database(path)?) };
     let in_setting = settings.get("db").map(database).transpose()?;
     let database = match (in_path, in_setting) {
         (Some(one), Some(other)) if one != other => {
@@ -86,10 +115,17 @@ fn server(
         Some("yes") => true,
         Some(_) => return Err("`durable` must be `yes` or `no`".into()),
     };
-    let mut warnings = Vec::new();
-    let login = login_of(login, settings, common, &mut warnings)?;
+    let replicas = match settings.get("replicas").map(str::parse::<u16>) {
+        None => 0,
+        Some(Ok(replicas)) => replicas.into(),
+        Some(Err(_)) => return Err("`replicas` must be a number, such as `replicas=1`".into()),
+    };
+    let login = login_of(login, settings, common, &mut warnings)?.map(Arc::new);
     Ok(ServerAddress {
         place,
+        topology,
+        replicas,
+        origin: None,
         login,
         database,
         durable,
@@ -145,8 +181,62 @@ fn login_of(
     }
 }
 
-fn host_and_port(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
-    let (authority, database) = place.split_once('/').unwrap_or((place, ""));
+/// Reads the hosts. Returns the first one, too.
+fn topology(
+    authority: &str,
+    hosts: Hosts,
+    settings: &Settings<'_>,
+    common: &ServerSettings,
+    warnings: &mut Vec<String>,
+) -> Result<(HostPort, Topology), String> {
+    let default_port = if hosts == Hosts::Sentinels { SENTINEL_PORT } else { DEFAULT_PORT };
+    let (first, others) = match authority.split_once(',') {
+        Some(_) if hosts == Hosts::One => return Err(format!("{SEVERAL_HOSTS}; {ENCODE}")),
+        Some((first, others)) => (first, others),
+        None => (authority, ""),
+    };
+    let first = host_and_port(first, default_port)?;
+    let mut listed = vec![first.clone()];
+    for other in others.split_terminator(',') {
+        let other = host_and_port(other.trim_start(), default_port)?;
+        if !listed.contains(&other) {
+            listed.push(other);
+        }
+    }
+    let topology = match hosts {
+        Hosts::None | Hosts::One => Topology::Single,
+        Hosts::Cluster => Topology::Cluster(listed),
+        Hosts::Sentinels => {
+            let master_name = decode(settings.get("master_name").unwrap_or_default())?;
+            if master_name.is_empty() {
+                return Err("the sentinels need `?master_name=NAME`".into());
+            }
+            let login = login_of_sentinels(settings, common, warnings)?.map(Arc::new);
+            Topology::Sentinel(Sentinels { listed, master_name, login })
+        }
+    };
+    Ok((first, topology))
+}
+
+fn login_of_sentinels(
+    settings: &Settings<'_>,
+    common: &ServerSettings,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Login>, String> {
+    let user = settings.get("sentinel_username").map(decode).transpose()?;
+    let Some(path) = settings.get("sentinel_password_file") else {
+        return match user {
+            Some(_) => Err("`sentinel_username` needs `sentinel_password_file`".into()),
+            None => Ok(None),
+        };
+    };
+    let what = "the sentinels' password file";
+    let file = NamedFile::find(what, &decode(path)?, Extent::FirstLine, &common.pipes)?;
+    warnings.extend(file.warning());
+    credential::login(user.map(Credential::fixed), Credential::InFile(file)).map(Some)
+}
+
+fn host_and_port(authority: &str, default_port: u16) -> Result<HostPort, String> {
     let (host, port, also) = match authority.strip_prefix('[') {
         Some(rest) => {
             let (host, tail) = rest.split_once(']').ok_or("a `[` without its `]`")?;
@@ -173,7 +263,7 @@ fn host_and_port(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
         ));
     }
     let port = match port {
-        None => DEFAULT_PORT,
+        None => default_port,
         Some(text) => match text.parse() {
             Ok(port) if port != 0 => port,
             _ => {
@@ -184,16 +274,16 @@ fn host_and_port(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
             }
         },
     };
-    Ok((Endpoint::Tcp { host, port }, Some(database).filter(|d| !d.is_empty())))
+    HostPort::new(&host, port).ok_or_else(|| "the host name is too long".into())
 }
 
-fn socket(place: &str) -> Result<EndpointAndDatabase<'_>, String> {
+fn socket(place: &str) -> Result<Endpoint, String> {
     if !place.starts_with('/') {
         return Err(format!(
             "the socket needs an absolute path: `redis+unix:///run/redis.sock`; {ENCODE}"
         ));
     }
-    Ok((Endpoint::Unix(decode(place)?.into()), None))
+    Ok(Endpoint::Unix(decode(place)?.into()))
 }
 
 fn database(text: &str) -> Result<u32, String> {
@@ -206,7 +296,12 @@ fn database(text: &str) -> Result<u32, String> {
 const UNUSED_PASSWORD: &str =
     "an address has `password_file`, so the password before its `@` is not used: remove that one";
 
+const SEVERAL_HOSTS: &str = "a list of hosts needs another scheme: `redis-cluster://h1,h2` for a \
+                             cluster, `redis-sentinel://s1,s2,s3?master_name=NAME` for sentinels, \
+                             or `redis://h1,redis://h2,redis://h3` for a quorum";
+
 const DEFAULT_PORT: u16 = 6379;
+const SENTINEL_PORT: u16 = 26_379;
 
 /// Servers have 16 databases by default, and at most as many as an `int` can count.
 const MAX_DATABASE: u32 = i32::MAX.unsigned_abs();

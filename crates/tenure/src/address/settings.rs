@@ -12,8 +12,8 @@ impl<'a> Settings<'a> {
     pub(super) fn read(query: &'a str) -> Result<Self, String> {
         let mut settings = Self(Vec::new());
         for (given, value) in pairs(query) {
-            let known = OF_SERVER.iter().chain(&OF_TLS).find(|known| **known == given);
-            let Some(name) = known else {
+            let mut known = OF_SERVER.iter().chain(&OF_SENTINELS).chain(&OF_TLS);
+            let Some(name) = known.find(|known| **known == given) else {
                 return Err(format!(
                     "an unknown setting after the `?`; the settings are {}, and for TLS {}; \
                      {ENCODE}",
@@ -50,10 +50,14 @@ pub(super) fn pairs(query: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Whether the value of this setting is the path of a file.
 pub(super) fn names_file(setting: &str) -> bool {
-    ["password_file", "username_file", "ca", "cert", "key"].contains(&setting)
+    ["password_file", "username_file", "sentinel_password_file", "ca", "cert", "key"]
+        .contains(&setting)
 }
 
-const OF_SERVER: [&str; 4] = ["db", "durable", "password_file", "username_file"];
+const OF_SERVER: [&str; 5] = ["db", "durable", "password_file", "replicas", "username_file"];
+
+pub(super) const OF_SENTINELS: [&str; 3] =
+    ["master_name", "sentinel_username", "sentinel_password_file"];
 
 const OF_TLS: [&str; 5] = ["ca", "cert", "key", "server_name", "insecure"];
 

@@ -157,4 +157,4 @@ const UNMEASURED: Duration = Duration::from_millis(500);
 
 /// The minimum limit of the last attempt of a wait. A healthy server on a busy machine answers
 /// within it, and a silent one delays the caller only a little.
-const LAST_TRY: Duration = Duration::from_millis(250);
+pub(super) const LAST_TRY: Duration = Duration::from_millis(250);

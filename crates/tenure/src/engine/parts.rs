@@ -41,6 +41,12 @@ impl Parts {
             .ok_or(io::ErrorKind::AddrNotAvailable)?;
         let nodes = Rc::new(nodes);
         let leases = Rc::new(Leases::new(status));
+        let moved = Rc::downgrade(&leases);
+        nodes.first().on_move(Box::new(move |has_moved| {
+            if let Some(leases) = moved.upgrade() {
+                leases.follow(has_moved);
+            }
+        }));
         let reaper = Rc::new(Reaper::new(&nodes, &timers, status));
         let renewals = Rc::new(Renewals::new(&nodes, &timers, &leases));
         let (acquiring, closing) = (Rc::default(), Notify::new());

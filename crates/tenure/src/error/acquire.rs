@@ -10,7 +10,7 @@ use super::{ConfigError, NodeError, NodeErrorKind, STOPPED, hint, named};
 #[non_exhaustive]
 #[derive(Debug, thiserror::Error)]
 pub enum AcquireError {
-    /// A setting, the key or an address is invalid. Nothing was sent, and no key of ours remains.
+    /// A setting, the key or an address is invalid. No key of ours remains.
     #[error("acquiring {}: {error}", named(key.as_ref()))]
     #[non_exhaustive]
     Config {
@@ -139,9 +139,12 @@ impl NoQuorum {
 }
 
 impl AcquireError {
-    /// Adds the lock's key.
+    /// Adds the lock's key, and reports bad input as such.
     pub(crate) fn of_lock(mut self, key: &LockKey) -> Self {
         if let Self::NoQuorum(none) = &mut self {
+            if let Some(error) = ConfigError::shown_by(&none.failed, key) {
+                return Self::Config { key: Some(key.clone()), error };
+            }
             none.key = Some(key.clone());
         }
         self

@@ -1,8 +1,11 @@
 //! Invalid input, found before anything is sent.
 
-use tenure_core::{KeyError, LabelError, TtlError};
+use tenure_core::{KeyError, LabelError, LockKey, Shown, TtlError};
 
-/// An invalid key, setting or address. Nothing was sent.
+use super::{NodeError, NodeErrorKind};
+
+/// An invalid key, setting or address. Nothing was sent, unless only a server could show the fault;
+/// nothing was stored in any case.
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
@@ -40,6 +43,22 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
+    /// The fault of the key or the address, if one of the servers has shown one.
+    pub(crate) fn shown_by<'a>(
+        errors: impl IntoIterator<Item = &'a NodeError>,
+        key: &LockKey,
+    ) -> Option<Self> {
+        let error = errors.into_iter().find(|error| error.is_bad_input())?;
+        if error.kind() == NodeErrorKind::WrongAddress {
+            return Some(Self::Address { reason: error.with_causes() });
+        }
+        Some(Self::Setting {
+            setting: "the lock key",
+            value: Shown::quoted(key.as_bytes()).to_string(),
+            bound: "in a cluster, a key with a `}` needs a hash tag, as in {order:7}:lock",
+        })
+    }
+
     /// The error if no token can be drawn.
     pub(crate) fn no_randomness(error: &dyn std::fmt::Display) -> Self {
         let reason = format!(

@@ -60,7 +60,12 @@ impl NodeError {
             Kind::SameServer => "list each server once",
             Kind::CannotSave => "check the server's disk and log",
             Kind::NoReplicas => "check its replicas and min-replicas-to-write",
-            Kind::WrongNode => "this version does not support Redis Cluster: use a single server",
+            Kind::WrongNode => "try again, or check the cluster with `redis-cli --cluster check`",
+            Kind::Migrating => {
+                "try again later; if the migration is stuck, `redis-cli --cluster fix` ends it"
+            }
+            Kind::NotAcknowledged => "check its replicas, or lower ?replicas=N",
+            Kind::KeyWithoutSlot => "remove the `}` from the key, or give it a hash tag: {TAG}",
             Kind::UnknownCommand => {
                 "tenure needs Redis 6 or later, or Valkey, with no command renamed"
             }
@@ -71,6 +76,8 @@ impl NodeError {
             | Kind::RecordUnusable => "check that key, and delete it if nothing uses it",
             Kind::NumberAhead => "check the server's clock, and the lock's fence key there",
             Kind::UnfitStore => "to use another file: file:///path",
+            // Its cause has the address to write.
+            Kind::WrongAddress => return None,
             Kind::Refused => return None,
         })
     }

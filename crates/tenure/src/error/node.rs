@@ -94,9 +94,9 @@ pub enum NodeErrorKind {
     ClockStepped,
     /// It is a second address of another server, and so has no vote of its own.
     SameServer,
-    /// It cannot serve now: MASTERDOWN, CLUSTERDOWN, TRYAGAIN.
+    /// It cannot serve now: MASTERDOWN, CLUSTERDOWN.
     Down,
-    /// It is a Cluster node that does not serve the key's slot: MOVED, ASK, CROSSSLOT.
+    /// It does not serve the key's slot, and its redirections led to no server that does.
     WrongNode,
     /// It does not know a command that tenure needs.
     UnknownCommand,
@@ -119,6 +119,16 @@ pub enum NodeErrorKind {
     Protocol,
     /// Any other error reply.
     Refused,
+    /// The key's slot is being migrated key by key, which permits only renewals: ASK, TRYAGAIN.
+    Migrating,
+    /// Fewer replicas than `?replicas=N` have acknowledged a grant or a renewal.
+    NotAcknowledged,
+    /// Bad input: it is another kind of server than its address says, such as a sentinel at
+    /// `redis://`, or the sentinels do not know the `master_name`.
+    WrongAddress,
+    /// Bad input: the lock's key has a `}` but no hash tag, so a cluster has no place for the other
+    /// keys of the lock.
+    KeyWithoutSlot,
 }
 
 impl NodeErrorKind {
@@ -185,9 +195,18 @@ impl NodeError {
     }
 
     /// Replaces the advice of the kind, and perhaps its words, where they would be misleading.
-    #[cfg(feature = "tls")]
     pub(crate) fn reworded(self, what: Option<&'static str>, advice: &'static str) -> Self {
         Self { what, advice: Some(advice), ..self }
+    }
+
+    /// Replaces the words of the kind.
+    pub(crate) fn described_as(self, what: &'static str) -> Self {
+        Self { what: Some(what), ..self }
+    }
+
+    /// Marks that the refusal of a script may concern only some of its locks.
+    pub(crate) fn of_batch(self) -> Self {
+        Self { kind: NodeErrorKind::WrongNode, ..self }
     }
 
     /// Marks that the request was sent, and may be executed now or later.
@@ -234,7 +253,7 @@ impl NodeError {
     }
 
     /// The error with all its causes.
-    pub(super) fn with_causes(&self) -> String {
+    pub(crate) fn with_causes(&self) -> String {
         let mut text = self.to_string();
         let mut cause = self.source();
         while let Some(error) = cause {
@@ -246,6 +265,12 @@ impl NodeError {
             cause = error.source();
         }
         text
+    }
+
+    /// Whether the caller's address or key is at fault, although only the server could show that.
+    #[must_use]
+    pub const fn is_bad_input(&self) -> bool {
+        matches!(self.kind, NodeErrorKind::WrongAddress | NodeErrorKind::KeyWithoutSlot)
     }
 
     /// The server's address, without user and password.
@@ -327,6 +352,10 @@ impl fmt::Display for NodeError {
             Kind::UnfitStore => "cannot be used",
             Kind::Protocol => "sent an unexpected reply",
             Kind::Refused => "refused the request",
+            Kind::Migrating => "is migrating this key's slot",
+            Kind::NotAcknowledged => "got too few acknowledgements from its replicas",
+            Kind::WrongAddress => "needs another form of address",
+            Kind::KeyWithoutSlot => "has no slot for all keys of this lock",
         };
         let what = self.what.unwrap_or(what);
         let noun = if self.is_store { "store" } else { "server" };

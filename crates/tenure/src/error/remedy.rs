@@ -36,6 +36,8 @@ impl Remedy {
             | Kind::DiskFull
             | Kind::CannotSave
             | Kind::NoReplicas
+            | Kind::Migrating
+            | Kind::NotAcknowledged
             | Kind::Restarted
             | Kind::ClockStepped => Self::Wait,
             Kind::ReadOnly | Kind::Loading | Kind::Down => Self::Reconnect,
@@ -63,6 +65,8 @@ impl Remedy {
             | Kind::MarkerUnusable
             | Kind::UnfitStore
             | Kind::SameServer
+            | Kind::WrongAddress
+            | Kind::KeyWithoutSlot
             | Kind::Refused => Self::ChangeSetting,
         }
     }

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op};
 
-use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, Sharding};
+use super::{Link, Node, OnMove, PendingReply, QueueWaiter, RetryContext, Sharding};
 use crate::{
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind},
@@ -90,6 +90,14 @@ impl Node for FaultyNode {
 
     fn sharding(&self) -> Option<&Sharding> {
         self.node.sharding()
+    }
+
+    fn needs_acknowledgement(&self) -> bool {
+        self.node.needs_acknowledgement()
+    }
+
+    fn on_move(&self, callback: OnMove) {
+        self.node.on_move(callback);
     }
 
     fn is_drained(&self) -> bool {

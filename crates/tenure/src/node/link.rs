@@ -47,7 +47,7 @@ pub(crate) trait Link: fmt::Debug {
 
     /// Tries what the server offers to locks, by scripts of a user that may use this key; `None`
     /// when that is not known in time, or there is no server.
-    fn level(&self, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
+    fn level(self: Rc<Self>, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
         Box::pin(ready(None))
     }
 

@@ -36,6 +36,9 @@ use crate::{
 /// The pending answer of a node.
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
 
+/// Called after locks have come to another server, with a test for their keys.
+pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
+
 /// One vote: it carries out ops, each at the server that has the op's lock. Used by the engine's
 /// thread only.
 pub(crate) trait Node: fmt::Debug {
@@ -74,6 +77,14 @@ pub(crate) trait Node: fmt::Debug {
         None
     }
 
+    /// Whether a grant counts only after a renewal, which replicas acknowledge.
+    fn needs_acknowledgement(&self) -> bool {
+        false
+    }
+
+    /// Sets what to call after a failover or a migration.
+    fn on_move(&self, _callback: OnMove) {}
+
     /// Whether the program may exit: the operating system has every release, and nothing queued
     /// before a release can make the server discard it.
     fn is_drained(&self) -> bool;
@@ -85,11 +96,12 @@ pub(crate) trait Node: fmt::Debug {
 }
 
 /// Opens the node at an address. Sends nothing. `work` counts the engine's work, for tables in
-/// memory.
+/// memory. `is_vote`: it is one of several nodes.
 pub(crate) fn open(
     address: &Address,
     timers: &Rc<Timers>,
     work: Option<&Arc<Work>>,
+    is_vote: bool,
 ) -> Rc<dyn Node> {
     let node: Rc<dyn Node> = match address {
         Address::Memory(name) => {
@@ -99,7 +111,7 @@ pub(crate) fn open(
         Address::File(location) => {
             Rc::new(file::FileNode::open(address.to_string(), location.clone(), timers))
         }
-        Address::Server(server) => redis::RedisNode::open(server, timers),
+        Address::Server(server) => redis::RedisNode::open(server, timers, is_vote),
     };
     #[cfg(feature = "testing")]
     let node = faulty::FaultyNode::before(node, timers);

@@ -2,7 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     rc::{Rc, Weak},
 };
 
@@ -72,6 +72,9 @@ impl QueueWaiter {
         let mut entries = self.entries.borrow_mut();
         let previous = entries.last().filter(|last| **last != entry).cloned();
         if entries.last() != Some(&entry) {
+            // A grant on the last channel may be that of a replaced primary. If it is real, this
+            // request finds it.
+            self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
             if entries.len() == MAX_ENTRIES {
                 entries.remove(0);
             }
@@ -142,6 +145,10 @@ impl QueueWaiter {
         self.entries.borrow().last().cloned()
     }
 
+    fn channel(&self) -> Option<Channel> {
+        self.entries.borrow().last().map(|entry| entry.channel.clone())
+    }
+
     /// Notifies the waiter. Of two events, the one that requires more remains.
     pub(crate) fn notify(&self, event: WaiterEvent) {
         let mut slot = self.event.borrow_mut();
@@ -203,6 +210,7 @@ impl Waiters {
 
     /// Delivers a message. If the waiter is gone, its release removes the grant.
     pub(super) fn deliver(&self, wake: Notification) {
+        let channel = wake.to().clone();
         let (token, event) = match wake {
             Notification::Grant { token, number, .. } => (token, WaiterEvent::Granted(number)),
             Notification::SuccessorWatch { token, grant_ttl_ms, granted, .. } => {
@@ -210,19 +218,28 @@ impl Waiters {
             }
             Notification::Free { to } => return self.listeners.notify(to.as_bytes()),
         };
-        self.notify(&token, event);
+        // A waiter that has moved on may still be in the queue of a replaced primary.
+        if let Some(waiter) = self.get(&token)
+            && waiter.channel() == Some(channel)
+        {
+            waiter.notify(event);
+        }
     }
 
     /// Has the waiter with this token acquire now.
     pub(super) fn wake(&self, token: &str) {
-        self.notify(token, WaiterEvent::Acquire);
+        if let Some(waiter) = self.get(token) {
+            waiter.notify(WaiterEvent::Acquire);
+        }
     }
 
-    fn notify(&self, token: &str, event: WaiterEvent) {
-        let waiter = self.by_token.borrow().get(token).and_then(Weak::upgrade);
-        if let Some(waiter) = waiter {
-            waiter.notify(event);
-        }
+    fn get(&self, token: &str) -> Option<Rc<QueueWaiter>> {
+        self.by_token.borrow().get(token).and_then(Weak::upgrade)
+    }
+
+    /// The channels on which waiters expect messages.
+    pub(super) fn channels(&self) -> BTreeSet<Channel> {
+        self.by_token.borrow().values().filter_map(|waiter| waiter.upgrade()?.channel()).collect()
     }
 
     /// Whether anybody waits.
@@ -232,8 +249,17 @@ impl Waiters {
 
     /// Wakes all waiters, since messages may have been lost.
     pub(super) fn wake_all(&self) {
+        self.wake_those(|_| true);
+    }
+
+    /// Wakes the waiters whose channel will get no message.
+    pub(super) fn wake_if(&self, is_dead: impl Fn(&Channel) -> bool) {
+        self.wake_those(|waiter| waiter.channel().is_some_and(|channel| is_dead(&channel)));
+    }
+
+    fn wake_those(&self, is_chosen: impl Fn(&Rc<QueueWaiter>) -> bool) {
         let mut waiters: Vec<_> =
-            self.by_token.borrow().values().filter_map(Weak::upgrade).collect();
+            self.by_token.borrow().values().filter_map(Weak::upgrade).filter(is_chosen).collect();
         // So that a simulation wakes them in the same order each time.
         waiters.sort_unstable_by(|one, other| one.token.as_str().cmp(other.token.as_str()));
         for waiter in waiters {

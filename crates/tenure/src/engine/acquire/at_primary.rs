@@ -3,7 +3,8 @@
 use std::{rc::Rc, time::Duration};
 
 use tenure_core::{
-    FencingToken, GrantProof, LeaseState, NodeId, Op, Reply, Timestamp, Ttl, Vote, Waiting,
+    FencingToken, GrantProof, LeaseState, NodeId, Op, RenewRequest, RenewalAnswer, Reply,
+    Timestamp, Ttl, Vote, Waiting,
 };
 
 use super::{
@@ -71,7 +72,14 @@ impl<'a> Acquisition<'a> for AtPrimary<'a> {
         // The token of a resumed lease holds the lock already, so its requests are never undone.
         self.open = !matches!(self.request.how, How::Resume(_));
         let answer = self.call(waiting, limit.span).await;
-        self.read(answer, waiting, limit)
+        let result = self.read(answer, waiting, limit);
+        match result {
+            AttemptResult::Acquired(number) if self.parts.nodes.first().needs_acknowledgement() => {
+                // Boxed, since it is rare, and waiters must be small.
+                Box::pin(self.acknowledge(number)).await
+            }
+            result => result,
+        }
     }
 
     fn sent(&self) -> Timestamp {
@@ -79,7 +87,9 @@ impl<'a> Acquisition<'a> for AtPrimary<'a> {
     }
 
     fn standing(&self) -> Standing {
-        if self.waiter.is_queued() { Standing::Queued } else { Standing::Outside }
+        // A token with a grant that does not count must give the lock up.
+        let is_granted = !self.holds.is_empty();
+        if self.waiter.is_queued() && !is_granted { Standing::Queued } else { Standing::Outside }
     }
 
     async fn pause(&mut self, waiting: &mut Waiting, pause: Pause) {
@@ -184,6 +194,34 @@ impl AtPrimary<'_> {
         AttemptResult::Indeterminate(NoQuorum::new(0, 1, failed), None)
     }
 
+    /// Renews a grant, which counts only once replicas have acknowledged that. A `WAIT` behind the
+    /// grant itself would delay all other locks, and a hand-over is written by another client.
+    async fn acknowledge(&mut self, number: FencingToken) -> AttemptResult {
+        let AcquireRequest { key, settings, min_validity, .. } = self.request;
+        let nodes = &self.parts.nodes;
+        let ttl = settings.ttl;
+        let token = self.waiter.token().clone();
+        let renewal = RenewRequest { key: key.clone(), token, ttl, keeps_number: false };
+        let limit = limits::op_limit(nodes, NodeId(0), key, ttl);
+        self.sent = clock::now();
+        let answer = nodes.first().call(Op::Renew(vec![renewal]), limit).await;
+        let latest = ttl.latest_grant(self.sent, min_validity.unwrap_or_default());
+        let error = match answer {
+            Ok(Reply::Renewed(answers)) if answers == [RenewalAnswer::Renewed] => {
+                if clock::now() < latest {
+                    return AttemptResult::Acquired(number);
+                }
+                limits::too_late(nodes.error(NodeId(0), NodeErrorKind::TimedOut), *min_validity)
+            }
+            Ok(_) => {
+                let error = nodes.error(NodeId(0), NodeErrorKind::NotAcknowledged);
+                error.with_source("the grant had ended before they were asked")
+            }
+            Err(error) => error,
+        };
+        AttemptResult::Indeterminate(NoQuorum::new(0, 1, vec![error]), None)
+    }
+
     /// Takes the provisional grant that has ended the pause, if it needs no confirmation.
     fn rely_on_grant(&mut self) -> Option<FencingToken> {
         let (proof, number) = self.waiter.proof.take().zip(self.notified.take())?;
@@ -207,6 +245,7 @@ impl AtPrimary<'_> {
             && settings.max_hold.is_none_or(|longest| longest > grant_ttl.get())
             && min_validity.is_none()
             && min_hold.is_none()
+            && !self.parts.nodes.first().needs_acknowledgement()
             && limits::can_be_renewed(grant_ttl, self.parts.nodes.link_of(key).round_trip())
     }
 }

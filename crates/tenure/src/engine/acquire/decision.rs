@@ -11,7 +11,7 @@ use crate::{
         parts::Parts,
         request::{AcquireRequest, How, ONE_ATTEMPT},
     },
-    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind, Remedy},
+    error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind, Remedy},
     event, random,
 };
 
@@ -29,7 +29,7 @@ pub(super) struct Retry {
     /// The keys of the token must be undone, so the next attempt needs another.
     pub(super) starts_over: bool,
     pub(super) pause: Option<Pause>,
-    /// The attempt may have had too little time to open its connections.
+    /// Open the connections before the next attempt, which may have too little time for that.
     pub(super) connects_first: bool,
 }
 
@@ -60,13 +60,15 @@ pub(super) struct Progress {
     is_endless: bool,
     /// An attempt may have set the key, although its answer was lost.
     may_hold: bool,
+    /// The nodes were asked for their roles, since one of them is a replica.
+    knows_roles: bool,
 }
 
 impl Progress {
     pub(super) fn begin(request: &AcquireRequest) -> Self {
         let began = clock::now();
         let waiting = Waiting::new(began, request.wait);
-        Self { began, waiting, is_endless: false, may_hold: false }
+        Self { began, waiting, is_endless: false, may_hold: false, knows_roles: false }
     }
 
     pub(super) fn decide(
@@ -129,6 +131,9 @@ impl Progress {
         if none.failed.iter().any(|error| error.remedy() == Remedy::AskAgain) {
             return Decision::Retry(Retry { starts_over: true, ..Retry::default() });
         }
+        if let Some(decision) = self.among_replicas(step, &none) {
+            return decision;
+        }
         for error in &none.failed {
             event::indeterminate(&request.key, &request.class, error);
         }
@@ -151,6 +156,35 @@ impl Progress {
             }),
             _ => Decision::End(Err(AcquireError::NoQuorum(none.may_hold(self.may_hold)))),
         }
+    }
+
+    /// Ends the acquisition if the nodes are a primary with its replicas, and so no quorum. The
+    /// first attempt may have failed before all of them had answered.
+    fn among_replicas(&mut self, step: &Step<'_>, none: &NoQuorum) -> Option<Decision> {
+        let nodes = &step.parts.nodes;
+        let is_replica = |error: &NodeError| error.kind() == NodeErrorKind::ReadOnly;
+        if nodes.sole().is_some() || self.waiting.was_refused() {
+            return None;
+        }
+        let troubles = nodes.iter().filter_map(|(id, _)| nodes.link(id, None).trouble());
+        let replicas = troubles.filter(is_replica).count();
+        let quorum = nodes.quorum();
+        if quorum.nodes() - replicas < quorum.needed() {
+            let reason = format!(
+                "{replicas} of the {} servers are replicas, which cannot vote; write only the \
+                 primary's address, or that of its sentinels: \
+                 `redis-sentinel://s1,s2,s3?master_name=NAME`",
+                quorum.nodes()
+            );
+            let key = Some(step.request.key.clone());
+            let error = AcquireError::Config { key, error: ConfigError::Address { reason } };
+            return Some(Decision::End(Err(error)));
+        }
+        if self.knows_roles || replicas == 0 && !none.failed.iter().any(is_replica) {
+            return None;
+        }
+        self.knows_roles = true;
+        Some(Decision::Retry(Retry { starts_over: true, pause: None, connects_first: true }))
     }
 
     /// When to try again after a refusal; `None` to give up.

@@ -24,7 +24,7 @@ use crate::{
     engine::{
         command::{AcquireReply, Acquired},
         count::Counted,
-        limits::MAX_LIMIT,
+        limits::{LAST_TRY, MAX_LIMIT},
         parts::Parts,
         request::AcquireRequest,
     },
@@ -130,8 +130,8 @@ impl Parts {
                 acquisition.pause(&mut progress.waiting, pause).await;
             }
             if retry.connects_first {
-                // An attempt at a far server with a short TTL has no time for that.
-                let limit = progress.waiting.deadline().since(clock::now()).min(MAX_LIMIT);
+                let limit =
+                    progress.waiting.deadline().since(clock::now()).clamp(LAST_TRY, MAX_LIMIT);
                 Box::pin(self.nodes.measure(&request.key, limit)).await;
             }
         }

@@ -213,6 +213,22 @@ impl Leases {
         due.into_iter().filter_map(renewal).collect()
     }
 
+    /// Renews the leases whose locks have come to another server, and watches them there.
+    pub(in crate::engine) fn follow(&self, has_moved: &dyn Fn(&LockKey) -> bool) {
+        let entries = self.entries.borrow();
+        let moved = entries.iter().filter(|(_, entry)| has_moved(entry.cell.key()));
+        let moved: Vec<_> = moved.map(|(id, _)| *id).collect();
+        drop(entries);
+        let now = clock::now();
+        for id in moved {
+            self.update(id, |entry| {
+                entry.lease.handle_move(now);
+                entry.watch = None;
+                self.watch_later(id, entry);
+            });
+        }
+    }
+
     /// Plans to watch the key of a lease that was just granted or restored. With several nodes, or
     /// with a short TTL, renewals notice a change as quickly.
     fn watch_later(&self, id: LeaseId, entry: &LeaseEntry) {

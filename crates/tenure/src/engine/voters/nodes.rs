@@ -47,7 +47,7 @@ impl Nodes {
         timers: &Rc<Timers>,
         work: Option<&Arc<Work>>,
     ) -> Option<Self> {
-        let open = |address| node::open(address, timers, work);
+        let open = |address| node::open(address, timers, work, addresses.len() > 1);
         let nodes: Vec<_> = addresses.iter().map(open).collect();
         let record = |(node, of): (&Rc<dyn Node>, &Address)| {
             let link = Rc::clone(node).link(None);

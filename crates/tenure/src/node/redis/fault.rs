@@ -23,7 +23,11 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
     let error = NodeError::new(node, kind).with_source(shortened(&address.blot_out(words)));
     // There may soon be other credentials.
     let may_end = kind == NodeErrorKind::Denied && address.changing_login().is_some();
-    if may_end { error.remedied_by(Remedy::NewCredentials) } else { error }
+    if may_end {
+        return error.remedied_by(Remedy::NewCredentials);
+    }
+    // The node itself works, and may have other locks.
+    if first_word(words) == "CLUSTERDOWN" { error.remedied_by(Remedy::Wait) } else { error }
 }
 
 /// Whether the server does not have the script in its cache.
@@ -31,6 +35,11 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
 /// Only the first word is compared, since the text differs between Redis and Valkey.
 pub(super) fn is_noscript(words: &str) -> bool {
     first_word(words) == "NOSCRIPT"
+}
+
+/// Whether a cluster node does not serve a slot now.
+pub(super) fn is_of_slot(words: &str) -> bool {
+    matches!(first_word(words), "MOVED" | "ASK" | "TRYAGAIN" | "CLUSTERDOWN")
 }
 
 /// Whether the server refuses a script whose keys are in several slots.
@@ -79,14 +88,15 @@ fn kind(words: &str) -> NodeErrorKind {
         "NOAUTH" => Kind::PasswordMissing,
         "WRONGPASS" => Kind::Denied,
         "NOPERM" => Kind::NoPermission,
-        "READONLY" => Kind::ReadOnly,
+        "READONLY" | "UNBLOCKED" => Kind::ReadOnly,
         "LOADING" => Kind::Loading,
         "BUSY" => Kind::Busy,
         "OOM" => Kind::OutOfMemory,
         "MISCONF" => Kind::CannotSave,
         "NOREPLICAS" => Kind::NoReplicas,
-        "MASTERDOWN" | "CLUSTERDOWN" | "TRYAGAIN" => Kind::Down,
-        "MOVED" | "ASK" | "CROSSSLOT" => Kind::WrongNode,
+        "MASTERDOWN" | "CLUSTERDOWN" => Kind::Down,
+        "ASK" | "TRYAGAIN" => Kind::Migrating,
+        "MOVED" | "CROSSSLOT" => Kind::WrongNode,
         "NOPROTO" => Kind::Protocol,
         _ => kind_of_err(words),
     }
@@ -103,6 +113,10 @@ fn kind_of_err(words: &str) -> NodeErrorKind {
         Kind::NoPermission
     } else if any(&["invalid password", "without any password", "client sent auth"]) {
         Kind::Denied
+    } else if any(&["access a non local key"]) {
+        Kind::Migrating
+    } else if any(&["cannot be used with replica instances"]) {
+        Kind::ReadOnly
     } else if any(&["max number of clients"]) {
         Kind::TooManyClients
     } else {

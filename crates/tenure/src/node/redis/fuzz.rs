@@ -96,7 +96,7 @@ fn fuzz_script_replies() {
 #[test]
 fn fuzz_pushes() {
     fuzz("pushes", |input| {
-        let mut pubsub = PubSubChannel::new();
+        let mut pubsub = PubSubChannel::new(Channel::of_connection(crate::random::jitter()));
         let (messages, failed) = read(input, input.len().max(1));
         let mut seen = vec![failed];
         for message in &messages {

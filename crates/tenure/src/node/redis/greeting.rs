@@ -28,6 +28,61 @@ pub(super) enum Opening {
     Plain,
 }
 
+/// What kind of server answers, by its own account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Standalone,
+    Cluster,
+    Sentinel,
+}
+
+impl Mode {
+    /// Reads the reply to `HELLO`.
+    pub(super) fn of(fields: &[(String, Answer)]) -> Self {
+        match field(fields, "mode") {
+            Some(Answer::Bytes(mode)) if mode == b"cluster" => Self::Cluster,
+            Some(Answer::Bytes(mode)) if mode == b"sentinel" => Self::Sentinel,
+            _ => Self::Standalone,
+        }
+    }
+
+    /// The error if a server of this kind is not what its address says. It shows the address to
+    /// write.
+    pub(super) fn wrong_address(self, name: &Arc<str>, address: &ServerAddress) -> NodeError {
+        let scheme = address.scheme();
+        let server = name.split('/').next().filter(|it| !it.is_empty()).unwrap_or("HOST:PORT");
+        let (what, instead) = match self {
+            Self::Standalone => {
+                ("is neither a cluster node nor a sentinel", format!("write `{scheme}://{server}`"))
+            }
+            Self::Cluster => (
+                "is a node of a cluster",
+                format!(
+                    "write one address for the whole cluster: `{scheme}-cluster://{server}`, with \
+                     further nodes behind commas"
+                ),
+            ),
+            Self::Sentinel => (
+                "is a sentinel",
+                format!(
+                    "write one address for all sentinels: \
+                     `{scheme}-sentinel://{server}?master_name=NAME`, with the others behind commas"
+                ),
+            ),
+        };
+        NodeError::new(name, NodeErrorKind::WrongAddress).described_as(what).with_source(instead)
+    }
+}
+
+/// The servers that a connection accepts, apart from a single primary.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Accepted {
+    /// A caller wants stale reads. Other scripts refuse to run on a replica.
+    pub(super) replica: bool,
+    /// A cluster cannot be one of several nodes that vote.
+    pub(super) cluster: bool,
+}
+
 /// The state of the first commands.
 ///
 /// `HELLO` switches to RESP3 and logs in, `SELECT` selects the database, and `INFO` names the server
@@ -57,9 +112,9 @@ pub(super) struct Greeting {
     cut_off: bool,
     /// Whether ops may be written before the replies arrive.
     eager: bool,
-    /// Whether a replica is acceptable, because a caller wants stale reads. Other scripts refuse to
-    /// run there.
-    accepts_replica: bool,
+    accepted: Accepted,
+    /// `None` until the server has answered `HELLO`.
+    mode: Option<Mode>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +140,7 @@ impl Greeting {
         address: &Arc<ServerAddress>,
         opening: Opening,
         old: &OldConnections,
-        accepts_replica: bool,
+        accepted: Accepted,
         out: &mut BytesMut,
     ) -> Self {
         let is_open = address.login.is_none() && address.database == 0;
@@ -107,7 +162,8 @@ impl Greeting {
                 && is_open
                 && old.is_clear()
                 && !address.is_encrypted(),
-            accepts_replica,
+            accepted,
+            mode: None,
         };
         match opening {
             Opening::Eager => {
@@ -132,14 +188,8 @@ impl Greeting {
     }
 
     fn write_hello(&mut self, out: &mut BytesMut) {
-        let login = self.address.credentials();
-        let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
-        if let Some(login) = &login {
-            let user = login.user.as_ref().map_or("default", |user| user.expose());
-            hello.extend([b"AUTH", user.as_bytes(), login.password.expose().as_bytes()]);
-        }
-        hello.extend([&b"SETNAME"[..], b"tenure"]);
-        self.send(Step::Hello, &hello, out);
+        hello(&self.address, out);
+        self.expected.push_back(Step::Hello);
     }
 
     fn log_in(&mut self, out: &mut BytesMut) {
@@ -184,6 +234,11 @@ impl Greeting {
     /// Whether this connection uses RESP3, or is expected to.
     pub(super) fn has_resp3(&self) -> bool {
         self.has_resp3 || self.eager && !self.is_over()
+    }
+
+    /// What kind of server answers; `None` until it has said so.
+    pub(super) fn mode(&self) -> Option<Mode> {
+        self.mode
     }
 
     /// Whether every earlier connection is known to be closed on the server.
@@ -263,9 +318,16 @@ impl Greeting {
         if let Some(Answer::Int(id)) = field(fields, "id") {
             self.client = Some(*id);
         }
-        if is_replica(fields) && !self.accepts_replica {
-            self.refusal = Some(NodeError::new(&self.name, NodeErrorKind::ReadOnly));
-        }
+        let mode = *self.mode.insert(Mode::of(fields));
+        self.refusal = match mode {
+            // Even a replica is of use there: it names the primary.
+            Mode::Cluster if self.accepted.cluster => None,
+            Mode::Cluster | Mode::Sentinel => Some(mode.wrong_address(&self.name, &self.address)),
+            Mode::Standalone if is_replica(fields) && !self.accepted.replica => {
+                Some(NodeError::new(&self.name, NodeErrorKind::ReadOnly))
+            }
+            Mode::Standalone => None,
+        };
     }
 
     /// Handles a server without `HELLO` or RESP3. If nothing was sent behind the `HELLO`, this
@@ -302,6 +364,18 @@ impl Greeting {
         }
         self.peer = self.client.map(|client| Peer { instance, client });
     }
+}
+
+/// Writes `HELLO`, with the login if there is one.
+pub(super) fn hello(address: &ServerAddress, out: &mut BytesMut) {
+    let login = address.credentials();
+    let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
+    if let Some(login) = &login {
+        let user = login.user.as_ref().map_or("default", |user| user.expose());
+        hello.extend([b"AUTH", user.as_bytes(), login.password.expose().as_bytes()]);
+    }
+    hello.extend([&b"SETNAME"[..], b"tenure"]);
+    resp::encode(out, &hello);
 }
 
 /// Writes a login outside of `HELLO`, if there is one. Returns whether a reply is to come.

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, rc::Weak};
 
-use tenure_core::{Channel, LockKey, Op, Timestamp};
+use tenure_core::{Channel, LockKey, Timestamp};
 
 use super::{Request, tracking::TrackingCommand};
 use crate::node::QueueWaiter;
@@ -24,14 +24,22 @@ pub(super) enum Expected {
     Role,
     /// A login with new credentials.
     Login,
-    /// The subscription to the connection's own channel. The server confirms it by a push message,
-    /// and refuses it by a reply.
-    Subscribed,
-    /// The start or end of a subscription to a lock's channel. Confirmed and refused in the same
-    /// way.
+    /// The subscription to a channel for waiters. The server confirms it by a push message, and
+    /// refuses it by a reply.
+    Subscribed(Channel),
+    /// The start or end of another classic subscription. Confirmed and refused in the same way.
     Listening(Channel),
-    /// The check that messages arrive.
-    Proof,
+    /// The sharded subscription to the channel of a slot, likewise.
+    ShardSubscribed(Channel),
+    /// The end of both subscriptions to the channel of a slot. The server's own notice looks like
+    /// the answer to the first command, so only the answer to the second one ends this.
+    ShardUnsubscribed { channel: Channel, is_half_answered: bool },
+    /// The check that messages arrive on this channel, or on that of the listener.
+    Proof(Option<Channel>),
+    /// `ASKING`, before a request that follows an `ASK`.
+    Asking,
+    /// `WAIT`, behind a batch.
+    Acknowledgement,
     /// A command that tracks keys.
     Tracking(TrackingCommand),
 }
@@ -47,14 +55,19 @@ pub(super) struct InFlight {
 
 impl InFlight {
     pub(super) fn push(&mut self, expected: Expected) {
-        if let Expected::Op { request, in_full, .. } = &expected
-            && matches!(request.op, Op::Release { .. })
-        {
-            // The server may have evicted the script, which only the answer shows.
-            let itself = usize::from(!*in_full);
-            self.needed = self.answered + self.queue.len() + itself;
-        }
         self.queue.push_back(expected);
+    }
+
+    /// Records that the last request is a release. `needs_answer`: only its answer shows whether it
+    /// must be sent again.
+    pub(super) fn mark_release(&mut self, needs_answer: bool) {
+        self.needed = self.answered + self.queue.len() - usize::from(!needs_answer);
+    }
+
+    /// Puts back what [`InFlight::pop`] has returned.
+    pub(super) fn put_back(&mut self, expected: Expected) {
+        self.answered -= 1;
+        self.queue.push_front(expected);
     }
 
     pub(super) fn pop(&mut self) -> Option<Expected> {
@@ -66,10 +79,32 @@ impl InFlight {
     /// Removes the subscription command for this channel. The server has confirmed it by a push
     /// message.
     pub(super) fn settle(&mut self, channel: &[u8]) {
-        if let Some(Expected::Listening(next)) = self.queue.front()
+        if let Some(
+            Expected::Subscribed(next)
+            | Expected::Listening(next)
+            | Expected::ShardUnsubscribed { channel: next, .. },
+        ) = self.queue.front()
             && next.as_bytes() == channel
         {
             self.pop();
+        }
+    }
+
+    /// The same for the start of a sharded subscription.
+    pub(super) fn settle_shard(&mut self, channel: &[u8]) {
+        if let Some(Expected::ShardSubscribed(next)) = self.queue.front()
+            && next.as_bytes() == channel
+        {
+            self.pop();
+        }
+    }
+
+    /// Records a push message that ends a sharded subscription.
+    pub(super) fn end_shard(&mut self, name: &[u8]) {
+        if let Some(Expected::ShardUnsubscribed { channel, is_half_answered }) =
+            self.queue.front_mut()
+        {
+            *is_half_answered |= channel.as_bytes() == name;
         }
     }
 
@@ -89,10 +124,6 @@ impl InFlight {
         })
     }
 
-    pub(super) fn next(&self) -> Option<&Expected> {
-        self.queue.front()
-    }
-
     pub(super) fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
@@ -101,7 +132,7 @@ impl InFlight {
     ///
     /// A server that fails to send an answer to a closed connection discards its unread input. So
     /// everything before the last release must have been answered, other releases too. So must
-    /// that release itself, unless its whole script was sent.
+    /// that release itself, if it may have to be sent again.
     pub(super) fn may_be_closed(&self) -> bool {
         self.answered >= self.needed
     }

@@ -15,15 +15,16 @@ use tenure_core::{Channel, LockKey, Timestamp, script::Answer};
 use tokio::io::ReadBuf;
 
 use super::{
-    SETTLED, Shared, greeting,
+    Shared, greeting,
     login::{self, LoggedIn},
     pubsub_channel::{ChannelMessage, PubSubChannel},
     resp::{self, Decoder, Incoming},
+    shared::SETTLED,
     silence::{self, Silence, SilenceWatch},
     stream::{CONNECT_LIMIT, Stream},
     subscriptions::{self, Message, Subscriptions},
 };
-use crate::clock;
+use crate::{clock, random};
 
 /// A second connection that receives notifications, for as long as the first one lives.
 pub(super) struct Listener {
@@ -43,7 +44,7 @@ struct ListenerState {
 impl Listener {
     /// Creates the listener. It connects when it is first polled.
     pub(super) fn begin(shared: &Rc<Shared>) -> Self {
-        let pubsub = RefCell::new(PubSubChannel::new());
+        let pubsub = RefCell::new(PubSubChannel::new(Channel::of_connection(random::jitter())));
         let state = Rc::new(ListenerState { pubsub, subscribed: Cell::default() });
         let work: Pin<Box<dyn Future<Output = ()>>> =
             Box::pin(listen(Rc::clone(shared), Rc::clone(&state)));

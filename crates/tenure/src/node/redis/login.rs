@@ -44,7 +44,9 @@ pub(super) async fn renew(shared: &Shared) -> Result<(), NodeError> {
 /// Asks the source for the credentials of all further logins.
 async fn ask(shared: &Shared, limit: Duration) -> Result<(), NodeError> {
     let Some((login, source)) = shared.address.changing_login() else { return Ok(()) };
-    let answer = shared.login_thread.ask(&shared.name, source);
+    // All servers of a cluster or a group have one login.
+    let name = shared.address.origin.as_ref().map_or(&shared.name, |origin| &origin.name);
+    let answer = shared.surroundings.login_thread.ask(name, source);
     let answer = shared.timers.timeout_at(clock::now() + limit, answer).await;
     match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {
         Ok(credentials) => {

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use tenure_core::{Channel, LockKey, Notification, Timestamp, script::Answer};
 
 use super::resp;
-use crate::{clock, random};
+use crate::clock;
 
 /// The channel of one connection, subscribed when the first waiter comes.
 #[derive(Debug)]
@@ -36,19 +36,17 @@ pub(super) enum ChannelMessage {
 }
 
 impl PubSubChannel {
-    /// Creates a channel with a random name, so that only this connection subscribes to it.
-    pub(super) fn new() -> Self {
-        Self {
-            channel: Channel::of_connection(random::jitter()),
-            is_subscribed: false,
-            is_verifying: false,
-            receives: false,
-            counted: None,
-        }
+    /// The name must be random, so that only this connection subscribes to it.
+    pub(super) fn new(channel: Channel) -> Self {
+        Self { channel, is_subscribed: false, is_verifying: false, receives: false, counted: None }
     }
 
     pub(super) fn channel(&self) -> &Channel {
         &self.channel
+    }
+
+    pub(super) fn is_subscribed(&self) -> bool {
+        self.is_subscribed
     }
 
     /// Subscribes, once. Returns whether an answer will follow.
@@ -111,7 +109,7 @@ impl PubSubChannel {
         }
         match text(0) {
             Some("subscribe") => ChannelMessage::Subscribed,
-            Some("message") if text(2) == Some("") => {
+            Some("message" | "smessage") if text(2) == Some("") => {
                 self.receives = true;
                 if !std::mem::replace(&mut self.is_verifying, true) {
                     // It is from the first acquisition, which has checked the counts itself.
@@ -119,7 +117,7 @@ impl PubSubChannel {
                 }
                 ChannelMessage::Own
             }
-            Some("message") => {
+            Some("message" | "smessage") => {
                 let text = text(2).unwrap_or_default();
                 if let Some(token) = Notification::read_unnumbered_grant(text) {
                     return ChannelMessage::UnnumberedGrant(token.to_owned());
@@ -141,7 +139,7 @@ mod tests {
 
     #[test]
     fn only_messages_on_its_own_channel_count() {
-        let mut pubsub = PubSubChannel::new();
+        let mut pubsub = PubSubChannel::new(Channel::of_connection(7));
         let fields = |words: &[&str]| -> Vec<Answer> {
             words.iter().map(|word| Answer::Bytes(word.as_bytes().to_vec())).collect()
         };
@@ -164,7 +162,7 @@ mod tests {
     fn verification_needs_a_reply_and_a_message_in_either_order() {
         let good = Answer::Array(vec![Answer::Int(1), Answer::Int(0)]);
         for message_first in [true, false] {
-            let mut pubsub = PubSubChannel::new();
+            let mut pubsub = PubSubChannel::new(Channel::of_connection(7));
             let own = pubsub.channel().to_string();
             let message = ["message", &own, ""].map(|word| Answer::Bytes(word.into()));
             assert!(pubsub.verify(None, &mut BytesMut::new()));
@@ -179,7 +177,8 @@ mod tests {
             assert!(pubsub.is_verified() && !pubsub.is_mute(Duration::ZERO));
         }
         assert!(
-            !PubSubChannel::new().is_counted(&Answer::Array(vec![Answer::Int(0), Answer::Int(0)]))
+            !PubSubChannel::new(Channel::of_connection(7))
+                .is_counted(&Answer::Array(vec![Answer::Int(0), Answer::Int(0)]))
         );
     }
 }

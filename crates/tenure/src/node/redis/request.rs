@@ -2,13 +2,17 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use tenure_core::{Op, Reply};
+use tenure_core::{Op, Reply, Timestamp};
 use tokio::sync::oneshot;
 
 use crate::{
     error::{NodeError, NodeErrorKind},
     node::{QueueWaiter, RetryContext},
 };
+
+/// Identifies a link among those of its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct LinkId(pub(super) u64);
 
 /// An op with its caller.
 #[derive(Debug)]
@@ -18,7 +22,38 @@ pub(super) struct Request {
     /// The waiter, if the caller waits. It gets its place once the connection is known.
     pub(super) waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
     pub(super) answer: oneshot::Sender<Result<Reply, NodeError>>,
-    pub(super) sent: Rc<Cell<bool>>,
+    /// The link that has written it, unless that was certainly without effect.
+    pub(super) sent: Rc<Cell<Option<LinkId>>>,
+    /// When the caller stops waiting.
+    pub(super) deadline: Timestamp,
+    pub(super) route: Route,
+}
+
+/// What has happened to a request on its way to the right server.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Route {
+    /// How often the owners of locks had changed when it was given to a link.
+    pub(super) changes: u64,
+    /// How often it was sent elsewhere at once.
+    pub(super) hops: u8,
+    /// How often it has waited for the end of a migration.
+    pub(super) pauses: u8,
+    /// It follows an `ASK`, to a server that does not own the slot yet.
+    pub(super) is_asking: bool,
+    /// An earlier server may have carried it out.
+    pub(super) may_have_run: bool,
+    pub(super) slot_channel: SlotChannel,
+}
+
+/// Whether a waiter in a cluster gets a channel in the slot of its lock. A free lock needs none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum SlotChannel {
+    #[default]
+    IfAtHand,
+    /// The request was sent without a place in the queue.
+    Omitted,
+    /// The lock is held.
+    Needed,
 }
 
 impl Request {
@@ -51,6 +86,21 @@ impl Request {
         !is_first || self.is_repeatable() || matches!(self.op.unchecked(), Op::Acquire { .. })
     }
 
+    /// Whether an answer counts only if its server still has the lock. A release is over in any
+    /// case, and a second one would report the lock as lost.
+    pub(super) const fn needs_owner(&self) -> bool {
+        !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease { .. })
+    }
+
+    pub(super) fn has_several_locks(&self) -> bool {
+        self.op.keys().windows(2).any(|pair| pair.first() != pair.last())
+    }
+
+    /// Whether the keys of the op's lock cannot be in one slot.
+    pub(super) fn lacks_slot(&self) -> bool {
+        self.op.first_key().is_some_and(|key| !key.has_slot_mates()) && !self.has_several_locks()
+    }
+
     /// Whether this op undoes the other one.
     pub(super) fn undoes(&self, other: &Self) -> bool {
         let Op::Release { token: released, .. } = &self.op else { return false };
@@ -63,6 +113,10 @@ impl Request {
     }
 
     pub(super) fn answer(self, result: Result<Reply, NodeError>) {
+        let result = match result {
+            Err(error) if self.route.may_have_run => Err(error.maybe_applied()),
+            result => result,
+        };
         // The caller may have gone.
         _ = self.answer.send(result);
     }

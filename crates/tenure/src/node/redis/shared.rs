@@ -1,4 +1,5 @@
-//! State that a server's node shares with its task and its connections.
+//! State that a link shares with its task and its connections, and with the other links of its
+//! node.
 
 use std::{
     cell::{Cell, RefCell},
@@ -18,7 +19,8 @@ use super::{
     greeting::Opening,
     login_thread::LoginThread,
     pubsub_channel::PubSubChannel,
-    request::Request,
+    request::{LinkId, Request},
+    routes::Routes,
 };
 use crate::{
     address::ServerAddress,
@@ -30,21 +32,62 @@ use crate::{
     },
 };
 
-/// State shared by the node's handle, its task and its connections.
+/// What all links of a node have in common.
+#[derive(Debug)]
+pub(super) struct Surroundings {
+    pub(super) timers: Rc<Timers>,
+    pub(super) login_thread: LoginThread,
+    pub(super) sharding: Sharding,
+    /// The node is one of several that vote.
+    pub(super) is_vote: bool,
+    routes: Weak<dyn Routes>,
+    is_cluster: Cell<bool>,
+    links: Cell<u64>,
+}
+
+impl Surroundings {
+    pub(super) fn new(timers: &Rc<Timers>, routes: Weak<dyn Routes>, is_vote: bool) -> Rc<Self> {
+        Rc::new(Self {
+            timers: Rc::clone(timers),
+            login_thread: LoginThread::default(),
+            sharding: Sharding::default(),
+            is_vote,
+            routes,
+            is_cluster: Cell::new(false),
+            links: Cell::new(0),
+        })
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        self.is_cluster.get()
+    }
+
+    /// Records that the servers are a cluster. That never ends.
+    pub(super) fn learn_cluster(&self) {
+        self.is_cluster.set(true);
+        self.sharding.discover();
+    }
+}
+
+/// State shared by a link's handle, its task and its connections.
 #[derive(Debug)]
 pub(super) struct Shared {
+    pub(super) id: LinkId,
+    pub(super) surroundings: Rc<Surroundings>,
+    /// It carries the ops that replicas must acknowledge, and no others.
+    pub(super) is_acknowledged: bool,
+    /// Its server has no locks any longer, so it gets no new requests.
+    pub(super) is_retired: Cell<bool>,
     pub(super) address: Arc<ServerAddress>,
     pub(super) name: Arc<str>,
     pub(super) timers: Rc<Timers>,
     pub(super) accepts_replica: Cell<bool>,
-    pub(super) login_thread: LoginThread,
     /// How the next connection starts.
     pub(super) opening: Cell<Opening>,
     /// Requests that were not written to any connection yet.
     pub(super) queue: RefCell<VecDeque<Request>>,
-    /// Wakes the node's task after a change of the queue or of `hang_up`.
+    /// Wakes the link's task after a change of the queue or of `hang_up`.
     pub(super) task: RefCell<Option<Waker>>,
-    pub(super) next_request: Cell<u64>,
     /// The number of consecutive time-outs.
     pub(super) time_outs: Cell<u32>,
     /// When a connection was last found dead although the server answered.
@@ -65,7 +108,6 @@ pub(super) struct Shared {
     pub(super) instance: RefCell<Option<Rc<ServerInstance>>>,
     pub(super) waiters: Waiters,
     pub(super) features: Features,
-    pub(super) sharding: Rc<Sharding>,
     /// The smoothed round-trip time.
     pub(super) round_trip: Cell<Duration>,
     pub(super) watches: Watches,
@@ -83,18 +125,24 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Creates the state of a node without a connection.
-    pub(super) fn new(address: &Arc<ServerAddress>, timers: &Rc<Timers>) -> Rc<Self> {
+    /// Creates the state of a link without a connection.
+    pub(super) fn new(
+        address: &Arc<ServerAddress>,
+        surroundings: &Rc<Surroundings>,
+        is_acknowledged: bool,
+    ) -> Rc<Self> {
         Rc::new(Self {
+            id: LinkId(surroundings.links.replace(surroundings.links.get() + 1)),
+            surroundings: Rc::clone(surroundings),
+            is_acknowledged,
+            is_retired: Cell::new(false),
             address: Arc::clone(address),
             name: address.to_string().into(),
-            timers: Rc::clone(timers),
+            timers: Rc::clone(&surroundings.timers),
             accepts_replica: Cell::default(),
-            login_thread: LoginThread::default(),
             opening: Cell::default(),
             queue: RefCell::default(),
             task: RefCell::default(),
-            next_request: Cell::new(1),
             time_outs: Cell::new(0),
             last_silence: Cell::default(),
             hang_up: Cell::new(false),
@@ -106,7 +154,6 @@ impl Shared {
             instance: RefCell::default(),
             waiters: Waiters::default(),
             features: Features::default(),
-            sharding: Rc::default(),
             round_trip: Cell::default(),
             watches: Watches::default(),
             to_track: RefCell::default(),
@@ -118,8 +165,37 @@ impl Shared {
     }
 
     pub(super) fn push(&self, request: Request) {
+        if request.accepts_replica() {
+            self.accepts_replica.set(true);
+        }
+        if let Some((waiter, _)) = &request.waiter {
+            self.waiters.add(waiter);
+        }
         self.queue.borrow_mut().push_back(request);
         self.wake();
+    }
+
+    /// The node that the link belongs to; `None` while the engine ends.
+    pub(super) fn routes(&self) -> Option<Rc<dyn Routes>> {
+        self.surroundings.routes.upgrade()
+    }
+
+    /// Has the node find out whether another server has replaced this one.
+    pub(super) fn doubt(&self) {
+        if let Some(routes) = self.routes() {
+            routes.doubt();
+        }
+    }
+
+    /// Gives the unsent requests back to the node.
+    pub(super) fn return_queue(&self) {
+        let Some(routes) = self.routes() else { return };
+        self.queue.take().into_iter().for_each(|request| Rc::clone(&routes).send(request));
+    }
+
+    /// Whether the operating system has every release; see `Node::is_drained`.
+    pub(super) fn is_drained(&self) -> bool {
+        !self.unsafe_to_close.get() && self.queue.borrow().iter().all(Request::is_pointless)
     }
 
     pub(super) fn wake(&self) {
@@ -205,12 +281,13 @@ impl Shared {
         self.error(NodeErrorKind::TimedOut).maybe_applied()
     }
 
-    /// Waits until there is a request to send, or a caller that waits for a connection.
+    /// Waits until there is a request to send, or a caller that waits for a connection, or the link
+    /// is retired.
     pub(super) async fn work(&self) {
         std::future::poll_fn(|cx| {
             let mut queue = self.queue.borrow_mut();
             queue.retain(|request| !request.is_pointless());
-            if queue.is_empty() && self.in_wait.get() == 0 {
+            if queue.is_empty() && self.in_wait.get() == 0 && !self.is_retired.get() {
                 self.task.replace(Some(cx.waker().clone()));
                 Poll::Pending
             } else {
@@ -240,3 +317,6 @@ impl Drop for InWait<'_> {
         self.0.in_wait.set(self.0.in_wait.get() - 1);
     }
 }
+
+/// A connection that lasted this long was accepted, so the next one is opened without a long pause.
+pub(super) const SETTLED: Duration = Duration::from_secs(1);

@@ -116,7 +116,22 @@ pub(super) fn check(out: &mut BytesMut) -> Channel {
 }
 
 /// Completes only if the server answers a new connection, and had time to answer the old one.
+/// Meanwhile the node asks now and then whether another server has replaced this one.
 async fn until_answered(shared: Rc<Shared>) {
+    let doubts = async {
+        loop {
+            shared.timers.sleep_until(clock::now() + DOUBT_INTERVAL).await;
+            shared.doubt();
+        }
+    };
+    tokio::select! {
+        biased;
+        () = until_reached(&shared) => {}
+        () = doubts => {}
+    }
+}
+
+async fn until_reached(shared: &Shared) {
     if let Some(last) = shared.last_silence.get() {
         shared.timers.sleep_until(last + MIN_INTERVAL).await;
     }
@@ -139,3 +154,6 @@ const GRACE: Duration = Duration::from_millis(20);
 /// A server that suspends scripts, as during a failover, still answers simple commands. Without a
 /// pause, the client would reconnect all the time.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Waiters at a frozen primary send nothing else that would fail.
+const DOUBT_INTERVAL: Duration = Duration::from_millis(500);

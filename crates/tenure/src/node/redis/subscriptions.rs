@@ -38,6 +38,10 @@ impl Subscriptions {
 pub(super) enum Message<'a> {
     /// The answer to a SUBSCRIBE or UNSUBSCRIBE command.
     Settled(&'a [u8]),
+    /// The answer to SSUBSCRIBE.
+    ShardBegun(&'a [u8]),
+    /// The answer to SUNSUBSCRIBE, or the server's notice that it has lost the channel's slot.
+    ShardEnded(&'a [u8]),
     /// A message to all subscribers.
     Released(&'a [u8]),
 }
@@ -47,6 +51,8 @@ pub(super) fn read(fields: &[Answer]) -> Option<Message<'_>> {
     match fields {
         [Answer::Bytes(kind), Answer::Bytes(channel), _] => match kind.as_slice() {
             b"subscribe" | b"unsubscribe" => Some(Message::Settled(channel)),
+            b"ssubscribe" => Some(Message::ShardBegun(channel)),
+            b"sunsubscribe" => Some(Message::ShardEnded(channel)),
             b"message" => Some(Message::Released(channel)),
             _ => None,
         },
@@ -80,7 +86,7 @@ mod tests {
             assert_eq!(read(&fields(kind)), Some(Message::Settled(b"c")));
         }
         assert_eq!(read(&fields("message")), Some(Message::Released(b"c")));
-        for kind in ["sunsubscribe", "smessage", "psubscribe"] {
+        for kind in ["smessage", "psubscribe"] {
             assert_eq!(read(&fields(kind)), None, "{kind}");
         }
         assert_eq!(read(&[text("unsubscribe"), Answer::Other, Answer::Int(0)]), None);

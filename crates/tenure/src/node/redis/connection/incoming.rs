@@ -1,11 +1,6 @@
 //! Handles the messages that a server sends over a connection.
 
-use std::time::Duration;
-
-use tenure_core::{
-    Op, Reply,
-    script::{self, Answer},
-};
+use tenure_core::{Channel, script::Answer};
 
 use super::{
     super::{
@@ -15,8 +10,7 @@ use super::{
         subscriptions::{self, Message},
         tracking::{self, Changed, TrackingCommand},
     },
-    Connection, Expected, Feature, NodeError, NodeErrorKind, OldConnections, Request, Tracking,
-    outgoing::{Form, RefusedForm},
+    Connection, Expected, Feature, NodeError, NodeErrorKind, OldConnections, Tracking,
 };
 use crate::clock;
 
@@ -77,27 +71,62 @@ impl Connection {
                 }
                 Ok(())
             }
-            Some(Expected::Subscribed) => {
-                self.mark_unavailable();
-                Ok(())
-            }
-            Some(Expected::Proof) => {
-                match (incoming, &self.listener) {
-                    (Incoming::Reply(answer), None) if self.pubsub.is_counted(&answer) => {
-                        self.shared.settle_notifications(&self.pubsub);
-                    }
-                    (Incoming::Reply(answer), Some(listener))
-                        if listener.is_counted(&answer, &self.shared) => {}
-                    _ => self.mark_unavailable(),
+            Some(Expected::Subscribed(channel)) => {
+                // A service may accept only the channels of slots.
+                if !self.is_cluster() || Channel::slot_of(channel.as_bytes()).is_some() {
+                    self.mark_unavailable();
                 }
                 Ok(())
             }
+            // After other refusals, the classic subscription serves alone.
+            Some(Expected::ShardSubscribed(channel)) => {
+                if matches!(&incoming, Incoming::Error(words) if fault::is_of_slot(words)) {
+                    self.channels.lose(channel.as_bytes(), &mut self.out, &mut self.in_flight);
+                }
+                Ok(())
+            }
+            Some(Expected::ShardUnsubscribed { channel, is_half_answered }) => {
+                let is_of_slot = matches!(&incoming, Incoming::Error(it) if fault::is_of_slot(it));
+                if is_of_slot || !is_half_answered {
+                    let rest = Expected::ShardUnsubscribed { channel, is_half_answered: true };
+                    self.in_flight.put_back(rest);
+                }
+                Ok(())
+            }
+            Some(Expected::Proof(channel)) => {
+                self.handle_proof(channel, incoming);
+                Ok(())
+            }
+            // If it is refused, so is the request behind it.
+            Some(Expected::Asking) => Ok(()),
+            Some(Expected::Acknowledgement) => self.acknowledged(&incoming),
             // If it is refused, there are no notifications, and waiters poll.
             Some(Expected::Listening(_)) => match incoming {
                 Incoming::Error(_) => Ok(()),
                 _ => Err(self.protocol("a reply to a subscription")),
             },
             Some(Expected::Tracking(command)) => self.handle_tracking(command, incoming),
+        }
+    }
+
+    /// Handles the answer to the check that messages arrive on a channel, or on the listener's.
+    fn handle_proof(&mut self, channel: Option<Channel>, incoming: Incoming) {
+        let answer = match incoming {
+            Incoming::Reply(answer) => answer,
+            // The next waiter checks again.
+            Incoming::Error(words) if fault::is_of_slot(&words) => return,
+            _ => return self.mark_unavailable(),
+        };
+        let is_counted = match channel {
+            None => self.listener.as_ref().is_some_and(|it| it.is_counted(&answer, &self.shared)),
+            Some(channel) => self.channels.named(channel.as_bytes()).is_none_or(|pubsub| {
+                let is_counted = pubsub.is_counted(&answer);
+                self.shared.settle_notifications(pubsub);
+                is_counted
+            }),
+        };
+        if !is_counted {
+            self.mark_unavailable();
         }
     }
 
@@ -156,6 +185,15 @@ impl Connection {
             // The server reports changed keys by push messages, which need RESP3.
             self.give_up_tracking();
         }
+        if self.is_cluster()
+            && let Some(routes) = self.shared.routes()
+        {
+            routes.meet_cluster();
+            // Waiters that were sent before this was known need the channels of their slots.
+            if self.channels.get(None).is_some_and(|own| own.is_subscribed()) {
+                self.shared.waiters.wake_all();
+            }
+        }
     }
 
     /// Handles a reply to a request that was sent behind a refused `HELLO`. An op that was refused
@@ -198,28 +236,37 @@ impl Connection {
                 self.in_flight.settle(channel);
                 self.check_test_message();
             }
-            None => {}
-        }
-        match self.pubsub.receive(fields) {
-            ChannelMessage::Own => self.shared.settle_notifications(&self.pubsub),
-            ChannelMessage::Notification(wake) => self.shared.waiters.deliver(wake),
-            ChannelMessage::UnnumberedGrant(token) => self.shared.waiters.wake(&token),
-            ChannelMessage::Subscribed => {
-                if matches!(self.in_flight.next(), Some(Expected::Subscribed)) {
-                    self.in_flight.pop();
+            Some(Message::ShardBegun(channel)) => self.in_flight.settle_shard(channel),
+            Some(Message::ShardEnded(channel)) => {
+                self.in_flight.end_shard(channel);
+                if let Some(lost) = self.channels.lose(channel, &mut self.out, &mut self.in_flight)
+                {
+                    self.shared.waiters.wake_if(|channel| *channel == lost);
+                    self.shared.doubt();
                 }
             }
-            ChannelMessage::Noise => {}
+            None => {}
+        }
+        let name = fields.get(1).and_then(tracking::bytes);
+        let Some(pubsub) = name.and_then(|name| self.channels.named(name)) else { return };
+        match pubsub.receive(fields) {
+            ChannelMessage::Own => self.shared.settle_notifications(pubsub),
+            ChannelMessage::Notification(wake) => self.shared.waiters.deliver(wake),
+            ChannelMessage::UnnumberedGrant(token) => self.shared.waiters.wake(&token),
+            ChannelMessage::Subscribed | ChannelMessage::Noise => {}
         }
     }
 
     /// Called after an answer that the test message should have preceded.
     pub(super) fn check_test_message(&self) {
+        if self.shared.features.notifications() != Feature::Assumed {
+            return;
+        }
         let is_mute = match &self.listener {
             Some(listener) => listener.is_mute(),
-            None => self.pubsub.is_mute(Duration::ZERO),
+            None => self.channels.is_mute(),
         };
-        if is_mute && self.shared.features.notifications() == Feature::Assumed {
+        if is_mute {
             self.mark_unavailable();
         }
     }
@@ -235,103 +282,5 @@ impl Connection {
         self.tracking = Tracking::Refused;
         self.shared.features.set_tracking(&self.shared.name, Feature::Unavailable);
         self.shared.watches.give_up();
-    }
-
-    fn reply(
-        &mut self,
-        request: Request,
-        in_full: bool,
-        incoming: Incoming,
-    ) -> Result<(), NodeError> {
-        let form = if in_full { Form::Text } else { Form::Sha1 };
-        match incoming {
-            Incoming::Error(words) if form == Form::Sha1 && fault::is_noscript(&words) => {
-                match self.refused.take() {
-                    None => self.send_again(request),
-                    // Neither form works, so report the earlier refusal.
-                    Some(refused) => {
-                        let error = fault::of_reply(
-                            &self.shared.name,
-                            &self.shared.address,
-                            &refused.words,
-                        );
-                        request.answer(Err(error));
-                    }
-                }
-                Ok(())
-            }
-            // A service checked the script before it ran, so nothing was applied.
-            Incoming::Error(words)
-                if self.refuses_messages(&request, &words)
-                    && self.shared.features.lose_messages() =>
-            {
-                self.mark_unavailable();
-                self.send_again(request);
-                Ok(())
-            }
-            // Try the other form. If that is refused too, the op fails, and the next one starts
-            // over.
-            Incoming::Error(words)
-                if fault::refuses(&words, form.command()) && self.refused.take().is_none() =>
-            {
-                self.refused = Some(RefusedForm { form, words });
-                self.send_again(request);
-                Ok(())
-            }
-            Incoming::Error(words) => {
-                if fault::is_cross_slot(&words) {
-                    self.shared.sharding.discover();
-                }
-                let error = self.shared.refusal(&words);
-                let over = error.remedy().ends_connection().then(|| error.clone());
-                request.answer(Err(error));
-                over.map_or(Ok(()), Err)
-            }
-            Incoming::Reply(answer) => match script::read(&request.op, request.number, answer) {
-                Ok(reply) => {
-                    if let (Reply::Queued { .. }, Op::Acquire { key, .. }) = (&reply, &request.op) {
-                        self.queued_for = Some(key.clone());
-                    }
-                    request.answer(Ok(reply));
-                    Ok(())
-                }
-                Err(misread) => {
-                    let error = self.protocol(misread);
-                    request.answer(Err(error.clone().maybe_applied()));
-                    Err(error)
-                }
-            },
-            Incoming::Map(_) | Incoming::Push(_) => {
-                let error = self.protocol("a reply of another kind than a script's");
-                request.answer(Err(error.clone().maybe_applied()));
-                Err(error)
-            }
-        }
-    }
-
-    /// Whether this error says that the request's script must not send messages.
-    fn refuses_messages(&self, request: &Request, words: &str) -> bool {
-        let (Op::Acquire { key, token, .. }
-        | Op::Release { key, token, .. }
-        | Op::ForceRelease { key, token, .. }) = request.op.unchecked()
-        else {
-            return false;
-        };
-        let login = self.shared.address.credentials();
-        let user = login.as_ref().and_then(|login| login.user.as_ref());
-        let user = user.map_or("", |user| user.expose());
-        fault::refuses_messages(words, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
-    }
-
-    /// Queues an op again that was not applied because the server has lost its scripts. Drops it if
-    /// its caller has gone, or if its undo was already sent, since it would arrive after the undo.
-    fn send_again(&mut self, request: Request) {
-        self.sent_scripts.clear();
-        let mut queue = self.shared.queue.borrow_mut();
-        let is_undone =
-            self.in_flight.requests().chain(&*queue).any(|later| later.undoes(&request));
-        if !request.is_pointless() && !is_undone {
-            queue.push_back(request);
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! One connection to a server: writes requests, and reads the replies in order.
 
+mod answers;
 mod incoming;
 mod outgoing;
 
@@ -20,11 +21,12 @@ use tokio::io::ReadBuf;
 use self::outgoing::RefusedForm;
 use super::{
     Feature, OldConnections, Request, Shared,
-    greeting::{self, Greeting},
+    acknowledgement::Unacknowledged,
+    channels::Channels,
+    greeting::{self, Accepted, Greeting, Mode},
     in_flight::{Expected, InFlight},
     listener::Listener,
-    login::{self, LoginRenewal},
-    pubsub_channel::PubSubChannel,
+    login::LoginRenewal,
     resp::{self, Decoder},
     silence::{self, Silence, SilenceWatch},
     stream::{self, CONNECT_LIMIT, Stream},
@@ -34,7 +36,7 @@ use super::{
 use crate::{
     address::Endpoint,
     busy_poll, clock,
-    error::{NodeError, NodeErrorKind, Remedy, is_shortage},
+    error::{NodeError, NodeErrorKind, Remedy},
 };
 
 /// An open connection with its unanswered requests.
@@ -49,12 +51,13 @@ pub(super) struct Connection {
     input: BytesMut,
     decoder: Decoder,
     chunk: Box<[u8]>,
-    pubsub: PubSubChannel,
+    channels: Channels,
     /// The lock for which a caller has just begun to wait, and so needs notifications.
     queued_for: Option<LockKey>,
     /// With RESP2, a second connection that receives the notifications.
     listener: Option<Listener>,
     in_flight: InFlight,
+    unacknowledged: Unacknowledged,
     silence: SilenceWatch,
     tracking: Tracking,
     subscriptions: Subscriptions,
@@ -73,16 +76,7 @@ impl Connection {
     ///
     /// When there are no credentials, or the server cannot be reached within [`CONNECT_LIMIT`].
     pub(super) async fn open(shared: &Rc<Shared>, old: &OldConnections) -> Result<Self, NodeError> {
-        login::renew(shared).await?;
-        let stream = Stream::connect(&shared.address, &shared.timers);
-        let stream = shared.timers.timeout_at(clock::now() + CONNECT_LIMIT, stream).await;
-        let stream = stream.unwrap_or(Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
-            let kind = match is_shortage(&error) {
-                true => NodeErrorKind::NoResources,
-                false => NodeErrorKind::Unreachable,
-            };
-            stream::failure(shared, error, kind)
-        })?;
+        let stream = stream::open(shared).await?;
         shared.features.reset();
         shared.to_track.replace(shared.watches.keys().into_iter().collect());
         shared.to_listen.replace(shared.waiters.listeners.channels());
@@ -92,7 +86,10 @@ impl Connection {
             &shared.address,
             shared.opening.get(),
             old,
-            shared.accepts_replica.get(),
+            Accepted {
+                replica: shared.accepts_replica.get(),
+                cluster: !shared.surroundings.is_vote,
+            },
             &mut out,
         );
         Ok(Self {
@@ -106,10 +103,11 @@ impl Connection {
             input: BytesMut::new(),
             decoder: Decoder::default(),
             chunk: vec![0; CHUNK].into(),
-            pubsub: PubSubChannel::new(),
+            channels: Channels::new(),
             queued_for: None,
             listener: None,
             in_flight: InFlight::default(),
+            unacknowledged: Unacknowledged::default(),
             tracking: Tracking::default(),
             subscriptions: Subscriptions::default(),
             sent_scripts: Vec::new(),
@@ -144,6 +142,9 @@ impl Connection {
     /// is opened at once, all repeatable requests are queued again.
     fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
         let mut again = VecDeque::new();
+        for (request, _) in self.unacknowledged.take() {
+            request.answer(Err(error.clone().maybe_applied()));
+        }
         while let Some(expected) = self.in_flight.pop() {
             let Expected::Op { request, .. } = expected else { continue };
             let error = error.clone().maybe_applied();
@@ -227,7 +228,8 @@ impl Connection {
         if !self.is_let_in() {
             return Poll::Pending;
         }
-        let is_due = !self.in_flight.is_empty();
+        // A server that waits for its replicas is silent, too.
+        let is_due = !self.in_flight.is_empty() && !self.unacknowledged.is_waiting();
         let listens = || self.greeting.has_resp3() && self.shared.expects_notifications();
         Poll::Ready(match ready!(self.silence.poll(cx, &self.shared, is_due, listens)) {
             Silence::Check => {
@@ -239,6 +241,14 @@ impl Connection {
                 TurnEnd::Over(self.shared.error(NodeErrorKind::TimedOut).with_source(DEAD))
             }
         })
+    }
+
+    /// Whether the server is a node of a cluster, or is expected to be.
+    fn is_cluster(&self) -> bool {
+        match self.greeting.mode() {
+            Some(mode) => mode == Mode::Cluster,
+            None => !self.greeting.is_over() && self.shared.surroundings.is_cluster(),
+        }
     }
 
     /// Whether the server has accepted the connection.

@@ -2,10 +2,11 @@
 
 use std::rc::Rc;
 
-use tenure_core::{Channel, LockKey, Op, script::Call, wire};
+use tenure_core::{Channel, LockKey, Op, script::Call, topology::Slot, wire};
 
 use super::{
-    super::tracking::TrackingCommand, Connection, Expected, Feature, Listener, Request, resp,
+    super::{request::SlotChannel, tracking::TrackingCommand},
+    Connection, Expected, Feature, Listener, Request, resp,
 };
 use crate::clock;
 
@@ -42,6 +43,9 @@ impl Connection {
         if !self.greeting.lets_ops_through() {
             return;
         }
+        if self.shared.is_acknowledged {
+            return self.take_batch();
+        }
         // Not at once, since the acquisition's own test message may follow its reply.
         if let Some(key) = self.queued_for.take() {
             self.verify(Some(&key));
@@ -68,16 +72,33 @@ impl Connection {
         watched.retain(|key| !self.in_flight.reads(key));
         watched.iter().for_each(|key| self.track(key));
         self.take_channels();
+        let in_use = || shared.waiters.channels();
+        self.channels.sweep(in_use, &mut self.out, &mut self.in_flight);
         if is_greeted {
             self.read_last_numbers();
             self.probe();
         }
     }
 
+    /// Writes all queued requests with one `WAIT` behind them, once the last batch is answered.
+    fn take_batch(&mut self) {
+        if !self.greeting.is_over() || self.unacknowledged.is_waiting() {
+            return;
+        }
+        let mut batch = self.shared.queue.take();
+        batch.retain(|request| !request.is_pointless());
+        let deadlines = batch.iter().map(|request| request.deadline);
+        let Some(deadline) = deadlines.min() else { return };
+        batch.into_iter().for_each(|request| self.send(request));
+        self.unacknowledged.wait(self.shared.address.replicas, deadline, &mut self.out);
+        self.in_flight.push(Expected::Acknowledgement);
+    }
+
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
-    /// `replica-read-only no` it accepts renewals that the new primary never sees.
+    /// `replica-read-only no` it accepts renewals that the new primary never sees. In a cluster it
+    /// redirects them.
     fn ask_role(&mut self) {
-        if self.greeting.has_resp3() {
+        if self.greeting.has_resp3() && !self.is_cluster() {
             resp::encode(&mut self.out, &[b"HELLO", b"3"]);
             self.in_flight.push(Expected::Role);
         }
@@ -99,8 +120,8 @@ impl Connection {
         let Some(key) = self.shared.to_probe.take() else { return };
         let command = self.tracking.switch_on(&mut self.out);
         self.expect_tracking(command);
-        let is_over =
-            self.listen().is_some() || self.shared.features.notifications() == Feature::Unavailable;
+        let is_over = self.listen(self.slot_of(key.as_ref())).is_some()
+            || self.shared.features.notifications() == Feature::Unavailable;
         if !is_over {
             // Try again once the second connection is subscribed.
             self.shared.to_probe.replace(Some(key));
@@ -132,15 +153,31 @@ impl Connection {
 
     /// Adds the waiter's place on this connection to its op, if the server notifies waiters.
     fn give_place(&mut self, request: &mut Request) {
-        let Request { op: Op::Acquire { place, .. }, waiter: Some(waiter), .. } = request else {
+        let Request { op: Op::Acquire { key, place, .. }, waiter: Some(waiter), route, .. } =
+            request
+        else {
             return;
         };
         let (waiter, context) = waiter;
-        *place = self.listen().map(|channel| waiter.place(&channel, context));
+        let slot = self.slot_of(Some(key));
+        let is_needed = route.slot_channel == SlotChannel::Needed || context.ticket.is_some();
+        if !is_needed && self.channels.get(slot).is_none() {
+            route.slot_channel = SlotChannel::Omitted;
+            *place = None;
+            return;
+        }
+        route.slot_channel = SlotChannel::Needed;
+        *place = self.listen(slot).map(|channel| waiter.place(&channel, context));
     }
 
-    /// Subscribes to this connection's channel. Returns it once the server has the subscription.
-    fn listen(&mut self) -> Option<Channel> {
+    /// The slot whose channel serves the waiters for a lock; `None` for the connection's own.
+    fn slot_of(&self, key: Option<&LockKey>) -> Option<Slot> {
+        if self.is_cluster() { Some(Slot::of(key?.as_bytes())) } else { None }
+    }
+
+    /// Subscribes to the channel of a slot or of this connection. Returns it once the server has the
+    /// subscription.
+    fn listen(&mut self, slot: Option<Slot>) -> Option<Channel> {
         if self.shared.features.notifications() == Feature::Unavailable {
             return None;
         }
@@ -148,21 +185,25 @@ impl Connection {
             let listener = self.listener.get_or_insert_with(|| Listener::begin(&self.shared));
             return listener.channel();
         }
-        if self.pubsub.subscribe(&mut self.out) {
-            self.in_flight.push(Expected::Subscribed);
-        }
-        Some(self.pubsub.channel().clone())
+        Some(self.channels.subscribe(slot, &mut self.out, &mut self.in_flight))
     }
 
-    /// Verifies once that notifications arrive on the subscribed channel. The key is one that the
+    /// Verifies once that notifications arrive on a subscribed channel. The key is one that the
     /// user may access.
     fn verify(&mut self, key: Option<&LockKey>) {
-        let verifies = match &self.listener {
-            Some(listener) => listener.verify(key, &mut self.out),
-            None => self.greeting.has_resp3() && self.pubsub.verify(key, &mut self.out),
-        };
-        if verifies {
-            self.in_flight.push(Expected::Proof);
+        if let Some(listener) = &self.listener {
+            if listener.verify(key, &mut self.out) {
+                self.in_flight.push(Expected::Proof(None));
+            }
+            return;
+        }
+        let slot = self.slot_of(key);
+        if self.shared.features.notifications() == Feature::Assumed
+            && let Some(pubsub) = self.channels.get(slot)
+            && pubsub.is_subscribed()
+            && pubsub.verify(key, &mut self.out)
+        {
+            self.in_flight.push(Expected::Proof(Some(pubsub.channel().clone())));
         }
     }
 
@@ -201,9 +242,18 @@ impl Connection {
             self.sent_scripts.push(script.sha1);
         }
         let head = if in_full { ["EVAL", script.text] } else { ["EVALSHA", script.sha1] };
+        if request.route.is_asking {
+            resp::encode(&mut self.out, &[b"ASKING"]);
+            self.in_flight.push(Expected::Asking);
+        }
         resp::encode_call(&mut self.out, head, &call);
-        request.sent.set(true);
+        request.sent.set(Some(self.shared.id));
+        let is_release = matches!(request.op, Op::Release { .. });
         let sent = clock::now();
         self.in_flight.push(Expected::Op { request, in_full, proves_rights, sent });
+        if is_release {
+            // The server may have evicted the script, or given the slot away.
+            self.in_flight.mark_release(!in_full || self.is_cluster());
+        }
     }
 }

@@ -26,11 +26,11 @@ use tokio::{
 pub(super) use self::probe::{answers, expects_tls};
 #[cfg(feature = "tls")]
 use self::tls::TlsStream;
-use super::Shared;
+use super::{Shared, login};
 use crate::{
     address::{Endpoint, ServerAddress},
-    clock::Timers,
-    error::{NodeError, NodeErrorKind},
+    clock::{self, Timers},
+    error::{NodeError, NodeErrorKind, is_shortage},
 };
 
 /// A connected socket, read and written without blocking.
@@ -132,6 +132,36 @@ impl Stream {
         }
     }
 }
+
+/// Gets the credentials of a new connection, and connects.
+///
+/// # Errors
+///
+/// When there are no credentials, or the server cannot be reached within [`CONNECT_LIMIT`].
+pub(super) async fn open(shared: &Shared) -> Result<Stream, NodeError> {
+    login::renew(shared).await?;
+    let stream = Stream::connect(&shared.address, &shared.timers);
+    let stream = shared.timers.timeout_at(clock::now() + CONNECT_LIMIT, stream).await;
+    stream.unwrap_or(Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
+        if is_shortage(&error) {
+            return failure(shared, error, NodeErrorKind::NoResources);
+        }
+        let cause = error.to_string();
+        let error = failure(shared, error, NodeErrorKind::Unreachable);
+        let announcer = shared.address.origin.as_ref().and_then(|it| it.announced_by.as_ref());
+        let has_worked = shared.instance.borrow().is_some();
+        match announcer {
+            Some(announcer) if error.kind() == NodeErrorKind::Unreachable && !has_worked => error
+                .with_source(format!("{cause}; {announcer} has announced this address"))
+                .reworded(None, ANNOUNCED),
+            _ => error,
+        }
+    })
+}
+
+const ANNOUNCED: &str = "check that it is running, and that it announces an address that this host \
+                         can reach: cluster-announce-ip, cluster-announce-hostname and \
+                         cluster-announce-port, or replica-announce-ip and replica-announce-port";
 
 /// Makes the end of a socket discard what it has not sent. If that fails, unsent commands may still
 /// arrive, and are undone later.

@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsConnector, client,
-    rustls::{ClientConfig, Error, InvalidMessage},
+    rustls::{CertificateError, ClientConfig, Error, InvalidMessage, pki_types::ServerName},
 };
 
 use super::{probe, socket, tls_failure::of_rustls};
@@ -38,7 +38,16 @@ pub(super) async fn connect(
     renew(address, tls, timers).await;
     let server = socket.peer_addr()?;
     let config = tls.config();
-    let error = match handshake(socket, tls, Arc::clone(&config), timers).await {
+    let (mut name, other_name) = names(address, tls);
+    let mut result = handshake(socket, &name, Arc::clone(&config), timers).await;
+    if let Some(other_name) = other_name
+        && result.as_ref().is_err_and(is_for_another_name)
+    {
+        name = other_name;
+        let socket = socket::connect_to(server).await?;
+        result = handshake(socket, &name, Arc::clone(&config), timers).await;
+    }
+    let error = match result {
         Ok(stream) => return Ok(stream),
         Err(error) => error,
     };
@@ -53,9 +62,34 @@ pub(super) async fn connect(
     // Some servers issue sessions and then fail when one is offered, such as Redis with client
     // certificates and `tls-session-caching no`. rustls would offer the same session again.
     let Ok(socket) = socket::connect_to(server).await else { return Err(error) };
-    let stream = handshake(socket, tls, without_resumption(&config), timers).await?;
+    let stream = handshake(socket, &name, without_resumption(&config), timers).await?;
     tls.stop_resuming();
     Ok(stream)
+}
+
+/// The name that the server's certificate must have, and perhaps another one that will do.
+///
+/// A node that announces a host name must have that. One that announces an IP address may have the
+/// name of the whole service, or that address.
+fn names(address: &ServerAddress, tls: &Tls) -> (ServerName<'static>, Option<ServerName<'static>>) {
+    let written = tls.server_name.clone();
+    if address.origin.is_none() || tls.sets_server_name {
+        return (written, None);
+    }
+    match ServerName::try_from(address.host().to_owned()) {
+        Ok(own @ ServerName::IpAddress(_)) if own != written => (written, Some(own)),
+        Ok(own) => (own, None),
+        Err(_) => (written, None),
+    }
+}
+
+fn is_for_another_name(error: &io::Error) -> bool {
+    matches!(
+        of_rustls(error),
+        Some(Error::InvalidCertificate(
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
+        ))
+    )
 }
 
 /// Waits until the files are read again. If they cannot be used, their last content serves.
@@ -74,14 +108,14 @@ const READ_LIMIT: Duration = Duration::from_secs(1);
 
 async fn handshake(
     socket: TcpStream,
-    tls: &Tls,
+    name: &ServerName<'static>,
     config: Arc<ClientConfig>,
     timers: &Rc<Timers>,
 ) -> io::Result<TlsStream> {
     let server = socket.peer_addr()?;
     tokio::select! {
         biased;
-        stream = TlsConnector::from(config).connect(tls.server_name.clone(), socket) => stream,
+        stream = TlsConnector::from(config).connect(name.clone(), socket) => stream,
         // rustls returns this error if a server answers in plain text.
         () = probe::until_plain_text(server, timers) => {
             Err(io::Error::other(Error::InvalidMessage(InvalidMessage::InvalidContentType)))

@@ -25,6 +25,8 @@ pub(in crate::node::redis) struct Decoder {
     elements: usize,
     /// The number of string bytes kept in this reply.
     kept: usize,
+    /// It reads the map of a cluster, or the answers of a sentinel.
+    is_for_directory: bool,
 }
 
 /// An incomplete array, map, set, push or attribute.
@@ -60,6 +62,12 @@ enum Item {
 }
 
 impl Decoder {
+    /// A decoder that accepts the map of a large cluster, and keeps inner maps as lists of names and
+    /// values.
+    pub(in crate::node::redis) fn for_directory() -> Self {
+        Self { is_for_directory: true, ..Self::default() }
+    }
+
     /// Removes the next complete reply from `input` and returns it. For an incomplete reply, it
     /// consumes everything except a partial line.
     ///
@@ -151,7 +159,8 @@ impl Decoder {
         let left = length.saturating_mul(of_each);
         // Counts the aggregate itself, too, so that the number of empty ones is limited.
         self.elements = self.elements.saturating_add(left).saturating_add(1);
-        if self.elements > MAX_ELEMENTS {
+        let most = if self.is_for_directory { MAX_OF_DIRECTORY } else { MAX_ELEMENTS };
+        if self.elements > most {
             return Err(NotResp("more elements than any request is answered with"));
         }
         let is_outermost = self.levels.is_empty();
@@ -161,6 +170,7 @@ impl Decoder {
         if kind == b'>' && !is_outermost {
             return Err(NotResp("a push inside a value"));
         }
+        let kind = if kind == b'%' && !is_outermost && self.is_for_directory { b'*' } else { kind };
         let is_kept =
             self.is_kept() && (is_outermost || kind == b'*') && !matches!(kind, b'~' | b'|');
         let level = Aggregate { kind, left, is_kept, values: Vec::new() };
@@ -302,6 +312,9 @@ const MAX_STRING: usize = 512 * 1024 * 1024;
 /// The largest reply, to 128 renewals, has 513 elements, since nested arrays count, too. The reply
 /// with the 100 waiters of an inspection has 210.
 const MAX_ELEMENTS: usize = 1_024;
+
+/// A cluster may have a range for each slot, with about 30 elements for a primary and two replicas.
+const MAX_OF_DIRECTORY: usize = 512 * 1_024;
 
 /// Scripts reply with nested arrays, and the reply to HELLO is slightly deeper.
 const MAX_DEPTH: usize = 8;

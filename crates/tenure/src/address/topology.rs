@@ -1,0 +1,85 @@
+//! Addresses that stand for several servers, of which one at a time has a lock.
+
+use std::{fmt, sync::Arc};
+
+use tenure_core::{Shown, topology::HostPort};
+
+use super::{Login, ServerAddress};
+use crate::error::ConfigError;
+
+/// What an address leads to.
+pub(crate) enum Topology {
+    /// One server, which may turn out to be a node of a cluster.
+    Single,
+    /// A cluster, with some of its nodes.
+    Cluster(Vec<HostPort>),
+    /// The primary that sentinels name.
+    Sentinel(Sentinels),
+}
+
+/// The sentinels in an address.
+pub(crate) struct Sentinels {
+    pub(crate) listed: Vec<HostPort>,
+    pub(crate) master_name: String,
+    /// `None` if they have no login of their own.
+    pub(crate) login: Option<Arc<Login>>,
+}
+
+/// Where the address of one server in a topology comes from.
+#[derive(Clone)]
+pub(crate) struct Origin {
+    /// The name of the address that the user has written.
+    pub(crate) name: Arc<str>,
+    /// The node or sentinel that has announced it; `None` if the user has listed it.
+    pub(crate) announced_by: Option<Arc<str>>,
+}
+
+impl fmt::Display for Topology {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hosts = match self {
+            Self::Single => return Ok(()),
+            Self::Cluster(seeds) => seeds,
+            Self::Sentinel(sentinels) => {
+                write!(f, "{} at ", Shown::new(&sentinels.master_name))?;
+                &sentinels.listed
+            }
+        };
+        f.write_str(&hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
+/// Checks that an address may be one of several that vote.
+pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
+    let reason = match server.topology {
+        Topology::Single if server.replicas == 0 => return Ok(()),
+        Topology::Single => "`replicas` has no effect in a quorum, which needs no replicas",
+        Topology::Cluster(_) => {
+            "a cluster cannot vote in a quorum; write its nodes behind one scheme, and no other \
+             address: `redis-cluster://h1,h2`"
+        }
+        Topology::Sentinel(_) => {
+            "sentinels cannot vote in a quorum; write them behind one scheme, and no other \
+             address: `redis-sentinel://s1,s2,s3?master_name=NAME`"
+        }
+    };
+    Err(ConfigError::Address { reason: reason.into() })
+}
+
+/// Adds our form to the error of an address that other clients would take for sentinels or a
+/// cluster.
+pub(super) fn with_form(error: ConfigError, text: &str) -> ConfigError {
+    let ConfigError::Address { reason } = error else { return error };
+    let text = text.to_ascii_lowercase();
+    let mentions = |words: &[&str]| words.iter().any(|word| text.contains(word));
+    let (what, form) = if mentions(&["sentinel:", "sentinel=", "sentinelservice", "master_name"]) {
+        ("sentinels", "`redis-sentinel://s1,s2,s3?master_name=NAME`")
+    } else if mentions(&["cluster:", "cluster=", "node=", "addr="]) {
+        ("a cluster", "`redis-cluster://h1,h2`")
+    } else {
+        return ConfigError::Address { reason };
+    };
+    if reason.contains(form) {
+        return ConfigError::Address { reason };
+    }
+    ConfigError::Address { reason: format!("{reason}; the form for {what} is {form}") }
+}

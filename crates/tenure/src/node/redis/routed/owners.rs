@@ -1,0 +1,58 @@
+//! Which server has which lock, as far as a client knows.
+
+use tenure_core::topology::{HostPort, Slot, SlotMap};
+
+use super::links::Place;
+use crate::address::{ServerAddress, Topology};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Owners {
+    /// No node and no sentinel has answered yet.
+    Unknown,
+    /// The server at the user's address has all locks.
+    Address,
+    /// The primary that the sentinels name has all locks.
+    Primary(HostPort),
+    Slots(SlotMap),
+}
+
+impl Owners {
+    /// Where to send a request for a slot.
+    pub(super) fn place_of(&self, slot: Option<Slot>, address: &ServerAddress) -> Option<Place> {
+        let owner = match self {
+            Self::Unknown => return None,
+            Self::Address => return Some(Place::Address),
+            Self::Primary(primary) => primary,
+            Self::Slots(map) => match (slot.and_then(|slot| map.owner(slot)), &address.topology) {
+                (Some(owner), _) => owner,
+                // Any node names the owner, or says that there is none.
+                (None, Topology::Cluster(seeds)) => {
+                    map.nodes().first().or_else(|| seeds.first())?
+                }
+                (None, _) => return Some(Place::Address),
+            },
+        };
+        Some(Place::of(owner, address))
+    }
+
+    /// Whether a link to this place is still needed.
+    pub(super) fn has_locks_at(&self, place: &Place, address: &ServerAddress) -> bool {
+        match self {
+            Self::Slots(map) => {
+                let is_there = |node: &&HostPort| Place::of(node, address) == *place;
+                map.nodes().iter().filter(is_there).any(|node| map.is_primary(node))
+            }
+            _ => self.place_of(None, address).as_ref() == Some(place),
+        }
+    }
+
+    /// Records what a `MOVED` has said.
+    pub(super) fn correct(&mut self, slot: Slot, owner: HostPort) {
+        if !matches!(self, Self::Slots(_)) {
+            *self = Self::Slots(SlotMap::default());
+        }
+        if let Self::Slots(map) = self {
+            map.set_owner(slot, owner);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! What becomes of a request that a cluster node has refused.
+//!
+//! While a slot is migrated key by key, a script runs only where all its declared keys are. A
+//! renewal can do with the lock's own key, which is always in one place, so leases survive. All
+//! other ops wait for the end of the migration: with fewer keys, the target would grant a lock that
+//! is held on the source.
+
+use std::time::Duration;
+
+use tenure_core::{
+    Op,
+    topology::{HostPort, Redirection},
+};
+
+use crate::{
+    clock,
+    error::{NodeError, Remedy},
+    node::redis::request::Request,
+};
+
+/// Where a request goes next.
+#[derive(Debug)]
+pub(super) enum Detour {
+    /// To the owner of its slot.
+    Owner,
+    OwnerAfter(Duration),
+    /// To the target of the migration. Only this request goes there.
+    Target(HostPort),
+    /// Back to its caller.
+    Fail(NodeError),
+}
+
+/// Decides that, and prepares the request for it. `error` is the refusal.
+pub(super) fn detour(request: &mut Request, redirection: Redirection, error: NodeError) -> Detour {
+    if request.has_several_locks() {
+        // Its sender then asks for each lock alone.
+        return Detour::Fail(error.of_batch());
+    }
+    if redirection == Redirection::Interrupted {
+        request.route.may_have_run = true;
+    } else if !request.route.may_have_run {
+        request.sent.set(None);
+    }
+    let mut declared_number = false;
+    let mut is_renewal = false;
+    if let Op::Renew(leases) = &mut request.op
+        && !matches!(redirection, Redirection::Moved(..))
+    {
+        is_renewal = true;
+        for lease in leases {
+            declared_number |= std::mem::take(&mut lease.keeps_number);
+        }
+    }
+    let at_once = match redirection {
+        Redirection::Moved(..) => Detour::Owner,
+        Redirection::Ask(target) if is_renewal => Detour::Target(target),
+        Redirection::TryAgain if declared_number => Detour::Owner,
+        _ => return after_pause(request, error),
+    };
+    request.route.hops += 1;
+    if request.route.hops > MAX_HOPS {
+        return Detour::Fail(error.remedied_by(Remedy::Wait));
+    }
+    at_once
+}
+
+fn after_pause(request: &mut Request, error: NodeError) -> Detour {
+    let pause = MIN_PAUSE.saturating_mul(1 << request.route.pauses.min(8)).min(MAX_PAUSE);
+    request.route.pauses = request.route.pauses.saturating_add(1);
+    request.route.hops = 0;
+    // The caller should get the reason, and not a time-out.
+    if clock::now() + 2 * pause >= request.deadline {
+        return Detour::Fail(error);
+    }
+    Detour::OwnerAfter(pause)
+}
+
+/// Nodes that send a request on more often than this do not agree yet.
+const MAX_HOPS: u8 = 5;
+
+/// Most slots are migrated within milliseconds.
+const MIN_PAUSE: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
