@@ -112,11 +112,13 @@ pub(crate) fn chain(error: &dyn Error) -> String {
 
 /// The failure if servers did not answer as needed. `what` says what could not be done.
 pub(crate) fn indeterminate(what: &str, error: &(dyn Error + 'static)) -> Failure {
-    let nodes = nodes_errors(error);
-    if let Some(bad) = nodes.iter().find(|node| node.is_bad_input()) {
-        let failure = Failure::new(exit::USAGE, format!("{what}: {}", chain(*bad)));
-        return bad.hint().into_iter().fold(failure, Failure::hint);
+    if let (Some(InspectError::Config { error, .. }), _)
+    | (_, Some(ReleaseError::Config { error, .. })) =
+        (error.downcast_ref(), error.downcast_ref())
+    {
+        return of_config(error);
     }
+    let nodes = nodes_errors(error);
     let why = match error.downcast_ref() {
         Some(AcquireError::NoQuorum(none)) if none.needed > 1 => none.to_string(),
         Some(AcquireError::NoQuorum(none)) => match none.aftermath() {

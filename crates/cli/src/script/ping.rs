@@ -1,6 +1,6 @@
 //! `tenure ping`.
 
-use tenure::{InspectError, NodeErrorKind, NodeReport, blocking::Client};
+use tenure::{InspectError, NodeError, NodeErrorKind, NodeReport, blocking::Client};
 
 use super::node;
 use crate::{
@@ -48,7 +48,9 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
         1 => "the server grants no locks".to_owned(),
         _ => format!("{vote} of {of} servers can vote, but {} are needed", of / 2 + 1),
     };
-    let failure = Failure::new(exit::UNKNOWN, what);
+    let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
+    let code = if troubles.any(NodeError::is_bad_input) { exit::USAGE } else { exit::UNKNOWN };
+    let failure = Failure::new(code, what);
     if key.is_none() && reports.iter().any(refuses_key) {
         return Err(failure.hint("if this user has other keys, name one: `tenure ping KEY`"));
     }

@@ -8,7 +8,7 @@ use super::{ConfigError, NodeErrors, STOPPED, described, named};
 #[non_exhaustive]
 #[derive(Debug, thiserror::Error)]
 pub enum InspectError {
-    /// The key, a setting or an address is invalid. Nothing was sent.
+    /// The key, a setting or an address is invalid. Nothing was changed.
     #[error("inspecting {}: {error}", named(key.as_ref()))]
     #[non_exhaustive]
     Config {
@@ -38,4 +38,14 @@ pub enum InspectError {
         /// The lock's key, if the call concerns a lock.
         key: Option<LockKey>,
     },
+}
+
+impl InspectError {
+    /// The error if too few servers answered, which may show that the input is bad.
+    pub(crate) fn of_nodes(errors: NodeErrors, key: &LockKey) -> Self {
+        match ConfigError::shown_by(errors.iter(), key) {
+            Some(error) => Self::Config { key: Some(key.clone()), error },
+            None => Self::Unanswered(errors.of_lock(key)),
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::{error::Error, fmt, fs::File, io, sync::Arc, time::Duration};
 use rustix::io::Errno;
 use tenure_core::{FenceFault, LockKey, Shown, wire};
 
-use super::Remedy;
+use super::{NodeErrorKind, Remedy};
 
 /// The failure of one server: its error reply, or the reason why there was no reply.
 ///
@@ -23,119 +23,6 @@ pub struct NodeError {
     /// Replaces the advice of the kind.
     pub(super) advice: Option<&'static str>,
     source: Option<Arc<dyn Error + Send + Sync>>,
-}
-
-/// The kinds of failure of a server.
-#[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum NodeErrorKind {
-    /// It cannot be reached: connection refused, unknown host, no such socket.
-    Unreachable,
-    /// It does not accept more clients: "max number of clients reached".
-    TooManyClients,
-    /// This process has run out of file descriptors, threads or memory.
-    NoResources,
-    /// It is too far away for the lock's TTL: the lease would expire before a renewal is answered.
-    TooFar,
-    /// It did not answer in time.
-    TimedOut,
-    /// The connection ended before the answer.
-    Disconnected,
-    /// It requires a password, and the address has none: NOAUTH.
-    PasswordMissing,
-    /// It does not accept this user or password: WRONGPASS.
-    Denied,
-    /// Nothing was sent, since the source of its credentials failed: see
-    /// [`ClientBuilder::credentials`](crate::ClientBuilder::credentials).
-    NoCredentials,
-    /// Its certificate was not signed by a trusted authority, is not for servers, or cannot be
-    /// verified, like one of X.509 version 1.
-    CertificateUntrusted,
-    /// Its certificate is that of an authority (CA:TRUE), which identifies no server. A self-signed
-    /// one is accepted if the address trusts it.
-    CertificateOfAuthority,
-    /// Its certificate has expired, or is not valid yet, by this host's clock.
-    CertificateExpired,
-    /// Its certificate does not have the host name of its address.
-    CertificateNameMismatch,
-    /// It requires a client certificate, and its address has none.
-    ClientCertificateMissing,
-    /// It refused the client's certificate: for example, it has expired, or the server does not
-    /// trust its authority.
-    ClientCertificateRefused,
-    /// It does not use TLS at this port, and its address does.
-    NoTls,
-    /// It requires TLS at this port, and its address does not use it.
-    TlsRequired,
-    /// The TLS handshake failed: for example, client and server have no common version.
-    TlsRefused,
-    /// The user has no permission for the scripts' commands or keys: NOPERM.
-    NoPermission,
-    /// It is a replica, or became one: READONLY.
-    ReadOnly,
-    /// It is still loading its data: LOADING.
-    Loading,
-    /// It is busy with a script (BUSY), or other processes keep the store busy.
-    Busy,
-    /// It has run out of memory, and evicts nothing: OOM.
-    OutOfMemory,
-    /// The disk of the store is full.
-    DiskFull,
-    /// It cannot save its data, and therefore refuses writes: MISCONF.
-    CannotSave,
-    /// It has too few replicas, and therefore refuses writes: NOREPLICAS.
-    NoReplicas,
-    /// It may have forgotten locks that others hold: it is new, its data was deleted, it restarted
-    /// without being declared durable, or it was a replica. It does not vote until those locks have
-    /// expired. Only with several servers.
-    Restarted,
-    /// Its wall clock was stepped, so locks that others hold may have expired too early. The same
-    /// consequence as for [`NodeErrorKind::Restarted`].
-    ClockStepped,
-    /// It is a second address of another server, and so has no vote of its own.
-    SameServer,
-    /// It cannot serve now: MASTERDOWN, CLUSTERDOWN.
-    Down,
-    /// It does not serve the key's slot, and its redirections led to no server that does.
-    WrongNode,
-    /// It does not know a command that tenure needs.
-    UnknownCommand,
-    /// The fence key, which tenure derives from the lock's key, holds a foreign value.
-    FenceUnusable,
-    /// The queue key, which tenure derives from the lock's key, holds a foreign value.
-    QueueUnusable,
-    /// A key that tenure derives for the record of a run holds something else.
-    RecordUnusable,
-    /// Its last fencing number is far ahead of its clock, so it does not vote. Only with several
-    /// servers.
-    NumberAhead,
-    /// The key `tenure:marker`, which shows that a server has forgotten no locks, holds a foreign
-    /// value. Only with several servers.
-    MarkerUnusable,
-    /// The store's file cannot be trusted: it belongs to another user, is damaged, or is on a file
-    /// system that is not known to be local. Or the host's clock or boot id cannot be read.
-    UnfitStore,
-    /// It does not speak RESP3, or a reply was not the answer to its request.
-    Protocol,
-    /// Any other error reply.
-    Refused,
-    /// The key's slot is being migrated key by key, which permits only renewals: ASK, TRYAGAIN.
-    Migrating,
-    /// Fewer replicas than `?replicas=N` have acknowledged a grant or a renewal.
-    NotAcknowledged,
-    /// Bad input: it is another kind of server than its address says, such as a sentinel at
-    /// `redis://`, or the sentinels do not know the `master_name`.
-    WrongAddress,
-    /// Bad input: the lock's key has a `}` but no hash tag, so a cluster has no place for the other
-    /// keys of the lock.
-    KeyWithoutSlot,
-}
-
-impl NodeErrorKind {
-    /// The former name of [`NodeErrorKind::ClockStepped`].
-    #[deprecated(note = "use `NodeErrorKind::ClockStepped`")]
-    #[expect(non_upper_case_globals, reason = "it stands in for a variant, also in patterns")]
-    pub const ClockJumped: Self = Self::ClockStepped;
 }
 
 /// Whether the system has run out of a resource: file descriptors, threads, ports, or memory.

@@ -187,6 +187,9 @@ impl Lock {
                 return Err(ReleaseError::AlreadyReleased { key: of });
             }
             Err(InspectError::Unanswered(errors)) => return Err(ReleaseError::Unconfirmed(errors)),
+            Err(InspectError::Config { key, error }) => {
+                return Err(ReleaseError::Config { key, error });
+            }
             _ => return Err(ReleaseError::EngineStopped { key: of }),
         };
         Err(ReleaseError::NotHeld(Loss::new(&of, reason, None)))
@@ -306,7 +309,7 @@ impl Lock {
         let max_ttl = self.options.checked_max_ttl().ok();
         let answer = self.engine.ask(|reply| Command::Ask { op, max_ttl, reply }).await;
         let answer: Result<Reply, NodeErrors> = answer.ok_or_else(|| stopped(key))?;
-        answer.map_err(|errors| InspectError::Unanswered(errors.of_lock(key)))
+        answer.map_err(|errors| InspectError::of_nodes(errors, key))
     }
 }
 

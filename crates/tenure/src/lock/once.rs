@@ -396,7 +396,7 @@ impl Lock {
         let command =
             |reply| Command::ReadRecord { key: key.clone(), name: name.clone(), since, reply };
         let read = self.engine.ask(command).await.ok_or_else(|| super::stopped(&key))?;
-        read.map_err(|errors| InspectError::Unanswered(errors.of_lock(&key)))
+        read.map_err(|errors| InspectError::of_nodes(errors, &key))
     }
 
     /// Writes a record, and repeats that through an outage that the lease survives. Without its

@@ -2,8 +2,9 @@
 
 use bytes::BytesMut;
 use tenure_core::{
-    Channel, HolderLabel, LockKey, Op, Poll, RenewRequest, Ttl,
+    Channel, HolderLabel, LockKey, Op, Poll, RenewRequest, Shown, Ttl,
     script::{self, Answer},
+    topology::{Opinion, Slot, SlotMap, read_sentinels},
     wire,
 };
 use tenure_testkit::fuzz;
@@ -118,5 +119,28 @@ fn fuzz_info() {
         assert!(info.id.as_ref().is_none_or(|id| !id.is_empty() && text.contains(&**id)));
         let _ = fault::is_noscript(text);
         info.id.is_some()
+    });
+}
+
+#[test]
+fn fuzz_directories() {
+    fuzz("directories", |input| {
+        let mut decoder = Decoder::for_directory();
+        let mut input = BytesMut::from(input);
+        let mut next = || match decoder.next(&mut input) {
+            Ok(Some(Incoming::Reply(answer))) => answer,
+            _ => Answer::Other,
+        };
+        let first = next();
+        let map = SlotMap::read(&first, "seed");
+        let opinion = Opinion::read(&first, &next());
+        let mut servers = read_sentinels(&first);
+        servers.extend(map.iter().flat_map(|map| map.nodes().to_vec()));
+        servers.extend(map.iter().filter_map(|map| map.owner(Slot::of(b"k")).cloned()));
+        servers.extend(opinion.iter().map(|opinion| opinion.primary.clone()));
+        for server in &servers {
+            assert!(server.port() != 0 && server.to_string().chars().all(Shown::is_plain));
+        }
+        (map.is_some(), opinion.is_some(), servers.len())
     });
 }

@@ -108,8 +108,12 @@ impl Connection {
     pub(super) fn acknowledged(&mut self, answer: &Incoming) -> Result<(), NodeError> {
         let replies = self.unacknowledged.take();
         if let Err(error) = acknowledgement::read(answer, &self.shared) {
-            let requests = replies.into_iter().map(|(request, _)| request);
-            return self.fail(requests, error.maybe_applied());
+            let requests = replies.into_iter().map(|(mut request, _)| {
+                // The primary has the record. A longer TTL there is of no consequence.
+                request.route.may_have_run |= matches!(request.op, Op::WriteRecord { .. });
+                request
+            });
+            return self.fail(requests, error);
         }
         replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
         Ok(())

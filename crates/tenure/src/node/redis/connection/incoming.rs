@@ -1,6 +1,8 @@
 //! Handles the messages that a server sends over a connection.
 
-use tenure_core::{Channel, script::Answer};
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::{Channel, LockKey, script::Answer};
 
 use super::{
     super::{
@@ -12,7 +14,7 @@ use super::{
     },
     Connection, Expected, Feature, NodeError, NodeErrorKind, OldConnections, Tracking,
 };
-use crate::clock;
+use crate::{clock, task};
 
 impl Connection {
     /// Dispatches one message from the server.
@@ -153,6 +155,10 @@ impl Connection {
                 incoming => self.expect_ok(&incoming),
             },
             TrackingCommand::Read(key) => match incoming {
+                Incoming::Error(words) if fault::is_of_slot(&words) => {
+                    self.look_again(key);
+                    Ok(())
+                }
                 Incoming::Error(_) => Ok(()),
                 Incoming::Reply(answer @ (Answer::Bytes(_) | Answer::Other)) => {
                     // If the key does not exist, the value is empty, or nil at Kvrocks.
@@ -173,6 +179,20 @@ impl Connection {
                 _ => Err(self.protocol("a reply of another kind than a count")),
             },
         }
+    }
+
+    /// Reads a watched key again later, since it is on its way to another server. No message would
+    /// report its arrival, and the watch follows it only once the node knows the new owner.
+    fn look_again(&self, key: LockKey) {
+        self.shared.doubt();
+        let shared = Rc::clone(&self.shared);
+        task::spawn(async move {
+            shared.timers.sleep_until(clock::now() + LOOK_AGAIN).await;
+            if shared.watches.has(&key) {
+                shared.to_track.borrow_mut().insert(key);
+                shared.wake();
+            }
+        });
     }
 
     /// Called when the server has accepted the connection.
@@ -284,3 +304,6 @@ impl Connection {
         self.shared.watches.give_up();
     }
 }
+
+/// A migration may be stuck for hours.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
