@@ -7,6 +7,7 @@
 //!                           [--ttl SECONDS] [--processes N]
 //! cargo xtask bench contended [--server URL | [--tcp] [--anywhere]] [--rounds N] [--secs S]
 //!                             [--clients N,N,…] [--judge SIDE]
+//! cargo xtask bench cluster [--anywhere] [--quick] [--part NAME]
 //! cargo xtask bench quorum [--anywhere] [--rounds N] [--cycles N] [--part NAME]
 //! cargo xtask bench peers [--quick] [PEER…]
 //! cargo xtask bench peers --documents
@@ -23,6 +24,10 @@
 //! servers of all kinds on ports, which share that processor. `--judge SIDE` checks the targets for
 //! another side than tenure, to show that they can be missed.
 //!
+//! `cluster` compares clusters of Redis 7.0 with one server, all on ports, in about two minutes.
+//! Its parts are `free`, `contended`, `leases`, `throughput` and `footprint`. `--quick` only shows
+//! that it works.
+//!
 //! `peers` compares tenure with the lock libraries of `interop/`, for about 30 minutes. A run of
 //! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
 //! it; `--documents` writes only these. A run with `--quick`, or with the names of some peers,
@@ -33,6 +38,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "figures are what this prints")]
 
 mod bench_result;
+mod cluster;
 mod contended;
 mod cycle;
 mod figures;
@@ -42,6 +48,7 @@ mod placement;
 mod process;
 mod quorum;
 mod renewal;
+mod report;
 mod scripts;
 mod series;
 mod server;
@@ -85,6 +92,7 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let mut options = options::BenchOptions::read(words)?;
     match name.as_str() {
         "cycle" => cycle::run(&mut options),
+        "cluster" => cluster::run(&mut options),
         "contended" => contended::run(&mut options),
         "quorum" => quorum::run(&mut options),
         "renewal" => renewal::run(&mut options),
@@ -97,10 +105,13 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         "voter" => quorum::voter(&mut options).map(|()| BenchResult::Pass),
         "contender" => contended::contender(&mut options).map(|()| BenchResult::Pass),
         "holder" => renewal::holder(&mut options).map(|()| BenchResult::Pass),
+        "tasks" => cluster::tasks(&mut options).map(|()| BenchResult::Pass),
+        "clients" => cluster::clients(&mut options).map(|()| BenchResult::Pass),
         "turns" => store::turns(&mut options).map(|()| BenchResult::Pass),
         "parked" => waiters::parked(&mut options).map(|()| BenchResult::Pass),
         other => Err(format!("no benchmark {other:?}; there are {NAMES}").into()),
     }
 }
 
-const NAMES: &str = "contended, cycle, peers, quorum, renewal, scripts, startup, store and waiters";
+const NAMES: &str =
+    "cluster, contended, cycle, peers, quorum, renewal, scripts, startup, store and waiters";

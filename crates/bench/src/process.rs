@@ -1,6 +1,7 @@
 //! Subprocesses of this program, and resource usage of processes.
 
 use std::{
+    collections::HashSet,
     env, fs,
     io::{BufRead, BufReader, Write},
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
@@ -105,4 +106,19 @@ pub(crate) fn resident_mib(pid: u32) -> Result<f64, Trouble> {
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|line| line.split_whitespace().next()).ok_or("no VmRSS")?;
     Ok(kib.parse::<f64>()? / 1_024.0)
+}
+
+/// The number of TCP connections over IPv4 that a process has open.
+pub(crate) fn tcp_connections(pid: u32) -> Result<u32, Trouble> {
+    // The table lists the sockets of all processes, with their inodes in the tenth column.
+    let table = fs::read_to_string(format!("/proc/{pid}/net/tcp"))?;
+    let inodes = table.lines().filter_map(|line| line.split_whitespace().nth(9));
+    let sockets: HashSet<String> = inodes.map(|inode| format!("socket:[{inode}]")).collect();
+    let mut connections = 0;
+    for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
+        // The process may have closed it since it was listed.
+        let Ok(target) = fs::read_link(descriptor?.path()) else { continue };
+        connections += u32::from(sockets.contains(target.to_string_lossy().as_ref()));
+    }
+    Ok(connections)
 }

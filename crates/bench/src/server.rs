@@ -53,16 +53,19 @@ impl Measured {
     pub(crate) fn scripts(&self) -> Result<(u64, u64), Trouble> {
         let mut connection = connect(&self.url)?;
         let stats: String = redis::cmd("INFO").arg("commandstats").query(&mut connection)?;
-        let of = |command: &str, field: &str| -> u64 {
-            let line = stats.lines().find_map(|line| line.strip_prefix(command));
-            let fields = line.into_iter().flat_map(|line| line.split([':', ',']));
-            let value =
-                fields.filter_map(|one| one.split_once('=')).find(|(name, _)| *name == field);
-            value.and_then(|(_, value)| value.trim().parse().ok()).unwrap_or(0)
-        };
-        let both = |field| of("cmdstat_evalsha:", field) + of("cmdstat_eval:", field);
+        let of = |command, field| command_stat(&stats, command, field);
+        let both = |field| of("evalsha", field) + of("eval", field);
         Ok((both("calls"), both("usec")))
     }
+}
+
+/// A field of one command in `INFO commandstats`; zero if the command was never called.
+pub(crate) fn command_stat(stats: &str, command: &str, field: &str) -> u64 {
+    let prefix = format!("cmdstat_{command}:");
+    let line = stats.lines().find_map(|line| line.strip_prefix(&prefix));
+    let fields = line.into_iter().flat_map(|line| line.split(','));
+    let value = fields.filter_map(|one| one.split_once('=')).find(|(name, _)| *name == field);
+    value.and_then(|(_, value)| value.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Counts a server's commands over a permanent connection, since opening one sends commands too.
@@ -111,7 +114,7 @@ fn counts(stats: &str) -> ServerCounts {
 }
 
 /// The commands that scripts call.
-const IN_SCRIPTS: [&str; 23] = [
+const IN_SCRIPTS: [&str; 25] = [
     "get",
     "getrange",
     "set",
@@ -133,7 +136,9 @@ const IN_SCRIPTS: [&str; 23] = [
     "zremrangebyscore",
     "zremrangebyrank",
     "publish",
+    "spublish",
     "pubsub|numsub",
+    "pubsub|shardnumsub",
     "info",
 ];
 

@@ -49,6 +49,20 @@ pub(super) fn run(
     length: Duration,
 ) -> Result<Cell, Trouble> {
     let mut watched = server.watch()?;
+    let (summary, seconds, [before, after]) = observe(url, setup, length, || watched.counts())?;
+    let commands = difference(&before, &after, |counts| counts.commands);
+    let inner = difference(&before, &after, |counts| counts.inner);
+    Ok(figures(summary, seconds, commands, inner))
+}
+
+/// Lets the clients contend. Returns their holds in the window, its length in seconds, and what
+/// `sample` gave at its beginning and at its end.
+pub(super) fn observe<T>(
+    url: &str,
+    setup: CellSetup,
+    length: Duration,
+    mut sample: impl FnMut() -> Result<T, Trouble>,
+) -> Result<(Summary, f64, [T; 2]), Trouble> {
     let mut processes = start(url, setup)?;
     send_all(&mut processes, "ready")?;
     for (process, _) in &mut processes {
@@ -59,9 +73,9 @@ pub(super) fn run(
     let end = begin + nanos(length);
     send_all(&mut processes, &format!("run {}", end + nanos(TAIL)))?;
     sleep_until(begin);
-    let (before, begin) = (watched.counts()?, monotonic());
+    let (before, begin) = (sample()?, monotonic());
     sleep_until(end);
-    let (after, end) = (watched.counts()?, monotonic());
+    let (after, end) = (sample()?, monotonic());
 
     let mut holds = Vec::new();
     for (process, first) in &mut processes {
@@ -71,11 +85,7 @@ pub(super) fn run(
         );
     }
     let summary = summary(&mut holds, setup.clients(), &(begin..end));
-    let [commands, inner] = [
-        difference(&before, &after, |counts| counts.commands),
-        difference(&before, &after, |counts| counts.inner),
-    ];
-    Ok(figures(summary, length_of(begin, end), commands, inner))
+    Ok((summary, length_of(begin, end), [before, after]))
 }
 
 /// Starts the processes, each with the number of its first client.

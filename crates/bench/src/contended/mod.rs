@@ -12,11 +12,14 @@ mod targets;
 
 pub(crate) use self::contender::contender;
 
+use std::time::Duration;
+
 use self::{
     cell::Cell,
+    holds::Summary,
     polling::Polling,
     report::report,
-    setup::{CellSetup, Contestant},
+    setup::{CellSetup, ClientLoad, Contestant},
 };
 use crate::{BenchResult, Trouble, options::BenchOptions, server::Measured};
 
@@ -46,7 +49,7 @@ pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
         .into_iter()
         .map(|setup| CellSeries { setup, cells: Vec::new() })
         .collect();
-    let window = std::time::Duration::try_from_secs_f64(seconds)?;
+    let window = Duration::try_from_secs_f64(seconds)?;
     let turns = all.len().max(1);
     for round in 0..rounds {
         // Starts with a different setup each round, so that each has different neighbours.
@@ -59,6 +62,19 @@ pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
         }
     }
     Ok(report(&all, judged))
+}
+
+/// The time from one hold to the next, in microseconds, while clients of the library contend for
+/// one lock and release it at once. Fails if two holds overlap or share a number.
+pub(crate) fn micros_per_hold(url: &str, clients: u32, window: Duration) -> Result<f64, Trouble> {
+    let setup = CellSetup { side: Contestant::Tenure, load: ClientLoad::Rush, size: clients };
+    let (summary, seconds, _) = cell::observe(url, setup, window, || Ok(()))?;
+    if summary.holds == 0 || summary.overlaps > 0 || summary.repeated > 0 {
+        let Summary { holds, overlaps, repeated, .. } = summary;
+        let counts = format!("{holds} holds, {overlaps} overlaps, {repeated} repeated numbers");
+        return Err(format!("{counts} at {url}").into());
+    }
+    Ok(seconds * 1e6 / f64::from(summary.holds))
 }
 
 /// Printed above the table.

@@ -8,9 +8,10 @@ use std::{
 
 use tenure_testkit::{Frozen, Proxy, Server};
 
-use super::{fanout::TTL, nodes::VotingServers, report::QuorumReport, side::QuorumSide};
+use super::{fanout::TTL, nodes::VotingServers, side::QuorumSide};
 use crate::{
     Trouble,
+    report::TargetReport,
     series::{Series, take_turns},
 };
 
@@ -20,7 +21,7 @@ pub(super) fn measure(
     nodes: &VotingServers,
     rounds: usize,
     cycles: u32,
-    report: &mut QuorumReport,
+    report: &mut TargetReport,
 ) -> Result<(), Trouble> {
     let limit_ms = NODE_LIMIT.as_secs_f64() * 1e3;
     println!("\none of five nodes fails: TTL {TTL:?}, time limit of a vote {limit_ms:.0} ms");

@@ -4,15 +4,14 @@
 mod fanout;
 mod faults;
 mod nodes;
-mod report;
 mod side;
 mod speed;
 mod trips;
 
 pub(crate) use self::side::voter;
 
-use self::{nodes::VotingServers, report::QuorumReport};
-use crate::{BenchResult, Trouble, options::BenchOptions};
+use self::nodes::VotingServers;
+use crate::{BenchResult, Trouble, options::BenchOptions, report::TargetReport};
 
 /// Runs all parts, or the named one.
 pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
@@ -29,7 +28,7 @@ pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
         println!("server {}, {}", node.url(), node.kind().name());
     }
     println!("{rounds} rounds of {cycles} cycles a side");
-    let mut report = QuorumReport::new();
+    let mut report = TargetReport::new();
     if is_wanted("speed") {
         speed::measure(&nodes, rounds, cycles, &mut report)?;
     }

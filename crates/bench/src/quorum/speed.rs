@@ -1,8 +1,9 @@
 //! The cost of a cycle, and the engine's part of it.
 
-use super::{nodes::VotingServers, report::QuorumReport, side::QuorumSide};
+use super::{nodes::VotingServers, side::QuorumSide};
 use crate::{
     Trouble,
+    report::TargetReport,
     series::{Series, take_turns},
 };
 
@@ -11,7 +12,7 @@ pub(super) fn measure(
     nodes: &VotingServers,
     rounds: usize,
     cycles: u32,
-    report: &mut QuorumReport,
+    report: &mut TargetReport,
 ) -> Result<(), Trouble> {
     let servers = nodes.urls().join(",");
     println!("\ncycles: acquire with a number and release, each until a majority has answered");

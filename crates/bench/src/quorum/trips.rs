@@ -7,19 +7,19 @@ use tenure_testkit::{Monitor, Server};
 
 use super::{
     nodes::{self, VotingServers},
-    report::QuorumReport,
     side::QuorumSide,
 };
 use crate::{
     Trouble,
     process::{Other, monotonic, sleep_until},
+    report::TargetReport,
 };
 
 /// Counts acquisitions without contention, and those of several clients that contend for one lock.
 pub(super) fn measure(
     nodes: &VotingServers,
     cycles: u32,
-    report: &mut QuorumReport,
+    report: &mut TargetReport,
 ) -> Result<(), Trouble> {
     println!("\nround trips, counted on the servers with MONITOR");
     let alone = alone(nodes, cycles)?;
