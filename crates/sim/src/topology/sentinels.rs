@@ -9,9 +9,10 @@
 //!
 //! # The rule
 //!
-//! A new client waits for a majority, or for a time limit. It then follows the highest epoch among
-//! the latest answers. It leaves its primary without a higher epoch only if a majority, asked after
-//! it adopted that primary, has answered, and no answer confirms it.
+//! A new client waits for a majority, or for a time limit. It then follows the real
+//! [`choose_primary`], which takes the highest epoch among the latest answers, and a lower one than
+//! before only from a majority. Only answers to questions sent after the last choice count for that
+//! majority.
 //!
 //! # What must hold
 //!
@@ -21,6 +22,8 @@
 //! ([`Kind::WrongPrimary`]).
 //!
 //! Not modelled: a failover between the two commands of one question, which leave in one write.
+
+use tenure_core::topology::{HostPort, Opinion, choose_primary};
 
 use crate::{
     Kind, Limits, Report, Violation, print::print_fields, search::search_world, world::World,
@@ -51,7 +54,7 @@ pub enum SentinelsFlaw {
     AddressFromMaster,
     /// Answers to questions from before the client's last choice count against that choice.
     CountsEarlierAnswers,
-    /// The client ignores every epoch that is not higher than its own.
+    /// The client ignores every epoch that is lower than its own.
     NeverStepsDown,
 }
 
@@ -74,6 +77,13 @@ const MAJORITY: usize = 2;
 struct EpochView {
     epoch: u8,
     address: u8,
+}
+
+impl EpochView {
+    fn opinion(self) -> Opinion {
+        let primary = HostPort::new("primary", 1 + u16::from(self.address)).expect("an address");
+        Opinion { epoch: self.epoch.into(), primary }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Hash, PartialEq, Eq, PartialOrd, Ord)]
@@ -259,18 +269,21 @@ impl SentinelsModel {
     }
 
     fn choose(&self, state: &mut SentinelsState, timed_out: bool) -> Result<(), Violation> {
-        let Some(highest) = state.answers().map(|answer| answer.view).max() else { return Ok(()) };
         let counts_all = self.has(SentinelsFlaw::CountsEarlierAnswers);
         let fresh = state.answers().filter(|answer| answer.is_fresh || counts_all).count();
-        let follows = match state.adopted {
-            None => timed_out || fresh >= MAJORITY,
-            Some(adopted) if highest.epoch > adopted.epoch => true,
-            Some(_) => fresh >= MAJORITY && !self.has(SentinelsFlaw::NeverStepsDown),
-        };
-        if follows {
-            return state.adopt(highest);
+        let has_majority = fresh >= MAJORITY;
+        if state.adopted.is_none() && !has_majority && !timed_out {
+            return Ok(());
         }
-        Ok(())
+        let adopted = state.adopted.map(EpochView::opinion);
+        let opinions: Vec<_> = state.answers().map(|answer| answer.view.opinion()).collect();
+        let may_step_down = has_majority && !self.has(SentinelsFlaw::NeverStepsDown);
+        let chosen = choose_primary(adopted.as_ref(), &opinions, may_step_down);
+        let named = state.answers().zip(&opinions).find(|(_, opinion)| chosen == Some(opinion));
+        match named {
+            Some((answer, _)) => state.adopt(answer.view),
+            None => Ok(()),
+        }
     }
 
     /// One sentinel is unreachable, and the others learn nothing more and answer twice.

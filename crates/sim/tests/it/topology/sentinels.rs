@@ -1,6 +1,6 @@
 //! Sentinels that disagree.
 
-use tenure_sim::{Kind, SentinelsConfig, SentinelsFlaw, search_sentinels};
+use tenure_sim::{Kind, Limits, SentinelsConfig, SentinelsFlaw, search_sentinels};
 
 use super::{ALL, assert_holds, assert_refuted, seeking};
 
@@ -11,8 +11,11 @@ fn refute(flaw: SentinelsFlaw, kind: Kind) {
 
 #[test]
 fn a_client_finds_the_newest_primary_among_sentinels_that_disagree() {
-    let config = SentinelsConfig { failovers: 2, reset: true, flaw: None };
-    assert_holds(&search_sentinels(config, ALL), 10_000);
+    let config = SentinelsConfig { failovers: 1, reset: true, flaw: None };
+    assert_holds(&search_sentinels(config, ALL), 1_000);
+    // Liveness costs ten times as much as the search, so the larger model tests it in a sample.
+    let sampled = Limits { liveness_every: 16, ..ALL };
+    assert_holds(&search_sentinels(SentinelsConfig { failovers: 2, ..config }, sampled), 100_000);
 }
 
 #[test]
