@@ -21,7 +21,8 @@
 //! Once a majority has answered twice, it uses the newest primary that they know
 //! ([`Kind::WrongPrimary`]).
 //!
-//! Not modelled: a failover between the two commands of one question, which leave in one write.
+//! Not modelled: a sentinel that learns of a failover between the two commands of one question, and
+//! so gives the old epoch with the new address.
 
 use tenure_core::topology::{HostPort, Opinion, choose_primary};
 
