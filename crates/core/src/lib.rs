@@ -39,6 +39,7 @@ pub mod script;
 #[cfg(feature = "serde")]
 mod serial;
 mod shown;
+mod slot;
 mod table;
 mod timestamp;
 mod token;

@@ -2,7 +2,7 @@
 
 use std::{borrow::Borrow, fmt, sync::Arc};
 
-use crate::{FencingToken, LockKey, Shown, Token, Ttl, topology::Slot};
+use crate::{FencingToken, LockKey, Shown, Token, Ttl, slot::Slot};
 
 /// The channel on which a connection is notified that one of its waiters has the lock. Its name is
 /// random and new for each connection, so it has a subscriber only while that connection is alive.

@@ -4,11 +4,10 @@
 mod host_port;
 mod redirection;
 mod sentinels;
-mod slot;
 mod slot_map;
 
+pub use crate::slot::Slot;
 pub use host_port::HostPort;
 pub use redirection::Redirection;
 pub use sentinels::{Opinion, choose_primary, read_sentinels};
-pub use slot::Slot;
 pub use slot_map::SlotMap;

@@ -17,6 +17,13 @@ pub struct Opinion {
 }
 
 impl Opinion {
+    /// Whether a sentinel with the other opinion may just be behind. One that learns of a failover
+    /// between two questions gives the new primary with the old epoch.
+    #[must_use]
+    pub fn supersedes(&self, other: &Self) -> bool {
+        other.epoch <= self.epoch && other != self
+    }
+
     /// Parses the replies to `SENTINEL MASTER`, as a list of names and values, and to
     /// `SENTINEL GET-MASTER-ADDR-BY-NAME` after it.
     ///
@@ -34,8 +41,8 @@ impl Opinion {
 /// The opinion to follow from now on, among the latest ones of the sentinels that answer; `None` to
 /// change nothing.
 ///
-/// The highest epoch wins. It may be lower than the adopted one only if a majority of the listed
-/// sentinels answers: then they were set up anew, and are not just behind.
+/// The highest epoch wins. Unless it is above the adopted one, another primary needs the answers of a
+/// majority of the listed sentinels: then they were set up anew, and are not just behind.
 #[must_use]
 pub fn choose_primary<'a>(
     adopted: Option<&Opinion>,
@@ -45,7 +52,7 @@ pub fn choose_primary<'a>(
     let is_adopted = |opinion: &Opinion| adopted.is_some_and(|it| it.primary == opinion.primary);
     let support = |opinion: &Opinion| opinions.iter().filter(|other| *other == opinion).count();
     let best = opinions.iter().max_by_key(|it| (it.epoch, is_adopted(it), support(it)))?;
-    let is_behind = adopted.is_some_and(|adopted| best.epoch < adopted.epoch);
+    let is_behind = adopted.is_some_and(|adopted| adopted.supersedes(best));
     if is_behind && !has_majority { None } else { Some(best) }
 }
 
@@ -90,5 +97,6 @@ mod tests {
         let opinions = [opinion(1, "a"), opinion(1, "b"), opinion(1, "a")];
         assert_eq!(choose_primary(Some(&opinions[1]), &opinions, true), Some(&opinions[1]));
         assert_eq!(choose_primary(None, &opinions, true), Some(&opinions[0]));
+        assert_eq!(choose_primary(Some(&opinions[1]), &opinions[..1], false), None);
     }
 }

@@ -62,6 +62,12 @@ impl SlotMap {
         self.position(node).is_some_and(|index| self.owners.contains(&index))
     }
 
+    /// Whether each slot has an owner.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        !self.owners.contains(&NOBODY)
+    }
+
     /// All primaries and replicas.
     #[must_use]
     pub fn nodes(&self) -> &[HostPort] {

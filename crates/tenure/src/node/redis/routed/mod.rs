@@ -135,7 +135,7 @@ impl RedisNode {
             match (timers.timeout_at(deadline, answered).await, node.upgrade()) {
                 (Some(Ok(result)), _) => result,
                 (None, Some(node)) => Err(node.time_out(sent.get(), aim, most_time_outs)),
-                _ => Err(NodeError::new(&name, NodeErrorKind::Disconnected).maybe_applied()),
+                _ => Err(NodeError::new(&name, NodeErrorKind::Disconnected)),
             }
         })
     }

@@ -38,6 +38,8 @@ impl Owners {
     /// Whether a link to this place is still needed.
     pub(super) fn has_locks_at(&self, place: &Place, address: &ServerAddress) -> bool {
         match self {
+            // It gets the requests for slots without a known owner.
+            Self::Slots(map) if *place == Place::Address && !map.is_complete() => true,
             Self::Slots(map) => {
                 let is_there = |node: &&HostPort| Place::of(node, address) == *place;
                 map.nodes().iter().filter(is_there).any(|node| map.is_primary(node))

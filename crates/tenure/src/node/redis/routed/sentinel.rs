@@ -118,9 +118,9 @@ impl SentinelGroup {
             let asked = self.asked.notified();
             let adoptions = self.adoptions.get();
             let opinion = self.opinion(&mut inquiry).await?;
-            let is_newer = |adopted: &Opinion| opinion.epoch >= adopted.epoch;
+            let is_current = |adopted: &Opinion| !adopted.supersedes(&opinion);
             if adoptions == self.adoptions.get()
-                || self.adopted.borrow().as_ref().is_none_or(is_newer)
+                || self.adopted.borrow().as_ref().is_none_or(is_current)
             {
                 self.record(sentinel, Ok(opinion));
             }
@@ -210,9 +210,9 @@ impl SentinelGroup {
         let Some(finding) = self.finding() else { return };
         if let Some(adopted) = &*self.adopted.borrow() {
             self.adoptions.set(self.adoptions.get() + 1);
-            // Only sentinels that still name an earlier epoch when asked again may lead back to it.
+            // Only sentinels that still name another primary when asked again may lead back to it.
             for answer in self.answers.borrow_mut().values_mut() {
-                answer.take_if(|answer| answer.as_ref().is_ok_and(|it| it.epoch < adopted.epoch));
+                answer.take_if(|answer| answer.as_ref().is_ok_and(|it| adopted.supersedes(it)));
             }
         }
         (self.report)(finding);

@@ -9,7 +9,7 @@ use crate::key::hash_tag;
 pub struct Slot(u16);
 
 impl Slot {
-    pub(super) const COUNT: u16 = 16_384;
+    pub(crate) const COUNT: u16 = 16_384;
 
     /// `None` if there is no slot with this number.
     #[must_use]
