@@ -24,6 +24,13 @@ impl Place {
         Self { address: server.url(), servers: vec![server], dir: TempDir::new() }
     }
 
+    /// The same for a cluster of one shard, at which the releases can hold one lock.
+    pub(crate) fn cluster(kind: ServerKind) -> Self {
+        let server = Server::builder(kind).cluster().shim().start();
+        server.clock().freeze();
+        Self { address: server.url(), servers: vec![server], dir: TempDir::new() }
+    }
+
     /// One server of each kind, which this version has opened.
     pub(crate) fn quorum_opened_by(tool: &Tool) -> Self {
         let place = Self::new_quorum("");

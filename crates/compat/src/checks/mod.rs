@@ -33,6 +33,7 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: hand-over from today", always, queue::is_handed_over_to),
     check("together: hand-overs at a store", Release::shares_store, queue::hand_overs_at_a_store),
     check("together: order at a server", always, queue::order_at_a_server),
+    check("together: order at a cluster", always, queue::order_at_a_cluster),
     check("together: order at a store", Release::shares_store, queue::order_at_a_store),
     check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),
     check("together: markers", Release::has_once_and_init, quorum::markers_mean_the_same),

@@ -83,6 +83,11 @@ pub(super) fn order_at_a_server(versions: &Versions) {
     }
 }
 
+/// The scripts of the releases know no sharded channels.
+pub(super) fn order_at_a_cluster(versions: &Versions) {
+    assert_order(versions, &Place::cluster(ServerKind::Redis88));
+}
+
 pub(super) fn order_at_a_store(versions: &Versions) {
     assert_order(versions, &Place::store());
 }

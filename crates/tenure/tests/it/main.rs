@@ -9,6 +9,7 @@
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
 //! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
+//! - [`topology`]: clusters, sentinels, failovers and acknowledged grants.
 //! - [`levels`]: servers and proxies that refuse some commands.
 //! - [`wire`], [`errors`], [`client`]: connections, what is reported, and the program around it.
 //! - `store`: the embedded store's own: other processes, its file and its disk.
@@ -52,6 +53,7 @@ mod shards;
 mod store;
 #[cfg(feature = "tls")]
 mod tls;
+mod topology;
 mod wait;
 mod wire;
 

@@ -3,7 +3,9 @@
 use std::{sync::OnceLock, thread, time::Duration};
 
 use tenure::blocking::Client;
-use tenure_testkit::{Builder, Proxy, Server, ServerKind, Twemproxy, Value, eventually};
+use tenure_testkit::{
+    Builder, Cluster, Proxy, SentinelGroup, Server, ServerKind, Twemproxy, Value, eventually,
+};
 
 use crate::LIMIT;
 
@@ -140,6 +142,18 @@ pub(crate) fn calls(server: &Server, name: &str) -> i64 {
 pub(crate) fn cluster() -> &'static Server {
     static CLUSTER: OnceLock<Server> = OnceLock::new();
     CLUSTER.get_or_init(|| Server::builder(ServerKind::Valkey91).cluster().start())
+}
+
+/// The shared cluster of three primaries, each with a replica.
+pub(crate) fn shards() -> &'static Cluster {
+    static CLUSTER: OnceLock<Cluster> = OnceLock::new();
+    CLUSTER.get_or_init(|| Cluster::start(ServerKind::Redis88))
+}
+
+/// The shared primary with two replicas and three sentinels.
+pub(crate) fn group() -> &'static SentinelGroup {
+    static GROUP: OnceLock<SentinelGroup> = OnceLock::new();
+    GROUP.get_or_init(|| SentinelGroup::start(ServerKind::Valkey91))
 }
 
 /// The address of twemproxy, which divides the keys among three shared servers.

@@ -1,6 +1,6 @@
 //! Unusual keys, and unexpected values at them.
 
-use tenure::{LockOptions, TtlLeft};
+use tenure::{AcquireError, LockOptions, TtlLeft};
 
 use super::place::{Place, Store};
 use crate::secs;
@@ -27,9 +27,13 @@ pub(super) fn odd_keys_are_used_exactly_as_given(at: &Place) {
         let lock = client.lock(&key);
         assert_eq!(lock.key().unwrap().as_bytes(), key);
         // No other key is in the slot of one that has a `}` but no hash tag.
-        if matches!(at.store, Store::Cluster) && part.contains(&b'}') && part != b"{tag}" {
+        if matches!(at.store, Store::Cluster | Store::Shards(_))
+            && part.contains(&b'}')
+            && part != b"{tag}"
+        {
             let error = lock.acquire().unwrap_err();
-            assert!(error.to_string().contains("CROSSSLOT"), "{error}");
+            assert!(matches!(error, AcquireError::Config { .. }), "{error}");
+            assert!(error.to_string().contains("needs a hash tag"), "{error}");
             continue;
         }
         let guard = lock.acquire().unwrap();

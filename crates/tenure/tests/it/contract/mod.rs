@@ -2,7 +2,7 @@
 //!
 //! Each case is written once, for a [`Place`](place::Place), and runs in all of them: in memory, in
 //! a file, on each kind of server, behind proxies that refuse commands or divide the keys, in a
-//! cluster, on three and five servers that vote, and over TLS. A promise that holds in all places
+//! cluster, under sentinels, on three and five servers that vote, and over TLS. A promise that holds in all places
 //! belongs here. The other folders test the special features of one place, and faults.
 
 mod acquire;
@@ -146,6 +146,12 @@ contract! {
     twemproxy_blocking: Twemproxy, Blocking;
     sharded_proxy_async: Sharded, Async;
     cluster_blocking: Cluster, Blocking;
+    shards_async: Shards(crate::contract::place::Form::Node), Async;
+    shards_blocking: Shards(crate::contract::place::Form::Seeds), Blocking;
+    acknowledged_shards_async: Shards(crate::contract::place::Form::Acknowledged), Async;
+    sentinel_async: Sentinel(0), Async;
+    sentinel_blocking: Sentinel(0), Blocking;
+    acknowledged_sentinel_blocking: Sentinel(2), Blocking;
     three_nodes_async: Quorum(3), Async;
     three_nodes_blocking: Quorum(3), Blocking;
     five_nodes_async: Quorum(5), Async;

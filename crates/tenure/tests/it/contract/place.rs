@@ -29,11 +29,26 @@ pub(crate) enum Store {
     Sharded,
     /// A cluster of one shard, which refuses a script with keys of two slots.
     Cluster,
+    /// A cluster of three primaries, at an address of this form.
+    Shards(Form),
+    /// A primary with two replicas, which sentinels name. So many must acknowledge each grant.
+    Sentinel(u32),
     /// This many servers of all kinds, which vote.
     Quorum(usize),
     /// One, two or three of these servers, over TLS.
     #[cfg(feature = "tls")]
     Tls(usize),
+}
+
+/// The address of a cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Form {
+    /// `redis://` with one of its nodes.
+    Node,
+    /// `redis-cluster://` with all of them.
+    Seeds,
+    /// The same with `?replicas=1`.
+    Acknowledged,
 }
 
 /// How a lock came to its holder. After a hand-over, its key has a short TTL at first.
@@ -78,6 +93,10 @@ impl Place {
             Store::Twemproxy => levels::twemproxy(),
             Store::Sharded => servers::sharded(),
             Store::Cluster => servers::cluster().url(),
+            Store::Shards(Form::Node) => servers::shards().servers()[0].url(),
+            Store::Shards(Form::Seeds) => servers::shards().url(),
+            Store::Shards(Form::Acknowledged) => servers::shards().url() + "?replicas=1",
+            Store::Sentinel(replicas) => format!("{}&replicas={replicas}", servers::group().url()),
             Store::Quorum(nodes) => self.uneven(nodes),
             #[cfg(feature = "tls")]
             Store::Tls(nodes) => crate::tls::shared(nodes),
@@ -118,7 +137,8 @@ impl Place {
             Store::Server(kind) => Some(servers::shared(kind)),
             Store::Refusing(_) | Store::Twemproxy => Some(servers::shared(ServerKind::Redis70)),
             Store::Cluster => Some(servers::cluster()),
-            Store::Sharded => None,
+            Store::Sentinel(_) => Some(servers::group().primary()),
+            Store::Sharded | Store::Shards(_) => None,
             // A majority may have the key, but this server may not have it yet.
             Store::Quorum(_) => None,
             #[cfg(feature = "tls")]
