@@ -34,7 +34,8 @@ pub(super) fn servers() -> [Arg; 3] {
     let server =
         server.help("Server or store; repeat it for a quorum (default: TENURE_SERVERS)").long_help(
             "Server: redis://[user:password@]host[:port][/database], the same with rediss:// for \
-             TLS, redis+unix:///path/to/socket or file:///path/to/store; repeat it for a quorum of \
+             TLS, redis-cluster://h1,h2, redis-sentinel://s1,s2,s3?master_name=NAME, \
+             redis+unix:///path/to/socket or file:///path/to/store; repeat it for a quorum of \
              servers (default: TENURE_SERVERS, separated by commas)",
         );
     let local = Arg::new("local").long("local").action(ArgAction::SetTrue).conflicts_with("server");

@@ -49,6 +49,10 @@ impl Client {
     ///
     /// * `redis://[user:password@]host[:port][/database]`, or `valkey://…`
     /// * with the feature `tls`: `rediss://…`, or `valkeys://…`, the same over TLS
+    /// * `redis-cluster://[user:password@]h1,h2` for a cluster, where `redis://` with one node works,
+    ///   too
+    /// * `redis-sentinel://[user:password@]s1,s2,s3[/database]?master_name=NAME` for the primary that
+    ///   sentinels name. Both schemes also begin with `rediss`, `valkey` or `valkeys`.
     /// * `redis+unix://[user:password@]/path/to/socket[?db=database]`, or `valkey+unix://…`
     /// * with the feature `sqlite`: `local:`, this user's own store on this host, or `file:///path`
     /// * `memory://`, a private table in this process, or `memory://NAME`, shared in this process
@@ -60,6 +64,10 @@ impl Client {
     /// the server keeps its keys over a restart, which matters only among several. Parts may be
     /// percent-encoded, and `? # / @ : %` in a user name or password should be: errors repeat no
     /// part of an address that may be one.
+    ///
+    /// A failover that loses writes can make a second holder. With `?replicas=N`, a grant or a
+    /// renewal counts only once N replicas have acknowledged it, which prevents that if N is the
+    /// number of all replicas.
     ///
     /// Over TLS the server's certificate must have the host's name, or that of `?server_name=NAME`,
     /// and come from an authority that the host trusts, or that is in the PEM file `?ca=/path`.
