@@ -30,6 +30,7 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
+            Some((first, rest)) if first == "failover" => programs::failover(rest),
             _ => soak::run(rest),
         },
         "tidy" => tidy::run(),
@@ -64,14 +65,16 @@ usage: cargo xtask TASK
   compat freeze COMMIT           write the program that uses each public item of a release
   fuzz [--seconds N] [--seed N] [TARGET]
                                  fuzz the parsers (default: 60 s in total)
+  soak failover [--install] [ARGS]
+                                 record and check holds while clusters and sentinels fail over
   soak flakes [--rounds N]       run the tests in rounds on a busy host
   soak [--install] [-- ARGS]     run the tests at their full size, optimized
   sim [--seed N] [--minutes N]   run the engine in simulated worlds; with only a seed, print
                                  what happens in its world
   tidy                           check what compilers and lints do not
   dist                           build the packages that users install, in target/dist
-  bench [--install] NAME [ARGS]  run a benchmark: contended, cycle, peers, quorum, renewal,
-                                 scripts, startup, store or waiters
+  bench [--install] NAME [ARGS]  run a benchmark: cluster, contended, cycle, peers, quorum,
+                                 renewal, scripts, startup, store or waiters
   interop [--install] [--quick] [PEER...]
                                  run other lock libraries beside tenure, on the same keys
   services [--install]           emulate the services of docs/servers.md, and print what works

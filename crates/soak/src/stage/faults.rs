@@ -1,0 +1,134 @@
+//! Inflicts a fault on the primary of the locks, repairs it, and records when the servers recover.
+
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
+
+use tenure_testkit::{Cluster, Server, ServerKind, Value};
+
+use super::servers::Servers;
+use crate::history::{Event, Recorder};
+use crate::setup::{Fault, RECOVERY, TTL, Topology, Workload};
+
+/// Returns when the locks have a new primary with all its replicas.
+pub(super) fn inflict(fault: Fault, topology: Topology, servers: &Servers, recorder: &Recorder) {
+    wait_for("the sentinels know all roles", || servers.is_settled().then_some(()));
+    let old = servers.primary();
+    let replicas = servers.replicas();
+    let promotion = || {
+        let new = wait_for("a replica is promoted", || replicas.iter().find(|r| is_primary(r)));
+        recorder.record(Event::NewPrimary);
+        *new
+    };
+    // The command returns when all servers know the new primary, which is later.
+    let promotion_by_hand = |is_lagging| {
+        thread::scope(|scope| {
+            scope.spawn(|| servers.fail_over(is_lagging));
+            promotion()
+        })
+    };
+
+    wait_for_a_fresh_hold(old);
+    recorder.record(Event::Fault { fault });
+    let new = match fault {
+        Fault::Kill => {
+            old.kill();
+            let new = promotion();
+            sleep(ABSENCE);
+            servers.restart(old);
+            new
+        }
+        Fault::Stop => {
+            let frozen = old.freeze_process();
+            let new = promotion();
+            sleep(ABSENCE);
+            frozen.thaw();
+            new
+        }
+        Fault::CutOff => {
+            servers.cut_off(old);
+            let new = promotion();
+            sleep(ABSENCE);
+            servers.reconnect(old);
+            new
+        }
+        Fault::ByHand => promotion_by_hand(false),
+        Fault::Lag => {
+            Servers::starve_replicas(old);
+            sleep(MORE_THAN_A_TTL);
+            let new = promotion_by_hand(true);
+            servers.reconnect(old);
+            new
+        }
+        Fault::MoveKeys | Fault::MoveSlot => {
+            let Servers::Cluster(cluster, _) = servers else { panic!("only a cluster has slots") };
+            move_slot(cluster, fault, old.kind());
+            recorder.record(Event::NewPrimary);
+            servers.primary()
+        }
+    };
+    wait_for("the new primary has all its replicas", || {
+        (replicas_online(new) == topology.replicas()).then_some(())
+    });
+    recorder.record(Event::Replicated);
+}
+
+/// A hold that ends soon needs no further renewal, so no fault would cost it its lease.
+fn wait_for_a_fresh_hold(primary: &Server) {
+    let holder = || primary.cmd_if_live(&["GET", Workload::Renewed.key()]);
+    let last = holder();
+    wait_for("the renewed lock changes hands", || {
+        holder().filter(|now| Some(now) != last.as_ref())
+    });
+    sleep(FIRST_RENEWAL);
+}
+
+fn move_slot(cluster: &Cluster, fault: Fault, kind: ServerKind) {
+    let key = Workload::Renewed.key();
+    if fault == Fault::MoveSlot && kind != ServerKind::Redis70 {
+        cluster.migrate_atomically(key);
+        return;
+    }
+    let migration = cluster.begin_migration(key);
+    if fault == Fault::MoveKeys {
+        // Its renewals must follow the lock key, while its queue and its number stay behind.
+        migration.move_key(key);
+        sleep(MORE_THAN_A_TTL);
+    }
+    migration.finish();
+}
+
+fn is_primary(server: &Server) -> bool {
+    replication(server).contains("role:master")
+}
+
+fn replicas_online(primary: &Server) -> usize {
+    replication(primary).matches("state=online").count()
+}
+
+/// Empty if the connection breaks. Sentinels disconnect the clients of a server that they promote.
+fn replication(server: &Server) -> String {
+    let reply = server.cmd_if_live(&["INFO", "replication"]);
+    reply.as_ref().and_then(Value::text).unwrap_or_default().to_owned()
+}
+
+/// Polls more slowly than the testkit, since several runs wait for seconds at the same time.
+fn wait_for<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
+    let started = Instant::now();
+    loop {
+        if let Some(answer) = ask() {
+            return answer;
+        }
+        assert!(started.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");
+        sleep(STEP);
+    }
+}
+
+/// How long a failed primary stays away after its replacement. Clients must recover without it.
+const ABSENCE: Duration = RECOVERY.saturating_add(Duration::from_secs(1));
+const MORE_THAN_A_TTL: Duration = TTL.saturating_add(Duration::from_secs(1));
+/// By then a waiter has the lock that was handed over to it, with its full TTL.
+const FIRST_RENEWAL: Duration = Duration::from_millis(300);
+/// The recorded recovery of the servers is late by up to this much.
+const STEP: Duration = Duration::from_millis(25);
+/// Enough for several split votes of the sentinels, of which each costs 20 s.
+const LIMIT: Duration = Duration::from_secs(90);
