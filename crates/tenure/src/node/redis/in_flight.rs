@@ -8,6 +8,7 @@ use super::{Request, tracking::TrackingCommand};
 use crate::node::QueueWaiter;
 
 /// The request that the next reply answers.
+#[expect(clippy::large_enum_variant, reason = "nearly all are ops, and a box would cost each one")]
 pub(super) enum Expected {
     /// An op.
     Op {
