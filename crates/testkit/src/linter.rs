@@ -41,7 +41,7 @@ fn without_comment(line: &str) -> &str {
 }
 
 /// Commands without a key that scripts may call.
-const KEYLESS: [&str; 4] = ["TIME", "INFO", "PUBLISH", "PUBSUB"];
+const KEYLESS: [&str; 5] = ["TIME", "INFO", "PUBLISH", "SPUBLISH", "PUBSUB"];
 
 const KEYS: &str = "all the keys that the script uses should be passed using the KEYS array, and \
                     KEYS should not be in expression";

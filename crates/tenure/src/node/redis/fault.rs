@@ -78,7 +78,8 @@ pub(super) fn refuses_messages(words: &str, inputs: &[&[u8]]) -> bool {
 
 fn names_messages(text: &str) -> bool {
     let mut words = text.split(|letter: char| !letter.is_ascii_alphabetic());
-    words.any(|word| word.eq_ignore_ascii_case("publish") || word.eq_ignore_ascii_case("pubsub"))
+    let commands = ["publish", "spublish", "pubsub"];
+    words.any(|word| commands.iter().any(|command| word.eq_ignore_ascii_case(command)))
 }
 
 fn kind(words: &str) -> NodeErrorKind {
@@ -218,6 +219,7 @@ mod tests {
         }
         let words = "ERR bad lua script for redis cluster, 'PUBLISH' is not supported";
         assert!(refuses_messages(words, &inputs) && refuses_messages(words, &[b"P"]));
+        assert!(refuses_messages(&words.replace("PUBLISH", "SPUBLISH"), &inputs));
         assert!(!refuses("NOPERM User u has no permissions to access the 'eval' key", "eval"));
         let words = "ERR unknown command 'X', with args beginning with: 'eval' 'invalid password'";
         assert!(!refuses(words, "eval"));
