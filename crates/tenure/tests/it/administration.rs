@@ -42,6 +42,27 @@ fn a_demoted_primary_that_accepts_writes_renews_no_lease() {
     });
 }
 
+/// `FAILOVER` pauses writes in this way, while the server still calls itself a primary.
+#[test]
+fn a_renewal_that_waits_for_the_demotion_does_not_count() {
+    let server = private().args(["--replica-read-only", "no"]).start();
+    let guard = connect(&server.url()).lock("k").ttl(LONG).acquire_within(LIMIT).unwrap();
+    let new_primary = private().start();
+    new_primary.kill();
+    assert!(server.cmd(&["CLIENT", "PAUSE", "60000", "WRITE"]).is_ok());
+    std::thread::scope(|scope| {
+        let extension = scope.spawn(|| guard.extend(2 * LONG));
+        eventually(LIMIT, "the renewal is held back", || {
+            let clients = server.cmd(&["INFO", "clients"]);
+            clients.text().unwrap().contains("blocked_clients:1") || extension.is_finished()
+        });
+        let port = new_primary.port().unwrap().to_string();
+        assert!(server.cmd(&["REPLICAOF", "127.0.0.1", &port]).is_ok());
+        assert!(server.cmd(&["CLIENT", "UNPAUSE"]).is_ok());
+        extension.join().unwrap().unwrap_err();
+    });
+}
+
 /// Redis 7.4 and Valkey 8 evict scripts by themselves.
 #[test]
 fn a_release_at_the_end_of_a_client_survives_the_loss_of_its_script() {

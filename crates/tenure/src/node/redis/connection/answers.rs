@@ -53,6 +53,13 @@ impl Connection {
             }
             Incoming::Error(words) => self.refused(request, &words),
             Incoming::Reply(answer) => match script::read(&request.op, request.number, answer) {
+                Ok(reply)
+                    if self.role_questions > 0
+                        && matches!(request.op.unchecked(), Op::Renew(_)) =>
+                {
+                    self.before_role.push((request, reply));
+                    Ok(())
+                }
                 Ok(reply) => {
                     if let Some((request, reply)) = self.unacknowledged.keep(request, reply) {
                         self.deliver(request, reply);
@@ -117,6 +124,14 @@ impl Connection {
         }
         replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
         Ok(())
+    }
+
+    /// Called when the server has not denied that it is still a primary.
+    pub(super) fn kept_role(&mut self) {
+        self.role_questions -= 1;
+        for (request, reply) in std::mem::take(&mut self.before_role) {
+            self.deliver(request, reply);
+        }
     }
 
     /// Gives a reply to its caller, unless the request must be sent once more.

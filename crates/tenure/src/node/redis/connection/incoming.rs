@@ -65,7 +65,10 @@ impl Connection {
                 Incoming::Map(fields) if greeting::is_replica(&fields) => {
                     Err(self.shared.error(NodeErrorKind::ReadOnly).with_source("it was demoted"))
                 }
-                _ => Ok(()),
+                _ => {
+                    self.kept_role();
+                    Ok(())
+                }
             },
             Some(Expected::Login) => {
                 if let Incoming::Error(words) = incoming {

@@ -15,7 +15,7 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
-use tenure_core::{LockKey, Timestamp};
+use tenure_core::{LockKey, Reply, Timestamp};
 use tokio::io::ReadBuf;
 
 use self::outgoing::RefusedForm;
@@ -58,6 +58,10 @@ pub(super) struct Connection {
     listener: Option<Listener>,
     in_flight: InFlight,
     unacknowledged: Unacknowledged,
+    /// The number of unanswered questions whether the server is still a primary.
+    role_questions: usize,
+    /// Replies to renewals, which count once the next of those is answered.
+    before_role: Vec<(Request, Reply)>,
     silence: SilenceWatch,
     tracking: Tracking,
     subscriptions: Subscriptions,
@@ -108,6 +112,8 @@ impl Connection {
             listener: None,
             in_flight: InFlight::default(),
             unacknowledged: Unacknowledged::default(),
+            role_questions: 0,
+            before_role: Vec::new(),
             tracking: Tracking::default(),
             subscriptions: Subscriptions::default(),
             sent_scripts: Vec::new(),
@@ -142,7 +148,8 @@ impl Connection {
     /// is opened at once, all repeatable requests are queued again.
     fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
         let mut again = VecDeque::new();
-        for (request, _) in self.unacknowledged.take() {
+        for (request, _) in self.unacknowledged.take().into_iter().chain(self.before_role.drain(..))
+        {
             request.answer(Err(error.clone().maybe_applied()));
         }
         while let Some(expected) = self.in_flight.pop() {

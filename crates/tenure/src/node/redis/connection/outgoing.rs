@@ -55,18 +55,19 @@ impl Connection {
         let may_go = |request: &Request, is_first| is_greeted || request.may_follow_hello(is_first);
         let mut queue = shared.queue.borrow_mut();
         queue.retain(|request| !request.is_pointless());
-        if is_greeted && queue.iter().any(|request| matches!(request.op.unchecked(), Op::Renew(_)))
-        {
-            self.ask_role();
-        }
+        let mut has_renewed = false;
         while queue.front().is_some_and(|request| may_go(request, self.in_flight.is_empty()))
             && let Some(mut request) = queue.pop_front()
         {
             self.give_place(&mut request);
+            has_renewed |= matches!(request.op.unchecked(), Op::Renew(_));
             let watched = self.watched_by(&request.op);
             self.send(request);
             let commands = self.tracking.track_renewed(watched, &mut self.out);
             self.expect_tracking(commands);
+        }
+        if is_greeted && has_renewed {
+            self.ask_role();
         }
         let mut watched = shared.to_track.take();
         watched.retain(|key| !self.in_flight.reads(key));
@@ -97,10 +98,13 @@ impl Connection {
     /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
     /// `replica-read-only no` it accepts renewals that the new primary never sees. In a cluster it
     /// redirects them.
+    ///
+    /// The question follows the renewals, since `FAILOVER` holds them back until the demotion.
     fn ask_role(&mut self) {
         if self.greeting.has_resp3() && !self.is_cluster() {
             resp::encode(&mut self.out, &[b"HELLO", b"3"]);
             self.in_flight.push(Expected::Role);
+            self.role_questions += 1;
         }
     }
 
