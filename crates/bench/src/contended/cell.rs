@@ -73,9 +73,11 @@ pub(super) fn observe<T>(
     let end = begin + nanos(length);
     send_all(&mut processes, &format!("run {}", end + nanos(TAIL)))?;
     sleep_until(begin);
-    let (before, begin) = (sample()?, monotonic());
+    let before = sample()?;
+    let begin = monotonic();
     sleep_until(end);
-    let (after, end) = (sample()?, monotonic());
+    let after = sample()?;
+    let end = monotonic();
 
     let mut holds = Vec::new();
     for (process, first) in &mut processes {

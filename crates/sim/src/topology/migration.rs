@@ -3,7 +3,7 @@
 //! # What can happen
 //!
 //! An operator opens the slot, moves the lock key, the queue and the fence key in any order, and
-//! gives the slot first to the target and then to the source, and may stop for good at any point.
+//! gives the slot first to the target and then to the source, and may get stuck at any point.
 //! Clients acquire, wait, renew and release. Each request goes to the primary that its client
 //! believes to own the slot, and is answered as Redis answers it. Keys expire.
 //!

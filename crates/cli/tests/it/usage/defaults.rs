@@ -136,7 +136,8 @@ fn each_shell_has_its_completions() {
 fn the_command_line_turns_off_any_default() {
     let (_directory, run) = with_file("min-hold = \"1m\"\nno-env = true\n");
     let run = || run().server(shared()).env("TENURE_TTL", "7s");
-    let (key, script) = (key(), "echo $TENURE_TTL_MS");
+    let key = key();
+    let script = "echo $TENURE_TTL_MS";
     let off = ["-n", "--no-default", "ttl,min-hold", &key];
     run().args(off).sh(script).run().code(0).stdout("30000\n");
     run().args(["-n", "--min-hold", "0", &key]).sh(script).run().code(0).stdout("7000\n");

@@ -130,7 +130,8 @@ fn a_failover_and_back_is_noticed_after_the_backlog_has_expired() {
 /// It has the marker of another run and no second id, as a durable server has after a restart.
 #[test]
 fn a_former_replica_whose_backlog_expired_has_no_vote_even_if_durable() {
-    let (nodes, key) = (Nodes::start(3), unique_key("not-restarted"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("not-restarted");
     let guard = holder(&nodes, &key);
     let other = Nodes::of(std::iter::once(Server::builder(nodes.0[1].kind()).tcp().start()));
     replicate(&nodes.0[1], &other.0[0]);

@@ -83,7 +83,7 @@ fn works(client: &Client) {
     client.lock(unique_key("tls")).acquire_within(LIMIT).unwrap().release().unwrap();
 }
 
-/// The server's error for an acquisition, which must fail for good.
+/// The server's error for an acquisition, which must fail permanently.
 #[track_caller]
 fn refusal(client: &Client) -> NodeError {
     let error = client.lock(unique_key("tls")).acquire_within(LIMIT).unwrap_err();
