@@ -57,10 +57,11 @@ const orders = {
   },
   // Workers acquire and release, beside those of other programs, until the time is over.
   async loop(keys, counter, workers, hold, time) {
-    const end = performance.now() + Number(time);
+    const start = performance.now();
+    const end = start + Number(time);
     const use = () => (counter === "-" ? pause(Number(hold)) : count(counter, Number(hold)));
     const all = Array.from({ length: workers }, (_, worker) =>
-      work(keys.replace("#", worker), use, end),
+      work(keys.replace("#", worker), use, start, end),
     );
     return `figures ${(await Promise.all(all)).join(" ")}`;
   },
@@ -77,14 +78,13 @@ async function count(counter, hold) {
 }
 
 // Returns three times for each hold. The last acquisition ended after the time.
-async function work(key, use, end) {
+async function work(key, use, start, end) {
   const nanoseconds = (from, to) => Math.round((to - from) * 1e6);
   const times = [];
-  for (;;) {
-    const asked = performance.now();
+  for (let asked = start; ; asked = performance.now()) {
     const lock = await acquire(key);
     const acquired = performance.now();
-    if (acquired < end) await use();
+    await use();
     const used = performance.now();
     await once.release(lock);
     const figures = [[asked, acquired], [acquired, used], [used, performance.now()]];

@@ -57,7 +57,8 @@ Lock = {"redis-py": RedisPy, "python-redis-lock": PythonRedisLock}[name]
 
 def loop(keys, counter, workers, hold, length):
     """Workers acquire and release, beside those of other programs, until the time is over."""
-    end = time.monotonic_ns() + int(length) * 1_000_000
+    start = time.monotonic_ns()
+    end = start + int(length) * 1_000_000
     hold = int(hold) / 1000
 
     def use():
@@ -68,7 +69,7 @@ def loop(keys, counter, workers, hold, length):
 
     with ThreadPoolExecutor(int(workers)) as pool:
         locks = [Lock(keys.replace("#", str(worker))) for worker in range(int(workers))]
-        return "figures " + " ".join(pool.map(lambda lock: work(lock, use, end), locks))
+        return "figures " + " ".join(pool.map(lambda lock: work(lock, use, start, end), locks))
 
 
 def count(counter, hold):
@@ -78,21 +79,21 @@ def count(counter, hold):
     client.set(counter, number + 1)
 
 
-def work(lock, use, end):
+def work(lock, use, start, end):
     """Returns three times for each hold. The last acquisition ended after the time."""
     times = []
+    asked = start
     while True:
-        asked = time.monotonic_ns()
         lock.acquire()
         acquired = time.monotonic_ns()
-        if acquired < end:
-            use()
+        use()
         used = time.monotonic_ns()
         if not lock.release():
             raise RuntimeError("lost the lock")
         times.append(f"{acquired - asked}:{used - acquired}:{time.monotonic_ns() - used}")
         if acquired >= end:
             return ",".join(times)
+        asked = time.monotonic_ns()
 
 
 locks = {}

@@ -1,17 +1,9 @@
 //! Benchmarks of tenure. Each side runs in its own process, and ratios are taken within one run.
 //!
 //! ```text
-//! cargo xtask bench cycle [--server URL | [--tcp] [--anywhere]] [--rounds N] [--cycles N]
-//! cargo xtask bench cycle --tls [--anywhere] [--rounds N] [--cycles N]
-//! cargo xtask bench renewal [--server URL | [--tcp] [--anywhere]] [--leases N,N,…] [--ttls N]
-//!                           [--ttl SECONDS] [--processes N]
-//! cargo xtask bench contended [--server URL | [--tcp] [--anywhere]] [--rounds N] [--secs S]
-//!                             [--clients N,N,…] [--judge SIDE]
 //! cargo xtask bench cluster [--anywhere] [--quick] [--part NAME]
-//! cargo xtask bench quorum [--anywhere] [--rounds N] [--cycles N] [--part NAME]
-//! cargo xtask bench peers [--quick] [PEER…]
+//! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [PEER…]
 //! cargo xtask bench peers --documents
-//! cargo xtask bench scripts [--server URL | [--tcp] [--anywhere]] [--rounds N]
 //! cargo xtask bench startup [--server URL | [--tcp | --tls] [--anywhere]] [--rounds N]
 //!                           [--tenure PATH]
 //! cargo xtask bench store [--hand-overs N] [--waiters N] [--seconds N] [--tenure PATH]
@@ -19,19 +11,16 @@
 //! ```
 //!
 //! Without `--server` they start their own Redis 7.0 on a Unix socket, or on a port with `--tcp`.
-//! It gets its own processor unless `--anywhere` is given. `cycle --tls` compares an encrypted
-//! connection with a plain one, and `startup --tls` adds a side over TLS. `quorum` starts five
-//! servers of all kinds on ports, which share that processor. `--judge SIDE` checks the targets for
-//! another side than tenure, to show that they can be missed.
+//! It gets its own processor unless `--anywhere` is given. `startup --tls` adds a side over TLS.
 //!
 //! `cluster` compares clusters of Redis 7.0 with one server, all on ports, in about two minutes.
 //! Its parts are `free`, `contended`, `leases`, `throughput` and `footprint`. `--quick` only shows
 //! that it works.
 //!
-//! `peers` compares tenure with the lock libraries of `interop/`, for about 30 minutes. A run of
+//! `peers` compares tenure with the lock libraries of `interop/`, for up to 12 minutes. A run of
 //! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
-//! it; `--documents` writes only these. A run with `--quick`, or with the names of some peers,
-//! compares ratios with that file.
+//! it; `--documents` writes only these. A run with `--quick`, `--rows` or the names of some peers
+//! writes nothing, and compares ratios with that file. Rows have the names of their charts.
 //!
 //! The exit code is 0 if all targets are met, 1 if one is missed, 2 for an error, and 3 if the
 //! machine was too busy for a result.
@@ -39,23 +28,15 @@
 
 mod bench_result;
 mod cluster;
-mod contended;
-mod cycle;
 mod figures;
 mod options;
 mod peers;
 mod placement;
 mod process;
-mod quorum;
-mod renewal;
-mod report;
-mod scripts;
-mod series;
 mod server;
 mod startup;
 mod store;
 mod waiters;
-mod wire;
 
 use std::process::ExitCode;
 
@@ -91,20 +72,14 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
     let mut options = options::BenchOptions::read(words)?;
     match name.as_str() {
-        "cycle" => cycle::run(&mut options),
         "cluster" => cluster::run(&mut options),
-        "contended" => contended::run(&mut options),
-        "quorum" => quorum::run(&mut options),
-        "renewal" => renewal::run(&mut options),
-        "scripts" => scripts::run(&mut options),
         "startup" => startup::run(&mut options),
         "store" => store::run(&mut options),
         "waiters" => waiters::run(&mut options),
         // The commands below are for this program's own subprocesses.
-        "side" => cycle::side(&mut options).map(|()| BenchResult::Pass),
-        "voter" => quorum::voter(&mut options).map(|()| BenchResult::Pass),
-        "contender" => contended::contender(&mut options).map(|()| BenchResult::Pass),
-        "holder" => renewal::holder(&mut options).map(|()| BenchResult::Pass),
+        "cycles" => cluster::cycles(&mut options).map(|()| BenchResult::Pass),
+        "contender" => cluster::contender(&mut options).map(|()| BenchResult::Pass),
+        "holder" => cluster::holder(&mut options).map(|()| BenchResult::Pass),
         "tasks" => cluster::tasks(&mut options).map(|()| BenchResult::Pass),
         "clients" => cluster::clients(&mut options).map(|()| BenchResult::Pass),
         "turns" => store::turns(&mut options).map(|()| BenchResult::Pass),
@@ -113,5 +88,4 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
 }
 
-const NAMES: &str =
-    "cluster, contended, cycle, peers, quorum, renewal, scripts, startup, store and waiters";
+const NAMES: &str = "cluster, peers, startup, store and waiters";

@@ -88,16 +88,22 @@ pub(crate) fn processor_time(pid: u32) -> Result<Duration, Trouble> {
     Ok(Duration::from_secs(ticks) / u32::try_from(rustix::param::clock_ticks_per_second())?)
 }
 
+/// The CPU time of the threads that a process has now, according to the scheduler. It is exact,
+/// whereas [`processor_time`] counts in steps of 10 ms.
+pub(crate) fn scheduled_time(pid: u32) -> Result<Duration, Trouble> {
+    let mut nanos = 0;
+    for task in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let stat = fs::read_to_string(task?.path().join("schedstat"))?;
+        nanos += stat.split(' ').next().ok_or("no schedstat")?.parse::<u64>()?;
+    }
+    Ok(Duration::from_nanos(nanos))
+}
+
 /// Nanoseconds on a clock that all processes of a host share.
 pub(crate) fn monotonic() -> u64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     let of = |part: i64| u64::try_from(part).unwrap_or_default();
     of(now.tv_sec) * 1_000_000_000 + of(now.tv_nsec)
-}
-
-/// Sleeps until this time on the same clock.
-pub(crate) fn sleep_until(moment: u64) {
-    std::thread::sleep(Duration::from_nanos(moment.saturating_sub(monotonic())));
 }
 
 /// The resident memory of a process, in MiB.

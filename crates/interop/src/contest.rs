@@ -53,16 +53,18 @@ pub(crate) fn check_progress(sides: [Figures; 2]) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// Sums up the holds of each worker. The last one is none: it began after the time.
+/// Sums up the holds of each worker.
 fn figures(workers: &[Vec<Hold>]) -> Figures {
     let waits = workers.iter().flatten().map(|hold| hold.acquire);
     let longest_wait = waits.max().unwrap_or_default();
-    let holds = workers.iter().map(|holds| holds.len() - 1).sum();
+    let holds = workers.iter().map(Vec::len).sum();
     Figures { holds, longest_wait, longest_gap: longest_gap(workers) }
 }
 
-/// All workers start at the same time.
-fn longest_gap(workers: &[Vec<Hold>]) -> Duration {
+/// The longest time in which none of the workers of a `loop` had the lock, from its start to the
+/// last hold.
+#[must_use]
+pub fn longest_gap(workers: &[Vec<Hold>]) -> Duration {
     let mut times = Vec::new();
     for holds in workers {
         let mut now = Duration::ZERO;
@@ -73,7 +75,8 @@ fn longest_gap(workers: &[Vec<Hold>]) -> Duration {
         }
     }
     times.sort_unstable();
-    let (mut last, mut longest) = (Duration::ZERO, Duration::ZERO);
+    let mut last = Duration::ZERO;
+    let mut longest = Duration::ZERO;
     for (acquired, used) in times {
         longest = longest.max(acquired.saturating_sub(last));
         last = last.max(used);
@@ -113,7 +116,7 @@ mod tests {
         // They have it from 10 to 20 and from 60 to 70, and from 25 to 30 and from 68 to 80.
         let workers = [vec![hold(10, 10), hold(39, 10)], vec![hold(25, 5), hold(37, 12)]];
         let [wait, gap] = [39, 30].map(Duration::from_millis);
-        let expected = Figures { holds: 2, longest_wait: wait, longest_gap: gap };
+        let expected = Figures { holds: 4, longest_wait: wait, longest_gap: gap };
         assert_eq!(figures(&workers), expected);
         assert_eq!(longest_gap(&[vec![hold(50, 1)]]), Duration::from_millis(50));
     }

@@ -12,7 +12,9 @@ mod peers;
 mod program;
 mod toolchains;
 mod trouble;
+mod unseen;
 
+pub use self::contest::longest_gap;
 pub use self::exclusion::{End, hand_over, new_key};
 pub use self::matrix::run as run_matrix;
 pub use self::ours::{OURS, obey_orders, start as start_ours};

@@ -12,6 +12,7 @@ use crate::exclusion::{End, hand_over, late_calls};
 use crate::foreign_format::refused;
 use crate::pair::{Pair, Side};
 use crate::peers::{self, Peer, PeerKind};
+use crate::unseen::{first_turn, poller};
 
 /// How much to run.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +23,7 @@ struct Extent {
     /// The number of contenders on each side.
     contenders: &'static [u32],
     time: Duration,
-    /// Whether that time is long enough to check the shares.
+    /// Whether there is time to check the shares, and the turn of a client that was never seen.
     checks_progress: bool,
     ttl: Duration,
 }
@@ -67,8 +68,27 @@ pub fn run(words: &[String]) -> Result<bool, Trouble> {
             }
         }
     }
+    if extent.checks_progress {
+        kept &= unseen_poller(&peers, extent);
+    }
     println!("{LEGEND}");
     Ok(kept)
+}
+
+/// Prints when a poller gets its first turn by default. Returns whether that was in time. Since it
+/// takes 20 s and depends only on the queue, one peer stands for all.
+fn unseen_poller(peers: &[Peer], extent: Extent) -> bool {
+    let Some(peer) = poller(peers) else {
+        println!("\nfirst turn by default: left out, since no peer here polls every 100 ms");
+        return true;
+    };
+    let servers = [Server::builder(ServerKind::Redis70).tcp().start()];
+    let outcome = first_turn(peer, &servers, extent.ttl);
+    match &outcome {
+        Ok(after) => println!("\nfirst turn by default: {} after {after:.1?}", peer.name),
+        Err(trouble) => println!("\nfirst turn by default: {}  BROKEN: {trouble}", peer.name),
+    }
+    outcome.is_ok()
 }
 
 const LEGEND: &str = "
@@ -78,7 +98,10 @@ late calls  extension and release by a side that has lost the lock; the other's 
 crash       milliseconds until the waiting side has the lock, after the TTL of a killed holder
 contenders  our share of the holds; for each side, the longest time without the lock and the longest
             wait of one worker, in milliseconds. On one server, a full run requires a fifth of the
-            holds for each side, and at most 2 s without the lock, except for python-redis-lock";
+            holds for each side, and at most 2 s without the lock, except for python-redis-lock.
+            Our side has the setting `OtherLibraries::Present`
+first turn  how long a queue without that setting was busy until a poller that it had never seen had
+            the lock. A full run requires about 20 s";
 
 fn print_header(kind: ServerKind, extent: Extent) {
     let sides = |width| format!("{:>width$}{:>width$}", "ours", "theirs");
@@ -127,6 +150,7 @@ fn cells(peer: Peer, servers: &[Server], extent: Extent) -> Result<(), Trouble> 
         }
         Ok::<_, Trouble>(())
     })?;
+    pair.ours.expect("others present", "set")?;
     for workers in extent.contenders {
         let [ours, theirs] = mixed(&mut pair, *workers, extent.time)?;
         let share = 100 * ours.holds / (ours.holds + theirs.holds).max(1);

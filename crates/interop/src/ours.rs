@@ -7,7 +7,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tenure::{Client, ExtendError, Lock, LockGuard, LockOptions, ReleaseError};
+use tenure::{Client, ExtendError, Lock, LockGuard, LockOptions, OtherLibraries, ReleaseError};
 use tenure_testkit::{Raw, Server};
 use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
@@ -37,19 +37,23 @@ pub fn obey_orders(args: &[String]) -> Result<(), Trouble> {
     Runtime::new()?.block_on(obey_all(servers, LockOptions::new().ttl(ttl), ttl))
 }
 
-async fn obey_all(servers: &str, options: LockOptions, ttl: Duration) -> Result<(), Trouble> {
+async fn obey_all(servers: &str, mut options: LockOptions, ttl: Duration) -> Result<(), Trouble> {
     let urls: Vec<String> = servers.split(',').map(|one| format!("redis://{one}")).collect();
     let client = Client::connect(&urls.join(","))?;
     if urls.len() > 1 {
         // The harness has started them, so they have lost no lock.
         client.open_new(ttl).await?;
     }
-    let lock = |key: &str| client.lock(key).with_options(options.clone());
     let mut held = HashMap::new();
     for line in io::stdin().lines() {
         let line = line?;
         let words: Vec<&str> = line.split(' ').collect();
+        let lock = |key: &str| client.lock(key).with_options(options.clone());
         let answer = match words.as_slice() {
+            ["others", "present"] => {
+                options = options.other_libraries(OtherLibraries::Present);
+                Ok("set".into())
+            }
             ["loop", rest @ ..] => take_turns(lock, servers, rest).await,
             [order, key] => obey(order, &lock(key), key, ttl, &mut held).await,
             _ => return Err(format!("unknown order {line}").into()),
@@ -99,13 +103,14 @@ async fn take_turns(
     let [keys, counter, workers, hold, time] = words else { return Err("five words".into()) };
     let port: u16 = first_port(servers).ok_or("no port")?;
     let hold = Duration::from_millis(hold.parse()?);
-    let end = Instant::now() + Duration::from_millis(time.parse()?);
+    let start = Instant::now();
+    let end = start + Duration::from_millis(time.parse()?);
     let mut all = JoinSet::new();
     for worker in 0..workers.parse()? {
         let worker: u32 = worker;
         let lock = lock(&keys.replace('#', &worker.to_string()));
         let counter = (*counter != "-").then(|| (Raw::tcp(port), (*counter).to_owned()));
-        all.spawn(work(lock, counter, hold, end));
+        all.spawn(work(lock, counter, hold, start, end));
     }
     let mut figures = "figures".to_owned();
     while let Some(one) = all.join_next().await {
@@ -124,16 +129,15 @@ async fn work(
     lock: Lock,
     mut counter: Option<(Raw, String)>,
     hold: Duration,
+    start: Instant,
     end: Instant,
 ) -> Result<String, Trouble> {
     let mut times = Vec::new();
+    let mut asked = start;
     loop {
-        let asked = Instant::now();
         let guard = lock.acquire().await?;
         let acquired = Instant::now();
-        let over = acquired > end;
         match &mut counter {
-            _ if over => {}
             // A timer of tokio would add up to a millisecond.
             Some((server, counter)) => block_in_place(|| count(server, counter, hold))?,
             None if hold.is_zero() => {}
@@ -142,11 +146,12 @@ async fn work(
         let used = Instant::now();
         guard.release().await?;
         times.push([acquired - asked, used - acquired, used.elapsed()]);
-        if over {
+        if acquired >= end {
             let hold =
                 |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
             return Ok(times.iter().map(hold).collect::<Vec<_>>().join(","));
         }
+        asked = Instant::now();
     }
 }
 

@@ -42,6 +42,12 @@ impl Peer {
         self.toolchain.version(self.package)
     }
 
+    /// Whether its runtime compiles the code while it runs, and is slow until then.
+    #[must_use]
+    pub fn has_jit(&self) -> bool {
+        matches!(self.toolchain, Toolchain::Java | Toolchain::Node)
+    }
+
     const fn renewing(self) -> Self {
         Self { renews: true, ..self }
     }

@@ -104,7 +104,7 @@ impl Program {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Hold {
-    /// From the call to the lock.
+    /// From the call to the lock; for a worker's first hold, from the start of the `loop`.
     pub acquire: Duration,
     /// Between both calls.
     pub held: Duration,

@@ -18,12 +18,13 @@ pub async fn take_turns(
     let [keys, counter, workers, hold, time] = words else { return Err("five words".into()) };
     let counter = (*counter != "-").then(|| (counters.clone(), (*counter).to_owned()));
     let hold = Duration::from_millis(hold.parse()?);
-    let end = Instant::now() + Duration::from_millis(time.parse()?);
+    let start = Instant::now();
+    let end = start + Duration::from_millis(time.parse()?);
     let mut all = JoinSet::new();
     for worker in 0..workers.parse()? {
         let worker: u32 = worker;
         let lock = lock(&keys.replace('#', &worker.to_string()));
-        all.spawn(work(lock, counter.clone(), hold, end));
+        all.spawn(work(lock, counter.clone(), hold, start, end));
     }
     let mut figures = "figures".to_owned();
     while let Some(one) = all.join_next().await {
@@ -37,16 +38,15 @@ async fn work(
     mut lock: Lock,
     mut counter: Option<(MultiplexedConnection, String)>,
     hold: Duration,
+    start: Instant,
     end: Instant,
 ) -> Result<String, Failure> {
     let mut times = Vec::new();
+    let mut asked = start;
     loop {
-        let asked = Instant::now();
         lock.acquire().await?;
         let acquired = Instant::now();
-        let over = acquired > end;
         match &mut counter {
-            _ if over => {}
             Some((server, counter)) => count(server, counter, hold).await?,
             None if hold.is_zero() => {}
             None => sleep(hold),
@@ -56,11 +56,12 @@ async fn work(
             return Err("lost the lock".into());
         }
         times.push([acquired - asked, used - acquired, used.elapsed()]);
-        if over {
+        if acquired >= end {
             let hold =
                 |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
             return Ok(times.iter().map(hold).collect::<Vec<_>>().join(","));
         }
+        asked = Instant::now();
     }
 }
 

@@ -1,12 +1,15 @@
 //! The time of a free lock and of a contended hold.
 
-use super::{deployment::Deployment, extent::ClusterExtent};
-use crate::{
-    Trouble,
+use super::{
     contended::micros_per_hold,
-    figures::{median, median_ratio},
+    deployment::Deployment,
+    extent::ClusterExtent,
     report::TargetReport,
     series::{Series, take_turns},
+};
+use crate::{
+    Trouble,
+    figures::{median, median_ratio},
 };
 
 /// Compares the acquisition and release of a lock that nobody else wants.
@@ -18,11 +21,7 @@ pub(super) fn free_lock(
 ) -> Result<(), Trouble> {
     let ClusterExtent { rounds, cycles, .. } = *extent;
     println!("\nfree: acquire and release, {rounds} rounds of {cycles} cycles a side");
-    let start = |name, deployment: &Deployment| {
-        let key = format!("free-{name}");
-        let url = deployment.url();
-        Series::start(name, &["side", "--name", "tenure", "--server", &url, "--key", &key])
-    };
+    let start = |name, deployment: &Deployment| Series::start(name, &deployment.url());
     let mut sides =
         [start("server", server)?, start("control", server)?, start("cluster", cluster)?];
     take_turns(&mut sides, rounds, cycles)?;

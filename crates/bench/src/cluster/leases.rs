@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::{deployment::Deployment, extent::ClusterExtent};
+use super::{deployment::Deployment, extent::ClusterExtent, report::TargetReport};
 use crate::{
     Trouble,
     process::{Other, processor_time},
-    report::TargetReport,
 };
 
 /// Holds the leases on one deployment after the other.
@@ -84,5 +83,5 @@ impl LeaseUsage {
 const HEADER: &str = "side            lost  renewals/s  scripts/s  script_us/renewal  \
                       server_us/renewal  server_cpu%  client_cpu%";
 
-/// As in `renewal`.
+/// Long enough that a lease which is not renewed is lost.
 const TTLS: u32 = 3;

@@ -1,18 +1,23 @@
 //! `cluster`: what a lock costs on a cluster, compared with one server.
 
+mod contended;
 mod deployment;
 mod extent;
 mod footprint;
+mod holder;
+mod holds;
 mod latency;
 mod leases;
+mod report;
+mod series;
 mod throughput;
 
-pub(crate) use self::{footprint::clients, throughput::tasks};
-
-use self::{deployment::Deployment, extent::ClusterExtent};
-use crate::{
-    BenchResult, Trouble, options::BenchOptions, placement::start_apart, report::TargetReport,
+pub(crate) use self::{
+    contended::contender, footprint::clients, holder::holder, series::cycles, throughput::tasks,
 };
+
+use self::{deployment::Deployment, extent::ClusterExtent, report::TargetReport};
+use crate::{BenchResult, Trouble, options::BenchOptions, placement::start_apart};
 
 /// Runs all parts, or the named one.
 pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {

@@ -74,8 +74,7 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
         "summary" => return Ok(summary(record, language)),
         _ => {}
     }
-    let row = BenchRow::ALL.into_iter().find(|row| row.name() == name);
-    let row = row.ok_or_else(|| format!("no part {name:?}"))?;
+    let row = BenchRow::named(name)?;
     let figures = record.row(row).ok_or_else(|| format!("no figures of {name}"))?;
     let titles = row.measures().iter().filter(|measure| measure.is_in_chart);
     let titles: Vec<&str> = titles.map(|measure| language.of(measure.title)).collect();

@@ -3,22 +3,23 @@
 use std::thread;
 use std::time::Duration;
 
-use tenure_interop::{End, Program, hand_over, new_key};
+use tenure_interop::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Server, ServerKind};
 
 use super::extent::Extent;
+use super::load::Load;
 use super::record::RowRecord;
 use super::row::BenchRow;
 use super::side::Side;
 use crate::Trouble;
 use crate::figures::{median, quantile};
 use crate::placement::start_apart;
-use crate::process::processor_time;
+use crate::process::scheduled_time;
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally. A side
 /// that fails leaves the row.
 pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
-    let count = if row == BenchRow::FiveServers { 5 } else { 1 };
+    let count = row.servers();
     let start = || (0..count).map(|_| Server::builder(ServerKind::Redis70).tcp().start()).collect();
     let servers: Vec<Server> = start_apart(row != BenchRow::CycleApart, start)?;
     let mut record = RowRecord::default();
@@ -31,8 +32,8 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
     }
     for _ in 0..extent.rounds {
         entrants.retain_mut(|entrant| {
-            thread::sleep(SETTLE);
             let figures = entrant.go(row, &servers, extent);
+            entrant.settle();
             match &figures {
                 Ok(figures) => record.add(row, entrant.side.name(), figures),
                 Err(trouble) => record.fail(entrant.side.name(), trouble),
@@ -68,8 +69,22 @@ impl Entrant {
         };
         let programs = (0..count).map(|_| side.start(servers, TTL)).collect::<Result<_, _>>()?;
         let mut entrant = Self { side, programs };
-        entrant.turn(row, extent.warm_up)?;
+        // The circuit breaker of go-zero opens if a new client begins with many workers at once.
+        let one_each = Load::with_own_locks(entrant.programs.len());
+        entrant.turn(one_each, SLOW_START)?;
+        let time = if side.has_jit() { extent.jit_warm_up } else { extent.warm_up };
+        // With a lock each, workers open their connections without a wait for the last poller. But
+        // a compiler must also see the code that waits.
+        let mut load = Load::of(row);
+        load.is_shared &= side.has_jit();
+        entrant.turn(load, time)?;
+        entrant.settle();
         Ok(entrant)
+    }
+
+    /// Lets its runtime finish compiling and collecting garbage, which would slow the next side.
+    fn settle(&self) {
+        thread::sleep(if self.side.has_jit() { JIT_SETTLE } else { SETTLE });
     }
 
     /// Returns the figures of one round, in the order of the row's measures.
@@ -80,49 +95,54 @@ impl Entrant {
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
         match row {
-            BenchRow::Pairs => {
-                let workers = self.turn(row, extent.time)?;
-                Ok(vec![counts(&workers)?.iter().sum::<f64>() / extent.time.as_secs_f64()])
-            }
+            BenchRow::Pairs | BenchRow::FiveServersPairs => self.pairs(row, servers, extent),
             BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => {
-                let workers = self.turn(row, extent.time)?;
-                Ok(vec![median(workers.into_iter().flatten().map(|(wait, rest)| wait + rest))])
+                let workers = self.turn(Load::of(row), extent.time)?;
+                let cycles = workers.iter().flatten().map(|hold| hold.acquire + hold.release);
+                Ok(vec![median(cycles.map(micros))])
             }
+            BenchRow::Burst => self.burst(),
             BenchRow::HotKey | BenchRow::Crowd => self.hot_key(row, servers, extent),
             BenchRow::Leases => self.leases(servers, extent),
             BenchRow::Crash => {
                 let [mut holder, mut waiter] =
                     [self.side.start(servers, CRASH_TTL)?, self.side.start(servers, CRASH_TTL)?];
                 let after = hand_over((&mut holder, &mut waiter, servers), End::Crash)?;
-                Ok(vec![after.as_secs_f64() * 1e3])
+                Ok(vec![millis(after)])
             }
         }
     }
 
-    /// Lets the workers acquire and release. Returns the times of both calls for each hold, in
-    /// microseconds.
-    fn turn(&mut self, row: BenchRow, time: Duration) -> Result<Vec<Vec<(f64, f64)>>, Trouble> {
+    /// Lets the workers acquire and release. Returns the holds of each.
+    fn turn(&mut self, load: Load, time: Duration) -> Result<Vec<Vec<Hold>>, Trouble> {
+        let Load { workers, is_shared, hold_ms } = load;
         let key = new_key();
-        let (keys, workers, hold) = match row {
-            BenchRow::Pairs => (format!("{key}-#"), TASKS, 0),
-            BenchRow::HotKey => (key, HOT_WORKERS, HOT_HOLD_MS),
-            BenchRow::Crowd => (key, CROWD_WORKERS, HOT_HOLD_MS),
-            _ => (key, 1, 0),
-        };
         let programs = self.programs.len();
         for (index, program) in self.programs.iter_mut().enumerate() {
+            let keys = if is_shared { key.clone() } else { format!("{key}-{index}-#") };
             let share = (index..workers).step_by(programs).len();
-            program.order(&format!("loop {keys} - {share} {hold} {}", time.as_millis()))?;
+            program.order(&format!("loop {keys} - {share} {hold_ms} {}", time.as_millis()))?;
         }
         let mut all = Vec::new();
         for program in &self.programs {
-            for holds in program.holds(time + PATIENCE)? {
-                let micros = |time: Duration| time.as_secs_f64() * 1e6;
-                let times = holds.iter().map(|hold| (micros(hold.acquire), micros(hold.release)));
-                all.push(times.collect());
-            }
+            all.extend(program.holds(time + PATIENCE)?);
         }
         Ok(all)
+    }
+
+    fn pairs(
+        &mut self,
+        row: BenchRow,
+        servers: &[Server],
+        extent: Extent,
+    ) -> Result<Vec<f64>, Trouble> {
+        let before = server_time(servers)?;
+        let workers = self.turn(Load::of(row), extent.time)?;
+        let used = server_time(servers)? - before;
+        let per_second = counts(&workers)?.iter().sum::<f64>() / extent.time.as_secs_f64();
+        // The server has also worked for the holds that began after the time.
+        let locks = number(workers.iter().map(Vec::len).sum())?;
+        Ok(vec![per_second, micros(used) / locks])
     }
 
     fn hot_key(
@@ -132,17 +152,26 @@ impl Entrant {
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
         let before = server_time(servers)?;
-        let workers = self.turn(row, extent.time)?;
+        let workers = self.turn(Load::of(row), extent.time)?;
         let used = server_time(servers)? - before;
         // A wait that ended after the time counts, too: others may have starved the worker.
-        let mut waits: Vec<f64> = workers.iter().flatten().map(|(wait, _)| wait / 1e3).collect();
+        let mut waits: Vec<f64> =
+            workers.iter().flatten().map(|hold| millis(hold.acquire)).collect();
         let [p50, p99, longest] = [0.5, 0.99, 1.0].map(|share| quantile(&mut waits, share));
-        let server_ms = used.as_secs_f64() * 1e3 / number(waits.len())?;
+        let server_ms = millis(used) / number(waits.len())?;
         let mut counts = counts(&workers)?;
         let all: f64 = counts.iter().sum();
         let fair = all / number(counts.len())?;
         let [fewest, most] = [0.0, 1.0].map(|share| quantile(&mut counts, share) / fair * 100.0);
         Ok(vec![all / extent.time.as_secs_f64(), p50, p99, longest, fewest, most, server_ms])
+    }
+
+    /// Lets each caller hold the lock once. All are in one process, so that their times are on one
+    /// clock and count from the same moment.
+    fn burst(&mut self) -> Result<Vec<f64>, Trouble> {
+        let callers = self.turn(Load::of(BenchRow::Burst), Duration::ZERO)?;
+        let served = callers.iter().flatten().map(length).max().unwrap_or_default();
+        Ok(vec![millis(served), millis(longest_gap(&callers))])
     }
 
     /// Holds many locks, and looks at what their renewals cost the server.
@@ -179,32 +208,40 @@ impl Entrant {
 }
 
 /// The holds of each worker, without the last: it began after the time.
-fn counts(workers: &[Vec<(f64, f64)>]) -> Result<Vec<f64>, Trouble> {
+fn counts(workers: &[Vec<Hold>]) -> Result<Vec<f64>, Trouble> {
     workers.iter().map(|holds| number(holds.len() - 1)).collect()
 }
 
+/// From the call of the acquisition to the return of the release.
+fn length(hold: &Hold) -> Duration {
+    hold.acquire + hold.held + hold.release
+}
+
+fn millis(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
+}
+
+fn micros(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e6
+}
+
 fn server_time(servers: &[Server]) -> Result<Duration, Trouble> {
-    servers.iter().map(|server| processor_time(server.pid())).sum()
+    servers.iter().map(|server| scheduled_time(server.pid())).sum()
 }
 
 fn number(count: usize) -> Result<f64, Trouble> {
     Ok(f64::from(u32::try_from(count)?))
 }
 
-/// Some runtimes still compile or collect garbage after their turn.
-const SETTLE: Duration = Duration::from_millis(100);
+const SLOW_START: Duration = Duration::from_millis(50);
+
+const SETTLE: Duration = Duration::from_millis(20);
+const JIT_SETTLE: Duration = Duration::from_millis(100);
 
 /// Longer than any worker waits for the lock after the time is over.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-const TASKS: usize = 256;
-
-const HOT_WORKERS: usize = 16;
-const CROWD_WORKERS: usize = 50;
 const HOT_PROCESSES: u32 = 4;
-
-/// As long as a short transaction.
-const HOT_HOLD_MS: u32 = 2;
 
 /// The library's default.
 const TTL: Duration = Duration::from_secs(10);

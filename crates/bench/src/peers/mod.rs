@@ -1,9 +1,11 @@
 //! `peers`: tenure beside other lock libraries, each in processes of its own.
 
 mod chart;
+mod choice;
 mod documents;
 mod extent;
 mod language;
+mod load;
 mod measure;
 mod record;
 mod row;
@@ -13,9 +15,11 @@ mod table;
 mod verdict;
 
 use std::thread;
+use std::time::Instant;
 
 use tenure_interop::{built, named};
 
+use self::choice::Choice;
 use self::extent::Extent;
 use self::language::Language;
 use self::measure::measure;
@@ -24,17 +28,14 @@ use self::row::BenchRow;
 use self::side::{BASELINE, Side};
 use crate::{BenchResult, Trouble};
 
-/// Measures all rows. A full run of all libraries writes the file of figures, and the documents and
-/// charts that are made from it. Other runs are compared with that file.
+/// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
+/// documents and charts that are made from it. Other runs are compared with that file.
 pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     if words == ["--documents"] {
         return documents::write_generated().map(|()| BenchResult::Pass);
     }
-    let (is_quick, names) = match words.split_first() {
-        Some((first, names)) if first == "--quick" => (true, names),
-        _ => (false, words),
-    };
-    let mut peers = named(names)?;
+    let Choice { is_quick, rows, peers } = Choice::read(words)?;
+    let mut peers = named(&peers)?;
     if !peers.iter().any(|peer| peer.name == BASELINE) {
         peers.extend(named(&[BASELINE.to_owned()])?);
     }
@@ -45,18 +46,20 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let sides: Vec<Side> = [Side::Tenure].into_iter().chain(theirs).chain(control).collect();
 
     let mut record = Record::begin(&peers)?;
-    for row in BenchRow::ALL {
+    for &row in rows.as_deref().unwrap_or(&BenchRow::ALL) {
+        let began = Instant::now();
         let extent = if is_quick { Extent::quick(row) } else { Extent::full(row) };
         // A thread for each row, since the processors of the last one remain those of its thread.
         let figures = thread::scope(|scope| {
             let row = scope.spawn(|| measure(row, &sides, extent));
             row.join().map_err(|_| "the benchmark panicked")?
         })?;
-        println!("\n{}\n\n{}", row.name(), table::table(row, &figures, Language::English));
+        println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
+        println!("{}", table::table(row, &figures, Language::English));
         record.rows.insert(row.name().to_owned(), figures);
     }
     println!();
-    let verdict = if !is_quick && peers.len() == named(&[])?.len() {
+    let verdict = if !is_quick && rows.is_none() && peers.len() == named(&[])?.len() {
         documents::write(&record)?;
         println!("written: {}, and what is made from it", documents::FIGURES);
         BenchResult::Pass

@@ -163,7 +163,8 @@ mod tests {
 
     #[test]
     fn ratios_are_taken_within_rounds_and_the_best_side_is_first() {
-        let (row, mut figures) = (BenchRow::Pairs, RowRecord::default());
+        let row = BenchRow::FiveServersPairs;
+        let mut figures = RowRecord::default();
         for round in [100.0, 10.0, 20.0] {
             figures.add(row, BASELINE, &[round]);
             figures.add(row, TENURE, &[round / 2.0]);

@@ -1,6 +1,7 @@
 //! The rows: what is measured.
 
 use super::language::Bilingual;
+use crate::Trouble;
 
 /// One kind of work, for every library that can do it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,25 +16,37 @@ pub(super) enum BenchRow {
     HotKey,
     /// The same with fifty workers.
     Crowd,
+    /// A hundred callers arrive at one lock together, and hold it once.
+    Burst,
     /// Many leases that are held and renewed.
     Leases,
     /// One task at a free lock on five servers.
     FiveServers,
+    /// 64 tasks of one client on five servers, each with a lock of its own.
+    FiveServersPairs,
     /// A worker waits for a lock whose holder has crashed.
     Crash,
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Pairs,
         Self::CycleApart,
         Self::CycleAnywhere,
         Self::HotKey,
         Self::Crowd,
+        Self::Burst,
         Self::Leases,
         Self::FiveServers,
+        Self::FiveServersPairs,
         Self::Crash,
     ];
+
+    pub(super) fn named(name: &str) -> Result<Self, Trouble> {
+        let known = || Self::ALL.map(Self::name).join(", ");
+        let found = Self::ALL.into_iter().find(|row| row.name() == name);
+        found.ok_or_else(|| format!("no row {name:?}; there are {}", known()).into())
+    }
 
     /// Its name in the file of figures, in documents, and of its charts.
     pub(super) fn name(self) -> &'static str {
@@ -43,8 +56,10 @@ impl BenchRow {
             Self::CycleAnywhere => "cycle-anywhere",
             Self::HotKey => "hot-key",
             Self::Crowd => "crowd",
+            Self::Burst => "burst",
             Self::Leases => "leases",
             Self::FiveServers => "five-servers",
+            Self::FiveServersPairs => "five-servers-pairs",
             Self::Crash => "crash",
         }
     }
@@ -52,12 +67,18 @@ impl BenchRow {
     /// What each round yields, the most important first.
     pub(super) fn measures(self) -> &'static [Measure] {
         match self {
-            Self::Pairs => &[PAIRS],
+            Self::Pairs => &[PAIRS, SERVER_PER_PAIR],
+            Self::FiveServersPairs => &[PAIRS],
             Self::CycleApart | Self::CycleAnywhere | Self::FiveServers => &[CYCLE],
             Self::HotKey | Self::Crowd => &HOT_KEY,
+            Self::Burst => &BURST,
             Self::Leases => &LEASES,
             Self::Crash => &[CRASH],
         }
+    }
+
+    pub(super) fn servers(self) -> usize {
+        if matches!(self, Self::FiveServers | Self::FiveServersPairs) { 5 } else { 1 }
     }
 
     /// Whether two equal sides must have equal figures. Where libraries poll, luck decides, too.
@@ -94,6 +115,12 @@ const fn only_in_table(name: &'static str, better: Better, title: Bilingual) -> 
 const PAIRS: Measure =
     measure("pairs_per_s", Better::High, Bilingual("locks per second", "每秒加锁释放次数"));
 
+const SERVER_PER_PAIR: Measure = measure(
+    "server_us",
+    Better::Low,
+    Bilingual("server CPU per lock, µs", "每把锁的服务器 CPU，µs"),
+);
+
 const CYCLE: Measure = measure("p50_us", Better::Low, Bilingual("median, µs", "中位数，µs"));
 
 const HOT_KEY: [Measure; 7] = [
@@ -108,6 +135,11 @@ const HOT_KEY: [Measure; 7] = [
         Better::Low,
         Bilingual("server CPU per hold, ms", "每次持锁的服务器 CPU，ms"),
     ),
+];
+
+const BURST: [Measure; 2] = [
+    measure("served_ms", Better::Low, Bilingual("all served after, ms", "全部完成用时，ms")),
+    measure("idle_max_ms", Better::Low, Bilingual("longest idle time, ms", "最长空闲时间，ms")),
 ];
 
 const LEASES: [Measure; 2] = [

@@ -28,10 +28,18 @@ impl Side {
     pub(super) fn takes_part_in(self, row: BenchRow) -> bool {
         match (self, row) {
             (Self::Tenure, _) => true,
-            (Self::Peer(peer), BenchRow::FiveServers) => peer.kind == PeerKind::Quorum,
+            (Self::Peer(peer), _) if row.servers() > 1 => peer.kind == PeerKind::Quorum,
             (Self::Peer(peer), BenchRow::Leases) => peer.renews,
             (Self::Peer(_), _) => true,
             (Self::Control(_), row) => row.has_control(),
+        }
+    }
+
+    /// Whether its runtime compiles the code while it runs.
+    pub(super) fn has_jit(self) -> bool {
+        match self {
+            Self::Tenure => false,
+            Self::Peer(peer) | Self::Control(peer) => peer.has_jit(),
         }
     }
 

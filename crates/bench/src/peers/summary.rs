@@ -19,7 +19,8 @@ pub(super) fn summary(record: &Record, language: Language) -> String {
         let ours = shown(figures.median(measure, TENURE));
         let others = figures.ranking(measure).into_iter().filter(|side| *side != TENURE);
         let others: Vec<f64> = others.map(|side| figures.median(measure, side)).collect();
-        let (title, others) = (language.of(title), range(&others));
+        let title = language.of(title);
+        let others = range(&others);
         lines.push(format!("| {title} | {ours}{unit} | {others}{unit} |"));
     }
     lines.join("\n")
@@ -27,7 +28,7 @@ pub(super) fn summary(record: &Record, language: Language) -> String {
 
 /// A row, its measure and unit, and what it is for a reader who sees only this line. The time
 /// of a free lock varies too much between hosts to stand here.
-const LINES: [(BenchRow, &str, &str, Bilingual); 3] = [
+const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
     (
         BenchRow::HotKey,
         "wait_p99_ms",
@@ -35,6 +36,15 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 3] = [
         Bilingual(
             "16 workers contend for one lock: 99 % of the waits are shorter than",
             "16 个 worker 争一把锁：99 % 的等待不超过",
+        ),
+    ),
+    (
+        BenchRow::Burst,
+        "served_ms",
+        " ms",
+        Bilingual(
+            "100 callers arrive together, and hold one lock for 2 ms each: all are served after",
+            "100 个调用者同时争一把锁，各持有 2 ms：全部完成用时",
         ),
     ),
     (

@@ -1,7 +1,6 @@
 //! The cost of commands that only wait.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
@@ -11,7 +10,7 @@ use std::{
 use tenure::blocking::Client;
 use tenure_testkit::TempDir;
 
-use crate::{Trouble, startup};
+use crate::{Trouble, process::scheduled_time, startup};
 
 /// Prints the total cost of this many `tenure run` processes while another holds the lock. Returns
 /// whether the target is met.
@@ -68,14 +67,8 @@ impl WaitingProcess {
         Ok(Self(command.spawn()?))
     }
 
-    /// The CPU time of all its threads, according to the scheduler.
     fn used(&self) -> Result<Duration, Trouble> {
-        let mut nanos = 0;
-        for task in fs::read_dir(format!("/proc/{}/task", self.0.id()))? {
-            let stat = fs::read_to_string(task?.path().join("schedstat"))?;
-            nanos += stat.split(' ').next().ok_or("no schedstat")?.parse::<u64>()?;
-        }
-        Ok(Duration::from_nanos(nanos))
+        scheduled_time(self.0.id())
     }
 }
 

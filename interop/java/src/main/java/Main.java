@@ -68,7 +68,8 @@ public final class Main {
     private static String loop(String[] words) throws Exception {
         int workers = Integer.parseInt(words[3]);
         long hold = Long.parseLong(words[4]);
-        long end = System.nanoTime() + Long.parseLong(words[5]) * 1_000_000;
+        long start = System.nanoTime();
+        long end = start + Long.parseLong(words[5]) * 1_000_000;
         Callable<Void> use = () -> {
             if (words[2].equals("-")) {
                 Thread.sleep(hold);
@@ -80,7 +81,7 @@ public final class Main {
         var pool = Executors.newFixedThreadPool(workers);
         List<Future<String>> all = IntStream.range(0, workers)
                 .mapToObj(worker -> client.getLock(words[1].replace("#", String.valueOf(worker))))
-                .map(lock -> pool.submit(() -> work(lock, use, end)))
+                .map(lock -> pool.submit(() -> work(lock, use, start, end)))
                 .collect(Collectors.toList());
         pool.shutdown();
         StringBuilder figures = new StringBuilder("figures");
@@ -98,15 +99,13 @@ public final class Main {
     }
 
     /** Returns three times for each hold. The last acquisition ended after the time. */
-    private static String work(RLock lock, Callable<Void> use, long end) throws Exception {
+    private static String work(RLock lock, Callable<Void> use, long start, long end)
+            throws Exception {
         List<long[]> times = new ArrayList<>();
-        while (true) {
-            long asked = System.nanoTime();
+        for (long asked = start; ; asked = System.nanoTime()) {
             lock.lock();
             long acquired = System.nanoTime();
-            if (acquired < end) {
-                use.call();
-            }
+            use.call();
             long used = System.nanoTime();
             lock.unlock();
             times.add(new long[] {acquired - asked, used - acquired, System.nanoTime() - used});

@@ -2,16 +2,19 @@
 
 use std::time::Instant;
 
+use tenure::blocking::Client;
+
 use crate::{
     Trouble,
     figures::{median, quantile},
+    options::BenchOptions,
     process::{Other, answer_orders, processor_time},
 };
 
 /// A side's process, with its results in each round.
 #[derive(Debug)]
-pub(crate) struct Series {
-    pub(crate) name: &'static str,
+pub(super) struct Series {
+    pub(super) name: &'static str,
     process: Other,
     rounds: Vec<SeriesRound>,
 }
@@ -21,15 +24,16 @@ pub(crate) struct Series {
 struct SeriesRound {
     p50: f64,
     p99: f64,
-    most: f64,
     /// The CPU time of a cycle, including that in the kernel.
     used: f64,
 }
 
 impl Series {
-    /// Starts a process that answers as [`serve`] does, and warms it up.
-    pub(crate) fn start(name: &'static str, args: &[&str]) -> Result<Self, Trouble> {
-        let mut series = Self { name, process: Other::start(args)?, rounds: Vec::new() };
+    /// Starts a process that answers as [`cycles`] does, and warms it up.
+    pub(super) fn start(name: &'static str, url: &str) -> Result<Self, Trouble> {
+        let key = format!("free-{name}");
+        let process = Other::start(&["cycles", "--server", url, "--key", &key])?;
+        let mut series = Self { name, process, rounds: Vec::new() };
         series.process.ask(&WARM_UP.to_string())?;
         Ok(series)
     }
@@ -39,10 +43,10 @@ impl Series {
         let answer = self.process.ask(&cycles.to_string())?;
         let used = processor_time(self.process.pid())? - before;
         let used = used.as_secs_f64() * 1e6 / f64::from(cycles);
-        let [p50, p99, most] = *answer.as_slice() else {
-            return Err("three numbers expected".into());
+        let [p50, p99] = *answer.as_slice() else {
+            return Err("two numbers expected".into());
         };
-        self.rounds.push(SeriesRound { p50, p99, most, used });
+        self.rounds.push(SeriesRound { p50, p99, used });
         Ok(())
     }
 
@@ -51,39 +55,29 @@ impl Series {
         self.rounds.iter().map(|round| round.p50)
     }
 
-    pub(crate) fn p50(&self) -> f64 {
+    pub(super) fn p50(&self) -> f64 {
         median(self.p50s())
     }
 
-    pub(crate) fn p99(&self) -> f64 {
+    pub(super) fn p99(&self) -> f64 {
         median(self.rounds.iter().map(|round| round.p99))
     }
 
     /// The mean CPU time of a cycle. The clock for it is too coarse for the median of short rounds.
     #[expect(clippy::cast_precision_loss, reason = "some tens of rounds")]
-    pub(crate) fn used(&self) -> f64 {
+    pub(super) fn used(&self) -> f64 {
         self.rounds.iter().map(|round| round.used).sum::<f64>() / self.rounds.len() as f64
-    }
-
-    /// The longest cycle of all rounds.
-    pub(crate) fn most(&self) -> f64 {
-        self.rounds.iter().map(|round| round.most).fold(f64::NAN, f64::max)
     }
 
     /// The median of the ratios to another side within each round, in which both had the same
     /// conditions.
-    pub(crate) fn ratio(&self, to: &Self) -> f64 {
+    pub(super) fn ratio(&self, to: &Self) -> f64 {
         median(self.p50s().zip(to.p50s()).map(|(of, to)| of / to))
-    }
-
-    /// The same for the difference, in microseconds.
-    pub(crate) fn difference(&self, less: &Self) -> f64 {
-        median(self.p50s().zip(less.p50s()).map(|(of, less)| of - less))
     }
 }
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally.
-pub(crate) fn take_turns(all: &mut [Series], rounds: usize, cycles: u32) -> Result<(), Trouble> {
+pub(super) fn take_turns(all: &mut [Series], rounds: usize, cycles: u32) -> Result<(), Trouble> {
     for round in 0..rounds {
         // Starts with a different side each round, so that each has different neighbours.
         let first = round % all.len().max(1);
@@ -93,18 +87,21 @@ pub(crate) fn take_turns(all: &mut [Series], rounds: usize, cycles: u32) -> Resu
     Ok(())
 }
 
-/// Runs the process of a side: for each order, does that many cycles, and answers with the median,
-/// the 99th percentile and the maximum, in microseconds.
-pub(crate) fn serve(mut cycle: impl FnMut() -> Result<(), Trouble>) -> Result<(), Trouble> {
+/// Runs the process of a side: for each order, acquires and releases a lock that many times, and
+/// answers with the median and the 99th percentile, in microseconds.
+pub(crate) fn cycles(options: &mut BenchOptions) -> Result<(), Trouble> {
+    let url: String = options.needed("server")?;
+    let key: String = options.needed("key")?;
+    let lock = Client::connect(&url)?.lock(&key);
     answer_orders(|order| {
         let cycles: u32 = order.parse()?;
         let mut micros = Vec::new();
         for _ in 0..cycles {
             let began = Instant::now();
-            cycle()?;
+            lock.acquire()?.release()?;
             micros.push(began.elapsed().as_secs_f64() * 1e6);
         }
-        Ok([0.5, 0.99, 1.0].map(|share| quantile(&mut micros, share)).to_vec())
+        Ok([0.5, 0.99].map(|share| quantile(&mut micros, share)).to_vec())
     })
 }
 

@@ -4,19 +4,19 @@ use crate::BenchResult;
 
 /// The result of all parts.
 #[derive(Debug)]
-pub(crate) struct TargetReport {
+pub(super) struct TargetReport {
     outcome: BenchResult,
     /// Whether two equal sides differ so little that ratios are meaningful.
     is_steady: bool,
 }
 
 impl TargetReport {
-    pub(crate) fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self { outcome: BenchResult::Pass, is_steady: true }
     }
 
     /// Reports the ratio between two equal sides.
-    pub(crate) fn control(&mut self, of: &str, ratio: f64) {
+    pub(super) fn control(&mut self, of: &str, ratio: f64) {
         self.is_steady = (MIN_CONTROL..=MAX_CONTROL).contains(&ratio);
         println!("control {ratio:.2} of {of}");
         if !self.is_steady {
@@ -26,7 +26,7 @@ impl TargetReport {
     }
 
     /// Checks a ratio of times, which is meaningful only if the machine is not busy.
-    pub(crate) fn ratio(&mut self, of: &str, ratio: f64, most: f64) {
+    pub(super) fn ratio(&mut self, of: &str, ratio: f64, most: f64) {
         let met = ratio <= most;
         let what = format!("ratio {ratio:.2} {of}: <= {most}");
         if self.is_steady {
@@ -37,7 +37,7 @@ impl TargetReport {
     }
 
     /// Checks a target that does not depend on the load of the machine.
-    pub(crate) fn target(&mut self, what: &str, met: bool) {
+    pub(super) fn target(&mut self, what: &str, met: bool) {
         println!("{} {what}", if met { "PASS" } else { "FAIL" });
         if !met {
             self.set(BenchResult::Fail);
@@ -51,7 +51,7 @@ impl TargetReport {
         }
     }
 
-    pub(crate) fn outcome(self) -> BenchResult {
+    pub(super) fn outcome(self) -> BenchResult {
         self.outcome
     }
 }
