@@ -1,59 +1,49 @@
 //! Assembles each script from its Lua files, and computes the SHA-1 by which servers know it.
+//!
+//! Servers have no `require`. So a line `require 'lib/NAME'` is replaced by that file, unless the
+//! script already has it. Comments and indentation are left out, since each connection sends each
+//! script once in full.
 
-use std::{env, error::Error, fmt::Write, fs, path::Path};
+use std::{collections::BTreeSet, env, error::Error, fmt::Write, fs, path::Path};
 
-/// The files of each script in `src/script`, in order.
-const SCRIPTS: [(&str, &str); 12] = [
-    (
-        "acquire",
-        "lib/queue acquire lib/values lib/time lib/numbers lib/rights acquire_free lib/raise \
-         lib/keep lib/given_up lib/notify acquire_held lib/serve acquire_queue",
-    ),
-    ("confirm", "lib/values lib/time lib/numbers lib/ahead lib/primary confirm"),
-    ("renew", "lib/values lib/time lib/raise lib/primary renew"),
-    (
-        "release",
-        "release lib/notify release_voted lib/values lib/time lib/numbers lib/ahead lib/primary \
-         lib/queue lib/serve release_queue",
-    ),
-    ("resume", "lib/values lib/time lib/numbers lib/raise lib/keep lib/primary lib/rights resume"),
-    (
-        "steal",
-        "lib/values lib/time lib/numbers lib/given_up lib/foreign lib/primary lib/rights steal",
-    ),
-    (
-        "force_release",
-        "lib/values lib/time lib/numbers lib/given_up lib/foreign lib/primary lib/queue \
-         lib/notify lib/serve force_release",
-    ),
-    ("inspect", "lib/values lib/time lib/numbers lib/queue inspect"),
-    ("poll", "lib/values lib/queue lib/primary poll"),
-    ("clock", "lib/time clock"),
-    ("read_record", "lib/time lib/primary read_record"),
-    ("write_record", "lib/values lib/primary write_record"),
+/// The main file of each script in `src/script`.
+const SCRIPTS: [&str; 14] = [
+    "acquire",
+    "acquire_batch",
+    "confirm",
+    "renew",
+    "release",
+    "release_batch",
+    "resume",
+    "steal",
+    "force_release",
+    "inspect",
+    "poll",
+    "clock",
+    "read_record",
+    "write_record",
 ];
 
 /// The scripts that also exist behind the check of the server's marker.
-const CHECKED: [&str; 6] = ["acquire", "confirm", "renew", "resume", "steal", "clock"];
+const CHECKED: [&str; 7] =
+    ["acquire", "acquire_batch", "confirm", "renew", "resume", "steal", "clock"];
 
-/// The file that sends messages to waiters, and its replacement for services that refuse them.
-const MESSAGES: &str = "lib/notify";
-const NO_MESSAGES: &str = "lib/no_messages";
+/// The scripts that also exist without messages to waiters, for services that refuse those.
+const MUTED: [&str; 3] = ["acquire", "release", "force_release"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=src/script");
     let mut scripts = Vec::new();
-    for (name, files) in SCRIPTS {
-        let mut forms = vec![(name.to_owned(), text_of(files)?)];
-        if files.contains(MESSAGES) {
-            let files = files.replace(MESSAGES, NO_MESSAGES);
-            forms.push((format!("mute {name}"), text_of(&files)?));
+    for name in SCRIPTS {
+        let mut forms = vec![(name.to_owned(), false)];
+        if MUTED.contains(&name) {
+            forms.push((format!("mute {name}"), true));
         }
-        for (form, text) in forms {
+        for (form, is_mute) in forms {
             if CHECKED.contains(&name) {
-                scripts.push((format!("checked {form}"), checked(&text)?));
+                scripts.push((format!("checked {form}"), assemble("checked", name, is_mute)?));
             }
-            scripts.push((form, text));
+            scripts.push((form, assemble(name, name, is_mute)?));
         }
     }
     let path = Path::new(&env::var("OUT_DIR")?).join("scripts.rs");
@@ -61,20 +51,57 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn text_of(files: &str) -> Result<String, Box<dyn Error>> {
-    let mut text = String::new();
-    for file in files.split_whitespace() {
-        let path = format!("src/script/{file}.lua");
-        text += &fs::read_to_string(&path).map_err(|error| format!("{path}: {error}"))?;
-    }
-    Ok(text)
+/// The text of a script that begins in the file `main`.
+fn assemble(main: &str, script: &str, is_mute: bool) -> Result<String, Box<dyn Error>> {
+    let mut assembly = Assembly { script, is_mute, files: BTreeSet::new(), text: String::new() };
+    assembly.add(main)?;
+    Ok(assembly.text)
 }
 
-/// Wraps a script in the check of the marker.
-fn checked(text: &str) -> Result<String, Box<dyn Error>> {
-    let before = text_of("lib/marker")?;
-    let after = text_of("lib/checked")?;
-    Ok(format!("{before}\nlocal function op()\n{text}end\n{after}"))
+struct Assembly<'a> {
+    /// What `checked.lua` wraps.
+    script: &'a str,
+    is_mute: bool,
+    files: BTreeSet<String>,
+    text: String,
+}
+
+impl Assembly<'_> {
+    fn add(&mut self, file: &str) -> Result<(), Box<dyn Error>> {
+        let file = match file {
+            "the script" => self.script,
+            "lib/messages" if self.is_mute => "lib/no_messages",
+            file => file,
+        };
+        if !self.files.insert(file.to_owned()) {
+            return Ok(());
+        }
+        let path = format!("src/script/{file}.lua");
+        let source = fs::read_to_string(&path).map_err(|error| format!("{path}: {error}"))?;
+        for line in source.lines().map(code_of).filter(|code| !code.is_empty()) {
+            match line.strip_prefix("require '").and_then(|rest| rest.strip_suffix('\'')) {
+                Some(library) => self.add(library)?,
+                None => writeln!(self.text, "{line}")?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A line without its comment and its indentation. The scripts quote all strings with `'` or `"`,
+/// and escape no quote.
+fn code_of(line: &str) -> &str {
+    let mut quote = None;
+    for (at, letter) in line.char_indices() {
+        let (code, rest) = line.split_at(at);
+        match quote {
+            None if rest.starts_with("--") => return code.trim(),
+            None if matches!(letter, '\'' | '"') => quote = Some(letter),
+            Some(open) if letter == open => quote = None,
+            _ => {}
+        }
+    }
+    line.trim()
 }
 
 /// One static for each script, such as `CHECKED_RENEW`, and the list of all.

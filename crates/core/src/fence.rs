@@ -2,8 +2,6 @@
 
 use std::{fmt, time::Duration};
 
-use crate::Ttl;
-
 /// A number that grows with each acquisition of a lock; the *resource* checks it.
 ///
 /// A holder that was paused past the end of its lease does not know that it lost the lock. A
@@ -150,8 +148,8 @@ pub fn agreeable(
     numbers.into_iter().rfind(|number| !is_far_ahead(*number, None, least.get()))
 }
 
-/// How far a proposal may be from a node's clock. A node keeps its last number much longer than
-/// this.
+/// How far a proposal may be from a node's clock. A node keeps its last number for longer than
+/// this: see [`Retention::for_votes`](crate::Retention::for_votes).
 pub const MAX_CLOCK_DISTANCE: Duration = Duration::from_secs(60 * 60);
 
 /// The number that an attempt proposes to several nodes: their clock in microseconds, as the client
@@ -165,18 +163,6 @@ pub fn proposal(seen: Option<FencingToken>, wall_us: u64) -> FencingToken {
     let seen = seen.filter(|seen| !is_far_ahead(*seen, None, wall_us));
     let next = seen.map_or(0, |seen| seen.get() + 1);
     FencingToken(wall_us.max(next).min(FencingToken::MAX.get()))
-}
-
-/// How much longer the fence key lives than the lease. No stale client should survive that long.
-pub const FENCE_FLOOR_TTL: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// The lifetime of the fence key for a lease with this TTL, in milliseconds.
-///
-/// It is finite, since a million lock names would otherwise leave a million keys forever.
-#[must_use]
-#[expect(clippy::cast_possible_truncation, reason = "a day in milliseconds fits")]
-pub const fn fence_ttl(ttl: Ttl) -> u64 {
-    ttl.as_millis() + FENCE_FLOOR_TTL.as_millis() as u64
 }
 
 #[cfg(test)]

@@ -31,6 +31,7 @@ mod lease;
 mod loss;
 mod marker;
 mod op;
+mod policy;
 mod queue;
 mod quorum;
 mod reply;
@@ -51,8 +52,8 @@ pub mod wire;
 pub use attempt::{Attempt, NodeState, Outcome, Vote};
 pub use backoff::Backoff;
 pub use fence::{
-    FENCE_FLOOR_TTL, FenceFault, FencingToken, MAX_CLOCK_DISTANCE, agreeable, fence_ttl,
-    is_far_ahead, least_number, next_number, proposal,
+    FenceFault, FencingToken, MAX_CLOCK_DISTANCE, agreeable, is_far_ahead, least_number,
+    next_number, proposal,
 };
 pub use holder::{Held, Holder, HolderLabel, LabelError, TtlLeft};
 pub use inspection::{Inspection, Source, Waiter};
@@ -65,6 +66,7 @@ pub use marker::{
     MarkerVerdict, ReplicaHistory, ServerIdentity,
 };
 pub use op::{CoolDown, Op, Poll, RenewRequest};
+pub use policy::{OtherLibraries, Policy, Retention};
 pub use queue::{Channel, Entry, Notification, Place, Ticket};
 pub use quorum::{NodeId, Quorum};
 pub use reply::{Confirmation, Next, PollAnswer, Release, RenewalAnswer, Reply};

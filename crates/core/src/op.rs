@@ -1,6 +1,9 @@
 //! Every request to a node.
 
-use crate::{Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Place, RecordName, Token, Ttl};
+use crate::{
+    Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Place, Policy, RecordName, Retention,
+    Token, Ttl,
+};
 
 /// One atomic step on one node: a script on a server, or a transaction in a store.
 ///
@@ -17,6 +20,8 @@ pub enum Op {
         key: LockKey,
         /// The attempt's token.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// The TTL to set.
         ttl: Ttl,
         /// With several nodes: the number that all of them should grant. The node then answers with
@@ -32,6 +37,8 @@ pub enum Op {
         key: LockKey,
         /// The attempt's token.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// The TTL of the lease; the number is kept for longer.
         ttl: Ttl,
         /// The number.
@@ -47,6 +54,8 @@ pub enum Op {
         key: LockKey,
         /// The token that may hold the lock, or wait for it.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// The places that the token may have in the queue.
         entries: Vec<Entry>,
         /// Leave a tombstone, so that a late command under this token does nothing.
@@ -65,6 +74,8 @@ pub enum Op {
         key: LockKey,
         /// The token that should hold it.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// The minimum TTL afterwards.
         ttl: Ttl,
     },
@@ -74,6 +85,8 @@ pub enum Op {
         key: LockKey,
         /// The new holder's token.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// The TTL to set.
         ttl: Ttl,
         /// Also replace a value that no lock library writes ([`crate::wire::may_be_lock`]).
@@ -86,6 +99,8 @@ pub enum Op {
         key: LockKey,
         /// A new token for this call, so that a late command can be refused.
         token: Token,
+        /// The settings of the caller's lock.
+        policy: Policy,
         /// Also delete a value that no lock library writes ([`crate::wire::may_be_lock`]).
         any: bool,
     },
@@ -197,6 +212,20 @@ impl Op {
         }
     }
 
+    /// The settings that the op brings; the defaults if it needs none.
+    #[must_use]
+    pub fn policy(&self) -> Policy {
+        match self.unchecked() {
+            Self::Acquire { policy, .. }
+            | Self::Confirm { policy, .. }
+            | Self::Release { policy, .. }
+            | Self::Resume { policy, .. }
+            | Self::Steal { policy, .. }
+            | Self::ForceRelease { policy, .. } => *policy,
+            _ => Policy::default(),
+        }
+    }
+
     /// The marker check of this op, if it has one.
     #[must_use]
     pub const fn check(&self) -> Option<&MarkerCheck> {
@@ -217,18 +246,17 @@ pub struct RenewRequest {
     pub token: Token,
     /// The minimum TTL afterwards.
     pub ttl: Ttl,
-    /// Whether to extend the life of the last number as well. Its key outlives the lock by a day,
-    /// so a renewal each hour that does is enough.
-    pub keeps_number: bool,
+    /// If given, the fence key is made to outlive that TTL by so much. Most renewals leave it
+    /// alone, which saves a key and two commands.
+    pub retention: Option<Retention>,
 }
 
 /// A time after a release in which no waiter gets the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a cool-down is these two things")]
 pub struct CoolDown {
-    /// Keeps the lock under this token. Nobody holds it, but its label is shown. Without a token,
-    /// the lock stays free for other libraries, unless they get turns in any case.
-    pub token: Option<Token>,
+    /// Keeps the lock under this token. Nobody holds it, but its label is shown.
+    pub token: Token,
     /// How long, in milliseconds.
     pub ms: u64,
 }

@@ -122,17 +122,17 @@ impl Entry {
     /// The member of the sorted set: `token SP channel SP grant_ttl_ms`.
     #[must_use]
     pub fn member(&self, token: &Token) -> Vec<u8> {
-        self.member_slices(token, &mut itoa::Buffer::new()).concat()
+        self.slices(token.as_bytes(), &mut itoa::Buffer::new()).concat()
     }
 
     /// The slices that together are the member.
-    pub(crate) fn member_slices<'a>(
+    pub(crate) fn slices<'a>(
         &'a self,
-        token: &'a Token,
+        token: &'a [u8],
         digits: &'a mut itoa::Buffer,
     ) -> [&'a [u8]; 5] {
         let grant_ttl = digits.format(self.grant_ttl.as_millis());
-        [token.as_bytes(), b" ", self.channel.as_bytes(), b" ", grant_ttl.as_bytes()]
+        [token, b" ", self.channel.as_bytes(), b" ", grant_ttl.as_bytes()]
     }
 }
 
@@ -261,9 +261,9 @@ pub(crate) const MAX_REST_US: u64 = 2_000_000;
 /// The shortest such pause.
 pub(crate) const MIN_REST_US: u64 = 100_000;
 
-/// The pause between two invitations, however many clients send them. They cost a busy queue about
-/// one percent of its time.
-pub(crate) const INVITATION_REST_US: u64 = 20_000_000;
+/// How long a queue is busy before other libraries get a turn, if none of them is known to exist.
+/// These turns cost it 1.5 % of its time.
+pub(crate) const UNSEEN_REST_US: u64 = 20_000_000;
 
 /// The longest time that waiters get before the next turn of other libraries, which kept the lock
 /// from them for as long.

@@ -19,14 +19,14 @@ pub(super) fn silent_about_cancellation(source: &SourceFile) -> Vec<Finding> {
 
 /// Lua scripts of the core without the required header.
 pub(super) fn lua_without_header(source: &SourceFile) -> Vec<Finding> {
-    if !source.path.starts_with("crates/core/src/") || !source.is(&["lua"]) {
+    let is_script = source.path.starts_with("crates/core/src/") && !source.path.contains("/lib/");
+    if !is_script || !source.is(&["lua"]) {
         return Vec::new();
     }
     let header: Vec<&str> = source.text.lines().take_while(|line| line.starts_with("--")).collect();
     let header = header.join("\n");
     let lacking: Vec<_> = HEADER.into_iter().filter(|word| !header.contains(word)).collect();
-    // The later parts of a script refer to the header of the first.
-    if lacking.is_empty() || header.contains("Library") || header.contains(" part: ") {
+    if lacking.is_empty() {
         return Vec::new();
     }
     vec![source.finding(1, format!("the header does not say {}", lacking.join(", ")))]
@@ -52,8 +52,8 @@ mod tests {
         let path = "crates/core/src/script/a.lua";
         let good = "-- Takes.\n-- KEYS 1\n-- ARGV 1\n-- Replies 1\n-- Atomic because.\nreturn 1\n";
         assert!(lua_without_header(&source(path, good)).is_empty());
-        assert!(lua_without_header(&source(path, "-- Library of all.\nlocal a\n")).is_empty());
-        assert!(lua_without_header(&source(path, "-- Take, second part: held.\n")).is_empty());
+        let library = source("crates/core/src/script/lib/a.lua", "local a\n");
+        assert!(lua_without_header(&library).is_empty());
         let late = good.replace("-- Atomic", "\n-- Atomic");
         assert_eq!(lines(&lua_without_header(&source(path, &late))), [1]);
         assert_eq!(lines(&lua_without_header(&source(path, "return 1\n"))), [1]);

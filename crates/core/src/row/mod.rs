@@ -13,9 +13,9 @@ use self::{
     queue::{Outbox, Served},
 };
 use crate::{
-    Channel, CoolDown, Eligibility, FenceFault, FencingToken, Held, Holder, Inspection,
-    Notification, Op, Place, Poll, PollAnswer, RenewRequest, RenewalAnswer, Reply, Source, Token,
-    Ttl, TtlLeft, queue::MAX_SERVED,
+    Channel, Eligibility, FenceFault, FencingToken, Held, Holder, Inspection, Notification, Op,
+    OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest, RenewalAnswer, Reply, Retention,
+    Source, Token, Ttl, TtlLeft, queue::MAX_SERVED,
 };
 
 /// The time of a node's two clocks during one op.
@@ -108,7 +108,9 @@ impl Row {
         op: &Op,
     ) -> (Reply, Vec<Notification>) {
         self.expire(at);
-        let mut outbox = Outbox { most, present, sent: Vec::new() };
+        let policy = op.policy();
+        let Policy { retention, .. } = policy;
+        let mut outbox = Outbox { most, policy, present, sent: Vec::new() };
         let reply = match op {
             Op::Acquire { token, ttl, proposal, place, .. } => {
                 let reply = self.acquire(at, token, *ttl, *proposal, place.as_ref(), &mut outbox);
@@ -118,7 +120,7 @@ impl Row {
                 }
             }
             Op::Confirm { token, ttl, number, .. } => {
-                let answer = self.confirm(at, token, *ttl, *number);
+                let answer = self.confirm(at, token, *ttl, retention, *number);
                 Reply::Confirmed { answer, wall_us: at.wall_us }
             }
             Op::Clock => Reply::Clock { wall_us: at.wall_us },
@@ -134,30 +136,27 @@ impl Row {
                     notifications,
                 );
             }
-            Op::Resume { token, ttl, .. } => self.resume(at, token, *ttl),
-            Op::Steal { token, ttl, any, .. } => self.steal(at, token, *ttl, *any),
-            Op::Release { key, token, entries, leave_tombstone, cool_down, number } => {
+            Op::Resume { token, ttl, .. } => self.resume(at, token, *ttl, retention),
+            Op::Steal { token, ttl, any, .. } => self.steal(at, token, *ttl, retention, *any),
+            Op::Release { key, token, entries, leave_tombstone, cool_down, number, .. } => {
+                let is_holder = self.lock.as_ref().is_some_and(|stored| holds(stored, token));
                 if *leave_tombstone {
-                    let is_ours = self.lock.as_ref().is_some_and(|stored| holds(stored, token));
-                    self.leave_tombstone(at, token, is_ours);
+                    self.leave_tombstone(at, token, is_holder);
                 }
                 self.leave(token, entries);
-                self.agree(at, token, *number);
-                let (cooling, ms) = match cool_down {
-                    Some(CoolDown { token, ms }) => (token.as_ref(), *ms),
-                    None => (None, 0),
-                };
-                let kept = cooling.and_then(|by| self.cool_down(at, token, by, ms, &mut outbox));
-                let invited = if cooling.is_none() { ms } else { 0 };
+                if is_holder && let Some(number) = number {
+                    self.agree(at, *number, retention);
+                }
+                let kept =
+                    cool_down.as_ref().and_then(|it| self.cool_down(at, token, it, &mut outbox));
                 let own = entries.last().map(|entry| &entry.channel);
-                let reply = kept
-                    .unwrap_or_else(|| self.release(at, Some(token), own, invited, &mut outbox));
+                let reply = kept.unwrap_or_else(|| self.release(at, Some(token), own, &mut outbox));
                 if number.is_some() {
                     outbox.notify_all(key, &reply);
                 }
                 reply
             }
-            Op::ForceRelease { key, token, any } => {
+            Op::ForceRelease { key, token, any, .. } => {
                 let reply = self.force_release(at, token, *any, &mut outbox);
                 outbox.notify_all(key, &reply);
                 reply
@@ -179,7 +178,7 @@ impl Row {
         match &self.lock {
             None => RenewalAnswer::Gone,
             Some(stored) if holds(stored, &lease.token) => {
-                self.raise(at, lease.ttl, lease.keeps_number);
+                self.raise(at, lease.ttl.as_millis(), lease.retention);
                 RenewalAnswer::Renewed
             }
             Some(stored) => RenewalAnswer::Other(holder(stored)),
@@ -210,8 +209,9 @@ impl Row {
         place: Option<&Place>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
+        let Policy { retention, other_libraries } = outbox.policy;
         if self.lock.as_ref().is_some_and(|stored| holds(stored, token)) {
-            return self.keep(at, token, ttl, proposal);
+            return self.keep(at, token, ttl, retention, proposal);
         }
         if let Some(refusal) = self.given_up(token) {
             return refusal;
@@ -223,14 +223,16 @@ impl Row {
         let queued = self.queue.is_some();
         // A value of another type is no lock, so nobody queues for it.
         let may_wait = self.lock.as_ref().map_or(queued, is_string);
-        let waiting = place.filter(|_| may_wait);
+        let waiting = if may_wait { place } else { None };
         let joined = waiting.map(|place| (self.join(at, token, place), place));
         let suspect = place.and_then(|place| place.suspect.as_ref());
         let own = waiting.map(|place| &place.entry.channel);
         let mut turn = None;
         if free {
             match self.serve(at, Some(token), own, suspect, proposal, outbox) {
-                Served::Me | Served::Nobody => return self.grant(at, token, ttl, proposal),
+                Served::Me | Served::Nobody => {
+                    return self.grant(at, token, ttl.as_millis(), retention, proposal);
+                }
                 Served::More => {
                     if joined.is_some() {
                         self.keep_queue(at, 0);
@@ -245,7 +247,7 @@ impl Row {
         let Some(held) = turn.map(held_by_others).or_else(held_now) else { return Reply::More };
         let Some((ticket, place)) = joined else { return Reply::Held(held) };
         let is_foreign = self.lock.as_ref().is_some_and(is_of_others);
-        if is_foreign {
+        if is_foreign && other_libraries != OtherLibraries::Absent {
             self.plan_turn_of_others(at, place.ticket.is_some());
         }
         self.keep_queue(at, turn.unwrap_or_else(|| left(self.lock.as_ref(), at)));
@@ -266,45 +268,48 @@ impl Row {
         at: NodeTime,
         token: &Token,
         ttl: Ttl,
+        retention: Retention,
         proposal: Option<FencingToken>,
     ) -> Reply {
         match self.last_number() {
             Ok(Some(number)) => {
-                self.raise(at, ttl, true);
+                self.raise(at, ttl.as_millis(), Some(retention));
                 Reply::Granted(number)
             }
             // Somebody deleted the counter while the lock was held, so the lease needs a new
             // number.
             Ok(None) => {
-                let ends = self.lock.as_ref().and_then(|stored| stored.ends_ms);
-                let reply = self.grant(at, token, ttl, proposal);
-                // The grant must not shorten the remaining TTL.
-                if let (Some(lock), Some(ends)) = (self.lock.as_mut(), ends) {
-                    lock.ends_ms = lock.ends_ms.max(Some(ends));
-                }
-                reply
+                let ttl_ms = left(self.lock.as_ref(), at).max(ttl.as_millis());
+                self.grant(at, token, ttl_ms, retention, proposal)
             }
             Err(fault) => Reply::Faulty(fault),
         }
     }
 
     /// Raises the TTL if the token holds the lock. Never lowers it, never creates a key.
-    fn resume(&mut self, at: NodeTime, token: &Token, ttl: Ttl) -> Reply {
+    fn resume(&mut self, at: NodeTime, token: &Token, ttl: Ttl, retention: Retention) -> Reply {
         match &self.lock {
             None => Reply::Free,
-            Some(stored) if holds(stored, token) => self.keep(at, token, ttl, None),
+            Some(stored) if holds(stored, token) => self.keep(at, token, ttl, retention, None),
             Some(stored) => Reply::Held(held(stored, at)),
         }
     }
 
     /// Takes the lock from any holder.
-    fn steal(&mut self, at: NodeTime, token: &Token, ttl: Ttl, any: bool) -> Reply {
+    fn steal(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        ttl: Ttl,
+        retention: Retention,
+        any: bool,
+    ) -> Reply {
         if let Some(refusal) = self.given_up(token) {
             return refusal;
         }
         match self.lock.as_ref().filter(|stored| !any && !holder(stored).may_be_lock()) {
             Some(stored) => Reply::Held(held(stored, at)),
-            None => self.grant(at, token, ttl, None),
+            None => self.grant(at, token, ttl.as_millis(), retention, None),
         }
     }
 

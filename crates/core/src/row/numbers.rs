@@ -1,9 +1,9 @@
 //! The fencing numbers of one lock, in plain Rust.
 
-use super::{NodeTime, Row, Stored, StoredValue, held, holds, left, raise};
+use super::{NodeTime, Row, Stored, StoredValue, held, holds, raise};
 use crate::{
-    Confirmation, FENCE_FLOOR_TTL, FenceFault, FencingToken, Reply, Token, Ttl, fence_ttl,
-    is_far_ahead, least_number, next_number,
+    Confirmation, FenceFault, FencingToken, Reply, Retention, Token, Ttl, is_far_ahead,
+    least_number, next_number,
 };
 
 impl Row {
@@ -19,12 +19,13 @@ impl Row {
         at: NodeTime,
         token: &Token,
         ttl: Ttl,
+        retention: Retention,
         number: FencingToken,
     ) -> Confirmation {
         match &self.lock {
             None => Confirmation::Gone,
             Some(stored) if holds(stored, token) => {
-                match self.raise_number(at, number, fence_ttl(ttl)) {
+                match self.raise_number(at, number, ttl.as_millis(), retention) {
                     Ok(number) => Confirmation::Ours(number),
                     Err(fault) => Confirmation::Faulty(fault),
                 }
@@ -35,23 +36,22 @@ impl Row {
 
     /// Raises the last number to that of a lease which its token releases. An invalid counter is
     /// ignored, since the lock must be released in any case.
-    pub(super) fn agree(&mut self, at: NodeTime, token: &Token, number: Option<FencingToken>) {
-        let is_ours = self.lock.as_ref().is_some_and(|stored| holds(stored, token));
-        let Some(number) = number.filter(|_| is_ours) else { return };
+    pub(super) fn agree(&mut self, at: NodeTime, number: FencingToken, retention: Retention) {
         if let Ok(last) = self.last_number()
             && last.is_none_or(|last| last < number)
         {
-            _ = self.raise_number(at, number, MIN_FENCE_MS);
+            _ = self.raise_number(at, number, 0, retention);
         }
     }
 
-    /// Raises the last number to this one, and its TTL to at least `ttl_ms`. Returns the last
-    /// number. Refuses a number that is far ahead.
+    /// Raises the last number to this one, and its TTL for a lock with `lock_ms` left. Returns
+    /// the last number. Refuses a number that is far ahead.
     fn raise_number(
         &mut self,
         at: NodeTime,
         number: FencingToken,
-        ttl_ms: u64,
+        lock_ms: u64,
+        retention: Retention,
     ) -> Result<FencingToken, FenceFault> {
         let last = self.last_number()?;
         if is_far_ahead(number, last, at.wall_us) {
@@ -61,7 +61,7 @@ impl Row {
         let ends_ms = self.fence.as_ref().and_then(|stored| stored.ends_ms);
         let value = StoredValue::Bytes(number.to_string().into_bytes());
         self.fence = Some(Stored { value, ends_ms });
-        raise(self.fence.as_mut(), at, ttl_ms);
+        raise(self.fence.as_mut(), at, retention.fence_ms(lock_ms, number, at.wall_us));
         Ok(number)
     }
 
@@ -69,12 +69,13 @@ impl Row {
         &mut self,
         at: NodeTime,
         token: &Token,
-        ttl: Ttl,
+        ttl_ms: u64,
+        retention: Retention,
         proposal: Option<FencingToken>,
     ) -> Reply {
         match self.next_number(at, proposal) {
             Ok(number) => {
-                self.set(at, token.as_bytes(), ttl, number);
+                self.set(at, token.as_bytes(), ttl_ms, retention, number);
                 Reply::Granted(number)
             }
             Err(fault) => Reply::Faulty(fault),
@@ -83,25 +84,29 @@ impl Row {
 
     /// Writes the fence key, then the lock. The caller has checked the number, so neither is
     /// written alone.
-    pub(super) fn set(&mut self, at: NodeTime, token: &[u8], ttl: Ttl, number: FencingToken) {
+    pub(super) fn set(
+        &mut self,
+        at: NodeTime,
+        token: &[u8],
+        ttl_ms: u64,
+        retention: Retention,
+        number: FencingToken,
+    ) {
         self.fence = Some(Stored {
             value: StoredValue::Bytes(number.to_string().into_bytes()),
-            ends_ms: Some(at.ttl_ms + fence_ttl(ttl)),
+            ends_ms: Some(at.ttl_ms + retention.fence_ms(ttl_ms, number, at.wall_us)),
         });
         self.lock = Some(Stored {
             value: StoredValue::Bytes(token.to_vec()),
-            ends_ms: Some(at.ttl_ms + ttl.as_millis()),
+            ends_ms: Some(at.ttl_ms + ttl_ms),
         });
     }
 
-    /// Raises the TTL of the lock to at least this, and with `keeps_number` keeps the fence key
-    /// alive beyond it.
-    pub(super) fn raise(&mut self, at: NodeTime, ttl: Ttl, keeps_number: bool) {
-        raise(self.lock.as_mut(), at, ttl.as_millis());
-        // Renewing the fence key at half of its life is early enough, and saves most renewals a
-        // write.
-        if keeps_number && 2 * left(self.fence.as_ref(), at) < fence_ttl(ttl) {
-            raise(self.fence.as_mut(), at, fence_ttl(ttl));
+    /// Raises the TTL of the lock to at least this, and with a retention that of the fence key.
+    pub(super) fn raise(&mut self, at: NodeTime, ttl_ms: u64, retention: Option<Retention>) {
+        raise(self.lock.as_mut(), at, ttl_ms);
+        if let Some(retention) = retention {
+            raise(self.fence.as_mut(), at, ttl_ms + retention.as_millis());
         }
     }
 
@@ -122,7 +127,3 @@ impl Row {
         FencingToken::parse(bytes).map(Some).ok_or(FenceFault::Value)
     }
 }
-
-/// The minimum TTL of the fence key after a release.
-#[expect(clippy::cast_possible_truncation, reason = "a day in milliseconds fits")]
-const MIN_FENCE_MS: u64 = FENCE_FLOOR_TTL.as_millis() as u64;

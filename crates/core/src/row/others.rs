@@ -5,10 +5,10 @@ use super::{
     queue::{Outbox, tombstone},
 };
 use crate::{
-    Held, Holder, Ticket, Token, TtlLeft,
+    Held, Holder, OtherLibraries, Ticket, Token, TtlLeft,
     queue::{
-        FIRST_TICKET, INVITATION_REST_US, MAX_KEPT_US, MAX_REST_US, MIN_REST_US, OTHERS,
-        TOMBSTONE_MS, TOMBSTONES, TURN_MS, WAITERS_BETWEEN,
+        FIRST_TICKET, MAX_KEPT_US, MAX_REST_US, MIN_REST_US, OTHERS, TOMBSTONE_MS, TOMBSTONES,
+        TURN_MS, UNSEEN_REST_US, WAITERS_BETWEEN,
     },
 };
 
@@ -45,17 +45,39 @@ impl Row {
         }
     }
 
-    /// Leaves the lock free for other libraries for a moment, in case any of them polls for it.
-    /// Returns false if they get turns in any case, or nobody waits.
-    pub(super) fn invite_others(&mut self, at: NodeTime, ms: u64, outbox: &mut Outbox<'_>) -> bool {
-        let is_useful = ms > 0
-            && self.score(OTHERS.as_bytes()).is_none()
-            && self.name_successor_watch(None, ms, outbox);
-        if is_useful {
-            self.add(at.wall_us / 1_000 + ms, OTHERS.as_bytes().to_vec());
+    /// Plans a turn after a hand-over, unless one is planned. It is forgotten when the queue ends,
+    /// so only a lock that stays busy until then is left free.
+    pub(super) fn plan_first_turn(&mut self, at: NodeTime, others: OtherLibraries) {
+        let rest_us = match others {
+            OtherLibraries::Absent => return,
+            OtherLibraries::Present => MIN_REST_US,
+            OtherLibraries::Unknown => UNSEEN_REST_US,
+        };
+        if self.score(OTHERS.as_bytes()).is_none() {
+            self.plan_turn(at, rest_us);
             self.keep_queue(at, 0);
         }
-        is_useful
+    }
+
+    /// Plans the next turn after one in which no waiter saw them take the lock. The more recently
+    /// they were seen, the sooner it comes. After a minute they are forgotten.
+    fn plan_next_turn(&mut self, at: NodeTime, others: OtherLibraries) {
+        let now_ms = at.wall_us / 1_000;
+        let age_ms = self.score(&seen()).map(|seen| (TOMBSTONES + now_ms).saturating_sub(seen));
+        let rest_us = match age_ms {
+            Some(age_ms) if age_ms < TOMBSTONE_MS => {
+                (age_ms * 1_000).clamp(MIN_REST_US, MAX_REST_US)
+            }
+            _ => {
+                self.remove(&seen());
+                if others == OtherLibraries::Present { MAX_REST_US } else { UNSEEN_REST_US }
+            }
+        };
+        self.plan_turn(at, rest_us);
+    }
+
+    fn plan_turn(&mut self, at: NodeTime, after_us: u64) {
+        self.add((at.wall_us + after_us).min(Ticket::LAST.get()), OTHERS.as_bytes().to_vec());
     }
 
     /// Begins or continues the turn of other libraries, which is first in the queue with this
@@ -68,11 +90,16 @@ impl Row {
         me: Option<&Token>,
         outbox: &mut Outbox<'_>,
     ) -> Option<u64> {
+        let others = outbox.policy.other_libraries;
+        if others == OtherLibraries::Absent {
+            return None;
+        }
         let now_ms = at.wall_us / 1_000;
-        let last_seen = self.score(&seen());
         let ends = if score >= FIRST_TICKET {
-            // Without it, this was the pause after an invitation.
-            last_seen?;
+            // A lock that was found free has not kept them out.
+            if self.score(&seen()).is_none() && self.lock.is_none() {
+                return None;
+            }
             if !self.name_successor_watch(me, TURN_MS, outbox) {
                 self.remove(&seen());
                 return None;
@@ -81,18 +108,7 @@ impl Row {
         } else if score > now_ms {
             score
         } else {
-            // No waiter has seen any of them take the lock. Those that come often get their next
-            // turn soon, and after a minute without any they get none.
-            let age_ms = last_seen.map(|seen| (TOMBSTONES + now_ms).saturating_sub(seen));
-            let pause = match age_ms.filter(|age| *age < TOMBSTONE_MS) {
-                Some(age_ms) => (age_ms * 1_000).clamp(MIN_REST_US, MAX_REST_US),
-                None => {
-                    self.remove(&seen());
-                    INVITATION_REST_US
-                }
-            };
-            let next = (at.wall_us + pause).min(Ticket::LAST.get());
-            self.add(next, OTHERS.as_bytes().to_vec());
+            self.plan_next_turn(at, others);
             return None;
         };
         self.add(ends, OTHERS.as_bytes().to_vec());

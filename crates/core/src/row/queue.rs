@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
-    Channel, Entry, FencingToken, Holder, LockKey, Next, Notification, Place, Release, Reply,
-    Ticket, Token, Ttl, Waiter,
+    Channel, Entry, FencingToken, Holder, LockKey, Next, Notification, Place, Policy, Release,
+    Reply, Ticket, Token, Ttl, Waiter,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
         TOMBSTONES,
@@ -40,10 +40,11 @@ impl Served {
     }
 }
 
-/// The limit of entries to examine, the channels with subscribers, and the notifications sent so
-/// far.
+/// What one op works with: the limit of entries to examine, its caller's settings, the channels with
+/// subscribers, and the notifications sent so far.
 pub(super) struct Outbox<'a> {
     pub(super) most: usize,
+    pub(super) policy: Policy,
     pub(super) present: &'a dyn Fn(&Channel) -> bool,
     pub(super) sent: Vec<Notification>,
 }
@@ -240,8 +241,15 @@ impl Row {
             };
             let grant = Notification::Grant { to: channel.clone(), token: token.into(), number };
             if outbox.notify(grant) {
-                self.set(at, token.as_bytes(), grant_ttl, number);
+                self.set(
+                    at,
+                    token.as_bytes(),
+                    grant_ttl.as_millis(),
+                    outbox.policy.retention,
+                    number,
+                );
                 self.watch_hand_over(me, own, &channel, grant_ttl.as_millis(), outbox);
+                self.plan_first_turn(at, outbox.policy.other_libraries);
                 return Served::Waiter;
             }
         }

@@ -1,7 +1,7 @@
 //! Releasing a lock.
 
 use super::{NodeTime, Row, Stored, StoredValue, holder, holds, queue::Outbox};
-use crate::{Channel, Next, Release, Reply, Token};
+use crate::{Channel, CoolDown, Next, Release, Reply, Token};
 
 impl Row {
     /// Takes the lock from any holder and hands it to the next waiter.
@@ -17,19 +17,17 @@ impl Row {
         }
         match self.lock.as_ref().map(holder).filter(|holder| !any && !holder.may_be_lock()) {
             Some(holder) => Reply::Released { release: Release::Other(holder), next: Next::Nobody },
-            None => self.release(at, None, None, 0, outbox),
+            None => self.release(at, None, None, outbox),
         }
     }
 
     /// Releases the lock if the token holds it, or in any case without a token, and hands it to the
-    /// next waiter. Leaves it free for other libraries first, for up to `invited_ms`. `own` is
-    /// the channel over which the token has waited.
+    /// next waiter. `own` is the channel over which the token has waited.
     pub(super) fn release(
         &mut self,
         at: NodeTime,
         token: Option<&Token>,
         own: Option<&Channel>,
-        invited_ms: u64,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
         let was_released = token.is_some_and(|token| self.was_released(token));
@@ -45,11 +43,7 @@ impl Row {
                 return Reply::Released { release, next: Next::Nobody };
             }
         };
-        let next = if self.lock.is_some() && self.invite_others(at, invited_ms, outbox) {
-            Next::Others
-        } else {
-            self.serve(at, None, own, None, None, outbox).next()
-        };
+        let next = self.serve(at, None, own, None, None, outbox).next();
         if next != Next::Waiter {
             self.lock = None;
         }
@@ -62,8 +56,7 @@ impl Row {
         &mut self,
         at: NodeTime,
         token: &Token,
-        cooling: &Token,
-        ms: u64,
+        CoolDown { token: cooling, ms }: &CoolDown,
         outbox: &mut Outbox<'_>,
     ) -> Option<Reply> {
         let stored = self.lock.as_mut()?;
@@ -78,7 +71,8 @@ impl Row {
             value: StoredValue::Bytes(cooling.as_bytes().to_vec()),
             ends_ms: Some(at.ttl_ms + ms),
         };
-        self.name_successor_watch(None, ms, outbox);
+        self.raise(at, *ms, Some(outbox.policy.retention));
+        self.name_successor_watch(None, *ms, outbox);
         Some(Reply::Released { release, next: Next::Nobody })
     }
 }

@@ -2,12 +2,16 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue};
 use crate::{
-    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place, Poll, RenewRequest, ReplicaHistory,
-    Token, Ttl, fence_ttl, wire,
+    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll, RenewRequest, ReplicaHistory,
+    Retention, Ttl, wire,
 };
 
 /// Receives the next words of a request.
 pub(super) type WordSink<'a> = &'a mut dyn FnMut(&[CallWord<'_>]);
+
+/// The keys that a check adds.
+pub(super) const KEYS_OF_CHECK: [CallWord<'static>; 2] =
+    [Bytes(ReplicaHistory::RECEIPT_KEY), Bytes(MARKER_KEY)];
 
 /// Lists all keys that the op touches. Servers and Cluster proxies refuse undeclared ones. A
 /// lock's key comes first, since a proxy sends a script to the server of its first key.
@@ -28,9 +32,9 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         // Some proxies accept no script without a key.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),
         Op::Renew(leases) => {
-            for RenewRequest { key, keeps_number, .. } in leases {
+            for RenewRequest { key, retention, .. } in leases {
                 add(&[key.into()]);
-                if *keeps_number {
+                if retention.is_some() {
                     add(&[Fence(key)]);
                 }
             }
@@ -38,37 +42,64 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         Op::Poll(polls) => polls.iter().for_each(|Poll { key, .. }| add(&[key.into(), Queue(key)])),
         Op::Checked { op, .. } => {
             keys(op, add);
-            add(&[Bytes(ReplicaHistory::RECEIPT_KEY), Bytes(MARKER_KEY)]);
+            add(&KEYS_OF_CHECK);
         }
     }
 }
 
-/// Lists the op's own arguments, without the request number and those of a check.
-pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
+/// Lists the op's own arguments, without the request number and those of a check. `proves_rights`:
+/// a script that begins a lease first checks the user's permissions.
+pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
+    let prove = proves_rights.then_some(Bytes(b"prove")).into();
     match op {
-        Op::Acquire { token, ttl, proposal, place, .. } => {
-            add(&of_lease(token, ttl));
-            let [entry, ticket, previous, suspect] =
-                place.as_ref().map_or([Bytes(b""); 4], |place| of_place(place, token));
-            add(without_empty_end(&[proposal.as_ref().into(), entry, ticket, previous, suspect]));
+        Op::Acquire { token, ttl, policy, proposal, place, .. } => {
+            let place = place.as_ref();
+            let suspect = place.and_then(|place| place.suspect.as_ref());
+            add(without_empty_end(&[
+                token.into(),
+                ttl.into(),
+                fence_ttl(*ttl, policy.retention),
+                place.map(|place| Member(&place.entry, token)).into(),
+                proposal.as_ref().into(),
+                policy.other_libraries.into(),
+                place.and_then(|place| Some(Number(place.ticket?.get()))).into(),
+                place.and_then(|place| Some(Member(place.previous.as_ref()?, token))).into(),
+                suspect.map(|channel| Bytes(channel.as_bytes())).into(),
+                prove,
+            ]));
         }
-        Op::Resume { token, ttl, .. } => add(&of_lease(token, ttl)),
-        Op::Steal { token, ttl, any, .. } => {
-            add(&of_lease(token, ttl));
-            add(&[any.into()]);
+        Op::Resume { token, ttl, policy, .. } => {
+            add(without_empty_end(&[token.into(), ttl.into(), policy.retention.into(), prove]));
         }
-        Op::Confirm { token, ttl, number, .. } => {
-            add(&[token.into(), number.into(), Number(fence_ttl(*ttl))]);
+        Op::Steal { token, ttl, policy, any, .. } => {
+            let retention = policy.retention.into();
+            add(without_empty_end(&[token.into(), ttl.into(), retention, any.into(), prove]));
         }
-        Op::Release { token, entries, leave_tombstone, cool_down, number, .. } => {
-            let value = cool_down.as_ref().and_then(|cool_down| cool_down.token.as_ref());
-            let time = cool_down.as_ref().map(|cool_down| Number(cool_down.ms));
-            let (number, tombstone) = (number.as_ref(), leave_tombstone.then_some(Number(1)));
-            let words = [token.into(), number.into(), tombstone.into(), value.into(), time.into()];
+        Op::Confirm { token, ttl, policy, number, .. } => {
+            add(&[token.into(), number.into(), ttl.into(), policy.retention.into()]);
+        }
+        Op::Release { token, policy, entries, leave_tombstone, cool_down, number, .. } => {
+            let is_default = policy.retention == Retention::DEFAULT;
+            let words = [
+                token.into(),
+                number.as_ref().into(),
+                (!is_default).then_some(policy.retention).into(),
+                policy.other_libraries.into(),
+                leave_tombstone.then_some(Number(1)).into(),
+                cool_down.as_ref().map(|cool_down| &cool_down.token).into(),
+                cool_down.as_ref().map(|cool_down| Number(cool_down.ms)).into(),
+            ];
             add(if entries.is_empty() { without_empty_end(&words) } else { &words });
             entries.iter().for_each(|entry| add(&[Member(entry, token)]));
         }
-        Op::ForceRelease { token, any, .. } => add(&[token.into(), any.into()]),
+        Op::ForceRelease { token, policy, any, .. } => {
+            add(&[
+                token.into(),
+                any.into(),
+                policy.retention.into(),
+                policy.other_libraries.into(),
+            ]);
+        }
         Op::Inspect { allow_stale, .. } => {
             add(&[Number(Inspection::MAX_WAITERS as u64), allow_stale.into()]);
         }
@@ -77,10 +108,10 @@ pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
         }
         Op::ReadRecord { .. } | Op::Clock => {}
         Op::Renew(leases) => {
-            let shared = |lease: &RenewRequest| (lease.ttl, lease.keeps_number);
+            let shared = |lease: &RenewRequest| (lease.ttl, lease.retention);
             for group in leases.chunk_by(|one, other| shared(one) == shared(other)) {
-                let Some((ttl, keeps_number)) = group.first().map(shared) else { continue };
-                let fence_ttl = keeps_number.then(|| Number(fence_ttl(ttl)));
+                let Some((ttl, retention)) = group.first().map(shared) else { continue };
+                let fence_ttl = retention.map(|retention| fence_ttl(ttl, retention));
                 add(&[Number(group.len() as u64), (&ttl).into(), fence_ttl.into()]);
                 group.iter().for_each(|RenewRequest { token, .. }| add(&[token.into()]));
             }
@@ -90,11 +121,11 @@ pub(super) fn of_op(op: &Op, add: WordSink<'_>) {
                 add(&[token.into(), Member(entry, token)]);
             }
         }
-        Op::Checked { op, .. } => of_op(op, add),
+        Op::Checked { op, .. } => of_op(op, proves_rights, add),
     }
 }
 
-/// The arguments of a check, which `marker.lua` removes.
+/// The arguments that a check adds.
 pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
     let MarkerCheck { span_ms, client_ms, database, is_durable, mode } = check;
     let mode: &[u8] = match mode {
@@ -105,24 +136,16 @@ pub(super) fn of_check(check: &MarkerCheck) -> [CallWord<'_>; 5] {
     [Number(*span_ms), Number(*client_ms), Number(*database), is_durable.into(), Bytes(mode)]
 }
 
+/// The TTL of the fence key of a lock with this TTL. The client adds it up, since a script would
+/// take as long for that as for a command.
+pub(super) const fn fence_ttl(ttl: Ttl, retention: Retention) -> CallWord<'static> {
+    Number(ttl.as_millis() + retention.as_millis())
+}
+
 /// Each argument takes some of the server's time, even an empty one.
 fn without_empty_end<'a>(mut words: &'a [CallWord<'a>]) -> &'a [CallWord<'a>] {
     while let [rest @ .., Bytes([])] = words {
         words = rest;
     }
     words
-}
-
-fn of_lease<'a>(token: &'a Token, ttl: &Ttl) -> [CallWord<'a>; 3] {
-    [token.into(), ttl.into(), Number(fence_ttl(*ttl))]
-}
-
-/// The arguments of a caller that waits: entry, ticket, earlier entry, suspect.
-fn of_place<'a>(place: &'a Place, token: &'a Token) -> [CallWord<'a>; 4] {
-    [
-        Member(&place.entry, token),
-        place.ticket.map(|ticket| Number(ticket.get())).into(),
-        place.previous.as_ref().map(|entry| Member(entry, token)).into(),
-        place.suspect.as_ref().map(|channel| Bytes(channel.as_bytes())).into(),
-    ]
 }

@@ -1,7 +1,7 @@
 -- If the token holds the lock, raises the last number to at least this one, and returns it.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
--- ARGV    1 request number, 2 token, 3 number, 4 TTL of the fence key (ms)
+-- ARGV    1 request number, 2 token, 3 number, 4 TTL (ms), 5 retention of the fence key (ms)
 -- Replies {request, clock (us), 'ours', last number}
 --         {request, clock (us), 'gone'}
 --         {request, clock (us), 'held', value at the lock, ms left or -1}
@@ -9,21 +9,24 @@
 --         {request, clock (us), 'fault', 'type' | 'value' | 'ahead'}
 -- Atomic  because another client could take the lock with the same number between the comparison
 --         and the SET.
-local request, token, number, fence_ttl = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
-local value, other = read(1)
+require 'lib/primary'
+require 'lib/votes'
+
+local request, token, number, ttl, retention = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
+local clock = clock_digits()
+local value, other_type = read(LOCK)
 if value ~= token then
-  local refusal = not_primary(3)
+  local refusal = not_primary(QUEUE)
   if refusal then return refusal end
-  local clock = clock_digits()
-  if other then return {request, clock, 'type', other, redis.call('PTTL', KEYS[1])} end
-  if value then return {request, clock, 'held', value, redis.call('PTTL', KEYS[1])} end
+  if other_type then return {request, clock, 'type', other_type, redis.call('PTTL', KEYS[LOCK])} end
+  if value then return {request, clock, 'held', value, redis.call('PTTL', KEYS[LOCK])} end
   return {request, clock, 'gone'}
 end
-local clock = clock_digits()
 local last, fault = last_number()
 if not fault and is_far_ahead(number, last) then fault = 'ahead' end
-if fault then return not_primary(3) or {request, clock, 'fault', fault} end
+if fault then return not_primary(QUEUE) or {request, clock, 'fault', fault} end
 if last and last > tonumber(number) then number = digits(last) end
+local fence_ttl = math.max(redis.call('PTTL', KEYS[FENCE]), number_ttl(number, ttl, retention))
 -- This write also happens if it changes nothing, so that a replica refuses it.
-redis.call('SET', KEYS[2], number, 'PX', math.max(redis.call('PTTL', KEYS[2]), tonumber(fence_ttl)))
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
 return {request, clock, 'ours', number}

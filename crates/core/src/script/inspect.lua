@@ -8,6 +8,9 @@
 --         fault or '': 'type' | 'value' | 'exhausted' | 'queue', waiting, {entry, ticket, ...},
 --         'free' | 'held', value, ms left or -1 | 'type', type, ms left or -1}
 -- Atomic  because holder, time left, number and queue must be of the same moment. Writes nothing.
+require 'lib/numbers'
+require 'lib/queue'
+
 local request, most = ARGV[1], ARGV[2]
 
 -- Returns which kind of server this is, found by a write that changes nothing, and the refusal of
@@ -15,7 +18,7 @@ local request, most = ARGV[1], ARGV[2]
 -- Redis 6 names its place first: '@user_script: 7: -READONLY …'. Without the permission, no code
 -- follows, but 'The user …'.
 local function source()
-  local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[3], 1, 0)
+  local refusal = redis.pcall('ZREMRANGEBYRANK', KEYS[QUEUE], 1, 0)
   if type(refusal) ~= 'table' then return 'primary' end
   local word = string.match(refusal.err, '^[@_%l%d: ]*%-?(%u+)')
   if word == 'READONLY' then return 'replica', refusal end
@@ -25,14 +28,13 @@ end
 
 local from, refusal = source()
 if refusal and ARGV[3] ~= '1' then return refusal end
-local number = last_number()
-number = number and digits(number) or ''
+local number = last_number_digits()
 local _, fault = next_number()
-local waiting = redis.pcall('ZCOUNT', KEYS[3], '-inf', LAST_TICKET)
+local waiting = redis.pcall('ZCOUNT', KEYS[QUEUE], '-inf', LAST_TICKET)
 local waiters = {}
 if type(waiting) == 'number' then
   local found =
-    redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', LAST_TICKET, 'WITHSCORES', 'LIMIT', 0, most + 1)
+    redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'WITHSCORES', 'LIMIT', 0, most + 1)
   for i = 1, #found, 2 do
     if found[i] ~= OTHERS and #waiters < 2 * most then
       -- Others may have written long members, or scores that are not integers and so not tickets.
@@ -40,17 +42,17 @@ if type(waiting) == 'number' then
       waiters[#waiters + 1] = digits(math.max(0, tonumber(found[i + 1])))
     end
   end
-  local turn = redis.call('ZSCORE', KEYS[3], OTHERS)
+  local turn = redis.call('ZSCORE', KEYS[QUEUE], OTHERS)
   if turn and tonumber(turn) < TOMBSTONES then waiting = waiting - 1 end
 else
   waiting, fault = 0, 'queue'
 end
 local reply = {request, clock_digits(), from, number, fault or '', waiting, waiters}
-local value, other = read(1)
-if not value and not other then
+local value, other_type = read(LOCK)
+if not value and not other_type then
   reply[8] = 'free'
 else
-  reply[8], reply[9] = other and 'type' or 'held', other or value
-  reply[10] = redis.call('PTTL', KEYS[1])
+  reply[8], reply[9] = other_type and 'type' or 'held', other_type or value
+  reply[10] = redis.call('PTTL', KEYS[LOCK])
 end
 return reply

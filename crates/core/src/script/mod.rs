@@ -1,14 +1,16 @@
 //! The same ops as scripts for a server: their text, their arguments, and their replies.
 //!
-//! One op is one script and one round trip. Every script is given a request number and begins its
+//! One op, or one [`Batch`] of ops, is one script and one round trip. Every script is given a request number and begins its
 //! reply with it. The property test of this crate drives the scripts and [`Row`](crate::Row) with
 //! the same sequences and demands equal replies.
 
 mod arguments;
+mod batch;
 mod reply;
 mod texts;
 mod word;
 
+pub use batch::{Batch, MemberReply};
 pub use reply::{Answer, Misread, read};
 pub use texts::{ALL, Script};
 
@@ -21,7 +23,7 @@ use texts::{
 use self::{arguments::WordSink, word::CallWord};
 use crate::Op;
 
-/// What is sent for one op: a script and its words.
+/// What is sent for one op or one batch: a script and its words.
 ///
 /// The words follow the script in `EVAL`. They are the number of keys, the keys, and the arguments,
 /// of which the first is the request number.
@@ -29,16 +31,29 @@ use crate::Op;
 pub struct Call<'a> {
     /// The script.
     pub script: &'static Script,
-    op: &'a Op,
+    ops: Ops<'a>,
     request: u64,
     proves_rights: bool,
+}
+
+#[derive(Debug)]
+enum Ops<'a> {
+    One(&'a Op),
+    Batch(&'a Batch<'a>),
 }
 
 impl<'a> Call<'a> {
     /// What to send for an op under this request number.
     #[must_use]
     pub fn new(op: &'a Op, request: u64) -> Self {
-        Self { script: script_of(op), op, request, proves_rights: false }
+        Self { script: script_of(op), ops: Ops::One(op), request, proves_rights: false }
+    }
+
+    /// The same for a batch. Its script must not reach a proxy that divides the keys among servers:
+    /// the server of the first key would grant locks that another server holds.
+    #[must_use]
+    pub fn of_batch(batch: &'a Batch<'a>, request: u64) -> Self {
+        Self { script: batch.script(), ops: Ops::Batch(batch), request, proves_rights: false }
     }
 
     /// Makes a script that begins a lease first check the permissions for all later steps. If one
@@ -46,10 +61,9 @@ impl<'a> Call<'a> {
     /// gets an empty test message on its channel. Returns whether the script begins a lease.
     #[must_use]
     pub fn prove_rights(&mut self) -> bool {
-        self.proves_rights = matches!(
-            self.op.unchecked(),
-            Op::Acquire { .. } | Op::Resume { .. } | Op::Steal { .. }
-        );
+        let Ops::One(op) = self.ops else { return false };
+        self.proves_rights =
+            matches!(op.unchecked(), Op::Acquire { .. } | Op::Resume { .. } | Op::Steal { .. });
         self.proves_rights
     }
 
@@ -75,16 +89,17 @@ impl<'a> Call<'a> {
     }
 
     fn list(&self, add: WordSink<'_>) {
+        let op = match self.ops {
+            Ops::One(op) => op,
+            Ops::Batch(batch) => return batch.list(self.request, add),
+        };
         let mut keys = 0;
-        arguments::keys(self.op, &mut |words| keys += words.len() as u64);
+        arguments::keys(op, &mut |words| keys += words.len() as u64);
         add(&[CallWord::Number(keys)]);
-        arguments::keys(self.op, add);
+        arguments::keys(op, add);
         add(&[CallWord::Number(self.request)]);
-        arguments::of_op(self.op, add);
-        if self.proves_rights {
-            add(&[CallWord::Bytes(b"prove")]);
-        }
-        if let Some(check) = self.op.check() {
+        arguments::of_op(op, self.proves_rights, add);
+        if let Some(check) = op.check() {
             add(&arguments::of_check(check));
         }
     }
@@ -120,11 +135,25 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::{FencingToken, HolderLabel, JobRecord, LockKey, RecordName, Token, Ttl};
+    use crate::{
+        FencingToken, HolderLabel, JobRecord, LockKey, OtherLibraries, Policy, RecordName,
+        Retention, Token, Ttl,
+    };
 
     /// The numbered items of a section in a script's header, such as `KEYS    1 lock, 2 fence`.
     fn items(script: &Script, section: &str) -> Vec<String> {
-        let (_, rest) = script.text.split_once(&format!("-- {section} ")).unwrap();
+        let source = match script.name {
+            "acquire" => include_str!("acquire.lua"),
+            "confirm" => include_str!("confirm.lua"),
+            "resume" => include_str!("resume.lua"),
+            "steal" => include_str!("steal.lua"),
+            "release" => include_str!("release.lua"),
+            "force_release" => include_str!("force_release.lua"),
+            "inspect" => include_str!("inspect.lua"),
+            "read_record" => include_str!("read_record.lua"),
+            _ => include_str!("write_record.lua"),
+        };
+        let (_, rest) = source.split_once(&format!("-- {section} ")).unwrap();
         let mut lines = rest.lines();
         let mut text = lines.next().unwrap().to_owned();
         text.extend(lines.map_while(|line| line.strip_prefix("--        ")));
@@ -156,6 +185,9 @@ mod tests {
             ("TTL of the fence key", "86401000"),
             ("TTL of the first record", "1000"),
             ("of the second", "2000"),
+            ("retention", "86400000"),
+            ("others", "no"),
+            ("entry of a caller", ""),
             ("number", "9"),
             ("proposal", "9"),
             ("maximum number of listed waiters", "100"),
@@ -170,23 +202,32 @@ mod tests {
         let key = || LockKey::new("k").unwrap();
         let token = || format!("{}@h", "0".repeat(32)).parse::<Token>().unwrap();
         let [ttl, keep_last] = [1, 2].map(|s| Ttl::new(Duration::from_secs(s)).unwrap());
+        let policy = Policy { retention: Retention::DAY, other_libraries: OtherLibraries::Absent };
         let number = FencingToken::new(9).unwrap();
         let name = || RecordName::every(Duration::from_secs(5));
         let record = JobRecord::started(number, 1, 1, HolderLabel::default());
         for op in [
-            Op::Acquire { key: key(), token: token(), ttl, proposal: Some(number), place: None },
-            Op::Confirm { key: key(), token: token(), ttl, number },
-            Op::Resume { key: key(), token: token(), ttl },
-            Op::Steal { key: key(), token: token(), ttl, any: true },
+            Op::Acquire {
+                key: key(),
+                token: token(),
+                policy,
+                ttl,
+                proposal: Some(number),
+                place: None,
+            },
+            Op::Confirm { key: key(), token: token(), policy, ttl, number },
+            Op::Resume { key: key(), token: token(), policy, ttl },
+            Op::Steal { key: key(), token: token(), policy, ttl, any: true },
             Op::Release {
                 key: key(),
                 token: token(),
+                policy,
                 entries: Vec::new(),
                 leave_tombstone: true,
                 cool_down: None,
                 number: Some(number),
             },
-            Op::ForceRelease { key: key(), token: token(), any: true },
+            Op::ForceRelease { key: key(), token: token(), policy, any: true },
             Op::Inspect { key: key(), allow_stale: true },
             Op::ReadRecord { key: key(), name: name() },
             Op::WriteRecord {

@@ -7,6 +7,10 @@
 -- Atomic  because holder, time left and position must be of the same moment, and because a queue
 --         must not expire between the check and the PEXPIRE. A server that is out of memory accepts
 --         PEXPIRE, but not SET.
+require 'lib/values'
+require 'lib/queue'
+require 'lib/primary'
+
 local at = {} -- the last key that was read: its waiters are adjacent
 
 local function poll(lock, queue, token, entry)

@@ -5,6 +5,9 @@
 -- Replies {request, clock (us), string at the key or ''}
 --         {request, clock (us), 'other'} a value of another type
 -- Atomic  because the clock decides which period the record belongs to. Writes nothing.
+require 'lib/clock'
+require 'lib/primary'
+
 local record = redis.pcall('GETRANGE', KEYS[2], '0', '511') or '' -- nil at Kvrocks
 local refusal = not_primary(2)
 if refusal then return refusal end

@@ -2,10 +2,10 @@
 -- Also removes the token from the queue, and hands over a free lock.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
--- ARGV    1 request number, 2 token, 3 number of the lease where several nodes vote or '', 4 '1' to
---         leave a tombstone or '', 5 value that keeps the lock for a while or '', 6 for how long
---         (ms) or '': without a value, the lock stays free for other libraries, unless they get
---         turns in any case, 7... the token's entries. Empty arguments at the end may be missing.
+-- ARGV    1 request number, 2 token, 3 number of the lease if several servers vote, 4 retention of
+--         the fence key (ms) unless it is the default, 5 others: 'yes' or 'no', 6 '1' to leave a
+--         tombstone, 7 value that keeps the lock for a while, 8 for how long (ms), 9... the token's
+--         entries. From 3 on, an argument may be '', and empty arguments at the end may be missing.
 -- Replies {request, 'released', token, next}
 --         request alone: released, and nobody is next. A table would take as long as a command.
 --         {request, 'free', next}
@@ -15,15 +15,44 @@
 --         next is 'nobody' | 'waiter' | 'others' | 'more'
 -- Atomic  because the key could expire between the comparison and the DEL. Then another client
 --         could take the lock, and this script would delete its key.
-local request, token, number, cooling = ARGV[1], ARGV[2], ARGV[3] or '', ARGV[5] or ''
--- The common case comes before the functions that it does not need: there is no queue, and if
--- several nodes vote, this one already has the lease's number. pcall: a user without permission for
--- these commands must still release the lock.
-local value, other = redis.pcall('GETRANGE', KEYS[1], '0', '255')
-local is_common = value == token and ARGV[4] ~= '1' and cooling == ''
-  and (number == '' or redis.pcall('GETRANGE', KEYS[2], '0', '255') == number)
-  and redis.pcall('EXISTS', KEYS[3]) == 0
-if is_common then
-  redis.call('DEL', KEYS[1])
-  if number == '' then return request end
+local request, token = ARGV[1], ARGV[2]
+local number = ARGV[3] ~= '' and ARGV[3]
+
+-- The usual cases: the caller has not waited, wants nothing special, and nobody waits for it. pcall:
+-- a user without permission for these commands must still release the lock.
+require 'lib/keys'
+local is_alone = #ARGV <= 5
+  and redis.pcall('EXISTS', KEYS[QUEUE]) == 0
+  and redis.pcall('GETRANGE', KEYS[LOCK], '0', '255') == token
+if is_alone and not number then
+  redis.call('DEL', KEYS[LOCK])
+  return request
 end
+
+require 'lib/messages'
+if is_alone and redis.pcall('GETRANGE', KEYS[FENCE], '0', '255') == number then
+  redis.call('DEL', KEYS[LOCK])
+  notify_all()
+  return request
+end
+
+-- All other cases. As in acquire.lua, the usual ones pay nothing for these libraries.
+local function in_general()
+  require 'lib/arguments'
+  require 'lib/release'
+  local entries = {}
+  for i = 9, #ARGV do entries[#entries + 1] = ARGV[i] end
+  return release({
+    request = request,
+    token = token,
+    number = number,
+    retention = given(ARGV[4]) or DEFAULT_RETENTION_MS,
+    others = given(ARGV[5]),
+    leaves_tombstone = ARGV[6] == '1',
+    cooling = given(ARGV[7]),
+    cooling_ms = ARGV[8],
+    entries = entries,
+    entry = entries[#entries],
+  })
+end
+return in_general()

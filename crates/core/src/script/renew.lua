@@ -10,6 +10,10 @@
 -- Atomic  because another client could take the lock between the comparison and the PEXPIRE. A
 --         server that is out of memory accepts PEXPIRE, but not SET, and holders must keep their
 --         locks.
+require 'lib/values'
+require 'lib/time'
+require 'lib/raise'
+require 'lib/primary'
 
 -- Why a lock is not renewed.
 local function failure(lock)
@@ -29,7 +33,8 @@ while ARGV[group] do
     if not is_valid then
       failures[leases] = {'error', 'ERR bad TTL'}
     elseif redis.pcall('GETRANGE', KEYS[lock], '0', '255') == ARGV[token] then
-      raise(lock, lock + 1, ttl, fence_ttl)
+      raise_lock(lock, ttl)
+      if fence_ttl ~= '' then raise_fence(lock + 1, fence_ttl) end
     else
       failures[leases] = failure(lock)
     end

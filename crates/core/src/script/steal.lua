@@ -1,8 +1,8 @@
 -- Takes the lock from any holder. Its waiters keep their places.
 --
 -- KEYS    1 lock, 2 fence, 3 queue
--- ARGV    1 request number, 2 token, 3 TTL (ms), 4 TTL of the fence key (ms), 5 '1' to replace
---         any value at the lock, else '0'
+-- ARGV    1 request number, 2 token, 3 TTL (ms), 4 retention of the fence key (ms), 5 '1' to replace
+--         any value at the lock, else '0', 6 'prove' or missing
 -- Replies {request, 'granted', number}
 --         {request, 'held', value at the lock, ms left or -1} not written by a lock library
 --         {request, 'type', type at the lock, ms left or -1}
@@ -10,18 +10,26 @@
 --         {request, 'fault', 'type' | 'value' | 'exhausted' | 'queue'}
 -- Atomic  because the number must belong to this hold, and because a command that arrives after its
 --         undo must find the tombstone. SET replaces a value of any type.
-local request, token, ttl, fence_ttl = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
+require 'lib/foreign'
+require 'lib/late'
+require 'lib/numbers'
+require 'lib/primary'
+require 'lib/rights'
+
+local request, token, ttl, retention = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
+local unpermitted = ARGV[6] == 'prove' and missing_rights()
+if unpermitted then return unpermitted end
 if not is_ttl(ttl) then return redis.error_reply('ERR bad TTL') end
-local late = given_up(request, token)
+local late = refuse_if_late(request, token)
 if late then return late end
-local value, other = read(1)
-if (value or other) and ARGV[5] ~= '1' and not may_be_lock(value) then
-  local refusal = not_primary(3)
+local value, other_type = read(LOCK)
+if (value or other_type) and ARGV[5] ~= '1' and not may_be_lock(value) then
+  local refusal = not_primary(QUEUE)
   if refusal then return refusal end
-  if other then return {request, 'type', other, redis.call('PTTL', KEYS[1])} end
-  return {request, 'held', value, redis.call('PTTL', KEYS[1])}
+  if other_type then return {request, 'type', other_type, redis.call('PTTL', KEYS[LOCK])} end
+  return {request, 'held', value, redis.call('PTTL', KEYS[LOCK])}
 end
 local number, fault = next_number()
 if fault then return {request, 'fault', fault} end
-set(token, ttl, fence_ttl, number)
+grant(token, ttl, retention, number)
 return {request, 'granted', number}

@@ -6,7 +6,7 @@
 pub struct Script {
     /// What it does, for logs.
     pub name: &'static str,
-    /// The Lua source.
+    /// The Lua source, without comments.
     pub text: &'static str,
     /// The SHA-1 of the source, in hex. The build computes it, since hosts in FIPS mode refuse to.
     pub sha1: &'static str,
@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn every_script_has_a_form_without_messages() {
-        for script in ALL {
+        // A server that refuses messages gets no batches.
+        for script in ALL.iter().filter(|script| !script.name.ends_with("_batch")) {
             let text = script.without_messages().text;
             assert!(!text.contains("PUB"), "{}", script.name);
         }
@@ -67,7 +68,8 @@ mod tests {
         for script in ALL.iter().filter(|script| script.name != "inspect") {
             for command in commands(script.text) {
                 let is_proved = needed.contains(command.to_ascii_lowercase().as_str());
-                let can_be_missing = ["PUBSUB", "PUBLISH", "SPUBLISH", "INFO"].contains(&command);
+                let can_be_missing =
+                    ["PUBSUB", "PUBLISH", "SPUBLISH", "INFO", "MGET"].contains(&command);
                 assert!(is_proved ^ can_be_missing, "{command} in {}", script.name);
             }
         }

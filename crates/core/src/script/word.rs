@@ -1,6 +1,6 @@
 //! One key or argument of a script.
 
-use crate::{Entry, FencingToken, LockKey, Token, Ttl};
+use crate::{Entry, FencingToken, LockKey, OtherLibraries, Retention, Token, Ttl};
 
 /// A key or an argument. It borrows from its op, so a request allocates nothing.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +13,8 @@ pub(super) enum CallWord<'a> {
     Queue(&'a LockKey),
     /// A waiter's member of the queue.
     Member(&'a Entry, &'a Token),
+    /// What follows the token in such a member.
+    EntryEnd(&'a Entry),
 }
 
 impl CallWord<'_> {
@@ -24,7 +26,8 @@ impl CallWord<'_> {
             Self::Number(number) => write(&[digits.format(number).as_bytes()]),
             Self::Fence(key) => write(&key.derived(LockKey::FENCE)),
             Self::Queue(key) => write(&key.derived(LockKey::QUEUE)),
-            Self::Member(entry, token) => write(&entry.member_slices(token, &mut digits)),
+            Self::Member(entry, token) => write(&entry.slices(token.as_bytes(), &mut digits)),
+            Self::EntryEnd(entry) => write(&entry.slices(b"", &mut digits)),
         }
     }
 }
@@ -50,6 +53,22 @@ impl From<&Ttl> for CallWord<'_> {
 impl From<&FencingToken> for CallWord<'_> {
     fn from(number: &FencingToken) -> Self {
         Self::Number(number.get())
+    }
+}
+
+impl From<Retention> for CallWord<'_> {
+    fn from(retention: Retention) -> Self {
+        Self::Number(retention.as_millis())
+    }
+}
+
+impl From<OtherLibraries> for CallWord<'_> {
+    fn from(others: OtherLibraries) -> Self {
+        Self::Bytes(match others {
+            OtherLibraries::Unknown => b"",
+            OtherLibraries::Present => b"yes",
+            OtherLibraries::Absent => b"no",
+        })
     }
 }
 

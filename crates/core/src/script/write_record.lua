@@ -8,8 +8,11 @@
 --         {request, 'type', type at the lock}
 -- Atomic  because another client could take the lock between the comparison and the SET, and begin
 --         its own run.
+require 'lib/values'
+require 'lib/primary'
+
 local request, token, record = ARGV[1], ARGV[2], ARGV[3]
-local value, other = read(1)
+local value, other_type = read(1)
 if value == token then
   -- After another write, a server that is out of memory accepts the SETs.
   redis.call('PEXPIRE', KEYS[2], ARGV[4])
@@ -19,6 +22,6 @@ if value == token then
 end
 local refusal = not_primary(2)
 if refusal then return refusal end
-if other then return {request, 'type', other} end
+if other_type then return {request, 'type', other_type} end
 if value then return {request, 'held', value} end
 return {request, 'gone'}

@@ -30,7 +30,9 @@ impl GrantProof {
     /// arrive after the release, and queue again.
     #[must_use]
     pub fn covers(&self, now: Timestamp, number: FencingToken, grant_ttl: Ttl) -> bool {
-        Some(number) > self.last_number && now < self.sent + grant_ttl.validity() / 2
+        // Without a last number, the fence key of an earlier grant may have expired.
+        let is_later = self.last_number.is_some_and(|last| number > last);
+        is_later && now < self.sent + grant_ttl.validity() / 2
     }
 
     /// The time from which the TTL of a covered grant counts.
@@ -68,7 +70,7 @@ mod tests {
         let sent = Timestamp::from_nanos(1_000_000_000);
         let ttl = Ttl::new(ms(1_000)).unwrap();
         for (last_number, after, number, expected) in [
-            (None, 0, number, true),
+            (None, 0, number, false),
             (Some(number), 493, larger, true),
             (Some(number), 494, larger, false),
             (Some(number), 0, number, false),

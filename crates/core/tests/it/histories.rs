@@ -12,15 +12,15 @@ use crate::node::Node;
 
 /// What each broken script gets wrong, and the text that replaces another in it.
 const MUTANTS: [(&str, &str, &str); 9] = [
-    ("a promotion is ignored", "is_kept = not has_followed and", "is_kept ="),
-    ("an unreached primary closes", "has_second and second ~= replid", "has_second"),
-    ("received bytes are ignored", "(received == '0'", "(true"),
-    ("the receipt is ignored", "or has_received and redis", "or false and redis"),
-    ("any receipt will do", " == replid .. ' ' .. received", ""),
+    ("a promotion is ignored", "server.second ~= m.replid then", "false then"),
+    ("an unreached primary closes", "has_second and server.second ~= m.replid", "has_second"),
+    ("received bytes are ignored", "server.received == '0' or", "true or"),
+    ("the receipt is ignored", "or server.has_received", "or false"),
+    ("any receipt will do", " == m.replid .. ' ' .. server.received", ""),
     ("no receipt is written", "if new_receipt then", "if false then"),
-    ("every server gets a receipt", "receipt = has_received and", "receipt ="),
+    ("every server gets a receipt", "server.has_received and id ..", "id .."),
     ("a promoted server has restarted", " and not has_second", ""),
-    ("a former replica has restarted", " and not has_received", ""),
+    ("a former replica has restarted", " and not server.has_received", ""),
 ];
 
 #[test]

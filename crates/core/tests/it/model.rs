@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::{
     Channel, Eligibility, Entry, FencingToken, LockKey, MarkerCheck, MarkerFound, NodeTime,
     Notification, Op, ReplicaHistory, Reply, Row, ServerIdentity, Stored, StoredValue, Table,
-    Ticket, Token, Ttl, fence_ttl,
+    Ticket, Token,
 };
 
 use crate::fairness::Before;
 use crate::listeners::{AT_FIRST, LINES, channels};
 use crate::node::Seen;
-use crate::steps::{
-    Listen, MarkerStep, Move, Part, RENEWED, Scored, TOMBSTONE_MS, TOMBSTONES, Write,
-};
+use crate::steps::{Listen, MarkerStep, Move, Part, Scored, TOMBSTONE_MS, TOMBSTONES, Write};
 
 /// The rows of all locks.
 pub(crate) struct Model {
@@ -84,6 +82,22 @@ impl Model {
             self.known.insert((key.clone(), token.as_str().to_owned()), known);
         }
         (reply, notifications)
+    }
+
+    /// Carries out ops one after the other, behind one check of the marker.
+    pub(crate) fn ask_all(&mut self, at: NodeTime, ops: &[Op]) -> (Vec<Reply>, Vec<Notification>) {
+        let eligibility = ops[0].check().map(|check| self.check(at, check));
+        let mut replies = Vec::new();
+        let mut notifications = Vec::new();
+        for op in ops {
+            let (reply, sent) = self.ask(at, op.unchecked());
+            notifications.extend(sent);
+            replies.push(match eligibility {
+                Some(eligibility) => Reply::Checked { eligibility, reply: Box::new(reply) },
+                None => reply,
+            });
+        }
+        (replies, notifications)
     }
 
     /// Checks the marker, and changes it.
@@ -246,11 +260,6 @@ impl Model {
             Move::By(us) => after(at.wall_us, *us),
             Move::ToEnd(key, part, ms) => {
                 from_ms(after(self.part(key, *part).as_ref()?.ends_ms?, *ms))
-            }
-            Move::ToHalf(key, ms) => {
-                let half = fence_ttl(Ttl::new(RENEWED).unwrap()) / 2;
-                let end = self.part(key, Part::Fence).as_ref()?.ends_ms?;
-                from_ms(after(end.saturating_sub(half), *ms))
             }
             Move::ToOld(key, ms) => {
                 let StoredValue::Sorted(members) = &self.part(key, Part::Queue).as_ref()?.value

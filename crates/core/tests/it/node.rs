@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use tenure_core::script::{self, Answer, Call, Script};
+use tenure_core::script::{self, Answer, Batch, Call, MemberReply, Script};
 use tenure_core::{LockKey, NodeTime, Op, Reply, ServerIdentity, wire};
 use tenure_testkit::{Raw, Server, ServerKind, Value};
 
@@ -206,6 +206,16 @@ pub(crate) fn read(op: &Op, request: u64, reply: Value) -> Result<Reply, String>
     }
     let shown = format!("{reply:?}");
     script::read(op, request, answer(reply)).map_err(|misread| format!("{misread}: {shown}"))
+}
+
+/// Reads the reply to a batch.
+pub(crate) fn read_batch(
+    batch: &Batch<'_>,
+    request: u64,
+    reply: Value,
+) -> Result<Vec<MemberReply>, String> {
+    let shown = format!("{reply:?}");
+    batch.read(request, answer(reply)).map_err(|misread| format!("{misread}: {shown}"))
 }
 
 fn answer(value: Value) -> Answer {

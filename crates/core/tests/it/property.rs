@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
+use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
 use tenure_testkit::{ServerKind, Value, scale};
 
@@ -130,6 +131,7 @@ impl<'a> Pair<'a> {
         let mut commands = Vec::new();
         match step {
             Step::Ask(op) => return self.ask(op),
+            Step::Batch(ops) => return self.ask_all(ops),
             Step::Again(op) => return self.ask(&self.model.again(op)),
             Step::Listen(change) => self.listen(*change),
             Step::Clock(to) => {
@@ -183,6 +185,22 @@ impl<'a> Pair<'a> {
         }
         self.forms.count(op, &reply, &notifications);
         Ok(())
+    }
+
+    fn ask_all(&mut self, ops: &[Op]) -> Result<(), String> {
+        let (expected, notifications) = self.model.ask_all(self.node.now(), ops);
+        let batch = Batch::new(ops).unwrap();
+        let command = self.node.command(&Call::of_batch(&batch, 7));
+        let mark = self.listeners.mark();
+        let (mut replies, looked) = self.send(vec![command, mark]);
+        let published = self.listeners.published();
+        let replies = node::read_batch(&batch, 7, replies.remove(0))?;
+        let expected: Vec<_> = expected.into_iter().map(Ok).collect();
+        if replies != expected {
+            return Err(differ("replies", &replies, &expected));
+        }
+        self.compare_messages(&published, &notifications)?;
+        self.compare_keys(&looked)
     }
 
     /// Sends the commands and reads the keys afterwards, in one write.

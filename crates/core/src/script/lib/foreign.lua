@@ -1,4 +1,4 @@
--- Library of the forced commands.
+-- Values that steal and force_release may replace.
 
 -- Whether a lock library may have written a value: a string that is not empty, not longer than any
 -- known token, and neither JSON nor XML.

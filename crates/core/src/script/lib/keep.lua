@@ -1,18 +1,20 @@
--- Library of the scripts that a holder may repeat.
+-- A token that already holds the lock: it confirms a hand-over, repeats a request, or resumes.
+require 'lib/numbers'
+require 'lib/raise'
 
--- The reply to a token that already holds the lock: it confirms a hand-over, or repeats a request.
-local function keep(request, token, ttl, fence_ttl, proposal)
-  local number, fault = last_number()
-  if fault then return {request, 'fault', fault} end
-  if number then
-    raise(1, 2, ttl, fence_ttl)
-    return {request, 'granted', digits(number)}
+-- Raises the lock's TTL to the caller's, and replies with its number.
+local function keep(caller)
+  local last, fault = last_number()
+  if fault then return {caller.request, 'fault', fault} end
+  if last then
+    raise_lock(LOCK, caller.ttl)
+    raise_fence(FENCE, digits(caller.ttl + caller.retention))
+    return {caller.request, 'granted', digits(last)}
   end
-  -- Somebody deleted the counter, so the holder gets a new number.
-  local left = redis.call('PTTL', KEYS[1])
-  number, fault = next_number(proposal)
-  if fault then return {request, 'fault', fault} end
-  set(token, ttl, fence_ttl, number)
-  if left > tonumber(ttl) then redis.call('PEXPIRE', KEYS[1], left) end
-  return {request, 'granted', number}
+  -- Somebody deleted the fence key, so the holder gets a new number.
+  local number, exhausted = next_number(caller.proposal)
+  if exhausted then return {caller.request, 'fault', exhausted} end
+  local ttl = math.max(redis.call('PTTL', KEYS[LOCK]), tonumber(caller.ttl))
+  grant(caller.token, digits(ttl), caller.retention, number)
+  return {caller.request, 'granted', number}
 end

@@ -1,104 +1,130 @@
--- Library for several servers that vote: may this server have lost locks? After those of its op,
--- the request has the keys of the receipt and of the marker, and five arguments, which are removed
--- here so that the op does not see them. The receipt says how many bytes a former replica had
--- received when its marker got its id.
-local marker, last = #KEYS, #ARGV
-local receipt = marker - 1
-local span, client_ms = tonumber(ARGV[last - 4]), tonumber(ARGV[last - 3])
-local database, is_durable, mode = tonumber(ARGV[last - 2]), ARGV[last - 1] == '1', ARGV[last]
-for i = last, last - 4, -1 do ARGV[i] = nil end
+-- The marker of a server in a quorum: may this server have lost locks?
+--
+-- The marker is "DATABASE REPLID OPEN LONGEST FLOOR CAUSE RUN SINCE CLIENT_SINCE"; the module
+-- `marker` of this crate explains the fields and the rule. The receipt says how many bytes a former
+-- replica had received when its marker got its id. `marker` and `receipt` are indexes of KEYS.
+
+local OPEN_FOR_ALL = 9007199254740991
 
 local function whole(digits)
   local number = #digits <= 16 and tonumber(digits)
   return number and number < 9007199254740992 and number
 end
 
+-- The usual case: the marker has the server's id, and is open for the caller's span.
+local function is_open(text, info, check)
+  local db, id, open = string.match(text, '^(%d+) (%x+) (%d+) ')
+  return id and string.find(info, 'master_replid:' .. id .. '\r', 1, true)
+    and whole(db) == check.database and check.span <= (whole(open) or -1)
+end
+
+-- The fields of a marker, or nil for any other text.
+local function parse_marker(text)
+  local db, replid, open, longest, floor, cause, run, since, client_since = string.match(
+    text, '^(%d+) (%x+) (%d+) (%d+) (%d+) (%l+) (%x+) (%d+) (%d+)$')
+  if cause ~= 'new' and cause ~= 'changed' then return end
+  local m = {
+    db = whole(db),
+    replid = replid,
+    open = whole(open),
+    longest = whole(longest),
+    floor = whole(floor),
+    cause = cause,
+    run = run,
+    since = whole(since),
+    client_since = whole(client_since),
+  }
+  if m.db and m.open and m.longest and m.floor and m.since and m.client_since then return m end
+end
+
+-- Whether a server has kept its data, although its id is not the one in the marker `m`.
+local function has_kept_data(m, server, receipt, check)
+  if not m or m.db ~= check.database then return false end
+  local has_second = server.second ~= string.rep('0', 40)
+  if m.run ~= server.run then
+    -- The marker of another run is from before a restart, or has come from a primary.
+    return check.is_durable and not has_second and not server.has_received
+  end
+  -- A backup or an expired backlog changes only the id. The second id shows a promotion even after
+  -- CONFIG RESETSTAT; it is the marker's own if the server never reached its primary.
+  if has_second and server.second ~= m.replid then return false end
+  return server.received == '0' or server.has_received
+    and redis.pcall('GET', KEYS[receipt]) == m.replid .. ' ' .. server.received
+end
+
+-- The marker for a server with a new id, and its receipt if it needs one.
+local function marker_for(id, info, m, had_text, receipt, check, now)
+  -- Redis 6 does not count what it receives as a replica.
+  local received = string.match(redis.call('INFO', 'stats'), 'total_net_repl_input_bytes:(%d+)')
+  local server = {
+    run = string.match(redis.call('INFO', 'server'), 'run_id:(%x+)') or '0',
+    second = string.match(info, 'master_replid2:(%x+)'),
+    received = received,
+    has_received = received and received ~= '0',
+  }
+  if not has_kept_data(m, server, receipt, check) then
+    local longest = m and m.longest or 0
+    m = {open = 0, longest = longest, floor = longest, since = now, client_since = check.client_ms}
+    m.cause = had_text and 'changed' or 'new'
+  end
+  m.db, m.replid, m.run = check.database, id, server.run
+  return m, server.has_received and id .. ' ' .. received
+end
+
+-- Updates the marker for an operator. Returns whether that opens the server.
+local function declare(m, span)
+  if span == 0 then
+    -- No forgotten lock is held any more.
+    m.longest = 0
+    return m.open < OPEN_FOR_ALL
+  end
+  m.longest = math.max(m.longest, span)
+  return m.cause == 'new' and m.open < span
+end
+
+-- Updates the marker for a caller. Returns a word, and how many milliseconds it remains closed.
+local function judge(m, check, now)
+  if check.mode == 'open' and declare(m, check.span) then
+    m.open = OPEN_FOR_ALL
+    return 'opened', ''
+  end
+  if check.span <= m.open then return 'eligible', '' end
+  -- Enough time must have passed by both clocks. No client waits longer than that after its own
+  -- first request, whatever the clocks showed before.
+  local needed = math.max(check.span, m.floor)
+  m.since = math.min(m.since, now)
+  m.client_since = math.min(m.client_since, check.client_ms)
+  local passed = math.min(now - m.since, check.client_ms - m.client_since)
+  if passed < needed then return m.cause, string.format('%.0f', needed - passed) end
+  m.open = needed
+  return 'eligible', ''
+end
+
 -- Whether the server may vote: a word, and how many milliseconds it remains closed.
-local function eligibility()
+local function eligibility(marker, receipt, check)
   local text = redis.pcall('GET', KEYS[marker])
   if type(text) == 'table' then return 'unusable', '' end
   local info = redis.pcall('INFO', 'replication')
   if type(info) ~= 'string' then return 'hidden', '' end
-  if text and mode ~= 'open' then
-    -- Usually the first check is enough. To parse the rest would double the time.
-    local db, id, open = string.match(text, '^(%d+) (%x+) (%d+) ')
-    if id and string.find(info, 'master_replid:' .. id .. '\r', 1, true) and whole(db) == database
-      and span <= (whole(open) or -1) then
-      return 'eligible', ''
-    end
-  end
+  if text and check.mode ~= 'open' and is_open(text, info, check) then return 'eligible', '' end
+
   local id = string.match(info, 'master_replid:(%x+)')
   if not id then return 'hidden', '' end
-  local db, replid, open, longest, floor, cause, run, since, client_since
-  if text then
-    db, replid, open, longest, floor, cause, run, since, client_since = string.match(
-      text, '^(%d+) (%x+) (%d+) (%d+) (%d+) (%l+) (%x+) (%d+) (%d+)$')
-    if cause == 'new' or cause == 'changed' then
-      db, open, longest, floor = whole(db), whole(open), whole(longest), whole(floor)
-      since, client_since = whole(since), whole(client_since)
-    end
-  end
-  local is_sound = (cause == 'new' or cause == 'changed') and db and open and longest and floor
-    and since and client_since
-  local is_known = is_sound and db == database and replid == id
   local time = redis.call('TIME')
   local now = time[1] * 1000 + math.floor(time[2] / 1000)
+  local m = text and parse_marker(text)
   local new_receipt
-  if not is_known then
-    local own = string.match(redis.call('INFO', 'server'), 'run_id:(%x+)') or '0'
-    local second = string.match(info, 'master_replid2:(%x+)')
-    local has_second = second ~= string.rep('0', 40)
-    -- Redis 6 does not count what it receives as a replica.
-    local received = string.match(redis.call('INFO', 'stats'), 'total_net_repl_input_bytes:(%d+)')
-    local has_received = received and received ~= '0'
-    local is_kept = is_sound and db == database
-    if is_kept and run == own then
-      -- A backup or an expired backlog changes only the id. The second id shows a promotion even
-      -- after CONFIG RESETSTAT; it is the marker's own if the server never reached its primary.
-      local has_followed = has_second and second ~= replid
-      is_kept = not has_followed and (received == '0'
-        or has_received and redis.pcall('GET', KEYS[receipt]) == replid .. ' ' .. received)
-    elseif is_kept then
-      -- The marker of another run is from before a restart, or has come from a primary.
-      is_kept = is_durable and not has_second and not has_received
-    end
-    if not is_kept then
-      cause, open, longest = text and 'changed' or 'new', 0, is_sound and longest or 0
-      floor, since, client_since = longest, now, client_ms
-    end
-    replid, run = id, own
-    new_receipt = has_received and id .. ' ' .. received
+  if not m or m.db ~= check.database or m.replid ~= id then
+    m, new_receipt = marker_for(id, info, m, text, receipt, check, now)
   end
-  local opens = false
-  if mode == 'open' and span == 0 then
-    -- An operator declares that no forgotten lock is held any more.
-    longest = 0
-    opens = open < 9007199254740991
-  elseif mode == 'open' then
-    longest = math.max(longest, span)
-    opens = cause == 'new' and open < span
-  end
-  local word, left = 'eligible', ''
-  if opens then
-    word, open = 'opened', 9007199254740991
-  elseif span > open then
-    -- Enough time must have passed by both clocks. No client waits longer than that after its own
-    -- first request, whatever the clocks showed before.
-    local needed = math.max(span, floor)
-    since, client_since = math.min(since, now), math.min(client_since, client_ms)
-    local passed = math.min(now - since, client_ms - client_since)
-    if passed >= needed then
-      open = needed
-    else
-      word, left = cause, string.format('%.0f', needed - passed)
-    end
-  end
-  local written = string.format('%.0f %s %.0f %.0f %.0f %s %s %.0f %.0f', database, replid, open,
-    longest, floor, cause, run, since, client_since)
-  if mode ~= 'peek' and written ~= text then
+  local word, left = judge(m, check, now)
+
+  local written = string.format('%.0f %s %.0f %.0f %.0f %s %s %.0f %.0f', m.db, m.replid, m.open,
+    m.longest, m.floor, m.cause, m.run, m.since, m.client_since)
+  if check.mode ~= 'peek' and written ~= text then
     -- A server that is out of memory refuses the write, but must still renew leases: the next
     -- request decides again, and a closed server stays closed. Only an operator is told.
-    if mode == 'open' then
+    if check.mode == 'open' then
       redis.call('SET', KEYS[marker], written)
     else
       redis.pcall('SET', KEYS[marker], written)

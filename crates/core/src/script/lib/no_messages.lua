@@ -1,5 +1,4 @@
--- Library: replaces the messages to waiters, since some services refuse scripts that send any.
--- Waiters poll there.
+-- Replaces lib/messages for services that refuse scripts which send any. Waiters poll there.
 
 local function is_heard() return false end
 local function publish() return false end

@@ -1,34 +1,54 @@
--- Library: fencing numbers, and the grant that writes one.
+-- Fencing numbers, and the grant that writes one.
+--
+-- A number is at least the server's clock in microseconds, and larger than the last number, which
+-- the fence key stores. That key matters only if the clock steps back, so it expires: it outlives
+-- the lock by the caller's `retention` (ms).
+require 'lib/keys'
+require 'lib/values'
+require 'lib/time'
+
+local MAX_NUMBER = 9007199254740991 -- 2^53 - 1: Lua computes in doubles
+local HOUR_S = 3600
 
 -- The number of the last grant, or false without one. Nil and a fault for an invalid value.
 local function last_number()
-  local value, other = read(2)
-  if other then return nil, 'type' end
+  local value, other_type = read(FENCE)
+  if other_type then return nil, 'type' end
   if not value then return false end
   local number = string.match(value, '^[1-9]%d*$') and tonumber(value)
-  if not number or number > 9007199254740991 then return nil, 'value' end
+  if not number or number > MAX_NUMBER then return nil, 'value' end
   return number
 end
 
--- The number of the next grant, as text, or nil and a fault if numbers are exhausted. It is at
--- least the clock or, if several nodes vote, the proposal, which is at most an hour from the clock.
+-- The same as text, or '' without a valid number.
+local function last_number_digits()
+  local last = last_number()
+  return last and digits(last) or ''
+end
+
+-- The number of the next grant, as text, or nil and a fault. If several servers vote, the proposal
+-- stands for the clock, as far as it is within an hour of it.
 local function next_number(proposal)
   local last, fault = last_number()
   if fault then return nil, fault end
-  local number = (last or 0) + 1
-  local time = redis.call('TIME')
-  local least = wall_us(0, time)
-  if proposal and proposal ~= '' then
-    local most = wall_us(3600, time)
-    least = math.max(wall_us(-3600, time), math.min(tonumber(proposal), most))
+  local least = wall_us()
+  if proposal then
+    least = math.max(wall_us(-HOUR_S), math.min(tonumber(proposal), wall_us(HOUR_S)))
   end
-  if least > number then number = least end
-  if number > 9007199254740991 then return nil, 'exhausted' end
+  local number = math.max((last or 0) + 1, least)
+  if number > MAX_NUMBER then return nil, 'exhausted' end
   return digits(number)
 end
 
--- Writes the fence key before the lock, so that a refusal leaves no lock behind. Both have a TTL.
-local function set(token, ttl, fence_ttl, number)
-  redis.call('SET', KEYS[2], number, 'PX', fence_ttl)
-  redis.call('SET', KEYS[1], token, 'PX', ttl)
+-- The TTL of a fence key. Its retention begins when the lock has ended, and when the clock has
+-- passed its number.
+local function number_ttl(number, ttl, retention)
+  local ahead_ms = math.ceil((number - wall_us()) / 1000)
+  return math.max(tonumber(ttl), ahead_ms) + retention
+end
+
+-- Writes the fence key before the lock, so that a refusal leaves no lock behind.
+local function grant(token, ttl, retention, number)
+  redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
+  redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
 end

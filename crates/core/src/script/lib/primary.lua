@@ -1,4 +1,4 @@
--- Library: whether this is a primary.
+-- Whether this server is a primary.
 
 -- The refusal of a write, if the reason is that the server is not a primary, else false. Redis 6
 -- begins it with '@user_script: 7: -'.

@@ -1,9 +1,8 @@
--- Library of the scripts that raise a TTL.
+-- Raising TTLs. `lock` and `fence` are indexes of KEYS.
 
--- Raises the TTL of a lock to at least this, and with a TTL for the fence key keeps its number for
--- longer. The write also happens if it changes nothing, so that a replica refuses it, and so that a
--- WAIT behind it has something to wait for.
-local function raise(lock, fence, ttl, fence_ttl)
+-- Raises the TTL of a lock to at least this. The write also happens if it changes nothing, so that
+-- a replica refuses it, and so that a WAIT behind it has something to wait for.
+local function raise_lock(lock, ttl)
   -- Since Redis 7, one command is enough if the TTL is shorter. Others return 0, as for no TTL.
   if not redis.REDIS_VERSION_NUM or redis.call('PEXPIRE', KEYS[lock], ttl, 'GT') == 0 then
     local has = redis.call('PTTL', KEYS[lock])
@@ -11,9 +10,12 @@ local function raise(lock, fence, ttl, fence_ttl)
       redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
     end
   end
-  if fence_ttl == '' then return end
+end
+
+-- The same for a fence key. No error there may cost the holder its lock.
+local function raise_fence(fence, fence_ttl)
   local left = redis.pcall('PTTL', KEYS[fence])
-  if type(left) == 'number' and 2 * left < tonumber(fence_ttl) then
+  if type(left) == 'number' and left < tonumber(fence_ttl) then
     redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
   end
 end

@@ -1,5 +1,4 @@
--- Library: reading values. Functions take the index of a key, since some services accept only
--- scripts that name each key as `KEYS[n]`.
+-- Reading the value at a key, which any program may have written. `key` is an index of KEYS.
 
 -- The beginning of the string at a key, false without one, or the server's refusal. A value may
 -- have 512 MiB. The part that is read is longer than any token, so it never equals one by accident.

@@ -3,13 +3,15 @@
 //! Each script's header defines the grammar of its replies. Any other reply is rejected: a form of
 //! another op, an unusual spelling of a number, or an additional field.
 
+mod batch;
 mod eligibility;
 mod fields;
 #[cfg(test)]
 mod tests;
 
+pub(super) use self::batch::read_batch;
 use self::fields::Fields;
-use crate::{FencingToken, Holder, Next, Op, Release, Reply};
+use crate::{FencingToken, Holder, Next, Op, Release, Reply, Token};
 
 /// A reply of a server, independent of any protocol library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,7 +88,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
             answers.map(Reply::Polled)
         }
     };
-    reply.filter(|_| fields.is_over()).ok_or_else(malformed)
+    if fields.is_over() { reply.ok_or_else(malformed) } else { Err(malformed()) }
 }
 
 /// Parses the short reply of a common case, after its request number.
@@ -95,10 +97,13 @@ fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
         (Op::Acquire { proposal: None, .. }, [b' ', number @ ..]) => {
             FencingToken::parse(number).map(Reply::Granted)
         }
-        (Op::Release { token, .. }, []) => {
-            let release = Release::Released(Holder::from_value(token.as_bytes()));
-            Some(Reply::Released { release, next: Next::Nobody })
-        }
+        (Op::Release { token, .. }, []) => Some(released(token)),
         _ => None,
     }
+}
+
+/// The token has released its lock, and nobody is next.
+fn released(token: &Token) -> Reply {
+    let release = Release::Released(Holder::from_value(token.as_bytes()));
+    Reply::Released { release, next: Next::Nobody }
 }

@@ -22,18 +22,39 @@ fn number(number: u64) -> FencingToken {
 }
 
 fn acquire() -> Op {
-    Op::Acquire { key: key(), token: token(), ttl: ttl(), proposal: None, place: None }
+    Op::Acquire {
+        key: key(),
+        token: token(),
+        policy: crate::Policy::default(),
+        ttl: ttl(),
+        proposal: None,
+        place: None,
+    }
 }
 
 fn proposing() -> Op {
     let proposal = Some(number(5));
-    Op::Acquire { key: key(), token: token(), ttl: ttl(), proposal, place: None }
+    Op::Acquire {
+        key: key(),
+        token: token(),
+        policy: crate::Policy::default(),
+        ttl: ttl(),
+        proposal,
+        place: None,
+    }
 }
 
 fn waiting() -> Op {
     let entry = Entry { channel: crate::Channel::new(7), grant_ttl: ttl() };
     let place = Some(Place { entry, ticket: None, previous: None, suspect: None });
-    Op::Acquire { key: key(), token: token(), ttl: ttl(), proposal: None, place }
+    Op::Acquire {
+        key: key(),
+        token: token(),
+        policy: crate::Policy::default(),
+        ttl: ttl(),
+        proposal: None,
+        place,
+    }
 }
 
 fn release() -> Op {
@@ -41,6 +62,7 @@ fn release() -> Op {
     Op::Release {
         key: key(),
         token: token(),
+        policy: crate::Policy::default(),
         entries,
         leave_tombstone: false,
         cool_down: None,
@@ -51,17 +73,30 @@ fn release() -> Op {
 /// One of each op that has a grammar of its own.
 fn ops() -> Vec<Op> {
     let (resume, steal) = (
-        Op::Resume { key: key(), token: token(), ttl: ttl() },
-        Op::Steal { key: key(), token: token(), ttl: ttl(), any: false },
+        Op::Resume { key: key(), token: token(), policy: crate::Policy::default(), ttl: ttl() },
+        Op::Steal {
+            key: key(),
+            token: token(),
+            policy: crate::Policy::default(),
+            ttl: ttl(),
+            any: false,
+        },
     );
-    let confirm = Op::Confirm { key: key(), token: token(), ttl: ttl(), number: number(5) };
-    let force = Op::ForceRelease { key: key(), token: token(), any: false };
-    let renew = Op::Renew(vec![RenewRequest {
+    let confirm = Op::Confirm {
         key: key(),
         token: token(),
+        policy: crate::Policy::default(),
         ttl: ttl(),
-        keeps_number: true,
-    }]);
+        number: number(5),
+    };
+    let force = Op::ForceRelease {
+        key: key(),
+        token: token(),
+        policy: crate::Policy::default(),
+        any: false,
+    };
+    let renew =
+        Op::Renew(vec![RenewRequest { key: key(), token: token(), ttl: ttl(), retention: None }]);
     let entry = Entry { channel: crate::Channel::new(7), grant_ttl: ttl() };
     let poll = Op::Poll(vec![Poll { key: key(), token: token(), entry }]);
     vec![
@@ -200,7 +235,13 @@ fn a_number_has_one_spelling() {
         assert!(read(&acquire(), 7, answer(&format!("granted {digits}"))).is_err(), "{digits}");
         let voted = answer(&format!("granted {digits} {digits} 9"));
         assert!(read(&proposing(), 7, voted).is_err(), "{digits}");
-        let steal = Op::Steal { key: key(), token: token(), ttl: ttl(), any: false };
+        let steal = Op::Steal {
+            key: key(),
+            token: token(),
+            policy: crate::Policy::default(),
+            ttl: ttl(),
+            any: false,
+        };
         assert!(read(&steal, 7, answer(&format!("granted {digits}"))).is_err(), "{digits}");
     }
     assert!(read(&acquire(), 7, answer("granted 9007199254740991")).is_ok());
@@ -221,12 +262,24 @@ fn a_reply_that_contradicts_its_request_is_rejected() {
     for (op, reply) in [
         (acquire(), held.as_str()),
         (waiting(), &format!("queued {held} 9 :0")),
-        (Op::Resume { key: key(), token: token(), ttl: ttl() }, &held),
+        (
+            Op::Resume { key: key(), token: token(), policy: crate::Policy::default(), ttl: ttl() },
+            &held,
+        ),
         (release(), &format!("held {OURS}")),
         // Of a grant the number is the last one; what is confirmed is at least what was asked for.
         (proposing(), "granted 5 6 9"),
         (proposing(), "granted 5 '' 9"),
-        (Op::Confirm { key: key(), token: token(), ttl: ttl(), number: number(5) }, "9 ours 4"),
+        (
+            Op::Confirm {
+                key: key(),
+                token: token(),
+                policy: crate::Policy::default(),
+                ttl: ttl(),
+                number: number(5),
+            },
+            "9 ours 4",
+        ),
     ] {
         assert!(read(&op, 7, answer(reply)).is_err(), "{reply}");
     }

@@ -31,7 +31,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "steal does not report a value of another type",
         &["steal"],
-        "if (value or other)",
+        "if (value or other_type)",
         "if value",
     ),
     // Tombstones.
@@ -40,7 +40,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "a tombstone of any token stops every token",
         GIVEN_UP,
         "'!' .. token)\n  if type",
-        "redis.call('ZRANGE', KEYS[3], -1, -1)[1] or '')\n  if type",
+        "redis.call('ZRANGE', KEYS[QUEUE], -1, -1)[1] or '')\n  if type",
     ),
     Mutant(
         "a value that is no queue hides tombstones",
@@ -53,11 +53,16 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a number far ahead is stored by a release",
         &["release"],
-        "raises and not is_far_ahead(number, last)",
-        "raises",
+        "or is_far_ahead(number, last) then",
+        "then",
     ),
-    Mutant("the far-ahead bound is too low", AHEAD, "+ 3600000000\n", "+ 3599999999\n"),
-    Mutant("the far-ahead bound is too high", AHEAD, "+ 3600000000\n", "+ 3600000001\n"),
+    Mutant("the far-ahead bound is too low", AHEAD, "+ HOUR_S * 1000000", "+ HOUR_S * 1000000 - 1"),
+    Mutant(
+        "the far-ahead bound is too high",
+        AHEAD,
+        "+ HOUR_S * 1000000",
+        "+ HOUR_S * 1000000 + 1",
+    ),
     Mutant("a last number ahead is ignored", AHEAD, "math.max(last or 0, wall_us())", "wall_us()"),
     // How much of a value is read.
     Mutant("one byte too few is read", READING, "'GETRANGE', KEYS[key], '0', '255')\n  if", FEWER),

@@ -1,5 +1,6 @@
 //! Proof that the property can fail: it must catch each of these deliberately broken scripts.
 
+mod batches;
 mod bodies;
 mod common_case;
 mod force;
@@ -51,12 +52,17 @@ fn caught_by(Mutant(_, scripts, sound, broken): &Mutant, node: &mut Node) -> Opt
         if !scripts.contains(&script.name) {
             return script.text.to_owned();
         }
-        script.text.replace(sound, broken)
+        one_line(script.text).replace(&one_line(sound), broken)
     });
     // The size of a counterexample does not matter here.
     let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
     let tried = try_sequences(node, seeded(SEED, config));
     tried.difference.map(|_| tried.sequences)
+}
+
+/// The words with single spaces between them, so that no mutant depends on where lines break.
+fn one_line(code: &str) -> String {
+    code.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// A mutant whose original text is missing would prove nothing.
@@ -65,8 +71,9 @@ fn every_mutant_breaks_each_of_its_scripts_at_one_place() {
     let mut wrong = Vec::new();
     for Mutant(fault, scripts, sound, broken) in mutants() {
         for script in script::ALL.iter().filter(|script| scripts.contains(&script.name)) {
-            if script.text.matches(sound).count() != 1 || sound == broken {
-                wrong.push((fault, script.name, script.text.matches(sound).count()));
+            let places = one_line(script.text).matches(&one_line(sound)).count();
+            if places != 1 || sound == broken {
+                wrong.push((fault, script.name, places));
             }
         }
     }
@@ -90,6 +97,7 @@ fn mutants() -> impl Iterator<Item = &'static Mutant> {
     libraries
         .chain(numbers::MUTANTS)
         .chain(common_case::MUTANTS)
+        .chain(batches::MUTANTS)
         .chain(bodies)
         .chain(marker::MUTANTS)
 }

@@ -4,19 +4,24 @@ use super::Mutant;
 
 pub(super) const MUTANTS: &[Mutant] = &[
     // When their turn comes.
-    Mutant("other libraries get no turn", ACQUIRE, "if is_foreign then plan", "if false then plan"),
+    Mutant(
+        "other libraries get no turn",
+        ACQUIRE,
+        "if is_foreign and caller.others",
+        "if false and caller.others",
+    ),
     Mutant("a lock of ours gives them a turn", ACQUIRE, "string.sub(value, 33, 33) ~= '@'", "true"),
     Mutant(
         "their turn comes after one waiter",
         ACQUIRE,
-        "KEYS[3], 0, 1, 'WITH",
-        "KEYS[3], 0, 0, 'WITH",
+        "KEYS[QUEUE], 0, 1, 'WITH",
+        "KEYS[QUEUE], 0, 0, 'WITH",
     ),
     Mutant(
         "their turn comes after three waiters",
         ACQUIRE,
-        "KEYS[3], 0, 1, 'WITH",
-        "KEYS[3], 0, 2, 'WITH",
+        "KEYS[QUEUE], 0, 1, 'WITH",
+        "KEYS[QUEUE], 0, 2, 'WITH",
     ),
     Mutant(
         "their turn is before the second waiter",
@@ -36,18 +41,23 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if seen and turn >=",
         "seen = seen or 0\n  if turn >=",
     ),
-    Mutant("a turn that has begun goes on", ACQUIRE, "redis.call('ZREM', KEYS[3], OTHERS)", ""),
-    Mutant("they are forgotten at once", ACQUIRE, SEEN, ""),
+    Mutant("a turn that has begun goes on", ACQUIRE, "redis.call('ZREM', KEYS[QUEUE], OTHERS)", ""),
+    Mutant(
+        "they are forgotten at once",
+        ACQUIRE,
+        "redis.call('ZADD', KEYS[QUEUE], digits(TOMBSTONES + wall_ms()), '!' .. OTHERS)",
+        "",
+    ),
     Mutant("waiters queue behind their next turn", ACQUIRE, "top[1] == OTHERS and 4 or 2", "2"),
-    Mutant("a newcomer delays their turn", ACQUIRE, "if ticket == '' then return end", ""),
+    Mutant("a newcomer delays their turn", ACQUIRE, "if not comes_back then return end", ""),
     Mutant(
         "a waiter that loses the lock to them again gets nothing for it",
         ACQUIRE,
-        "if ticket == '' then return end",
-        "do return end",
+        "if not comes_back then",
+        "do",
     ),
     Mutant("they keep the lock twice as long as we", ACQUIRE, "+ 2 * kept", "+ kept"),
-    Mutant("their turn is more than a second away", ACQUIRE, ", now + 1000000)", ", 8e15)"),
+    Mutant("their turn is more than a second away", ACQUIRE, "now + MAX_KEPT_US", "8e15"),
     Mutant(
         "a turn that is planned late is lost",
         ACQUIRE,
@@ -69,47 +79,72 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if score >= FIRST_TICKET then",
         "if true then",
     ),
-    Mutant("their turn is taken for over", HANDING, "elseif score <= now then", "else"),
-    Mutant("their turn lasts a millisecond longer", HANDING, "score <= now", "score < now"),
-    Mutant("their turn has no end", HANDING, "elseif score <= now then", "elseif false then"),
+    Mutant("their turn is taken for over", HANDING, "elseif score <= wall_ms() then", "else"),
+    Mutant(
+        "their turn lasts a millisecond longer",
+        HANDING,
+        "score <= wall_ms()",
+        "score < wall_ms()",
+    ),
+    Mutant("their turn has no end", HANDING, "score <= wall_ms()", "false"),
     Mutant(
         "the turn is theirs though nobody else waits",
         HANDING,
-        BEGINS,
-        "name_successor_watch(me, '-', digits(TURN_MS))",
+        "digits(TURN_MS)) then",
+        "digits(TURN_MS)) and false then",
     ),
-    Mutant("nobody looks after their turn", HANDING, BEGINS, ""),
-    Mutant("their turn is not stored", HANDING, "  put_back({OTHERS, digits(ends)})\n", ""),
-    Mutant("they are remembered for ever", HANDING, "age >= TOMBSTONE_MS", "false"),
-    Mutant("they are not remembered", HANDING, "age >= TOMBSTONE_MS", "true"),
+    Mutant(
+        "nobody looks after their turn",
+        HANDING,
+        "not name_successor_watch(me, NOBODY, digits(TURN_MS))",
+        "false",
+    ),
+    Mutant("their turn is not stored", HANDING, "put_back(OTHERS, digits(ends))", ""),
+    Mutant("they are remembered for ever", HANDING, "age_ms >= TOMBSTONE_MS", "false"),
+    Mutant("they are not remembered", HANDING, "age_ms >= TOMBSTONE_MS", "true"),
     Mutant(
         "the memory of them stays after a minute",
         HANDING,
-        "      redis.call('ZREM', KEYS[3], '!' .. OTHERS)\n      pause",
-        "      pause",
+        "redis.call('ZREM', KEYS[QUEUE], '!' .. OTHERS) if others",
+        "if others",
     ),
-    Mutant("their next turn comes after a second", HANDING, ", 2000000)", ", 1000000)"),
-    Mutant("their next turn never comes soon", HANDING, "age * 1000, 2000000", "2000000, 2000000"),
-    Mutant("their next turn comes at once", HANDING, "math.max(100000", "math.max(0"),
-    Mutant("invitations follow soon", HANDING, "pause = 20000000", ""),
-    Mutant("a pause ends with a turn", HANDING, "if not seen then return end", ""),
+    Mutant(
+        "their next turn comes after a second",
+        HANDING,
+        "MAX_REST_US = 2000000",
+        "MAX_REST_US = 1000000",
+    ),
+    Mutant(
+        "their next turn never comes soon",
+        HANDING,
+        "math.min(age_ms * 1000, MAX_REST_US)",
+        "MAX_REST_US",
+    ),
+    Mutant("their next turn comes at once", HANDING, "math.max(MIN_REST_US,", "math.max(0,"),
+    Mutant(
+        "turns for unseen libraries follow soon",
+        HANDING,
+        "if others ~= 'yes' then",
+        "if false then",
+    ),
+    Mutant(
+        "a lock that was found free is left free",
+        HANDING,
+        "if not seen and not was_held then return end",
+        "",
+    ),
     Mutant(
         "their entry is a dead successor watch",
         HANDING,
         "channel == granted or member == OTHERS",
         "channel == granted",
     ),
-    Mutant(
-        "a waiter is told that they are before it",
-        ACQUIRE,
-        "if turn or is_foreign",
-        "if is_foreign",
-    ),
+    Mutant("a waiter is told that they are before it", ACQUIRE, "or value == OTHERS then", "then"),
     Mutant(
         "nobody watches a foreign holder before their turn",
         ACQUIRE,
-        "is_foreign and redis.call('ZRANK', KEYS[3], OTHERS) < position",
-        "false",
+        "if is_foreign or value",
+        "if value",
     ),
     Mutant(
         "nobody polls a foreign holder before their turn",
@@ -117,16 +152,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if at.others and at.others < position",
         "if false",
     ),
-    Mutant(
-        "the rest of their turn is unknown",
-        ACQUIRE,
-        "return held(OTHERS, place, turn)",
-        "return held(OTHERS, place, 0)",
-    ),
+    Mutant("the rest of their turn is unknown", ACQUIRE, "OTHERS, turn_ms)", "OTHERS, 0)"),
     Mutant(
         "a queue that has ended remembers them",
         HANDING,
-        "      redis.call('ZREM', KEYS[3], '!' .. OTHERS)\n      return",
+        "      redis.call('ZREM', KEYS[QUEUE], '!' .. OTHERS)\n      return",
         "      return",
     ),
     Mutant(
@@ -144,8 +174,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "the last waiter leaves the memory of them",
         RELEASE,
-        "redis.call('ZREM', KEYS[3], OTHERS, '!' .. OTHERS)\n  end\nend",
-        "redis.call('ZREM', KEYS[3], OTHERS)\n  end\nend",
+        "redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS)\n  end\nend",
+        "redis.call('ZREM', KEYS[QUEUE], OTHERS)\n  end\nend",
     ),
     Mutant(
         "a waiter that leaves ends their turn",
@@ -153,22 +183,26 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "tonumber(left[4] or TOMBSTONES) >= TOMBSTONES",
         "true",
     ),
-    // Invitations.
-    Mutant("they are never invited", RELEASE, INVITES, "elseif false"),
-    Mutant("a free lock is left free for them", RELEASE, INVITES, "elseif (ARGV[6] or '') ~= ''"),
     Mutant(
-        "an invitation replaces their turn",
-        RELEASE,
-        " and not redis.pcall('ZSCORE', KEYS[3], OTHERS)",
-        "",
+        "unseen libraries get no turn",
+        &["release", "force_release"],
+        "not seen and not was_held",
+        "not seen",
     ),
-    Mutant("an invitation lasts a second", RELEASE, "wall_ms() + ARGV[6]", "wall_ms() + 1000"),
     Mutant(
-        "nobody looks after an invitation",
+        "a free lock is left free for them",
         RELEASE,
-        "\n  and name_successor_watch(nil, '-', ARGV[6]) then",
-        " then",
+        "serve(caller, nil, false)",
+        "serve(caller, nil, true)",
     ),
+    Mutant("each hand-over puts their turn off", HANDING, "'NX', as_ticket", "as_ticket"),
+    Mutant(
+        "their first turn comes after ten seconds",
+        HANDING,
+        "UNSEEN_REST_US = 20000000",
+        "UNSEEN_REST_US = 10000000",
+    ),
+    Mutant("no hand-over plans a turn", HANDING, "plan_first_turn(caller.others)", ""),
     // They are no waiters.
     Mutant("they are listed as a waiter", &["inspect"], "found[i] ~= OTHERS and", ""),
     Mutant("they are counted as a waiter", &["inspect"], "waiting = waiting - 1", ""),
@@ -178,13 +212,34 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if turn and tonumber(turn) < TOMBSTONES then",
         "if turn then",
     ),
+    Mutant(
+        "a queue that only has their turn never ends",
+        HANDING,
+        "OTHERS) == 1 then",
+        "OTHERS) == 2 then",
+    ),
+    Mutant(
+        "known libraries wait for their first turn",
+        HANDING,
+        "others == 'yes' and MIN_REST_US or",
+        "",
+    ),
+    Mutant("known libraries are forgotten", HANDING, "if others ~= 'yes' then", "if true then"),
+    Mutant(
+        "a turn is planned for absent libraries",
+        HANDING,
+        "if others == 'no' then return end local rest_us",
+        "local rest_us",
+    ),
+    Mutant(
+        "absent libraries get their turn",
+        HANDING,
+        "if others == 'no' then return end local seen",
+        "local seen",
+    ),
+    Mutant("a foreign holder overrules the setting", ACQUIRE, "and caller.others ~= 'no'", ""),
 ];
 
 const ACQUIRE: &[&str] = &["acquire"];
 const RELEASE: &[&str] = &["release"];
-const INVITES: &str = "elseif value and (ARGV[6] or '') ~= ''";
 const HANDING: &[&str] = &["acquire", "release", "force_release"];
-const BEGINS: &str = "    if not name_successor_watch(me, '-', digits(TURN_MS)) then\n      \
-                      redis.call('ZREM', KEYS[3], '!' .. OTHERS)\n      return\n    end\n";
-const SEEN: &str = "  redis.call('ZADD', KEYS[3], \
-                    digits(TOMBSTONES + math.floor(now / 1000)), '!' .. OTHERS)\n";

@@ -25,8 +25,18 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "return type(receivers) == 'number' and",
         "return false and",
     ),
-    Mutant("a dead entry is put back", HANDING, DROPPED, PUT_BACK),
-    Mutant("a dead entry at the head stops the queue", HANDING, DROPPED, STOPPED),
+    Mutant(
+        "a dead entry is put back",
+        HANDING,
+        "return 'waiter' end",
+        "return 'waiter' end put_back(member, score + 1000)",
+    ),
+    Mutant(
+        "a dead entry at the head stops the queue",
+        HANDING,
+        "return 'waiter' end",
+        "return 'waiter' end put_back(member, head[2]) do return 'nobody' end",
+    ),
     Mutant(
         "one dead entry too many is read in a call",
         HANDING,
@@ -56,20 +66,20 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "the caller is notified of its own turn",
         &["acquire"],
-        "if token and token == me then return 'me' end",
-        "",
+        "token and token == me then",
+        "false then",
     ),
-    Mutant("a suspect is served", &["acquire"], "token and channel ~= suspect then", "token then"),
+    Mutant("a suspect is served", &["acquire"], "and channel ~= caller.suspect", ""),
     Mutant(
         "a hand-over without a number",
         HANDING,
-        "if fault then\n          put_back",
-        "if fault then number = 1 end\n        if false then\n          put_back",
+        "if fault then put_back",
+        "if fault then number = '1' end if false then put_back",
     ),
     Mutant(
         "a waiter is dropped when there is no number",
         HANDING,
-        "if fault then\n          put_back(head)",
+        "if fault then put_back(member, head[2])",
         "if fault then",
     ),
     // Tombstones.
@@ -103,52 +113,52 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a young tombstone is put back without a TTL",
         HANDING,
-        "  redis.call('PEXPIRE', KEYS[3], QUEUE_EXTRA_MS)\nend",
-        "end",
+        "score, member) redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)",
+        "score, member)",
     ),
     Mutant(
         "a young tombstone is put back as of now",
         HANDING,
-        "'ZADD', KEYS[3], head[2], head[1]",
-        "'ZADD', KEYS[3], TOMBSTONES + wall_ms(), head[1]",
+        "> wall_ms() then put_back(member, head[2])",
+        "> wall_ms() then put_back(member, digits(TOMBSTONES + wall_ms()))",
     ),
     Mutant(
         "a young tombstone is skipped",
         HANDING,
-        "        return 'nobody'\n      end\n    else",
-        "        return 'more'\n      end\n    else",
+        "return 'nobody' end elseif member",
+        "return 'more' end elseif member",
     ),
     Mutant("the queue expires late", HANDING, "QUEUE_EXTRA_MS = 90000", "QUEUE_EXTRA_MS = 90001"),
     // The hand-over.
     Mutant(
         "a hand-over uses the TTL of another",
         HANDING,
-        HAND,
-        "set(token, 30000, digits(86430000), number)",
+        "grant(token, grant_ttl, retention",
+        "grant(token, 30000, retention",
     ),
     Mutant(
         "the number of a hand-over expires early",
         HANDING,
-        HAND,
-        "set(token, grant_ttl, 86400000, number)",
+        "grant_ttl, caller.retention",
+        "grant_ttl, 1",
     ),
     Mutant(
         "a hand-over does not write the number",
         HANDING,
-        HAND,
-        "redis.call('SET', KEYS[1], token, 'PX', grant_ttl)",
+        "grant(token, grant_ttl, retention, number)",
+        "redis.call('SET', KEYS[LOCK], token, 'PX', grant_ttl)",
     ),
     Mutant(
         "a hand-over does not write the lock",
         HANDING,
-        HAND,
-        "redis.call('SET', KEYS[2], number, 'PX', digits(tonumber(grant_ttl) + 86400000))",
+        "grant(token, grant_ttl, retention, number)",
+        "grant(token, grant_ttl, retention, number) redis.call('DEL', KEYS[LOCK])",
     ),
     Mutant(
         "a hand-over without a grant",
         HANDING,
-        "if publish(channel, 'g ' .. token",
-        "if publish(channel, 'w ' .. token",
+        "not publish(channel, 'g '",
+        "not publish(channel, 'w '",
     ),
     Mutant(
         "the waiter learns the number before its own",
@@ -159,11 +169,16 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "the grant names another waiter",
         HANDING,
-        HAND,
-        "set(channel, grant_ttl, digits(tonumber(grant_ttl) + 86400000), number)",
+        "grant(token, grant_ttl, retention",
+        "grant(channel, grant_ttl, retention",
     ),
     // The successor watch. The table of long queues has the mutants of its limits.
-    Mutant("no successor watch", HANDING, "    watch_hand_over(me,", "    type(me or 0,"),
+    Mutant(
+        "no successor watch",
+        HANDING,
+        "watch_hand_over(me, caller.entry, channel, grant_ttl)",
+        "",
+    ),
     Mutant(
         "the successor watch is of the same connection",
         HANDING,
@@ -206,18 +221,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a value that is no queue prevents leaving the lock free",
         &["release"],
-        "redis.pcall('ZRANGE', KEYS[3], from",
-        "redis.call('ZRANGE', KEYS[3], from",
+        "redis.pcall('ZRANGE', KEYS[QUEUE], from",
+        "redis.call('ZRANGE', KEYS[QUEUE], from",
     ),
 ];
 
 const HANDING: &[&str] = &["acquire", "release", "force_release"];
 const RELEASING: &[&str] = &["release", "force_release"];
-const HAND: &str = "set(token, grant_ttl, digits(tonumber(grant_ttl) + 86400000), number)";
 const YOUNG: &str = "if score - TOMBSTONES + TOMBSTONE_MS > wall_ms() then";
-const DROPPED: &str = "          redis.call('DEL', KEYS[1])\n        end\n";
-const PUT_BACK: &str = "          redis.call('DEL', KEYS[1])\n        end\n\
-    redis.call('ZADD', KEYS[3], score + 1000, member) \
-    redis.call('PEXPIRE', KEYS[3], QUEUE_EXTRA_MS)\n";
-const STOPPED: &str = "          redis.call('DEL', KEYS[1])\n        end\n        \
-    put_back(head) do return 'nobody' end\n";

@@ -81,7 +81,7 @@ fn acquire_by_the_holder_raises_the_ttl_and_keeps_the_number() {
             [token(&ours(), 9_000), nothing()],
             acquire(1_000),
             granted(NOW),
-            [token(&ours(), 9_000), fence(NOW, DAY + 1_000)],
+            [token(&ours(), 9_000), fence(NOW, DAY + 9_000)],
         ),
     ]);
 }
@@ -121,7 +121,8 @@ fn steal_takes_any_lock_and_leaves_data_alone_unless_asked() {
         let after = [token(&ours(), 1_000), fence(NOW + 2, DAY + 1_000)];
         Case(name, [holder, fence(NOW + 1, 5_000)], op, granted(NOW + 2), after)
     };
-    let any = || Op::Steal { key: lock(), token: ours(), ttl: ttl(1_000), any: true };
+    let any =
+        || Op::Steal { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), any: true };
     let mut rows = vec![
         row("nobody", nothing(), steal(1_000)),
         row("itself", token(&ours(), 9_000), steal(1_000)),

@@ -47,7 +47,7 @@ fn numbers_reach_the_maximum_and_never_overflow() {
             [nothing(), last],
             acquire(10),
             granted(granted_),
-            [token(&ours(), 10), fence(granted_, DAY + 10)],
+            [token(&ours(), 10), new_fence(granted_, 10)],
         )
     };
     check(&[

@@ -2,6 +2,7 @@
 //! of server, with the clock at [`START_US`].
 
 mod acquire;
+mod batch;
 mod dialects;
 mod fence;
 mod notification;
@@ -16,8 +17,8 @@ mod wire;
 use std::time::Duration;
 
 use tenure_core::{
-    FencingToken, Held, Holder, HolderLabel, LockKey, Next, Op, Release, RenewRequest, Reply,
-    Token, Ttl, TtlLeft,
+    FencingToken, Held, Holder, HolderLabel, LockKey, Next, Op, OtherLibraries, Policy, Release,
+    RenewRequest, Reply, Retention, Token, Ttl, TtlLeft,
 };
 use tenure_testkit::ServerKind;
 
@@ -91,19 +92,31 @@ fn ttl(ms: u64) -> Ttl {
 }
 
 fn acquire(ms: u64) -> Op {
-    Op::Acquire { key: lock(), token: ours(), ttl: ttl(ms), proposal: None, place: None }
+    Op::Acquire {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        ttl: ttl(ms),
+        proposal: None,
+        place: None,
+    }
 }
 
 fn resume(ms: u64) -> Op {
-    Op::Resume { key: lock(), token: ours(), ttl: ttl(ms) }
+    Op::Resume { key: lock(), token: ours(), policy: POLICY, ttl: ttl(ms) }
 }
 
 fn steal(ms: u64) -> Op {
-    Op::Steal { key: lock(), token: ours(), ttl: ttl(ms), any: false }
+    Op::Steal { key: lock(), token: ours(), policy: POLICY, ttl: ttl(ms), any: false }
 }
 
 fn renew(ms: u64) -> Op {
-    Op::Renew(vec![RenewRequest { key: lock(), token: ours(), ttl: ttl(ms), keeps_number: true }])
+    Op::Renew(vec![RenewRequest {
+        key: lock(),
+        token: ours(),
+        ttl: ttl(ms),
+        retention: Some(Retention::DAY),
+    }])
 }
 
 fn release() -> Op {
@@ -113,11 +126,19 @@ fn release() -> Op {
 /// The release of a lease on several nodes contains its number.
 fn release_under(number: Option<FencingToken>) -> Op {
     let (entries, leave_tombstone) = (Vec::new(), false);
-    Op::Release { key: lock(), token: ours(), entries, leave_tombstone, cool_down: None, number }
+    Op::Release {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        entries,
+        leave_tombstone,
+        cool_down: None,
+        number,
+    }
 }
 
 fn force_release() -> Op {
-    Op::ForceRelease { key: lock(), token: ours(), any: false }
+    Op::ForceRelease { key: lock(), token: ours(), policy: POLICY, any: false }
 }
 
 fn inspect() -> Op {
@@ -179,11 +200,21 @@ fn fence(number: u64, pttl: i64) -> Seen {
     text(number.to_string(), pttl)
 }
 
+/// A number that was just written for a lock with this TTL. It stays for a day after the lock has
+/// ended, and after the clock has passed it.
+fn new_fence(number: u64, ttl_ms: i64) -> Seen {
+    let ahead_ms = i64::try_from(number.saturating_sub(NOW).div_ceil(1_000)).unwrap();
+    fence(number, DAY + ttl_ms.max(ahead_ms))
+}
+
 /// A value that is not a string.
 fn hash(pttl: i64) -> Seen {
     Seen { kind: "hash".to_owned(), pttl, ..nothing() }
 }
 
+/// The settings of the tables. Those about other libraries have their own.
+const POLICY: Policy =
+    Policy { retention: Retention::DAY, other_libraries: OtherLibraries::Absent };
 /// The PTTL of a key that never expires.
 const NO_END: i64 = -1;
 /// The number of a first grant: the time on the clock.

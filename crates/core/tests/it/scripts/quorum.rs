@@ -7,11 +7,11 @@ use super::*;
 
 fn propose(ms: u64, n: u64) -> Op {
     let proposal = Some(number(n));
-    Op::Acquire { key: lock(), token: ours(), ttl: ttl(ms), proposal, place: None }
+    Op::Acquire { key: lock(), token: ours(), policy: POLICY, ttl: ttl(ms), proposal, place: None }
 }
 
 fn confirm(n: u64) -> Op {
-    Op::Confirm { key: lock(), token: ours(), ttl: ttl(1_000), number: number(n) }
+    Op::Confirm { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), number: number(n) }
 }
 
 fn release_at(n: u64) -> Op {
@@ -34,7 +34,7 @@ fn a_proposal_replaces_the_clock() {
             [nothing(), last],
             propose(1_000, proposed),
             voted(granted(n), Some(n)),
-            [token(&ours(), 1_000), fence(n, DAY + 1_000)],
+            [token(&ours(), 1_000), new_fence(n, 1_000)],
         )
     };
     check(&[
@@ -183,14 +183,14 @@ fn a_number_far_ahead_is_neither_confirmed_nor_stored_by_a_release() {
             kept(),
             far - 1,
             Confirmation::Ours(number(far - 1)),
-            fence(far - 1, DAY + 1_000),
+            new_fence(far - 1, 1_000),
         ),
         confirm_row(
             "its own numbers are ahead",
             fence(NOW + 5, 500),
             far + 4,
             Confirmation::Ours(number(far + 4)),
-            fence(far + 4, DAY + 1_000),
+            new_fence(far + 4, 1_000),
         ),
         confirm_row(
             "ahead of those, too",
@@ -207,7 +207,7 @@ fn a_number_far_ahead_is_neither_confirmed_nor_stored_by_a_release() {
     check(&[
         row("release", far, kept()),
         row("release, the last there is", LAST, kept()),
-        row("release at the bound", far - 1, fence(far - 1, DAY)),
+        row("release at the bound", far - 1, new_fence(far - 1, 0)),
     ]);
 }
 

@@ -29,7 +29,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
                 key: lock(),
                 token: ours(),
                 ttl: super::ttl(600),
-                keeps_number: true,
+                retention: Some(Retention::DAY),
             };
             let op = Op::Renew(vec![RenewRequest { ttl: super::ttl(10), ..good.clone() }, good]);
             let command = with_ttl(&node, &op, ttl);
@@ -66,7 +66,7 @@ fn a_server_out_of_memory_grants_nothing_and_still_renews() {
 
         let by_force = node.ask(&steal(1_000)).unwrap_err();
         assert!(by_force.contains("OOM"), "{kind}: {by_force}");
-        let kept = [token(&ours(), 2_000), fence(7, DAY + 1_000)];
+        let kept = [token(&ours(), 2_000), fence(7, DAY + 2_000)];
         assert_eq!(node.read_keys(&[lock()]).0, kept, "{kind}: nothing is stolen by half");
 
         assert!(matches!(node.ask(&release()), Ok(Reply::Released { .. })), "{kind}");
@@ -131,8 +131,12 @@ fn a_user_without_a_key_gets_an_error_before_anything_runs() {
         let held = [token(&ours(), 500), fence(7, 500)];
         put(&mut node, &held);
         let free = LockKey::new("order:8").unwrap();
-        let renewal =
-            |key| RenewRequest { key, token: ours(), ttl: ttl(1_000), keeps_number: true };
+        let renewal = |key| RenewRequest {
+            key,
+            token: ours(),
+            ttl: ttl(1_000),
+            retention: Some(Retention::DAY),
+        };
         let batch = Op::Renew(vec![renewal(lock()), renewal(free)]);
         for (keys, op) in [("~order:*", acquire(1_000)), ("~*order:7*", batch)] {
             node.cmd(&["ACL", "SETUSER", "default", "resetkeys", keys]);
@@ -211,7 +215,7 @@ fn a_demoted_primary_confirms_no_lease() {
 
 /// Requests more than the last number of these tables.
 fn confirm() -> Op {
-    Op::Confirm { key: lock(), token: ours(), ttl: ttl(1_000), number: number(9) }
+    Op::Confirm { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), number: number(9) }
 }
 
 /// The command of an op whose first TTL is replaced by this text.

@@ -6,25 +6,19 @@ use super::*;
 
 #[test]
 fn renew_raises_the_ttl_of_a_lock_that_the_token_holds() {
-    // The fence key of a lease of 60 s lives 86,460 s, and half of that is 43,230 s.
     let row = |name, before, after| {
         let reply = Reply::Renewed(vec![RenewalAnswer::Renewed]);
         Case(name, before, renew(60_000), reply, after)
     };
-    let fresh = fence(7, DAY);
+    let fresh = fence(7, 2 * DAY);
     let mine = |pttl| token(&ours(), pttl);
     check(&[
         row("raised", [mine(400), fresh.clone()], [mine(60_000), fresh.clone()]),
         row("never lowered", [mine(60_001), fresh.clone()], [mine(60_001), fresh.clone()]),
         row("for ever", [mine(NO_END), fresh.clone()], [mine(60_000), fresh]),
         row(
-            "half of the fence's life",
-            [mine(9), fence(7, 43_230_000)],
-            [mine(60_000), fence(7, 43_230_000)],
-        ),
-        row(
-            "less than half",
-            [mine(9), fence(7, 43_229_999)],
+            "the fence key follows",
+            [mine(9), fence(7, DAY + 59_999)],
             [mine(60_000), fence(7, DAY + 60_000)],
         ),
         row(
@@ -64,7 +58,7 @@ fn each_lease_of_a_full_batch_is_renewed_by_its_own_ttl() {
         key: name(i),
         token: token(i),
         ttl: ttl(1_000 + i),
-        keeps_number: i % 2 == 0,
+        retention: (i % 2 == 0).then_some(Retention::DAY),
     });
     let batch = Op::Renew(renewals.collect());
     for kind in ServerKind::ALL {
@@ -81,6 +75,7 @@ fn each_lease_of_a_full_batch_is_renewed_by_its_own_ttl() {
             let op = Op::Acquire {
                 key: name(i),
                 token: holder,
+                policy: POLICY,
                 ttl: ttl(100),
                 proposal: None,
                 place: None,

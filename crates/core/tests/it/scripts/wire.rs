@@ -77,6 +77,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
                 let acquire = |token, ms| Op::Acquire {
                     key: key.clone(),
                     token,
+                    policy: POLICY,
                     ttl: ttl(ms),
                     proposal: None,
                     place: None,
@@ -95,6 +96,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
                 let release = Op::Release {
                     key: key.clone(),
                     token: holder,
+                    policy: POLICY,
                     entries: Vec::new(),
                     leave_tombstone: false,
                     cool_down: None,

@@ -1,5 +1,6 @@
 //! Events at a few locks on one node, and random sequences of them.
 
+mod batch;
 mod marker;
 mod queue;
 mod write;
@@ -10,7 +11,10 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{FencingToken, HolderLabel, LockKey, Op, RenewRequest, Token, Ttl, wire};
+use tenure_core::{
+    FencingToken, HolderLabel, LockKey, Op, OtherLibraries, Policy, RenewRequest, Retention, Token,
+    Ttl, wire,
+};
 
 pub(crate) use self::marker::MarkerStep;
 pub(crate) use self::write::{Scored, Write};
@@ -21,6 +25,8 @@ use crate::node::START_US;
 pub(crate) enum Step {
     /// A client of ours sends an op.
     Ask(Op),
+    /// A client of ours sends several ops in one script.
+    Batch(Vec<Op>),
     /// Waiters of ours come back: they acquire with their ticket, if they got one, or poll with the
     /// entry that they joined with.
     Again(Op),
@@ -54,9 +60,6 @@ pub(crate) enum Move {
     By(i64),
     /// To this many milliseconds after the expiry of a key, which still exists at its expiry.
     ToEnd(LockKey, Part, i64),
-    /// To this many milliseconds after the moment when half the life of a fence key of [`RENEWED`]
-    /// is over.
-    ToHalf(LockKey, i64),
     /// To this many milliseconds after the oldest tombstone of a lock becomes old.
     ToOld(LockKey, i64),
     /// To this many microseconds after the time that equals the last number.
@@ -88,8 +91,8 @@ pub(crate) fn locks() -> Vec<LockKey> {
     names.map(|name| LockKey::new(name).unwrap()).to_vec()
 }
 
-/// The TTL of every other lease, so that the clock often reaches its half and its end.
-pub(crate) const RENEWED: Duration = Duration::from_secs(30);
+/// The TTL of every other lease, so that the clock often reaches its end.
+const RENEWED: Duration = Duration::from_secs(30);
 
 /// Scores from here on are tombstones: this value plus milliseconds.
 pub(crate) const TOMBSTONES: u64 = 8_000_000_000_000_000;
@@ -118,21 +121,67 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
         1 => queue::listen().boxed(),
         1 => prop_oneof![9 => clock().prop_map(Step::Clock), 1 => Just(Step::Flush)],
     ];
-    prop_oneof![vec(step, 1..=32), vec(queue::step(), 1..=32)]
+    let steps = prop_oneof![
+        4 => vec(step.clone(), 1..=32),
+        4 => vec(queue::step(), 1..=32),
+        1 => vec(prop_oneof![1 => step, 1 => queue::step(), 3 => batch::step()], 1..=16),
+    ];
+    (steps, policy(), policy()).prop_map(|(mut steps, usual, rare)| {
+        for (index, step) in steps.iter_mut().enumerate() {
+            step.set_policy(if index % 4 == 3 { rare } else { usual });
+        }
+        steps
+    })
+}
+
+/// The settings of the clients in one sequence.
+fn policy() -> impl Strategy<Value = Policy> {
+    use OtherLibraries::{Absent, Present, Unknown};
+    let short = Retention::new(Retention::MIN).unwrap();
+    let retentions = select(vec![short, Retention::DEFAULT, Retention::DAY]);
+    let others = select(vec![Unknown, Unknown, Unknown, Present, Absent]);
+    (retentions, others)
+        .prop_map(|(retention, other_libraries)| Policy { retention, other_libraries })
+}
+
+impl Step {
+    fn set_policy(&mut self, new: Policy) {
+        match self {
+            Self::Ask(op) | Self::Again(op) => set_policy(op, new),
+            Self::Batch(ops) => ops.iter_mut().for_each(|op| set_policy(op, new)),
+            _ => {}
+        }
+    }
+}
+
+fn set_policy(op: &mut Op, new: Policy) {
+    match op {
+        Op::Acquire { policy, .. }
+        | Op::Confirm { policy, .. }
+        | Op::Release { policy, .. }
+        | Op::Resume { policy, .. }
+        | Op::Steal { policy, .. }
+        | Op::ForceRelease { policy, .. } => *policy = new,
+        Op::Renew(leases) => {
+            leases.iter_mut().for_each(|it| it.retention = it.retention.and(Some(new.retention)));
+        }
+        Op::Checked { op, .. } => set_policy(op, new),
+        _ => {}
+    }
 }
 
 fn op() -> impl Strategy<Value = Op> {
     let proposal = weighted(0.4, number());
     let acquire = (lock(), token(), ttl(), proposal).prop_map(|(key, token, ttl, proposal)| {
-        Op::Acquire { key, token, ttl, proposal, place: None }
+        Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, place: None }
     });
     prop_oneof![
         4 => acquire,
         4 => vec(renewal(), 1..=4).prop_map(Op::Renew),
         2 => queue::release(),
-        1 => (lock(), token(), ttl()).prop_map(|(key, token, ttl)| Op::Resume { key, token, ttl }),
+        1 => (lock(), token(), ttl()).prop_map(|(key, token, ttl)| Op::Resume { key, token, policy: Policy::default(), ttl }),
         1 => (lock(), token(), ttl(), any::<bool>())
-            .prop_map(|(key, token, ttl, any)| Op::Steal { key, token, ttl, any }),
+            .prop_map(|(key, token, ttl, any)| Op::Steal { key, token, policy: Policy::default(), ttl, any }),
         1 => queue::force_release(lock()),
         1 => lock().prop_map(|key| Op::Inspect { key, allow_stale: false }),
         1 => queue::poll(),
@@ -154,6 +203,7 @@ fn confirm() -> impl Strategy<Value = Op> {
     let confirm = (whose, ttl(), number).prop_map(|((key, token), ttl, number)| Op::Confirm {
         key,
         token,
+        policy: Policy::default(),
         ttl,
         number,
     });
@@ -161,8 +211,9 @@ fn confirm() -> impl Strategy<Value = Op> {
 }
 
 fn renewal() -> impl Strategy<Value = RenewRequest> {
-    (lock(), token(), ttl(), any::<bool>())
-        .prop_map(|(key, token, ttl, keeps_number)| RenewRequest { key, token, ttl, keeps_number })
+    (lock(), token(), ttl(), any::<bool>()).prop_map(|(key, token, ttl, keeps_number)| {
+        RenewRequest { key, token, ttl, retention: keeps_number.then_some(Retention::DAY) }
+    })
 }
 
 /// Some lock, mostly the first one, so that most steps affect each other.
@@ -216,7 +267,6 @@ fn clock() -> impl Strategy<Value = Move> {
         2 => select(back).prop_map(Move::By),
         5 => (lock(), part, -1..=1_i64).prop_map(|(key, part, ms)| Move::ToEnd(key, part, ms)),
         2 => (lock(), -1..=1_i64).prop_map(|(key, ms)| Move::ToOld(key, ms)),
-        5 => (lock(), -1..=1_i64).prop_map(|(key, ms)| Move::ToHalf(key, ms)),
         1 => (-2..=1_i64).prop_map(Move::ToLastNumber),
     ]
 }

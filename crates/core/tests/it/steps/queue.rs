@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{Channel, CoolDown, Entry, LockKey, Op, Place, Poll, Token, Ttl, wire};
+use tenure_core::{Channel, CoolDown, Entry, LockKey, Op, Place, Policy, Poll, Token, Ttl, wire};
 
 use super::{
     FIRST_TICKET, Listen, Move, OTHERS, Part, Scored, Step, TOMBSTONE_MS, TOMBSTONES, Write, locks,
@@ -41,10 +41,10 @@ pub(super) fn op() -> impl Strategy<Value = Step> {
         10 => join().boxed(),
         4 => release().boxed(),
         2 => (hold.clone(), any::<bool>())
-            .prop_map(|((key, token, ttl), any)| Op::Steal { key, token, ttl, any }),
+            .prop_map(|((key, token, ttl), any)| Op::Steal { key, token, policy: Policy::default(), ttl, any }),
         3 => hold.prop_map(|(key, token, ttl)| Op::Acquire {
             key,
-            token,
+            token, policy: Policy::default(),
             ttl,
             proposal: None,
             place: None,
@@ -61,6 +61,7 @@ pub(super) fn force_release(lock: impl Strategy<Value = LockKey>) -> impl Strate
     (lock, token(), any::<bool>()).prop_map(|(key, token, any)| Op::ForceRelease {
         key,
         token,
+        policy: Policy::default(),
         any,
     })
 }
@@ -83,6 +84,7 @@ fn join() -> impl Strategy<Value = Op> {
         |(key, token, ttl, proposal, place)| Op::Acquire {
             key,
             token,
+            policy: Policy::default(),
             ttl,
             proposal,
             place: Some(place),
@@ -100,13 +102,13 @@ pub(super) fn poll() -> impl Strategy<Value = Op> {
 /// A release of a token with all the entries that it may have, or with few of them.
 pub(super) fn release() -> impl Strategy<Value = Op> {
     let leave_tombstone = prop_oneof![4 => Just(false), 1 => Just(true)];
-    let cool_down =
-        (weighted(0.5, token()), 1_u64..2_000).prop_map(|(token, ms)| CoolDown { token, ms });
-    let cool_down = weighted(0.2, cool_down);
+    let cool_down = (token(), 1_u64..2_000).prop_map(|(token, ms)| CoolDown { token, ms });
+    let cool_down = weighted(0.1, cool_down);
     (lock(), token(), vec(entry(), 0..=3), leave_tombstone, cool_down, weighted(0.3, number()))
         .prop_map(|(key, token, entries, leave_tombstone, cool_down, number)| Op::Release {
             key,
             token,
+            policy: Policy::default(),
             entries,
             leave_tombstone,
             cool_down,
@@ -125,7 +127,7 @@ fn place() -> impl Strategy<Value = Place> {
     )
 }
 
-fn entry() -> impl Strategy<Value = Entry> {
+pub(super) fn entry() -> impl Strategy<Value = Entry> {
     // There are few different entries, so that a waiter finds its earlier one.
     let grant_ttl = prop_oneof![6 => Just(1_000), 1 => Just(10), 1 => Just(5_000)];
     let channel = prop_oneof![2 => select(connections()[..2].to_vec()), 3 => channel()];
@@ -170,7 +172,7 @@ pub(super) fn write() -> impl Strategy<Value = Write> {
     let members = prop_oneof![
         8 => vec(member, 1..=4),
         8 => vec(tombstone, 1..=3),
-        8 => turn_of_others(),
+        12 => turn_of_others(),
     ];
     let end = select(vec![1_u64, 1_000, 90_000, 91_000]);
     prop_oneof![

@@ -2,9 +2,9 @@
 
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{FencingToken, Ttl, fence_ttl};
+use tenure_core::FencingToken;
 
-use super::{DAY_MS, Part, RENEWED, Step, lock, queue, tokens};
+use super::{DAY_MS, Part, Step, lock, queue, tokens};
 use crate::node::Command;
 
 /// A write of another client.
@@ -83,9 +83,8 @@ pub(super) fn foreign() -> impl Strategy<Value = Step> {
 }
 
 fn write(values: Vec<Vec<u8>>) -> impl Strategy<Value = Write> {
-    // A TTL at which half the life of a fence key is exactly over. Renewals leave such a key alone.
-    let half = fence_ttl(Ttl::new(RENEWED).unwrap()) / 2;
-    let ms = prop_oneof![Just(1_u64), Just(30_000), 1..100_000_u64, Just(half), Just(10 * DAY_MS)];
+    let ms =
+        prop_oneof![Just(1_u64), Just(30_000), 1..100_000_u64, Just(DAY_MS / 2), Just(10 * DAY_MS)];
     let end = (any::<bool>(), ms.clone()).prop_map(|(ends, ms)| ends.then_some(ms));
     prop_oneof![
         6 => (select(values), end).prop_map(|(value, end)| Write::Text(value, end)),

@@ -118,7 +118,7 @@ fn a_lock_that_is_free_or_released_by_force_is_handed_over_too() {
         Case(name, before, op, handed_over(release), now_carols(&[]), notified())
     };
     let bobs = || token(&theirs(), 500);
-    let any = Op::ForceRelease { key: lock(), token: ours(), any: true };
+    let any = Op::ForceRelease { key: lock(), token: ours(), policy: POLICY, any: true };
     check(&[
         row("free: the lease has ended", nothing(), release(), Release::Free),
         row("free, by force", nothing(), force_release(), Release::Free),

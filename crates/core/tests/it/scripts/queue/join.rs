@@ -171,7 +171,8 @@ fn a_tombstone_stops_late_commands() {
         let keys = [lock, fence(7, 5_000), tombstones.clone()];
         Case(name, keys.clone(), op, Reply::Cancelled, keys, Vec::new())
     };
-    let steal_any = Op::Steal { key: lock(), token: ours(), ttl: ttl(1_000), any: true };
+    let steal_any =
+        Op::Steal { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), any: true };
     check(&[
         row("free: no late command holds it", nothing(), join(first_time())),
         row("free: nor by a try", nothing(), acquire(1_000)),

@@ -9,6 +9,7 @@ fn leave(entries: &[Entry], leave_tombstone: bool) -> Op {
     Op::Release {
         key: lock(),
         token: ours(),
+        policy: POLICY,
         entries: entries.to_vec(),
         leave_tombstone,
         cool_down: None,

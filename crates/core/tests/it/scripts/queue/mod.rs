@@ -12,7 +12,7 @@ mod story;
 mod trouble;
 mod watch;
 
-use tenure_core::{Channel, CoolDown, Entry, Notification, Place, Ticket, wire};
+use tenure_core::{Channel, Entry, Notification, Place, Ticket, wire};
 
 use super::*;
 use crate::listeners::{Listeners, channels};
@@ -103,7 +103,14 @@ fn with_ticket(ticket: u64) -> Place {
 
 /// Alice requests the lock for 10 s, and waits if necessary.
 fn join(place: Place) -> Op {
-    Op::Acquire { key: lock(), token: ours(), ttl: ttl(10_000), proposal: None, place: Some(place) }
+    Op::Acquire {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        ttl: ttl(10_000),
+        proposal: None,
+        place: Some(place),
+    }
 }
 
 fn queued(held: Held, ticket: u64, position: u64) -> Reply {

@@ -19,46 +19,68 @@ fn of_others(left_ms: u64) -> Held {
     held(wire::holder(OTHERS), Some(left_ms))
 }
 
-/// A release that invites them for 10 ms.
-fn invite() -> Op {
-    Op::Release {
-        key: lock(),
-        token: ours(),
-        entries: Vec::new(),
-        leave_tombstone: false,
-        cool_down: Some(CoolDown { token: None, ms: 10 }),
-        number: None,
+/// The same op with this setting.
+fn with(other_libraries: OtherLibraries, mut op: Op) -> Op {
+    if let Op::Acquire { policy, .. } | Op::Release { policy, .. } = &mut op {
+        policy.other_libraries = other_libraries;
     }
+    op
+}
+
+/// Checks rows of callers that do not know whether other libraries use the lock.
+fn check(cases: impl IntoIterator<Item = Case>) {
+    let unknown = |case: Case| Case { 2: with(OtherLibraries::Unknown, case.2), ..case };
+    super::check(&cases.into_iter().map(unknown).collect::<Vec<_>>());
 }
 
 #[test]
-fn other_libraries_are_invited_to_a_queue_where_they_have_no_turn() {
+fn a_hand_over_plans_their_first_turn_as_the_setting_says() {
     let carol_ = || waits(NOW - 20, &carol(), live(1));
-    let row = |name, before: &[_], next, after: [Seen; 3], notifications| {
-        let queue = if before.is_empty() { nothing() } else { queue(before, 70_000) };
-        let before = [token(&ours(), 500), fence(7, 5_000), queue];
-        let reply = Reply::Released { release: Release::Released(alice()), next };
-        Case(name, before, invite(), reply, after, notifications)
+    let row = |name, setting, before: &[_], after: Seen| {
+        let before = [token(&ours(), 500), fence(7, 5_000), queue(before, 70_000)];
+        let reply = Reply::Released { release: Release::Released(alice()), next: Next::Waiter };
+        let [lock, fence] = served(&carol());
+        let op = with(setting, release());
+        Case(name, before, op, reply, [lock, fence, after], vec![grant(1, &carol())])
     };
-    let free = |queue| [nothing(), fence(7, 5_000), queue];
-    let watch = |ms| {
-        let (to, token) = (live(1), carol().as_str().into());
-        Notification::SuccessorWatch { to, token, grant_ttl_ms: ms, granted: Channel::nobody() }
-    };
-    let invited = queue(&[others(NOW / 1_000 + 10), carol_()], EXTRA);
-    let [lock, fence] = served(&carol());
-    let planned = || others(NOW - 9);
-    check(&[
-        row("one waits", &[carol_()], Next::Others, free(invited), vec![watch(10)]),
-        row("nobody waits", &[], Next::Nobody, free(nothing()), vec![]),
+    let planned = |after_us, pttl| queue(&[others(NOW + after_us)], pttl);
+    super::check(&[
+        row("after 20 s", OtherLibraries::Unknown, &[carol_()], planned(20_000_000, EXTRA)),
+        row("after 100 ms", OtherLibraries::Present, &[carol_()], planned(100_000, EXTRA)),
+        row("never", OtherLibraries::Absent, &[carol_()], nothing()),
         row(
-            "the pause after the last invitation is not over",
-            &[carol_(), planned()],
-            Next::Waiter,
-            [lock, fence, queue(&[planned()], 70_000)],
-            vec![grant(1, &carol())],
+            "a later hand-over does not put it off",
+            OtherLibraries::Unknown,
+            &[carol_(), others(NOW + 9)],
+            planned(9, 70_000),
+        ),
+        row(
+            "a caller that knows of none skips it",
+            OtherLibraries::Absent,
+            &[others(NOW - 30), carol_()],
+            nothing(),
         ),
     ]);
+}
+
+#[test]
+fn a_queue_that_has_stayed_busy_pauses_for_libraries_that_it_has_never_seen() {
+    let carol_ = || waits(NOW - 8, &carol(), live(1));
+    let token_ = carol().as_str().into();
+    let granted = Channel::nobody();
+    check([Case(
+        "the release of any client",
+        [token(&ours(), 500), fence(7, 5_000), queue(&[others(NOW - 9), carol_()], 70_000)],
+        release(),
+        Reply::Released { release: Release::Released(alice()), next: Next::Others },
+        [nothing(), fence(7, 5_000), queue(&[others(TURN), carol_()], EXTRA)],
+        vec![Notification::SuccessorWatch {
+            to: live(1),
+            token: token_,
+            grant_ttl_ms: 300,
+            granted,
+        }],
+    )]);
 }
 
 /// The turn that begins now.
@@ -76,7 +98,7 @@ fn other_libraries_get_a_turn_after_two_waiters() {
         let op = if place == NOW { join(first_time()) } else { join(with_ticket(place)) };
         Case(name, keys(before), op, expected, keys(queue(after, 500 + EXTRA)), vec![])
     };
-    check(&[
+    check([
         row("the first waiter", &[], NOW, 0, &[alice(NOW), others(NOW + 1), seen(0)]),
         row(
             "behind the second",
@@ -93,7 +115,7 @@ fn other_libraries_get_a_turn_after_two_waiters() {
             &[waiter(5), others(NOW - 9), alice(NOW), seen(9)],
         ),
         row(
-            "the pause after an invitation is not a turn",
+            "a turn that was planned before they were seen comes sooner",
             &[waiter(5), others(NOW + 9)],
             NOW,
             1,
@@ -131,7 +153,7 @@ fn in_their_turn_the_lock_stays_free_for_them() {
     };
     let waiting = queue(&[others(NOW - 9), carol_(), seen(9)], 70_000);
     let begun = || queue(&[others(TURN), carol_(), seen(9)], 70_000);
-    check(&[
+    check([
         row(
             "a release begins it",
             [token(&ours(), 500), waiting],
@@ -149,7 +171,7 @@ fn in_their_turn_the_lock_stays_free_for_them() {
     ]);
     let free = |queue| [nothing(), fence(7, 5_000), queue];
     let behind = [others(TURN), carol_(), waits(NOW, &ours(), live(0)), seen(9)];
-    check(&[
+    check([
         Case(
             "nobody takes the lock by a try",
             free(begun()),
@@ -178,7 +200,7 @@ fn a_turn_that_nobody_takes_ends_and_the_next_comes_later() {
     let free = |members: &[_]| at(nothing(), fence(7, 5_000), queue(members, 70_000));
     let taken = |queue| at(token(&ours(), 10_000), fence(NOW, DAY + 10_000), queue);
     let later = others(NOW + 2_000_000);
-    check(&[
+    check([
         Case(
             "the next waiter gets the lock, and they a turn in two seconds",
             free(&[others(over), first.clone(), seen(59_999)]),
@@ -196,7 +218,7 @@ fn a_turn_that_nobody_takes_ends_and_the_next_comes_later() {
             vec![],
         ),
         Case(
-            "after a minute without them, none, and no invitation for a while",
+            "after a minute without them, in 20 s",
             free(&[others(over), first.clone(), seen(60_000)]),
             join(with_ticket(NOW - 5)),
             granted(NOW),
@@ -204,7 +226,7 @@ fn a_turn_that_nobody_takes_ends_and_the_next_comes_later() {
             vec![],
         ),
         Case(
-            "the pause after an invitation ends without a turn",
+            "a lock that is found free needs no turn for libraries that were never seen",
             free(&[others(NOW - 9), first, carol_()]),
             join(with_ticket(NOW - 5)),
             granted(NOW),
@@ -247,7 +269,7 @@ fn the_first_waiter_is_the_head_even_behind_their_turn() {
         let expected = Reply::Polled(vec![waits(0), waits(1)]);
         Case(name, keys(70_000), polls, expected, keys(500 + EXTRA), vec![])
     };
-    check(&[row("it has begun", others(TURN)), row("it is planned", others(NOW - 9))]);
+    check([row("it has begun", others(TURN)), row("it is planned", others(NOW - 9))]);
 }
 
 #[test]
@@ -256,6 +278,7 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
     let leave = || Op::Release {
         key: lock(),
         token: ours(),
+        policy: POLICY,
         entries: vec![entry(live(0))],
         leave_tombstone: false,
         cool_down: None,
@@ -265,17 +288,17 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
         let others = Reply::Released { release: Release::Other(bob()), next: Next::Nobody };
         Case(name, keys(queue(before, 70_000)), leave(), others, keys(after), vec![])
     };
-    let (invited, alice_) = (others(NOW / 1_000 + 10), waits(NOW - 2, &ours(), live(0)));
+    let (begun, alice_) = (others(NOW / 1_000 + 10), waits(NOW - 2, &ours(), live(0)));
     let (carol_, daves) = (waits(NOW - 1, &carol(), live(1)), tombstone(&dave(), 9));
-    let stays = queue(&[invited.clone(), carol_.clone()], 70_000);
-    check(&[
-        row("alone", &[invited.clone(), alice_.clone()], nothing()),
-        row("they were seen", &[invited.clone(), alice_.clone(), seen(5)], nothing()),
+    let stays = queue(&[begun.clone(), carol_.clone()], 70_000);
+    check([
+        row("alone", &[begun.clone(), alice_.clone()], nothing()),
+        row("they were seen", &[begun.clone(), alice_.clone(), seen(5)], nothing()),
         row(
             "tombstones remain",
-            &[invited.clone(), alice_.clone(), daves.clone(), seen(5)],
+            &[begun.clone(), alice_.clone(), daves.clone(), seen(5)],
             queue(&[daves], 70_000),
         ),
-        row("another waits", &[invited, alice_, carol_], stays),
+        row("another waits", &[begun, alice_, carol_], stays),
     ]);
 }

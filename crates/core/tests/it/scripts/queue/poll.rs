@@ -77,6 +77,7 @@ fn a_broken_lock_affects_no_other_lock_of_a_poll() {
             let take = |token, place| Op::Acquire {
                 key: key.clone(),
                 token,
+                policy: POLICY,
                 ttl: ttl(100),
                 proposal: None,
                 place,

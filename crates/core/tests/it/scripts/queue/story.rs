@@ -23,6 +23,7 @@ impl Person {
         let op = Op::Acquire {
             key: lock(),
             token,
+            policy: POLICY,
             ttl: ttl(10_000),
             proposal: None,
             place: Some(place),
@@ -39,6 +40,7 @@ impl Person {
         let op = Op::Release {
             key: lock(),
             token,
+            policy: POLICY,
             entries,
             leave_tombstone: false,
             cool_down: None,

@@ -32,6 +32,7 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
         let op = Op::Release {
             key: lock(),
             token: ours(),
+            policy: POLICY,
             entries: Vec::new(),
             leave_tombstone: true,
             cool_down: None,
@@ -98,6 +99,7 @@ fn a_release_fails_where_its_tombstone_is_refused() {
     let leave_tombstone = Op::Release {
         key: lock(),
         token: ours(),
+        policy: POLICY,
         entries: Vec::new(),
         leave_tombstone: true,
         cool_down: None,
@@ -131,7 +133,7 @@ fn a_release_fails_where_its_tombstone_is_refused() {
 
 #[test]
 fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
-    let number = || fence(7, DAY);
+    let number = || fence(7, DAY + 1_000);
     let free = || nothing();
     let mine = |pttl| token(&ours(), pttl);
     let bobs = || token(&theirs(), 500);
@@ -144,6 +146,7 @@ fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
         let leave_tombstone = Op::Release {
             key: lock(),
             token: ours(),
+            policy: POLICY,
             entries: vec![entry(live(0))],
             leave_tombstone: true,
             cool_down: None,

@@ -48,6 +48,7 @@ impl LongQueue {
         Op::Release {
             key: lock(),
             token: ours(),
+            policy: POLICY,
             entries: vec![entry(live(if self.is_own { 0 } else { 3 }))],
             leave_tombstone: false,
             cool_down: None,

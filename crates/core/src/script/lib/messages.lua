@@ -1,4 +1,5 @@
--- Library: messages to waiters.
+-- Messages to waiters.
+require 'lib/keys'
 
 -- In a cluster, a waiter's channel is in the slot of its lock. The waiter subscribes to it both as a
 -- sharded channel, whose messages stay in the shard, and as a classic one. That serves servers and
@@ -33,7 +34,7 @@ local function notify(channel, message)
   return is_heard(channel) and publish(channel, message)
 end
 
--- Notifies all waiters for a lock on several nodes of its release.
+-- Notifies all waiters for a lock on several servers of its release.
 local function notify_all()
-  notify('tenure:free:' .. KEYS[1], 'f')
+  notify('tenure:free:' .. KEYS[LOCK], 'f')
 end

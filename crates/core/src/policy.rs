@@ -1,0 +1,100 @@
+//! The settings of a lock that a node applies.
+
+use std::time::Duration;
+
+use crate::{FencingToken, MAX_CLOCK_DISTANCE};
+
+/// The settings of a lock that a node applies. Each op brings its caller's, so the clients of one
+/// lock may differ.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must apply every setting")]
+pub struct Policy {
+    /// How long the last fencing number is kept.
+    pub retention: Retention,
+    /// Whether the queue leaves the lock free for other libraries now and then.
+    pub other_libraries: OtherLibraries,
+}
+
+/// Whether clients of other lock libraries use the same key.
+///
+/// They poll, and take the lock only when they find it free. While waiters of tenure queue for it,
+/// it is never free. So the queue gives them *turns*, in which the lock stays free for up to 300 ms.
+///
+/// The setting matters only for a single server, a cluster, or a primary with sentinels. Other
+/// libraries are excluded while the lock is held, whatever it says.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OtherLibraries {
+    /// They get turns once a waiter has seen one of them hold the lock. Before that, they get one
+    /// whenever the queue has been busy for 20 s without a break.
+    #[default]
+    Unknown,
+    /// They get their first turn when the queue has been busy for 100 ms, and then at least every
+    /// 2 s.
+    Present,
+    /// They get no turns.
+    Absent,
+}
+
+/// How long the fence key outlives its lock, in whole milliseconds.
+///
+/// Numbers follow the node's clock, so the key matters only if that clock steps back by more than
+/// the time between two holders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Retention(u64);
+
+impl Retention {
+    /// Ten minutes. `lib/release.lua` has the same default.
+    pub const DEFAULT: Self = Self(600_000);
+
+    /// What the releases up to cb1315d use.
+    pub const DAY: Self = Self(86_400_000);
+
+    /// The shortest retention.
+    pub const MIN: Duration = Duration::from_secs(1);
+
+    /// The longest retention: about ten years.
+    pub const MAX: Duration = Duration::from_secs(3_650 * 86_400);
+
+    /// `None` outside of [`Retention::MIN`] and [`Retention::MAX`].
+    #[must_use]
+    pub fn new(span: Duration) -> Option<Self> {
+        if !(Self::MIN..=Self::MAX).contains(&span) {
+            return None;
+        }
+        u64::try_from(span.as_millis()).ok().map(Self)
+    }
+
+    /// The retention on each of several nodes. A number there may be as much as
+    /// [`MAX_CLOCK_DISTANCE`] behind the node's clock, so the last one is needed for that much
+    /// longer.
+    #[must_use]
+    pub const fn for_votes(self) -> Self {
+        Self(self.0 + MAX_CLOCK_DISTANCE.as_secs() * 1_000)
+    }
+
+    /// The retention in milliseconds.
+    #[must_use]
+    pub const fn as_millis(self) -> u64 {
+        self.0
+    }
+
+    /// The retention.
+    #[must_use]
+    pub const fn get(self) -> Duration {
+        Duration::from_millis(self.0)
+    }
+
+    /// The TTL of a fence key in milliseconds. The retention begins when the lock has ended, and
+    /// when the clock has passed the number.
+    pub(crate) fn fence_ms(self, lock_ms: u64, number: FencingToken, wall_us: u64) -> u64 {
+        let ahead_ms = number.get().saturating_sub(wall_us).div_ceil(1_000);
+        lock_ms.max(ahead_ms) + self.0
+    }
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self::DEFAULT
+    }
+}

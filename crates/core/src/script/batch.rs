@@ -1,0 +1,152 @@
+//! Acquisitions of many callers in one script, and their releases in another.
+//!
+//! Most of what a lock costs a server is the call of a script. A batch does what its ops would do
+//! one after the other, and each op gets its own reply.
+
+use super::{
+    Answer, Misread, Script,
+    arguments::{self, WordSink},
+    reply,
+    texts::{ACQUIRE_BATCH, CHECKED_ACQUIRE_BATCH, RELEASE_BATCH},
+    word::CallWord::{Bytes, EntryEnd, Fence, Number, Queue},
+};
+use crate::{
+    Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Reply, Token, Ttl,
+};
+
+/// Ops that share one script.
+#[derive(Debug)]
+pub struct Batch<'a> {
+    /// What all ops have in common.
+    shared: Shared<'a>,
+    members: Vec<Member<'a>>,
+}
+
+/// What the ops of a batch must agree on, since its script gets that only once.
+#[derive(Debug, PartialEq, Eq)]
+struct Shared<'a> {
+    /// `None` for releases.
+    ttl: Option<Ttl>,
+    policy: Policy,
+    entry: Option<&'a Entry>,
+    has_numbers: bool,
+    /// Without the client's clock: that of the first op is the earliest, and serves all.
+    check: Option<MarkerCheck>,
+}
+
+/// What differs between the ops of a batch.
+#[derive(Debug)]
+struct Member<'a> {
+    op: &'a Op,
+    key: &'a LockKey,
+    token: &'a Token,
+    /// The proposal of an acquisition, or the number of a released lease.
+    number: Option<FencingToken>,
+}
+
+/// The answer to one op of a batch: its reply, or the words with which the server refused it.
+pub type MemberReply = Result<Reply, String>;
+
+impl<'a> Batch<'a> {
+    /// Such a script blocks a server for about 0.3 ms, or 2 ms if all its locks are contended.
+    pub const MAX_OPS: usize = 64;
+
+    /// Whether an op can be in a batch: a caller's first attempt, or a plain release.
+    #[must_use]
+    pub fn accepts(op: &Op) -> bool {
+        split(op).is_some()
+    }
+
+    /// Whether two ops can be in the same batch.
+    #[must_use]
+    pub fn can_join(first: &Op, other: &Op) -> bool {
+        matches!((split(first), split(other)), (Some((one, _)), Some((other, _))) if one == other)
+    }
+
+    /// The batch of these ops; `None` unless there are any, and each can join the first.
+    #[must_use]
+    pub fn new(ops: impl IntoIterator<Item = &'a Op>) -> Option<Self> {
+        let mut ops = ops.into_iter();
+        let (shared, first) = split(ops.next()?)?;
+        let mut members = Vec::with_capacity(1 + ops.size_hint().0);
+        members.push(first);
+        for op in ops {
+            let (its, member) = split(op)?;
+            if its != shared {
+                return None;
+            }
+            members.push(member);
+        }
+        Some(Self { shared, members })
+    }
+
+    /// Parses the reply to this batch, which was sent with the number `request`. There is one
+    /// answer for each op.
+    ///
+    /// # Errors
+    ///
+    /// [`Misread`] if this cannot be that reply. It is then unknown whether the ops were applied.
+    pub fn read(&self, request: u64, answer: Answer) -> Result<Vec<MemberReply>, Misread> {
+        let ops = self.members.iter().map(|member| member.op);
+        reply::read_batch(self.script(), ops, request, answer)
+    }
+
+    pub(super) fn script(&self) -> &'static Script {
+        match (self.shared.ttl, self.shared.check) {
+            (None, _) => &RELEASE_BATCH,
+            (Some(_), None) => &ACQUIRE_BATCH,
+            (Some(_), Some(_)) => &CHECKED_ACQUIRE_BATCH,
+        }
+    }
+
+    /// Lists the words that follow the script, as its header gives them.
+    pub(super) fn list(&self, request: u64, add: WordSink<'_>) {
+        let Shared { ttl, policy, entry, .. } = self.shared;
+        let members = || self.members.iter();
+        let check = members().next().and_then(|first| first.op.check());
+        let keys_of_check = if check.is_some() { &arguments::KEYS_OF_CHECK[..] } else { &[] };
+        add(&[Number((3 * members().len() + keys_of_check.len()) as u64)]);
+        members().for_each(|member| add(&[member.key.into()]));
+        members().for_each(|member| add(&[Queue(member.key)]));
+        members().for_each(|member| add(&[Fence(member.key)]));
+        add(keys_of_check);
+        add(&[Number(request), Number(members().len() as u64)]);
+        match ttl {
+            Some(ttl) => add(&[(&ttl).into(), arguments::fence_ttl(ttl, policy.retention)]),
+            None => add(&[policy.retention.into()]),
+        }
+        add(&[entry.map_or(Bytes(b""), EntryEnd), policy.other_libraries.into()]);
+        members().for_each(|member| add(&[member.token.into()]));
+        members().filter_map(|member| member.number).for_each(|number| add(&[(&number).into()]));
+        if let Some(check) = check {
+            add(&arguments::of_check(check));
+        }
+    }
+}
+
+/// What an op would share with others, and its own part; `None` if it needs a script of its own.
+fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
+    let check = op.check().map(|check| MarkerCheck { client_ms: 0, ..*check });
+    if check.is_some_and(|check| check.mode != MarkerMode::Check) {
+        return None;
+    }
+    let (key, token, ttl, policy, number, entry) = match op.unchecked() {
+        Op::Acquire { key, token, ttl, policy, proposal, place } => {
+            let entry = match place {
+                None => None,
+                Some(Place { entry, ticket: None, previous: None, suspect: None }) => Some(entry),
+                Some(_) => return None,
+            };
+            (key, token, Some(*ttl), *policy, *proposal, entry)
+        }
+        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number } => {
+            if *leave_tombstone || cool_down.is_some() || entries.len() > 1 {
+                return None;
+            }
+            (key, token, None, *policy, *number, entries.first())
+        }
+        _ => return None,
+    };
+    let shared = Shared { ttl, policy, entry, has_numbers: number.is_some(), check };
+    Some((shared, Member { op, key, token, number }))
+}

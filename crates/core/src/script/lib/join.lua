@@ -1,0 +1,71 @@
+-- Joining the queue.
+require 'lib/time'
+require 'lib/others'
+
+local MAX_KEPT_US = 1000000
+
+-- The ticket behind all waiters.
+local function new_ticket()
+  local top =
+    redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'WITHSCORES', 'LIMIT', '0', '2')
+  -- The next turn of other libraries is planned for a later time, and delays nobody until then.
+  local last = tonumber(top[top[1] == OTHERS and 4 or 2])
+  return math.max(wall_us(), (last or 0) + 1)
+end
+
+-- Adds or moves the caller's entry, and returns its ticket: the lowest one that the caller has in
+-- the queue or in its request.
+local function join(caller)
+  local old = tonumber(redis.call('ZSCORE', KEYS[QUEUE], caller.entry))
+  local moved
+  if caller.previous and caller.previous ~= caller.entry then
+    moved = tonumber(redis.call('ZSCORE', KEYS[QUEUE], caller.previous))
+    if moved then redis.call('ZREM', KEYS[QUEUE], caller.previous) end
+  end
+  local none = math.huge
+  local ticket = math.min(old or none, moved or none, tonumber(caller.ticket or '') or none)
+  if ticket == none then ticket = new_ticket() end
+  -- Another program may have written any score.
+  local text = as_ticket(math.max(0, ticket))
+  if tonumber(text) ~= old then redis.call('ZADD', KEYS[QUEUE], text, caller.entry) end
+  return text
+end
+
+-- Plans the next turn of other libraries, since one of them holds the lock. It comes behind the
+-- next two waiters. A waiter that comes back has lost the lock to them again: then our waiters get
+-- as much time before that turn as they have kept the lock, up to a second.
+local function plan_turn_of_others(comes_back)
+  local now = wall_us()
+  local turn = tonumber(redis.call('ZSCORE', KEYS[QUEUE], OTHERS) or 0)
+  local seen = redis.call('ZSCORE', KEYS[QUEUE], '!' .. OTHERS)
+  if seen and turn >= FIRST_TICKET then
+    if not comes_back then return end
+    local kept = math.max(0, now - (seen - TOMBSTONES) * 1000)
+    turn = math.min(math.max(turn, now - kept) + 2 * kept, now + MAX_KEPT_US)
+  else
+    redis.call('ZREM', KEYS[QUEUE], OTHERS)
+    local first = redis.call('ZRANGE', KEYS[QUEUE], 0, 1, 'WITHSCORES')
+    for i = 2, #first, 2 do
+      if tonumber(first[i]) < TOMBSTONES then turn = first[i] + 1 end
+    end
+  end
+  redis.call('ZADD', KEYS[QUEUE], as_ticket(turn), OTHERS)
+  redis.call('ZADD', KEYS[QUEUE], digits(TOMBSTONES + wall_ms()), '!' .. OTHERS)
+end
+
+-- The reply to a caller that does not get the lock, which has this value and this much time left.
+-- `ticket` is that of a caller that has joined the queue.
+local function refuse(caller, ticket, value, left)
+  if not ticket then return {caller.request, 'held', value, left} end
+  -- Our tokens have an `@` behind 32 digits.
+  local is_foreign = string.sub(value, 33, 33) ~= '@'
+  if is_foreign and caller.others ~= 'no' then plan_turn_of_others(caller.ticket) end
+  redis.call('PEXPIRE', KEYS[QUEUE], math.max(left, 0) + QUEUE_EXTRA_MS)
+  local position = redis.call('ZRANK', KEYS[QUEUE], caller.entry)
+  if is_foreign or value == OTHERS then
+    -- No message follows their release, so the first waiter must know that it is the first.
+    local turn = redis.call('ZRANK', KEYS[QUEUE], OTHERS)
+    if turn and turn < position then position = position - 1 end
+  end
+  return {caller.request, 'queued', 'held', value, left, ticket, position, last_number_digits()}
+end

@@ -1,0 +1,74 @@
+-- The release of one lock, whatever its state. release.lua lists the replies, and the fields of
+-- `caller`: request, token, retention, entries, and where given entry (the last of those), number,
+-- others, leaves_tombstone, cooling and cooling_ms.
+require 'lib/primary'
+require 'lib/raise'
+require 'lib/votes'
+require 'lib/serve'
+require 'lib/leave'
+
+local DEFAULT_RETENTION_MS = 600000
+
+-- Raises the last number to that of the lease, so that all servers of a quorum grant the same
+-- number next. pcall: no error here may prevent the release.
+local function agree_on(number, retention)
+  local last, fault = last_number()
+  if fault or last and last >= tonumber(number) or is_far_ahead(number, last) then return end
+  local left = redis.pcall('PTTL', KEYS[FENCE])
+  local ttl = math.max(type(left) == 'number' and left or 0, number_ttl(number, 0, retention))
+  redis.pcall('SET', KEYS[FENCE], number, 'PX', digits(ttl))
+end
+
+-- Keeps the lock under a token that nobody holds, until its minimum hold is over.
+local function cool_down(caller)
+  -- After another write, a server that is out of memory accepts the SET.
+  redis.call('PEXPIRE', KEYS[LOCK], caller.cooling_ms)
+  redis.call('SET', KEYS[LOCK], caller.cooling, 'PX', caller.cooling_ms)
+  raise_fence(FENCE, digits(caller.cooling_ms + caller.retention))
+  -- The next waiter polls when the key expires.
+  name_successor_watch(nil, NOBODY, caller.cooling_ms)
+end
+
+local function release_as_holder(caller)
+  if caller.number then agree_on(caller.number, caller.retention) end
+  local served = 'nobody'
+  if caller.cooling then
+    cool_down(caller)
+  else
+    served = serve(caller, nil, true)
+    if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
+  end
+  -- Several servers have no queue. An undone attempt has no number and notifies nobody, since
+  -- waiters would wake each other forever.
+  if caller.number and served ~= 'waiter' then notify_all() end
+  return {caller.request, 'released', caller.token, served}
+end
+
+-- The token does not hold the lock: it has waited, has lost the lock, or was released before.
+local function release_as_other(caller, value, other_type, tombstone_error)
+  -- This reads the mark by a write that changes nothing, which a replica refuses.
+  local mark = redis.pcall('ZADD', KEYS[QUEUE], 'XX', 'INCR', 0, released_mark(caller.token))
+  local refusal = refusal_of(mark)
+  if refusal then return refusal end
+  -- The caller must repeat a release that left no tombstone. Only where a queue is impossible is
+  -- none needed, since nothing is granted there.
+  if tombstone_error and string.sub(tombstone_error.err, 1, 9) ~= 'WRONGTYPE' then
+    return tombstone_error
+  end
+  local is_repeated = type(mark) == 'string' or caller.cooling and value == caller.cooling
+  if not value and not other_type then
+    return {caller.request, is_repeated and 'already' or 'free', (serve(caller, nil, false))}
+  end
+  if is_repeated then return {caller.request, 'already', 'nobody'} end
+  if other_type then return {caller.request, 'type', other_type} end
+  return {caller.request, 'held', value}
+end
+
+local function release(caller)
+  local value, other_type = read(LOCK)
+  local is_holder = value == caller.token
+  local tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
+  leave_queue(caller.entries)
+  if is_holder then return release_as_holder(caller) end
+  return release_as_other(caller, value, other_type, tombstone_error)
+end

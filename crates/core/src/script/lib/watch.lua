@@ -1,0 +1,60 @@
+-- Successor watches. The waiter that gets the lock may be stopped, so another one is told to ask
+-- again when the provisional grant ends. It then names the first one's channel as suspect, and all
+-- waiters of that channel are skipped.
+require 'lib/entries'
+require 'lib/messages'
+
+-- Entries examined to find a successor watch: few if the lock passes within the caller's own
+-- connection, which may have thousands of waiters and is known to run; else many.
+local NEAR_WATCH_CANDIDATES = 16
+local FAR_WATCH_CANDIDATES = 4096
+local PAGE = 64
+local NOBODY = '-' -- in place of the channel that the lock was granted to
+
+local function notify_watch(token, channel, granted, grant_ttl)
+  return notify(channel, 'w ' .. token .. ' ' .. grant_ttl .. ' ' .. granted)
+end
+
+-- Asks a member to watch. Returns the token of a live waiter, false for a dead entry, and nil for
+-- one that cannot watch. `me` is the caller's token if it waits.
+local function ask_to_watch(member, me, granted, grant_ttl)
+  local token, channel = parse_entry(member)
+  if channel == granted or member == OTHERS then return nil end
+  if not token then return false end
+  -- The caller may not be subscribed, but it is alive, since it sent this request. It gets the
+  -- message, too, since that names the suspect.
+  return (notify_watch(token, channel, granted, grant_ttl) or token == me) and token
+end
+
+-- Makes the first live waiter of another connection than `granted` the successor watch, or the last
+-- waiter if the first `most` entries have none. Returns its token.
+local function name_successor_watch(me, granted, grant_ttl, most)
+  local left, skipped = most or FAR_WATCH_CANDIDATES, 0
+  local from, to = '0', '0' -- as text, which the server need not format
+  while left > 0 do
+    local page = redis.pcall('ZRANGE', KEYS[QUEUE], from, to, 'WITHSCORES')
+    if page.err or #page == 0 then return false end
+    for i = 1, #page, 2 do
+      if tonumber(page[i + 1]) >= TOMBSTONES then return false end
+      local named = ask_to_watch(page[i], me, granted, grant_ttl)
+      if named then return named end
+      if named == false then redis.call('ZREM', KEYS[QUEUE], page[i]) else skipped = skipped + 1 end
+    end
+    left = left - #page / 2
+    from, to = skipped, skipped + math.min(left, PAGE) - 1
+  end
+  local last = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'LIMIT', '0', '2')
+  last = last[last[1] == OTHERS and 2 or 1]
+  return last and ask_to_watch(last, me, granted, grant_ttl)
+end
+
+-- Names the successor watches of a hand-over. A caller that waits is one of them, since it is known
+-- to run, while the next waiter may be stopped, too.
+local function watch_hand_over(me, own_entry, granted, grant_ttl)
+  local own = own_entry and string.match(own_entry, ' (%S+)')
+  if own == granted then
+    name_successor_watch(me, granted, grant_ttl, NEAR_WATCH_CANDIDATES)
+  elseif name_successor_watch(me, granted, grant_ttl) ~= me and me and own then
+    notify_watch(me, own, granted, grant_ttl)
+  end
+end

@@ -1,0 +1,56 @@
+//! Ops that share a script.
+
+use proptest::collection::vec;
+use proptest::option::weighted;
+use proptest::prelude::{Just, Strategy, any, prop_oneof};
+use proptest::sample::select;
+use tenure_core::{FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token};
+
+use super::{Step, locks, marker, number, queue, tokens, ttl};
+use crate::node::START_US;
+
+pub(super) fn step() -> impl Strategy<Value = Step> {
+    prop_oneof![acquisitions().boxed(), releases().boxed()].prop_map(Step::Batch)
+}
+
+/// Mostly the same token and number at each lock, so that releases find what acquisitions have left.
+fn callers() -> impl Strategy<Value = Vec<(LockKey, Token, FencingToken)>> {
+    let usual = |index: usize| {
+        let number = FencingToken::new(START_US + index as u64).unwrap();
+        (locks().remove(index), tokens().remove(index), number)
+    };
+    let any = (select(locks()), select(tokens()), number());
+    let caller = prop_oneof![4 => (0..locks().len()).prop_map(usual), 1 => any];
+    prop_oneof![3 => vec(caller, 1..=5), 1 => Just((0..locks().len()).map(usual).collect())]
+}
+
+fn acquisitions() -> impl Strategy<Value = Vec<Op>> {
+    let check = marker::check().prop_map(|check| MarkerCheck { mode: MarkerMode::Check, ..check });
+    let shared = (ttl(), weighted(0.5, queue::entry()), any::<bool>(), weighted(0.3, check));
+    (callers(), shared).prop_map(|(callers, (ttl, entry, votes, check))| {
+        let place = entry.map(|entry| Place { entry, ticket: None, previous: None, suspect: None });
+        let acquire = |(key, token, number)| {
+            let proposal = votes.then_some(number);
+            let policy = Policy::default();
+            let op = Op::Acquire { key, token, policy, ttl, proposal, place: place.clone() };
+            check.into_iter().fold(op, Op::checked)
+        };
+        callers.into_iter().map(acquire).collect()
+    })
+}
+
+fn releases() -> impl Strategy<Value = Vec<Op>> {
+    let shared = (weighted(0.3, queue::entry()), any::<bool>());
+    (callers(), shared).prop_map(|(callers, (entry, votes))| {
+        let release = |(key, token, number)| Op::Release {
+            key,
+            token,
+            policy: Policy::default(),
+            entries: entry.iter().cloned().collect(),
+            leave_tombstone: false,
+            cool_down: None,
+            number: votes.then_some(number),
+        };
+        callers.into_iter().map(release).collect()
+    })
+}
