@@ -17,7 +17,7 @@ pub struct Config {
     pub cancels: bool,
     /// Whether attempts may also steal the lock, or release it by force.
     pub by_force: bool,
-    /// Whether each release leaves the lock free for other libraries for a moment.
+    /// Whether clients say that other libraries use the lock, so that each hand-over plans a turn.
     pub invites: bool,
     /// Whether a holder may resume, confirm its number, or ask for its key again, instead of
     /// renewing.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tenure_core::{
-    Channel, FENCE_FLOOR_TTL, FencingToken, Holder, HolderLabel, LockKey, Row, Stored, StoredValue,
+    Channel, FencingToken, Holder, HolderLabel, LockKey, Retention, Row, Stored, StoredValue,
     Ticket, Token, Ttl, wire,
 };
 
@@ -104,7 +104,7 @@ impl Names {
             (TOMBSTONES + EPOCH_US / 1_000, [b"!", self.token(who).as_bytes()].concat())
         });
         let members: BTreeSet<_> = entries.chain(tombstones).chain(others.members()).collect();
-        let day = u64::try_from(FENCE_FLOOR_TTL.as_millis()).unwrap_or(u64::MAX);
+        let day = u64::try_from(Retention::DAY.get().as_millis()).unwrap_or(u64::MAX);
         Row {
             lock: lock
                 .and_then(|(who, left)| stored(bytes(self.token(who).as_bytes()), u64::from(left)))

@@ -1,8 +1,8 @@
 //! The server: executes requests with the real row.
 
 use tenure_core::{
-    Channel, CoolDown, FencingToken, Next, Notification, Op, Place, Release, RenewRequest,
-    RenewalAnswer, Reply,
+    Channel, FencingToken, Next, Notification, Op, OtherLibraries, Place, Policy, Release,
+    RenewRequest, RenewalAnswer, Reply,
 };
 
 use crate::{
@@ -89,9 +89,23 @@ impl Model {
         Ok(())
     }
 
+    /// Without other libraries, their turns would only multiply the states.
+    fn policy(&self) -> Policy {
+        let other_libraries = if self.config.invites {
+            OtherLibraries::Present
+        } else if self.config.faults.foreign > 0 {
+            OtherLibraries::Unknown
+        } else {
+            OtherLibraries::Absent
+        };
+        Policy { other_libraries, ..Policy::default() }
+    }
+
     fn op(&self, request: &PendingRequest) -> Op {
         let PendingRequest { who, epoch, age: _, ask } = *request;
-        let (key, token) = (self.names.key.clone(), self.names.token(who).clone());
+        let key = self.names.key.clone();
+        let token = self.names.token(who).clone();
+        let policy = self.policy();
         let line = |epoch| Line { client: who.client, epoch };
         match ask {
             Ask::Acquire { ticket: brought, previous, suspect } => {
@@ -101,31 +115,47 @@ impl Model {
                     previous: previous.map(|epoch| self.names.entry(line(epoch))),
                     suspect: suspect.map(|suspect| self.names.channel(suspect).clone()),
                 };
-                Op::Acquire { key, token, ttl: self.names.ttl, proposal: None, place: Some(place) }
+                Op::Acquire {
+                    key,
+                    token,
+                    policy,
+                    ttl: self.names.ttl,
+                    proposal: None,
+                    place: Some(place),
+                }
             }
             Ask::Renew => Op::Renew(vec![RenewRequest {
                 key,
                 token,
                 ttl: lasting(RENEWED),
-                keeps_number: true,
+                retention: Some(policy.retention),
             }]),
-            Ask::Force(Force::Steal) => Op::Steal { key, token, ttl: self.names.ttl, any: false },
-            Ask::Force(Force::Release) => Op::ForceRelease { key, token, any: false },
-            Ask::Keep(Keep::Resume) => Op::Resume { key, token, ttl: lasting(RENEWED) },
+            Ask::Force(Force::Steal) => {
+                Op::Steal { key, token, policy, ttl: self.names.ttl, any: false }
+            }
+            Ask::Force(Force::Release) => Op::ForceRelease { key, token, policy, any: false },
+            Ask::Keep(Keep::Resume) => Op::Resume { key, token, policy, ttl: lasting(RENEWED) },
             Ask::Keep(Keep::Confirm) => {
                 let number = self.names.least_number();
-                Op::Confirm { key, token, ttl: self.names.ttl, number }
+                Op::Confirm { key, token, policy, ttl: self.names.ttl, number }
             }
             Ask::Keep(Keep::Repair) => {
                 let proposal = Some(self.names.least_number());
-                Op::Acquire { key, token, ttl: self.names.ttl, proposal, place: None }
+                Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, place: None }
             }
             Ask::Number => Op::Inspect { key, allow_stale: false },
             Ask::Release { asked, leave_tombstone, waited: _ } => {
                 let epochs = (0..8).filter(|epoch| asked & (1 << epoch) != 0);
                 let entries = epochs.map(|epoch| self.names.entry(line(epoch))).collect();
-                let cool_down = self.config.invites.then_some(CoolDown { token: None, ms: 10 });
-                Op::Release { key, token, entries, leave_tombstone, cool_down, number: None }
+                Op::Release {
+                    key,
+                    token,
+                    policy,
+                    entries,
+                    leave_tombstone,
+                    cool_down: None,
+                    number: None,
+                }
             }
         }
     }

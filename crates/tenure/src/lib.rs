@@ -194,6 +194,6 @@ pub use lock::{Lock, LockOptions, Once, PastRun, Period, PeriodRun, Renewal};
 pub use report::{Level, NodeReport};
 pub use tenure_core::{
     FenceFault, FencingToken, Held, Holder, HolderLabel, Inspection, JobState, KeyError,
-    LabelError, LockKey, LossReason, Source, Ticket, Token, TokenError, TtlError, TtlLeft, Wait,
-    Waiter,
+    LabelError, LockKey, LossReason, OtherLibraries, Source, Ticket, Token, TokenError, TtlError,
+    TtlLeft, Wait, Waiter,
 };

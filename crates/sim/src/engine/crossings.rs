@@ -14,6 +14,7 @@ impl Scenario {
             1 | 51 => detached_after_hand_over(seed, draw),
             2 => long_queue(seed, draw),
             4 | 54 => job_after_a_loss(seed, draw),
+            6 | 16 | 56 | 66 => batches_under_faults(seed, draw),
             7 | 57 => jobs_together(seed, draw),
             5 | 8 | 15 | 18 | 55 | 58 => jobs_under_faults(seed, draw),
             _ => Self::random(seed),
@@ -72,6 +73,38 @@ pub(super) fn long_queue(seed: u64, draw: &mut Draw) -> Scenario {
     let clients = vec![client(1, holder), client(waiters, crowd), client(1, waiter)];
     let faults = vec![PlannedFault { at_ms: 700, kind }];
     Scenario { faults, ..calm(seed, 1, clients, draw) }
+}
+
+/// The tasks of each client ask at the same moments, so that they share scripts. Some give up.
+pub(super) fn batches_under_faults(seed: u64, draw: &mut Draw) -> Scenario {
+    let servers = draw.one_of(&[1, 1, 3]);
+    let hosts = draw.between(1, 3);
+    let hold = |draw: &mut Draw| PlannedHold {
+        pause_ms: draw.between_ms(1, 300),
+        alternates: true,
+        wait_ms: draw.chance(50).then_some(0),
+        cancelled_after_ms: draw.chance(25).then(|| draw.spread(30)),
+        hold_ms: draw.spread(30),
+        end: [HoldEnd::Release, HoldEnd::Drop][draw.below(2)],
+        ..PlannedHold::BRIEF
+    };
+    let host = |draw: &mut Draw| {
+        let holds = (0..8).map(|_| hold(draw)).collect();
+        ClientPlan { drift_ppm: 0, tasks: draw.between(2, 6), holds }
+    };
+    let clients = (0..hosts).map(|_| host(draw)).collect();
+    let mut faults: Vec<_> =
+        (0..draw.between(0, 6)).map(|_| fault(draw, hosts, servers, 1, 0)).collect();
+    for fault in &mut faults {
+        fault.at_ms %= 1_500;
+    }
+    faults.sort_by_key(|fault| fault.at_ms);
+    Scenario {
+        faults,
+        has_resp3: true,
+        is_slow: draw.chance(25),
+        ..calm(seed, servers, clients, draw)
+    }
 }
 
 const JOB: PlannedHold = PlannedHold { end: HoldEnd::Job, ..PlannedHold::BRIEF };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, Entry, HolderLabel, JobRecord, LockKey, MarkerCheck, MarkerMode, Op, Place, Poll,
-    RecordName, RenewRequest, Token, Ttl, script, wire,
+    Channel, Entry, HolderLabel, JobRecord, LockKey, MarkerCheck, MarkerMode, Op, OtherLibraries,
+    Place, Policy, Poll, RecordName, RenewRequest, Retention, Token, Ttl, script, wire,
 };
 
 /// The name of the period of every job.
@@ -14,7 +14,9 @@ pub(super) const PERIOD: &str = "today";
 pub(super) struct ScriptRequest {
     /// The request number, which begins the reply.
     pub(super) request: Vec<u8>,
-    pub(super) op: Op,
+    /// One, unless it is a batch.
+    pub(super) ops: Vec<Op>,
+    pub(super) is_batch: bool,
 }
 
 /// Parses a call: a script by its text or SHA-1, its keys, and its arguments.
@@ -33,12 +35,38 @@ pub(super) fn read(script: &[u8], keys: &[Vec<u8>], args: &[Vec<u8>]) -> Option<
         }
         None => name,
     };
-    if args.last().is_some_and(|last| last == b"prove") {
-        args = &args[..args.len() - 1];
+    let is_batch = name.ends_with("_batch");
+    let mut ops = if is_batch { batch(name, keys, args) } else { vec![op(name, keys, args)] };
+    if let Some(check) = check {
+        ops = ops.into_iter().map(|op| op.checked(check)).collect();
     }
-    let op = op(name, keys, args);
-    let op = check.map_or_else(|| op.clone(), |check| op.clone().checked(check));
-    Some(ScriptRequest { request: request.clone(), op })
+    Some(ScriptRequest { request: request.clone(), ops, is_batch })
+}
+
+/// The ops of a batch. Each is parsed from the arguments that its own script would get.
+fn batch(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Vec<Op> {
+    let count = usize::try_from(number(&args[0])).expect("a count");
+    let (shared, own) = args[1..].split_at(if name == "acquire_batch" { 4 } else { 3 });
+    let member = |index: usize| {
+        let token = own[index].clone();
+        let number = own.get(count + index).cloned().unwrap_or_default();
+        let entry = |end: &[u8]| (!end.is_empty()).then(|| [&token, end].concat());
+        match shared.to_vec().as_slice() {
+            [ttl, fence_ttl, end, others] => {
+                let entry = entry(end).unwrap_or_default();
+                let args = [&token, ttl, fence_ttl, &entry, &number, others].map(Vec::clone);
+                op("acquire", &keys[index..], &args)
+            }
+            [retention, end, others] => {
+                let mut args = [&token, &number, retention, others].map(Vec::clone).to_vec();
+                args.resize(7, Vec::new());
+                args.extend(entry(end));
+                op("release", &keys[index..], &args)
+            }
+            _ => unreachable!("a batch has three or four shared arguments"),
+        }
+    };
+    (0..count).map(member).collect()
 }
 
 fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
@@ -49,37 +77,47 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
         "acquire" => Op::Acquire {
             key: key(),
             token: token(&args[0]),
+            policy: policy(Some(number(&args[2]) - number(&args[1])), arg(5)),
             ttl: ttl(number(&args[1])),
-            proposal: optional(arg(3)).and_then(tenure_core::FencingToken::new),
-            place: (args.len() > 4).then(|| place([4, 5, 6, 7].map(arg))),
+            proposal: optional(arg(4)).and_then(tenure_core::FencingToken::new),
+            place: (!arg(3).is_empty()).then(|| place([3, 6, 7, 8].map(arg))),
         },
-        "resume" => Op::Resume { key: key(), token: token(&args[0]), ttl: ttl(number(&args[1])) },
+        "resume" => Op::Resume {
+            key: key(),
+            token: token(&args[0]),
+            policy: policy(optional(arg(2)), b""),
+            ttl: ttl(number(&args[1])),
+        },
         "steal" => Op::Steal {
             key: key(),
             token: token(&args[0]),
+            policy: policy(optional(arg(2)), b""),
             ttl: ttl(number(&args[1])),
             any: args[3] == b"1",
         },
         "confirm" => Op::Confirm {
             key: key(),
             token: token(&args[0]),
+            policy: policy(optional(arg(3)), b""),
             number: tenure_core::FencingToken::new(number(&args[1])).expect("a number"),
-            ttl: ttl(number(&args[2]) - FENCE_KEEPS_MS),
+            ttl: ttl(number(&args[2])),
         },
         "release" => Op::Release {
             key: key(),
             token: token(&args[0]),
-            leave_tombstone: arg(2) == b"1",
-            cool_down: optional(arg(4)).map(|ms| tenure_core::CoolDown {
-                token: (!arg(3).is_empty()).then(|| token(arg(3))),
-                ms,
-            }),
+            policy: policy(optional(arg(2)), arg(3)),
+            leave_tombstone: arg(4) == b"1",
+            cool_down: optional(arg(6))
+                .map(|ms| tenure_core::CoolDown { token: token(arg(5)), ms }),
             number: optional(arg(1)).and_then(tenure_core::FencingToken::new),
-            entries: args.iter().skip(5).map(|member| entry(member)).collect(),
+            entries: args.iter().skip(7).map(|member| entry(member)).collect(),
         },
-        "force_release" => {
-            Op::ForceRelease { key: key(), token: token(&args[0]), any: args[1] == b"1" }
-        }
+        "force_release" => Op::ForceRelease {
+            key: key(),
+            token: token(&args[0]),
+            policy: policy(optional(arg(2)), arg(3)),
+            any: args[1] == b"1",
+        },
         "inspect" => Op::Inspect { key: key(), allow_stale: args[1] == b"1" },
         "clock" => Op::Clock,
         "read_record" => Op::ReadRecord { key: key(), name: record_name(&key(), &keys[1]) },
@@ -114,24 +152,37 @@ fn record_name(lock: &LockKey, key: &[u8]) -> RecordName {
 
 /// Each group of leases begins with three arguments: its size, its TTL, and that of the fence keys.
 fn renewals(keys: &[Vec<u8>], args: &[Vec<u8>]) -> Vec<RenewRequest> {
-    let (mut leases, mut keys, mut args) = (Vec::new(), keys.iter(), args);
+    let mut leases = Vec::new();
+    let mut keys = keys.iter();
+    let mut args = args;
     while let [size, ms, fence_ttl, rest @ ..] = args {
-        let (ttl, keeps_number) = (ttl(number(ms)), !fence_ttl.is_empty());
+        let ttl = ttl(number(ms));
+        let retention = optional(fence_ttl).map(|fence_ms| retention(fence_ms - number(ms)));
         let (tokens, later) = rest.split_at(usize::try_from(number(size)).expect("a size"));
         for text in tokens {
             let key = key(keys.next().expect("a key for each token"));
-            if keeps_number {
+            if retention.is_some() {
                 keys.next();
             }
-            leases.push(RenewRequest { key, token: token(text), ttl, keeps_number });
+            leases.push(RenewRequest { key, token: token(text), ttl, retention });
         }
         args = later;
     }
     leases
 }
 
-/// The fence key outlives the lease by a day.
-const FENCE_KEEPS_MS: u64 = 86_400_000;
+fn policy(retention_ms: Option<u64>, others: &[u8]) -> Policy {
+    let other_libraries = match others {
+        b"yes" => OtherLibraries::Present,
+        b"no" => OtherLibraries::Absent,
+        _ => OtherLibraries::Unknown,
+    };
+    Policy { retention: retention_ms.map(retention).unwrap_or_default(), other_libraries }
+}
+
+fn retention(ms: u64) -> Retention {
+    Retention::new(Duration::from_millis(ms)).expect("a retention")
+}
 
 fn marker_check(args: &[Vec<u8>]) -> MarkerCheck {
     MarkerCheck {

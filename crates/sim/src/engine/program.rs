@@ -97,7 +97,8 @@ impl ClientProgram {
     async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>) {
         for hold in &holds {
             self.sleep(hold.pause_ms + task * hold.stagger_ms).await;
-            self.hold(hold).await;
+            let key = (hold.key + usize::from(hold.alternates && task % 2 == 1)) % 2;
+            self.hold(&PlannedHold { key, ..*hold }).await;
         }
     }
 

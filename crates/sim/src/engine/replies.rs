@@ -14,11 +14,11 @@ pub(super) struct KeyValue {
     pub(super) after: Vec<u8>,
 }
 
-/// The reply to a request. `values` are the values of the op's keys.
-pub(super) fn encode(request: &[u8], reply: &Reply, values: &[KeyValue]) -> ServerValue {
-    let mut fields = vec![ServerValue::Bytes(request.to_vec())];
+/// The fields of a reply after its request number. `values` are the values of the op's keys.
+pub(super) fn encode(reply: &Reply, values: &[KeyValue]) -> Vec<ServerValue> {
+    let mut fields = Vec::new();
     add(&mut fields, reply, values);
-    ServerValue::Array(fields)
+    fields
 }
 
 fn add(fields: &mut Vec<ServerValue>, reply: &Reply, values: &[KeyValue]) {
@@ -123,7 +123,8 @@ fn polled(answer: &PollAnswer, value: &KeyValue) -> ServerValue {
     })
 }
 
-fn eligible(eligibility: Eligibility) -> [ServerValue; 2] {
+/// The fields that a check of the marker adds.
+pub(super) fn eligible(eligibility: Eligibility) -> [ServerValue; 2] {
     match eligibility {
         Eligibility::Eligible => [word("eligible"), word("")],
         Eligibility::Opened => [word("opened"), word("")],

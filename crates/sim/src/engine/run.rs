@@ -19,6 +19,8 @@ pub struct EngineRun {
     pub fingerprint: u64,
     /// The number of acquired locks.
     pub holds: usize,
+    /// The number of scripts that several callers shared.
+    pub batches: usize,
     /// The log of events, if requested.
     pub story: Vec<String>,
 }
@@ -31,7 +33,8 @@ pub fn run_engine(scenario: &Scenario, logs: bool) -> EngineRun {
     let mut claims = world.claims.borrow_mut();
     let holds = claims.all.len();
     let story = claims.story.take().unwrap_or_default();
-    EngineRun { breach, fingerprint: world.fingerprint, holds, story }
+    let batches = world.servers.iter().map(|server| server.batches).sum();
+    EngineRun { breach, fingerprint: world.fingerprint, holds, batches, story }
 }
 
 /// Runs until nothing is left to do, or an invariant is broken.

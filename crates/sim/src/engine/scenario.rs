@@ -35,6 +35,8 @@ pub(super) struct PlannedHold {
     /// Each further task of the client pauses this much longer.
     pub(super) stagger_ms: u64,
     pub(super) key: usize,
+    /// Whether the tasks of the client alternate between the two locks.
+    pub(super) alternates: bool,
     pub(super) ttl_ms: u64,
     pub(super) is_renewed: bool,
     /// `None` for a wait without a limit.
@@ -53,6 +55,7 @@ impl PlannedHold {
         pause_ms: 1,
         stagger_ms: 0,
         key: 0,
+        alternates: false,
         ttl_ms: Scenario::MAX_TTL_MS,
         is_renewed: true,
         wait_ms: None,

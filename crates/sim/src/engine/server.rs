@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tenure_core::{
-    Channel, LockKey, MarkerCheck, MarkerFound, MarkerMode, NodeTime, Reply, ServerIdentity,
-    Stored, StoredValue, Table, wire,
+    Channel, LockKey, MarkerCheck, MarkerFound, MarkerMode, NodeTime, Op, ServerIdentity, Stored,
+    StoredValue, Table, wire,
 };
 
 use super::{
@@ -39,6 +39,8 @@ pub(super) struct SimulatedServer {
     marker: Option<String>,
     sessions: BTreeMap<ConnectionId, Session>,
     arrivals: Arrivals,
+    /// The number of scripts that carried out several ops.
+    pub(super) batches: usize,
 }
 
 /// What a server knows about one connection.
@@ -69,6 +71,7 @@ impl SimulatedServer {
             marker: None,
             sessions: BTreeMap::new(),
             arrivals: Arrivals::default(),
+            batches: 0,
         }
     }
 
@@ -215,6 +218,7 @@ impl SimulatedServer {
                     ("server", ServerValue::text("redis")),
                     ("proto", ServerValue::Int(3)),
                     ("id", ServerValue::Int(client_number(from))),
+                    ("mode", ServerValue::text("standalone")),
                     ("role", ServerValue::text("master")),
                 ])
             }
@@ -282,9 +286,9 @@ impl SimulatedServer {
         request: &ScriptRequest,
         sent: &mut Sent,
     ) -> ServerValue {
+        let ScriptRequest { request, ops, is_batch } = request;
         let at = self.time(now_ns);
-        let ScriptRequest { request, op } = request;
-        let eligibility = op.check().map(|check| {
+        let eligibility = ops[0].check().map(|check| {
             let found = self.marker.as_ref();
             let found =
                 found.map_or(MarkerFound::Nothing, |text| MarkerFound::Text(text.as_bytes()));
@@ -292,7 +296,33 @@ impl SimulatedServer {
             self.marker = written.or_else(|| self.marker.take());
             eligibility
         });
-        let op = op.unchecked();
+        let mut fields = vec![ServerValue::Bytes(request.clone())];
+        if *is_batch {
+            self.batches += 1;
+            if matches!(ops[0].unchecked(), Op::Acquire { .. }) {
+                fields.push(ServerValue::text(at.wall_us.to_string()));
+            }
+            for (position, op) in (1..).zip(ops) {
+                let mut own = vec![ServerValue::text(format!("{position}"))];
+                own.extend(self.apply(now_ns, from, op.unchecked(), sent));
+                fields.push(ServerValue::Array(own));
+            }
+        } else {
+            fields.extend(self.apply(now_ns, from, ops[0].unchecked(), sent));
+        }
+        fields.extend(eligibility.into_iter().flat_map(replies::eligible));
+        ServerValue::Array(fields)
+    }
+
+    /// Carries out one op, and returns the fields of its reply.
+    fn apply(
+        &mut self,
+        now_ns: u64,
+        from: ConnectionId,
+        op: &Op,
+        sent: &mut Sent,
+    ) -> Vec<ServerValue> {
+        let at = self.time(now_ns);
         let keys = op.keys();
         let values = |server: &Self| -> Vec<_> {
             keys.iter().map(|key| server.value(now_ns, key).unwrap_or_default()).collect()
@@ -310,13 +340,9 @@ impl SimulatedServer {
         for notification in notifications {
             self.publish(notification.to().as_bytes(), &notification.text(), sent);
         }
-        let reply = match eligibility {
-            Some(eligibility) => Reply::Checked { eligibility, reply: Box::new(reply) },
-            None => reply,
-        };
         let values = before.into_iter().zip(after);
         let values: Vec<_> = values.map(|(before, after)| KeyValue { before, after }).collect();
-        replies::encode(request, &reply, &values)
+        replies::encode(&reply, &values)
     }
 
     /// Publishes a message. Returns the number of subscribers.

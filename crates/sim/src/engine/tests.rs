@@ -112,3 +112,14 @@ fn a_server_that_lost_its_data_does_not_make_a_job_run_again() {
 fn one_of_the_hosts_that_start_together_runs_the_job() {
     none_breaks_a_rule(500, crossings::jobs_together);
 }
+
+#[test]
+fn callers_that_share_scripts_break_no_rule() {
+    let mut batches = 0;
+    for seed in 0..300 {
+        let run = run_engine(&crossings::batches_under_faults(seed, &mut Draw::new(seed)), true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        batches += run.batches;
+    }
+    assert!(batches > 300, "{batches}");
+}

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, HolderLabel, LockKey, NodeTime, Op, RenewRequest, RenewalAnswer, Reply, Row, Stored,
-    StoredValue, Token, Ttl, wire,
+    Channel, HolderLabel, LockKey, NodeTime, Op, Policy, RenewRequest, RenewalAnswer, Reply,
+    Retention, Row, Stored, StoredValue, Token, Ttl, wire,
 };
 
 use super::{
@@ -39,7 +39,7 @@ impl ClientTokens {
     pub(crate) fn acquire(&self, server: &mut ForgettingServer, who: u8) -> bool {
         let (key, token, ttl) = self.of(who);
         let proposal = tenure_core::FencingToken::new(NUMBER);
-        let op = Op::Acquire { key, token, ttl, proposal, place: None };
+        let op = Op::Acquire { key, token, policy: Policy::default(), ttl, proposal, place: None };
         match self.apply(server, &op) {
             Reply::Voted { reply, .. } => matches!(*reply, Reply::Granted(_)),
             reply => unreachable!("no vote: {reply:?}"),
@@ -49,7 +49,7 @@ impl ClientTokens {
     /// The server executes a renewal.
     pub(crate) fn renew(&self, server: &mut ForgettingServer, who: u8) -> RenewalAnswer {
         let (key, token, ttl) = self.of(who);
-        let renewal = RenewRequest { key, token, ttl, keeps_number: true };
+        let renewal = RenewRequest { key, token, ttl, retention: Some(Retention::DAY) };
         match self.apply(server, &Op::Renew(vec![renewal])) {
             Reply::Renewed(mut answers) => answers.remove(0),
             reply => unreachable!("no renewal: {reply:?}"),
@@ -59,7 +59,7 @@ impl ClientTokens {
     /// The server is asked to resume the lease of a token.
     pub(crate) fn resume(&self, server: &mut ForgettingServer, who: u8) -> VoteAnswer {
         let (key, token, ttl) = self.of(who);
-        match self.apply(server, &Op::Resume { key, token, ttl }) {
+        match self.apply(server, &Op::Resume { key, token, policy: Policy::default(), ttl }) {
             Reply::Granted(_) => VoteAnswer::Yes,
             Reply::Held(_) => VoteAnswer::Other,
             _ => VoteAnswer::Nothing,

@@ -1,6 +1,6 @@
 //! How a node executes requests.
 
-use tenure_core::{Confirmation, FenceFault, Op, Reply};
+use tenure_core::{Confirmation, FenceFault, Op, Policy, Reply};
 
 use super::{
     config::NumbersFlaw,
@@ -22,6 +22,7 @@ impl QuorumModel {
         let op = Op::Acquire {
             key: self.names.key.clone(),
             token: self.names.token(who),
+            policy: Policy::default(),
             ttl: self.names.ttl,
             proposal: Some(token(proposed)),
             place: None,
@@ -91,6 +92,7 @@ impl QuorumModel {
         let op = Op::Confirm {
             key: self.names.key.clone(),
             token: self.names.token(who),
+            policy: Policy::default(),
             ttl: self.names.ttl,
             number: token(least),
         };
@@ -121,6 +123,7 @@ impl QuorumModel {
         let op = Op::Release {
             key: self.names.key.clone(),
             token: self.names.token(who),
+            policy: Policy::default(),
             entries: Vec::new(),
             leave_tombstone: false,
             cool_down: None,

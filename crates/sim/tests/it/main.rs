@@ -13,6 +13,7 @@ mod numbered_grants;
 mod numbers;
 mod periods;
 mod protocol;
+mod retention;
 mod slower;
 mod topology;
 mod walks;

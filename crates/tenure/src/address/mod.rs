@@ -80,6 +80,8 @@ pub(crate) struct ServerAddress {
     pub(crate) database: u32,
     /// Whether the server keeps its keys over a restart, as the user says.
     pub(crate) durable: bool,
+    /// Whether the requests of several callers may share a script.
+    pub(crate) batches: bool,
     /// How to encrypt the connection; `None` for plain text.
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<Tls>>,
@@ -120,6 +122,7 @@ impl ServerAddress {
             login: self.login.clone(),
             database: self.database,
             durable: self.durable,
+            batches: self.batches,
             #[cfg(feature = "tls")]
             tls: self.tls.clone(),
             warnings: Vec::new(),

@@ -115,6 +115,11 @@ fn server(
         Some("yes") => true,
         Some(_) => return Err("`durable` must be `yes` or `no`".into()),
     };
+    let batches = match settings.get("batch") {
+        None | Some("yes") => true,
+        Some("no") => false,
+        Some(_) => return Err("`batch` must be `yes` or `no`".into()),
+    };
     let replicas = match settings.get("replicas").map(str::parse::<u16>) {
         None => 0,
         Some(Ok(replicas)) => replicas.into(),
@@ -129,6 +134,7 @@ fn server(
         login,
         database,
         durable,
+        batches,
         #[cfg(feature = "tls")]
         tls: None,
         warnings,

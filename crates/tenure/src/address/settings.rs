@@ -54,7 +54,8 @@ pub(super) fn names_file(setting: &str) -> bool {
         .contains(&setting)
 }
 
-const OF_SERVER: [&str; 5] = ["db", "durable", "password_file", "replicas", "username_file"];
+const OF_SERVER: [&str; 6] =
+    ["batch", "db", "durable", "password_file", "replicas", "username_file"];
 
 pub(super) const OF_SENTINELS: [&str; 3] =
     ["master_name", "sentinel_username", "sentinel_password_file"];

@@ -4,8 +4,8 @@
 use std::rc::Rc;
 
 use tenure_core::{
-    FencingToken, Holder, Inspection, LockKey, MarkerMode, Next, NodeId, Op, Quorum, Release,
-    Reply, Source, Token, Ttl, is_far_ahead, wire,
+    FencingToken, Holder, Inspection, LockKey, MarkerMode, Next, NodeId, Op, Policy, Quorum,
+    Release, Reply, Source, Token, Ttl, is_far_ahead, wire,
 };
 
 use super::{
@@ -32,6 +32,9 @@ impl Parts {
         mut op: Op,
         max_ttl: Option<Ttl>,
     ) -> impl Future<Output = Result<Reply, NodeErrors>> + use<> {
+        if let Op::Release { policy, .. } | Op::ForceRelease { policy, .. } = &mut op {
+            *policy = self.nodes.fit(*policy);
+        }
         if let (Op::Release { number, .. }, None) = (&mut op, self.nodes.sole()) {
             // Only a release with a number notifies the waiters, and a release by token does not
             // know the lease's number.
@@ -58,12 +61,12 @@ impl Parts {
             let are_enough = |answers| !is_forced && merge(quorum, answers).is_ok();
             let answers = each_until(calls, are_enough).await;
             if let Op::ForceRelease { key, token, .. } = &op {
-                this.undo_unanswered(key, token, &answers);
+                this.undo_unanswered(key, token, op.policy(), &answers);
             }
             if let Op::Release { key, token, .. } | Op::ForceRelease { key, token, .. } = &op
                 && let [Ok(Reply::Released { next: Next::More, .. })] = answers.as_slice()
             {
-                this.reaper.serve_rest(NodeId(0), key, token).await;
+                this.reaper.serve_rest(NodeId(0), key, token, op.policy()).await;
             }
             let out_of_step = || this.nodes.error(NodeId(0), NodeErrorKind::Protocol).into();
             // Without an error, either there is a result or a node sent the wrong kind of answer.
@@ -102,11 +105,17 @@ impl Parts {
 
     /// Makes each node that did not answer a forced release refuse the request: if it arrived late,
     /// it would delete the next holder's key.
-    fn undo_unanswered(self: &Rc<Self>, key: &LockKey, token: &Token, answers: &Answers) {
+    fn undo_unanswered(
+        self: &Rc<Self>,
+        key: &LockKey,
+        token: &Token,
+        policy: Policy,
+        answers: &Answers,
+    ) {
         for ((id, _), answer) in self.nodes.iter().zip(answers) {
             if answer.as_ref().is_err_and(NodeError::may_be_applied) {
                 let residue = Residue { ambiguous: true, ..Residue::default() };
-                self.reaper.undo(id, key.clone(), token.clone(), residue, clock::now());
+                self.reaper.undo(id, key.clone(), token.clone(), policy, residue, clock::now());
             }
         }
     }
@@ -126,7 +135,8 @@ impl Parts {
             let op = trial.clone().map_or(Op::Clock, |(key, token)| {
                 let proposal = tenure_core::proposal(None, self.nodes.wall_us());
                 let proposal = self.nodes.sole().is_none().then_some(proposal);
-                Op::Acquire { key, token, ttl: Ttl::MIN_TTL, proposal, place: None }
+                let policy = self.nodes.fit(Policy::default());
+                Op::Acquire { key, token, policy, ttl: Ttl::MIN_TTL, proposal, place: None }
             });
             let marked = self.nodes.call_marker(id, op, max_ttl, mode, MAX_LIMIT);
             let look = key
@@ -183,9 +193,11 @@ impl Parts {
         answer: Result<Checked, NodeError>,
     ) -> Result<Checked, NodeError> {
         let until = clock::now() + Ttl::MIN;
+        let policy = self.nodes.fit(Policy::default());
         let release = Op::Release {
             key: key.clone(),
             token: token.clone(),
+            policy,
             entries: Vec::new(),
             leave_tombstone: false,
             cool_down: None,
@@ -197,7 +209,7 @@ impl Parts {
         };
         if answer.as_ref().is_err_and(NodeError::may_be_applied) {
             let residue = Residue { ambiguous: true, ..Residue::default() };
-            self.reaper.undo(id, key, token, residue, until);
+            self.reaper.undo(id, key, token, policy, residue, until);
         }
         answer
     }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use tenure_core::{FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Token, Ttl, Wait};
+use tenure_core::{
+    FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Token, Ttl, Wait,
+};
 
 use crate::event::Class;
 
@@ -15,6 +17,7 @@ pub(crate) struct AcquireRequest {
     pub(crate) key: LockKey,
     pub(crate) how: How,
     pub(crate) settings: LeaseSettings,
+    pub(crate) policy: Policy,
     /// The lock stays held for at least this long, even if it is released earlier.
     pub(crate) min_hold: Option<Duration>,
     pub(crate) wait: Wait,
@@ -33,12 +36,20 @@ impl AcquireRequest {
     /// The request to a node for an attempt with this token. With several nodes it proposes a
     /// number.
     pub(super) fn op(&self, token: Token, proposal: Option<FencingToken>) -> Op {
-        let (key, ttl) = (self.key.clone(), self.settings.ttl);
+        let key = self.key.clone();
+        let ttl = self.settings.ttl;
+        let policy = self.policy;
         match self.how {
-            How::Try => Op::Acquire { key, token, ttl, proposal, place: None },
-            How::Steal { any } => Op::Steal { key, token, ttl, any },
-            How::Resume(_) => Op::Resume { key, token, ttl },
+            How::Try => Op::Acquire { key, token, policy, ttl, proposal, place: None },
+            How::Steal { any } => Op::Steal { key, token, policy, ttl, any },
+            How::Resume(_) => Op::Resume { key, token, policy, ttl },
         }
+    }
+
+    /// The request to a node to raise its last number to that of this attempt.
+    pub(super) fn confirmation(&self, token: Token, number: FencingToken) -> Op {
+        let ttl = self.settings.ttl;
+        Op::Confirm { key: self.key.clone(), token, policy: self.policy, ttl, number }
     }
 }
 

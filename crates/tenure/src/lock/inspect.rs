@@ -72,7 +72,7 @@ impl Lock {
     ///
     /// Use a key that protects nothing: other clients find the lock held in the meantime. A server
     /// where another client holds it is only asked. As after every lease, the server remembers the
-    /// fencing number for a day.
+    /// fencing number for a while: ten minutes, or seventy if it is one of several.
     ///
     /// # Errors
     ///

@@ -168,14 +168,19 @@ impl Lock {
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
         let request = self.request(How::Try, ONE_ATTEMPT);
-        let key = request.map_err(|(key, error)| ReleaseError::Config { key, error })?.key;
-        let (token, entries) = (token.clone(), Vec::new());
-        let of = key.clone();
-        // The client that acquired the lock may be gone, and nobody knows whether its requests have
-        // arrived. The tombstone makes late ones harmless.
-        let leave_tombstone = true;
-        let op =
-            Op::Release { key, token, entries, leave_tombstone, cool_down: None, number: None };
+        let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
+        let of = request.key.clone();
+        let op = Op::Release {
+            key: request.key,
+            token: token.clone(),
+            policy: request.policy,
+            entries: Vec::new(),
+            // The client that acquired the lock may be gone, and nobody knows whether its requests
+            // have arrived. The tombstone makes late ones harmless.
+            leave_tombstone: true,
+            cool_down: None,
+            number: None,
+        };
         let reply = self.ask_node(&of, op).await;
         let reason = match reply {
             Ok(Reply::Released { release: Release::Released(_), .. }) => return Ok(()),
@@ -231,9 +236,10 @@ impl Lock {
     ///
     /// Dropping the future does not undo the request.
     pub async fn force_release(&self) -> Result<Option<Holder>, InspectError> {
-        let key = self.inspected_key()?;
+        let AcquireRequest { key, policy, .. } = *self.inspected_request()?;
         let token = self.new_token(&key)?;
-        let op = Op::ForceRelease { key: key.clone(), token, any: self.options.overwrite_data };
+        let any = self.options.overwrite_data;
+        let op = Op::ForceRelease { key: key.clone(), token, policy, any };
         match self.ask_node(&key, op).await? {
             Reply::Released { release: Release::Released(holder), .. } => Ok(Some(holder)),
             Reply::Released { release: Release::Other(found), .. } => {
@@ -257,8 +263,12 @@ impl Lock {
 
     /// The key, for an operation that needs no lease. A bad setting is an error there, too.
     fn inspected_key(&self) -> Result<LockKey, InspectError> {
+        Ok(self.inspected_request()?.key)
+    }
+
+    fn inspected_request(&self) -> Result<Box<AcquireRequest>, InspectError> {
         let request = self.request(How::Try, ONE_ATTEMPT);
-        Ok(request.map_err(|(key, error)| InspectError::Config { key, error })?.key)
+        request.map_err(|(key, error)| InspectError::Config { key, error })
     }
 
     /// A token for a request that leaves no lease.

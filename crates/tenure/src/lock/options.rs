@@ -2,7 +2,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use tenure_core::Wait;
+use tenure_core::{OtherLibraries, Retention, Wait};
 
 use crate::event::Class;
 #[cfg(doc)]
@@ -35,6 +35,8 @@ pub struct LockOptions {
     pub(super) node_limit: Option<Duration>,
     pub(super) max_ttl: Option<Duration>,
     pub(super) repair: bool,
+    pub(super) fence_retention: Duration,
+    pub(super) other_libraries: OtherLibraries,
     pub(super) label: Option<String>,
     pub(super) class: Class,
     pub(super) overwrite_data: bool,
@@ -162,6 +164,40 @@ impl LockOptions {
         self
     }
 
+    /// How long the server remembers the last fencing token after the lock's TTL has ended: ten
+    /// minutes unless set, from 1 s to 3 650 days. Each of several servers remembers it for an hour
+    /// longer.
+    ///
+    /// Until then, each name that was locked takes about 150 bytes there. Tokens follow the server's
+    /// clock, so they keep growing afterwards, unless that clock steps back by more than this time.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// // Each order is locked once, and there are thousands of them a second.
+    /// let options = tenure::LockOptions::new().fence_retention(Duration::from_secs(60));
+    /// ```
+    #[must_use]
+    pub fn fence_retention(mut self, retention: Duration) -> Self {
+        self.fence_retention = retention;
+        self
+    }
+
+    /// Whether clients of other lock libraries use this key, and so whether a busy queue leaves the
+    /// lock free for them now and then; [`OtherLibraries::Unknown`] unless set.
+    ///
+    /// ```
+    /// use tenure::{LockOptions, OtherLibraries};
+    ///
+    /// // A service in Go polls for this lock with redsync.
+    /// let options = LockOptions::new().other_libraries(OtherLibraries::Present);
+    /// ```
+    #[must_use]
+    pub fn other_libraries(mut self, others: OtherLibraries) -> Self {
+        self.other_libraries = others;
+        self
+    }
+
     /// The label that others see as the holder: `host/pid` unless set, at most 64 bytes.
     #[must_use]
     pub fn label(mut self, label: impl Into<String>) -> Self {
@@ -204,6 +240,8 @@ impl Default for LockOptions {
             node_limit: None,
             max_ttl: None,
             repair: true,
+            fence_retention: Retention::DEFAULT.get(),
+            other_libraries: OtherLibraries::Unknown,
             label: None,
             class: Class::clone(&DEFAULT_CLASS),
             overwrite_data: false,

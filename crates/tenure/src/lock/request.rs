@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{HolderLabel, LeaseSettings, LockKey, Ttl, Wait, loss_margin};
+use tenure_core::{HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, Wait, loss_margin};
 
 use super::{LockOptions, Renewal};
 use crate::{
@@ -92,11 +92,16 @@ impl LockOptions {
         {
             return setting("node_limit", limit, "it must be above zero");
         }
+        let Some(retention) = Retention::new(self.fence_retention) else {
+            let bound = "it must be from 1 s to 3 650 days";
+            return setting("fence_retention", self.fence_retention, bound);
+        };
         let label = self.label.as_deref().map(HolderLabel::new).transpose();
         Ok(Box::new(AcquireRequest {
             key,
             how,
             settings: LeaseSettings { ttl, renewed: self.is_renewed(), max_hold: self.max_hold },
+            policy: Policy { retention, other_libraries: self.other_libraries },
             min_hold: self.min_hold,
             wait,
             min_validity: self.min_validity,

@@ -66,6 +66,20 @@ macro_rules! setters {
             self.with_options(self.options().clone().repair(again))
         }
 
+        /// Sets how long the server remembers the last fencing token: see
+        /// [`LockOptions::fence_retention`](crate::LockOptions::fence_retention).
+        #[must_use]
+        pub fn fence_retention(self, retention: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().fence_retention(retention))
+        }
+
+        /// Sets whether other lock libraries use this key: see
+        /// [`LockOptions::other_libraries`](crate::LockOptions::other_libraries).
+        #[must_use]
+        pub fn other_libraries(self, others: $crate::OtherLibraries) -> Self {
+            self.with_options(self.options().clone().other_libraries(others))
+        }
+
         /// Sets the label that others see as the holder: see
         /// [`LockOptions::label`](crate::LockOptions::label).
         #[must_use]
@@ -101,8 +115,8 @@ macro_rules! setters {
             self.repair(again)
         }
 
-        /// Changes nothing: the queue gives clients of other libraries their turns by itself.
-        #[deprecated(note = "other libraries get their turns without a setting")]
+        /// Changes nothing.
+        #[deprecated(note = "use `other_libraries`")]
         #[must_use]
         pub fn let_others_in(self, _hand_overs: u32) -> Self {
             self

@@ -80,6 +80,10 @@ impl Node for FaultyNode {
         self.node.name()
     }
 
+    fn is_server(&self) -> bool {
+        self.node.is_server()
+    }
+
     fn is_store(&self) -> bool {
         self.node.is_store()
     }

@@ -202,9 +202,22 @@ mod tests {
         let (entries, number) = (Vec::new(), FencingToken::new(1));
         let ttl = Ttl::new(Duration::from_secs(600)).unwrap();
         let listener = ReleaseListener::new(&key);
-        let take = Op::Steal { key: key.clone(), token: token.clone(), ttl, any: false };
-        let release =
-            Op::Release { key, token, entries, leave_tombstone: false, cool_down: None, number };
+        let take = Op::Steal {
+            key: key.clone(),
+            token: token.clone(),
+            policy: Default::default(),
+            ttl,
+            any: false,
+        };
+        let release = Op::Release {
+            key,
+            token,
+            policy: Default::default(),
+            entries,
+            leave_tombstone: false,
+            cool_down: None,
+            number,
+        };
         let open =
             || MemoryNode::open("memory://notifications".into(), Some("notifications"), None);
         let (holder, waiter) = (open(), open());

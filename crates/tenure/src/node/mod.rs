@@ -50,9 +50,15 @@ pub(crate) trait Node: fmt::Debug {
         false
     }
 
+    /// Whether it is a server, which other libraries can use, too.
+    fn is_server(&self) -> bool {
+        false
+    }
+
     /// Carries out one atomic step.
     ///
-    /// The op is queued before this returns, so ops are executed in the order of the calls. After
+    /// The op is queued before this returns, so the ops of a lock are executed in the order of the
+    /// calls. After
     /// `limit` the answer is a [`NodeError`], which says whether the op may have been executed, or
     /// may still be. A release is sent even if its future is dropped.
     fn call(&self, op: Op, limit: Duration) -> PendingReply;

@@ -28,6 +28,7 @@
 
 mod acquire;
 mod administration;
+mod batches;
 mod by_hand;
 mod client;
 mod contract;

@@ -201,7 +201,7 @@ impl AtPrimary<'_> {
         let nodes = &self.parts.nodes;
         let ttl = settings.ttl;
         let token = self.waiter.token().clone();
-        let renewal = RenewRequest { key: key.clone(), token, ttl, keeps_number: false };
+        let renewal = RenewRequest { key: key.clone(), token, ttl, retention: None };
         let limit = limits::op_limit(nodes, NodeId(0), key, ttl);
         self.sent = clock::now();
         let answer = nodes.first().call(Op::Renew(vec![renewal]), limit).await;
@@ -256,7 +256,8 @@ impl Drop for AtPrimary<'_> {
             let key = self.request.key.clone();
             let token = self.waiter.token().clone();
             let until = self.sent + self.request.settings.ttl.get();
-            self.parts.reaper.undo(NodeId(0), key, token, self.waiter.residue(), until);
+            let policy = self.request.policy;
+            self.parts.reaper.undo(NodeId(0), key, token, policy, self.waiter.residue(), until);
         }
     }
 }

@@ -118,7 +118,14 @@ impl AtQuorum<'_> {
         let until = self.sent + self.request.settings.ttl.get();
         while let Some((node, residue)) = round.poll_undo() {
             let key = self.request.key.clone();
-            self.parts.reaper.undo(node, key, self.token.clone(), residue, until);
+            self.parts.reaper.undo(
+                node,
+                key,
+                self.token.clone(),
+                self.request.policy,
+                residue,
+                until,
+            );
         }
     }
 }

@@ -45,9 +45,10 @@ impl Parts {
     /// Starts an acquisition for a caller.
     pub(super) fn begin_acquisition(
         self: &Rc<Self>,
-        request: Box<AcquireRequest>,
+        mut request: Box<AcquireRequest>,
         reply: AcquireReply,
     ) {
+        request.policy = self.nodes.fit(request.policy);
         let acquiring = self.acquiring.begin();
         let parts = Rc::clone(self);
         // Boxed, since a task reserves room for its future twice, and there may be many waiters.

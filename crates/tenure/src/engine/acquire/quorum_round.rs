@@ -90,9 +90,7 @@ impl<'a> QuorumRound<'a> {
         let patience = self.attempt.sent() + MIN_LIMIT;
         loop {
             while let Some((id, number)) = self.attempt.poll_confirm() {
-                let (key, token) = (self.request.key.clone(), self.token.clone());
-                let op = Op::Confirm { key, token, ttl: self.request.settings.ttl, number };
-                self.send(id, op);
+                self.send(id, self.request.confirmation(self.token.clone(), number));
             }
             let outcome = self.attempt.outcome();
             let has_unreachable = self.requests.iter().any(|node| node.unreachable.is_some());

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use tenure_core::{Confirmation, FencingToken, NodeId, Op, Reply, Token};
+use tenure_core::{Confirmation, FencingToken, NodeId, Reply, Token};
 
 use super::attempt_result::AttemptResult;
 use crate::{
@@ -104,8 +104,7 @@ async fn agreed(
         if agreed.len() >= nodes.quorum().needed() {
             return Some(number);
         }
-        let key = request.key.clone();
-        let op = Op::Confirm { key, token: token.clone(), ttl: request.settings.ttl, number };
+        let op = request.confirmation(token.clone(), number);
         let call = |id| nodes.call_checked(id, op.clone(), request.max_ttl, limit.span);
         let answers = each(behind.iter().map(|(id, _)| call(*id)).collect()).await;
         numbers = agreed;

@@ -10,7 +10,8 @@ use std::{
 };
 
 use tenure_core::{
-    FencingToken, LeaseState, LockKey, LossReason, NodeId, RenewRequest, Timestamp, Token, Ttl,
+    FencingToken, LeaseState, LockKey, LossReason, NodeId, Policy, RenewRequest, Timestamp, Token,
+    Ttl,
 };
 
 use super::{
@@ -64,6 +65,7 @@ pub(in crate::engine) struct LeaseEntry {
     pub(in crate::engine) lease: LeaseState,
     pub(in crate::engine) cell: Arc<LeaseCell>,
     pub(in crate::engine) class: Class,
+    pub(in crate::engine) policy: Policy,
     /// The lock stays held for at least this long.
     pub(in crate::engine) min_hold: Option<Duration>,
     /// Which nodes have the key.
@@ -74,7 +76,7 @@ pub(in crate::engine) struct LeaseEntry {
     max_ttl: Option<Ttl>,
     /// The longest TTL that the nodes were asked for. Without an answer, they may have set it.
     requested_ttl: Ttl,
-    /// When a renewal must also extend the life of the last number.
+    /// From when on renewals also raise the TTL of the fence key, until one of them succeeds.
     number_due: Timestamp,
     due: Timestamp,
     /// Watches the lease's key for as long as it exists.
@@ -119,7 +121,8 @@ impl Leases {
         number: FencingToken,
         placement: Placement,
     ) -> Leased {
-        let AcquireRequest { key, settings, min_hold, class, repair, max_ttl, .. } = request;
+        let AcquireRequest { key, settings, min_hold, class, repair, max_ttl, policy, .. } =
+            request;
         let id = LeaseId(self.next_id.get());
         self.next_id.set(id.0 + 1);
         let cell = LeaseCell::new(key.clone(), token, number, Arc::clone(&self.status));
@@ -128,10 +131,12 @@ impl Leases {
         cell.set_provisional(lease.is_provisional());
         let due = lease.poll_timeout();
         // The life of the number depends on the TTL, which a provisional grant does not have.
-        let number_kept = if lease.is_provisional() { Duration::ZERO } else { KEEP_NUMBER_EVERY };
+        let number_kept =
+            if lease.is_provisional() { Duration::ZERO } else { keep_number_every(*policy) };
         let entry = LeaseEntry {
             cell: Arc::clone(&cell),
             class: class.clone(),
+            policy: *policy,
             min_hold: *min_hold,
             max_ttl: (placement.holds.len() > 1).then_some(*max_ttl),
             requested_ttl: settings.ttl,
@@ -261,14 +266,14 @@ impl Leases {
     /// The request that raises a lease's TTL.
     pub(in crate::engine) fn renewal(&self, id: LeaseId, ttl: Ttl) -> Option<RenewRequest> {
         self.with(id, |entry| {
-            let now = clock::now();
-            let keeps_number = ttl > entry.requested_ttl || now >= entry.number_due;
-            if keeps_number {
-                entry.number_due = now + KEEP_NUMBER_EVERY;
-            }
+            let keeps_number = ttl > entry.lease.ttl() || clock::now() >= entry.number_due;
             entry.requested_ttl = entry.requested_ttl.max(ttl);
-            let (key, token) = (entry.cell.key().clone(), entry.cell.token().clone());
-            RenewRequest { key, token, ttl, keeps_number }
+            RenewRequest {
+                key: entry.cell.key().clone(),
+                token: entry.cell.token().clone(),
+                ttl,
+                retention: keeps_number.then_some(entry.policy.retention),
+            }
         })
     }
 
@@ -360,9 +365,12 @@ impl Leases {
             // This reports an expiry before the proof can restore the lease.
             self.update(id, |entry| entry.lease.handle_time(now));
         }
-        self.update(id, |LeaseEntry { lease, cell, placement, .. }| {
+        self.update(id, |LeaseEntry { lease, cell, placement, policy, number_due, .. }| {
             if is_ours {
                 placement.prove(sent);
+            }
+            if is_ours && purpose == Purpose::Renewal && sent >= *number_due {
+                *number_due = sent + keep_number_every(*policy);
             }
             match (result, purpose) {
                 (QuorumResult::Ours, Purpose::Renewal) => lease.handle_renewed(now, sent),
@@ -391,9 +399,11 @@ impl Leases {
 /// renewal interval. So batching adds at most 9 % more renewals.
 const GO_ALONG: u32 = 36;
 
-/// The fence key outlives the lock by [`tenure_core::FENCE_FLOOR_TTL`], a day. So it survives many
-/// renewals that fail.
-const KEEP_NUMBER_EVERY: Duration = Duration::from_secs(3_600);
+/// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock by
+/// at least nine tenths of its retention.
+fn keep_number_every(policy: Policy) -> Duration {
+    policy.retention.get() / 10
+}
 
 /// No renewal joins a batch earlier than this.
 const MAX_AHEAD: Duration = Duration::from_millis(100);

@@ -1,6 +1,5 @@
 //! Background tasks for leases.
 
-mod invitations;
 mod release;
 mod release_job;
 mod renew;

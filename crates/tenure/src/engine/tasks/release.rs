@@ -3,14 +3,11 @@
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{
-    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, RenewRequest, Reply,
-    Timestamp, Token, wire,
+    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, Policy, RenewRequest,
+    Reply, Timestamp, Token, wire,
 };
 
-use super::{
-    invitations::Invitations,
-    release_job::{Answered, ReleaseJob},
-};
+use super::release_job::{Answered, ReleaseJob};
 use crate::{
     clock::{self, Timers},
     engine::{
@@ -37,7 +34,6 @@ pub(in crate::engine) struct Reaper {
     jobs: OpenCount,
     /// Releases that failed at the last try and will be repeated.
     retrying: OpenCount,
-    invitations: Invitations,
 }
 
 /// One release in progress. It counts from the moment it is requested, before its task runs. It is
@@ -49,12 +45,12 @@ struct PendingRelease {
     node: NodeId,
     key: LockKey,
     token: Token,
+    policy: Policy,
     residue: Residue,
     /// With several nodes: the number to write to the counter, so that all grant the same one next.
     number: Option<FencingToken>,
-    /// Keeps waiters from the lock until this time. The token holds it meanwhile. Without one it is
-    /// free, in case clients of other libraries poll for it.
-    cool_down: Option<(Option<Token>, Timestamp)>,
+    /// Keeps waiters from the lock until this time. The token holds it meanwhile.
+    cool_down: Option<(Token, Timestamp)>,
     /// The key has expired by this time, so there is nothing left to release.
     until: Timestamp,
 }
@@ -71,7 +67,6 @@ impl Reaper {
             status: Arc::clone(status),
             jobs: OpenCount::default(),
             retrying: OpenCount::default(),
-            invitations: Invitations::default(),
         }
     }
 
@@ -100,15 +95,25 @@ impl Reaper {
         node: NodeId,
         key: LockKey,
         token: Token,
+        policy: Policy,
         residue: Residue,
         until: Timestamp,
     ) {
         let until = until + LATEST_ARRIVAL;
-        let pending =
-            PendingRelease { node, key, token, residue, number: None, cool_down: None, until };
+        let pending = PendingRelease {
+            node,
+            key,
+            token,
+            policy,
+            residue,
+            number: None,
+            cool_down: None,
+            until,
+        };
         // Queued now, so that it follows the attempt's own request on the same connection.
         let first = self.ask_release(&pending);
-        let (reaper, job) = (Rc::clone(self), self.begin_job(false));
+        let reaper = Rc::clone(self);
+        let job = self.begin_job(false);
         task::spawn(async move {
             let first = first.await;
             reaper.until_undone(pending, first).await;
@@ -142,16 +147,12 @@ impl Reaper {
     ) {
         let lost = entry.cell.loss();
         let held = clock::now().since(entry.lease.granted());
-        let (key, token) = (entry.cell.key().clone(), entry.cell.token().clone());
-        let (expiry, latest) = (entry.latest_expiry(), clock::now() + LATEST_ARRIVAL);
+        let policy = entry.policy;
+        let expiry = entry.latest_expiry();
+        let latest = clock::now() + LATEST_ARRIVAL;
         // With the same last number, all nodes grant the same number next.
         let number = self.nodes.sole().is_none().then(|| entry.cell.number());
-        let cool_down = cool_down(&entry).filter(|_| lost.is_none());
-        // With several nodes there is no queue, so there is no hand-over. Other libraries only use
-        // servers, not the store or memory.
-        let is_server = self.nodes.link_of(&key).instance().is_some();
-        let invitation = self.invitations.next(&key, clock::now()).filter(|_| is_server);
-        let cool_down = cool_down.or_else(|| Some((None, invitation?)));
+        let cool_down = if lost.is_none() { cool_down(&entry) } else { None };
         let release = ReleaseJob {
             cell: Arc::clone(&entry.cell),
             class: entry.class.clone(),
@@ -163,11 +164,14 @@ impl Reaper {
         };
         let release = Rc::new(RefCell::new(release));
         for ((node, _), hold) in self.nodes.iter().zip(&entry.placement.holds) {
-            let (key, token, cool_down) = (key.clone(), token.clone(), cool_down.clone());
+            let key = entry.cell.key().clone();
+            let token = entry.cell.token().clone();
+            let cool_down = cool_down.clone();
             let residue = hold.residue_at_release();
             // A request that is still under way could set the key again after its expiry.
             let until = if hold.may_have_late_requests() { expiry.max(latest) } else { expiry };
-            let pending = PendingRelease { node, key, token, residue, number, cool_down, until };
+            let pending =
+                PendingRelease { node, key, token, policy, residue, number, cool_down, until };
             self.release_on_node(pending, hold, Rc::clone(&release));
         }
         entry.settle();
@@ -181,7 +185,7 @@ impl Reaper {
                 key: entry.cell.key().clone(),
                 token: entry.cell.token().clone(),
                 ttl: entry.lease.ttl(),
-                keeps_number: true,
+                retention: Some(entry.policy.retention),
             };
             let class = entry.class.clone();
             let until = entry.lease.deadline();
@@ -208,11 +212,18 @@ impl Reaper {
 
     /// Serves a queue whose release has stopped after many dead waiters. Without a holder's token,
     /// a release takes the lock from nobody.
-    pub(in crate::engine) async fn serve_rest(&self, node: NodeId, key: &LockKey, token: &Token) {
+    pub(in crate::engine) async fn serve_rest(
+        &self,
+        node: NodeId,
+        key: &LockKey,
+        token: &Token,
+        policy: Policy,
+    ) {
         let pending = PendingRelease {
             node,
             key: key.clone(),
             token: token.clone(),
+            policy,
             residue: Residue::default(),
             number: None,
             cool_down: None,
@@ -231,38 +242,49 @@ impl Reaper {
         release: Rc<RefCell<ReleaseJob>>,
     ) {
         let is_one_of_several = pending.number.is_some();
-        let (is_unsure, is_vacant) = (hold.is_unsure, is_one_of_several && hold.is_vacant());
+        let is_unsure = hold.is_unsure;
+        let is_vacant = is_one_of_several && hold.is_vacant();
         let first = self.ask_release(&pending);
-        let (reaper, job) = (Rc::clone(self), self.begin_job(is_vacant));
+        let reaper = Rc::clone(self);
+        let job = self.begin_job(is_vacant);
         task::spawn(async move {
             let first = first.await;
+            // The rare steps are boxed, since a large task takes much longer to create.
             if !is_one_of_several && matches!(first, Ok((_, Next::More))) {
                 // Before the caller gets its answer, since its process may end then.
-                reaper.serve_rest(pending.node, &pending.key, &pending.token).await;
+                let PendingRelease { node, ref key, ref token, policy, .. } = pending;
+                Box::pin(reaper.serve_rest(node, key, token, policy)).await;
             }
             release.borrow_mut().answered(&first);
-            if let Ok((_, next)) = first {
-                let was_handed_over = next == Next::Waiter;
-                reaper.invitations.released(&pending.key, was_handed_over, clock::now());
-            }
             drop(release);
+            let is_done = !is_unsure && matches!(first, Ok((_, Next::Nobody | Next::Waiter)));
             // A node that never had the key needs only one request, even if it is down.
-            if is_vacant {
-                return;
-            }
-            if is_unsure {
-                return reaper.until_undone(pending, first).await;
-            }
-            let is_left_free = matches!(first, Ok((_, Next::Others)));
-            _ = reaper.until_answered(&pending, first).await;
-            if is_left_free {
-                // The next waiter should have polled by now. If it died, this release serves the
-                // one behind it.
-                drop(job);
-                reaper.timers.sleep_until(clock::now() + LEFT_FREE_CHECK).await;
-                _ = reaper.ask_release(&pending).await;
+            if !is_done && !is_vacant {
+                Box::pin(reaper.follow_up(pending, first, is_unsure, job)).await;
             }
         });
+    }
+
+    /// Continues a release that its first answer has not finished.
+    async fn follow_up(
+        &self,
+        pending: PendingRelease,
+        first: Result<Answered, NodeError>,
+        is_unsure: bool,
+        job: Job,
+    ) {
+        if is_unsure {
+            return self.until_undone(pending, first).await;
+        }
+        let is_left_free = matches!(first, Ok((_, Next::Others)));
+        _ = self.until_answered(&pending, first).await;
+        if is_left_free {
+            // The next waiter should have polled by now. If it died, this release serves the one
+            // behind it.
+            drop(job);
+            self.timers.sleep_until(clock::now() + LEFT_FREE_CHECK).await;
+            _ = self.ask_release(&pending).await;
+        }
     }
 
     /// Repeats a release until it is answered, the key has expired, or the server refuses
@@ -298,36 +320,39 @@ impl Reaper {
         pending: &PendingRelease,
     ) -> impl Future<Output = Result<Answered, NodeError>> + use<> {
         let Residue { entries, ambiguous: leave_tombstone } = pending.residue.clone();
-        let (key, token, number) = (pending.key.clone(), pending.token.clone(), pending.number);
+        let key = pending.key.clone();
+        let token = pending.token.clone();
+        let PendingRelease { policy, number, .. } = *pending;
         let cool_down = pending.cool_down.clone().and_then(|(token, until)| {
             let ms = in_ms(until.since(clock::now()));
             (ms > 0).then_some(CoolDown { token, ms })
         });
-        let op = Op::Release { key, token, entries, leave_tombstone, cool_down, number };
+        let op = Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number };
         // An undo must reach the node that got the failed request, even if that is a second address
         // of a server.
         let answer = match number {
             Some(_) => self.nodes.call(pending.node, op, MAX_LIMIT),
             None => self.nodes.get(pending.node).call(op, MAX_LIMIT),
         };
-        let out_of_step = self.nodes.error(pending.node, NodeErrorKind::Protocol);
+        let nodes = Rc::clone(&self.nodes);
+        let node = pending.node;
         async move {
             match answer.await? {
                 Reply::Released { release, next } => Ok((release, next)),
-                _ => Err(out_of_step),
+                _ => Err(nodes.error(node, NodeErrorKind::Protocol)),
             }
         }
     }
 }
 
 /// The token that keeps a lock until its minimum hold is over, and that time. `None` if it is over.
-fn cool_down(entry: &LeaseEntry) -> Option<(Option<Token>, Timestamp)> {
+fn cool_down(entry: &LeaseEntry) -> Option<(Token, Timestamp)> {
     let granted = entry.lease.granted();
     let until = granted + entry.min_hold.filter(|least| granted + *least > clock::now())?;
     let holder = wire::holder(entry.cell.token().as_bytes());
     let label = HolderLabel::new(&format!("{holder}, cooling down"));
     let label = label.or_else(|_| HolderLabel::new("cooling down")).unwrap_or_default();
-    Some((Some(wire::token(random::token().ok()?, &label)), until))
+    Some((wire::token(random::token().ok()?, &label), until))
 }
 
 /// Milliseconds, rounded up.

@@ -21,10 +21,12 @@ impl Renewals {
     /// time before.
     pub(super) fn repair(self: &Rc<Self>, id: LeaseId, node: NodeId) {
         let Some((cell, ttl, longest)) = self.leases.repairable(id) else { return };
+        let Some(policy) = self.leases.with(id, |entry| entry.policy) else { return };
         self.leases.with(id, |entry| entry.placement.request(node));
-        let (key, token) = (cell.key().clone(), cell.token().clone());
+        let key = cell.key().clone();
+        let token = cell.token().clone();
         let proposal = Some(cell.number());
-        let op = Op::Acquire { key, token, ttl, proposal, place: None };
+        let op = Op::Acquire { key, token, policy, ttl, proposal, place: None };
         let limit = op_limit(&self.nodes, node, cell.key(), ttl);
         let answer = self.nodes.call_checked(node, op, longest, limit);
         let renewals = Rc::clone(self);
@@ -68,9 +70,12 @@ impl Renewals {
     pub(in crate::engine) fn confirm_late(&self, id: LeaseId, node: NodeId, its: FencingToken) {
         let Some(cell) = self.leases.held(id) else { return };
         let Some(ttl) = self.leases.ttl(id) else { return };
+        let Some(policy) = self.leases.with(id, |entry| entry.policy) else { return };
         if its < cell.number() {
-            let (key, token, number) = (cell.key().clone(), cell.token().clone(), cell.number());
-            let op = Op::Confirm { key, token, ttl, number };
+            let key = cell.key().clone();
+            let token = cell.token().clone();
+            let number = cell.number();
+            let op = Op::Confirm { key, token, policy, ttl, number };
             let answer = self.nodes.call(node, op, op_limit(&self.nodes, node, cell.key(), ttl));
             // Nothing depends on the answer: the release raises the number too.
             task::spawn(async move { drop(answer.await) });

@@ -12,8 +12,8 @@ use std::{
 };
 
 use tenure_core::{
-    Eligibility, FenceFault, FencingToken, LockKey, MarkerMode, NodeId, Op, Quorum, RecordName,
-    Reply, Timestamp, Ttl,
+    Eligibility, FenceFault, FencingToken, LockKey, MarkerMode, NodeId, Op, OtherLibraries, Policy,
+    Quorum, RecordName, Reply, Timestamp, Ttl,
 };
 
 use super::{
@@ -67,6 +67,16 @@ impl Nodes {
     /// queue, and its answers count without a check of its clock and marker.
     pub(in crate::engine) fn sole(&self) -> Option<&Rc<dyn Node>> {
         self.others.is_empty().then_some(&self.first)
+    }
+
+    /// The settings of a lock as these nodes need them.
+    pub(in crate::engine) fn fit(&self, mut policy: Policy) -> Policy {
+        match self.sole() {
+            Some(node) if node.is_server() => {}
+            Some(_) => policy.other_libraries = OtherLibraries::Absent,
+            None => policy.retention = policy.retention.for_votes(),
+        }
+        policy
     }
 
     pub(in crate::engine) fn quorum(&self) -> Quorum {

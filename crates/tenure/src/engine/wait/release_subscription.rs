@@ -66,8 +66,11 @@ mod tests {
         let [holder, token] =
             ["0", "1"].map(|digit| format!("{}@h", digit.repeat(32)).parse().unwrap());
         let ttl = tenure_core::Ttl::new(LIMIT).unwrap();
-        let force = Op::ForceRelease { key: key.clone(), token, any: false };
-        for op in [Op::Steal { key, token: holder, ttl, any: false }, force] {
+        let force =
+            Op::ForceRelease { key: key.clone(), token, policy: Default::default(), any: false };
+        for op in
+            [Op::Steal { key, token: holder, policy: Default::default(), ttl, any: false }, force]
+        {
             node.call(op, LIMIT).await.unwrap();
         }
         let mut waiting = Waiting::new(clock::now(), Wait::Forever);

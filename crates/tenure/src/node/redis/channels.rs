@@ -3,7 +3,7 @@
 //!
 //! A cluster node ends a sharded subscription when it loses the slot, which tells the waiters that
 //! they are at the wrong server. Each channel of a slot also has a classic subscription;
-//! `notify.lua` gives the reason.
+//! `lib/messages.lua` gives the reason.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

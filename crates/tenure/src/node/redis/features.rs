@@ -85,11 +85,16 @@ impl Features {
     pub(super) async fn level(&self) -> Level {
         loop {
             let changed = self.changed.notified();
-            if self.are_known() {
-                return self.assumed_level();
+            if let Some(level) = self.known_level() {
+                return level;
             }
             changed.await;
         }
+    }
+
+    /// The server's level, if every feature was tried.
+    pub(super) fn known_level(&self) -> Option<Level> {
+        self.are_known().then(|| self.assumed_level())
     }
 
     fn are_known(&self) -> bool {

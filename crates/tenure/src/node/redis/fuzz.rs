@@ -53,20 +53,37 @@ fn ops() -> Vec<Op> {
     let token = wire::token(0, &HolderLabel::new("host/7").unwrap());
     let number = tenure_core::FencingToken::new(9);
     let entry = tenure_core::Entry { channel: Channel::new(1), grant_ttl: ttl };
-    let acquire =
-        |proposal| Op::Acquire { key: key(), token: token.clone(), ttl, proposal, place: None };
-    let renewal = RenewRequest { key: key(), token: token.clone(), ttl, keeps_number: true };
+    let acquire = |proposal| Op::Acquire {
+        key: key(),
+        token: token.clone(),
+        policy: Default::default(),
+        ttl,
+        proposal,
+        place: None,
+    };
+    let renewal = RenewRequest {
+        key: key(),
+        token: token.clone(),
+        ttl,
+        retention: Some(tenure_core::Retention::DAY),
+    };
     let poll = Poll { key: key(), token: token.clone(), entry };
     vec![
         acquire(None),
         acquire(number),
-        Op::Confirm { key: key(), token: token.clone(), ttl, number: number.unwrap() },
+        Op::Confirm {
+            key: key(),
+            token: token.clone(),
+            policy: Default::default(),
+            ttl,
+            number: number.unwrap(),
+        },
         Op::Clock,
         Op::Inspect { key: key(), allow_stale: false },
         Op::Inspect { key: key(), allow_stale: true },
         Op::Renew(vec![renewal; 4]),
         Op::Poll(vec![poll; 3]),
-        Op::Resume { key: key(), token, ttl },
+        Op::Resume { key: key(), token, policy: Default::default(), ttl },
     ]
 }
 

@@ -34,6 +34,8 @@ pub(super) enum Mode {
     Standalone,
     Cluster,
     Sentinel,
+    /// It names no known mode, as some proxies do.
+    Other,
 }
 
 impl Mode {
@@ -42,7 +44,8 @@ impl Mode {
         match field(fields, "mode") {
             Some(Answer::Bytes(mode)) if mode == b"cluster" => Self::Cluster,
             Some(Answer::Bytes(mode)) if mode == b"sentinel" => Self::Sentinel,
-            _ => Self::Standalone,
+            Some(Answer::Bytes(mode)) if mode == b"standalone" => Self::Standalone,
+            _ => Self::Other,
         }
     }
 
@@ -52,7 +55,7 @@ impl Mode {
         let scheme = address.scheme();
         let server = name.split('/').next().filter(|it| !it.is_empty()).unwrap_or("HOST:PORT");
         let (what, instead) = match self {
-            Self::Standalone => {
+            Self::Standalone | Self::Other => {
                 ("is neither a cluster node nor a sentinel", format!("write `{scheme}://{server}`"))
             }
             Self::Cluster => (
@@ -323,10 +326,10 @@ impl Greeting {
             // Even a replica is of use there: it names the primary.
             Mode::Cluster if self.accepted.cluster => None,
             Mode::Cluster | Mode::Sentinel => Some(mode.wrong_address(&self.name, &self.address)),
-            Mode::Standalone if is_replica(fields) && !self.accepted.replica => {
+            Mode::Standalone | Mode::Other if is_replica(fields) && !self.accepted.replica => {
                 Some(NodeError::new(&self.name, NodeErrorKind::ReadOnly))
             }
-            Mode::Standalone => None,
+            Mode::Standalone | Mode::Other => None,
         };
     }
 

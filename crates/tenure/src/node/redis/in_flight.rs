@@ -19,6 +19,8 @@ pub(super) enum Expected {
         proves_rights: bool,
         sent: Timestamp,
     },
+    /// Ops that share the script with this request number.
+    Batch { requests: Vec<Request>, number: u64, sent: Timestamp },
     /// A read of a lock's last number, which updates the waiter's proof.
     LastNumber { waiter: Weak<QueueWaiter>, sent: Timestamp },
     /// The question whether the server is still a primary.
@@ -119,10 +121,24 @@ impl InFlight {
 
     /// The pending ops.
     pub(super) fn requests(&self) -> impl Iterator<Item = &Request> {
-        self.queue.iter().filter_map(|expected| match expected {
-            Expected::Op { request, .. } => Some(request),
-            _ => None,
+        self.queue.iter().flat_map(|expected| match expected {
+            Expected::Op { request, .. } => std::slice::from_ref(request),
+            Expected::Batch { requests, .. } => requests.as_slice(),
+            _ => &[],
         })
+    }
+
+    /// Removes everything, and returns the pending ops.
+    pub(super) fn take_requests(&mut self) -> Vec<Request> {
+        let mut all = Vec::new();
+        while let Some(expected) = self.pop() {
+            match expected {
+                Expected::Op { request, .. } => all.push(request),
+                Expected::Batch { requests, .. } => all.extend(requests),
+                _ => {}
+            }
+        }
+        all
     }
 
     pub(super) fn is_empty(&self) -> bool {

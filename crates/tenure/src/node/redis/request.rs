@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use tenure_core::{Op, Reply, Timestamp};
+use tenure_core::{Op, Reply, Timestamp, script::Batch};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -42,6 +42,8 @@ pub(super) struct Route {
     pub(super) is_asking: bool,
     /// An earlier server may have carried it out.
     pub(super) may_have_run: bool,
+    /// A batch with it was refused, so it gets a script of its own.
+    pub(super) is_alone: bool,
     pub(super) slot_channel: SlotChannel,
 }
 
@@ -60,6 +62,10 @@ impl Request {
     /// Whether the caller has gone and the op need not be sent.
     pub(super) fn is_pointless(&self) -> bool {
         self.answer.is_closed() && !matches!(self.op, Op::Release { .. })
+    }
+
+    pub(super) fn may_share_script(&self) -> bool {
+        !self.route.is_alone && !self.route.is_asking && Batch::accepts(&self.op)
     }
 
     /// Whether the op may run twice without harm.

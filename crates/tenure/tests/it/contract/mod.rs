@@ -6,6 +6,7 @@
 //! belongs here. The other folders test the special features of one place, and faults.
 
 mod acquire;
+mod crowds;
 mod extend;
 mod force;
 mod grants;
@@ -53,6 +54,9 @@ macro_rules! contract {
                     a_wait_of_zero_is_one_try,
                     an_unlimited_wait_ends_with_the_release,
                     a_wait_that_timed_out_reports_its_length_and_the_holder;
+                crowds:
+                    callers_at_the_same_moment_each_get_their_own_answer,
+                    a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
                 extend:
                     an_extension_raises_the_ttl,
                     an_extension_never_shortens,
@@ -91,7 +95,8 @@ macro_rules! contract {
                     a_new_client_finds_that_every_node_grants_locks;
                 numbers:
                     each_grant_has_a_larger_number,
-                    an_extension_and_a_resumption_keep_the_number;
+                    an_extension_and_a_resumption_keep_the_number,
+                    the_last_number_is_forgotten_after_its_retention;
                 once:
                     a_job_that_succeeded_is_done_for_its_period,
                     a_job_that_failed_runs_again_only_if_it_may,

@@ -2,6 +2,8 @@
 
 use tenure::{LockOptions, Renewal};
 
+use tenure_testkit::eventually;
+
 use super::place::Place;
 use crate::{LIMIT, ms, secs};
 
@@ -45,4 +47,16 @@ pub(super) fn an_extension_and_a_resumption_keep_the_number(at: &Place) {
     assert_eq!(at.inspect().last_number, Some(number));
     guard.release().unwrap();
     assert!(lock.acquire().unwrap().fencing_token() > number);
+}
+
+/// Each of several servers keeps it for an hour longer, which `fencing/expiry.rs` tests.
+pub(super) fn the_last_number_is_forgotten_after_its_retention(at: &Place) {
+    let options = LockOptions::new().ttl(ms(300)).renewal(Renewal::Manual).fence_retention(secs(1));
+    let lock = at.client().lock(&at.key).with_options(options);
+    let first = lock.acquire_within(LIMIT).unwrap().fencing_token();
+    let is_forgotten = || lock.inspect().unwrap().last_number.is_none();
+    if at.voters().is_none() {
+        eventually(LIMIT, "the number is forgotten", is_forgotten);
+    }
+    assert!(lock.acquire_within(LIMIT).unwrap().fencing_token() > first);
 }

@@ -185,7 +185,7 @@ impl<'a> LateCommand<'a> {
 
     fn releases(&self) -> usize {
         let release = script::ALL.iter().find(|script| script.name == "release").unwrap();
-        let in_full = "-- If the token holds the lock, hands it to the next waiter";
+        let in_full = "local function release_as_holder";
         assert!(release.text.contains(in_full));
         self.count(|line| line.contains(release.sha1) || line.contains(in_full))
     }

@@ -3,11 +3,11 @@
 use std::{
     sync::atomic::{AtomicBool, AtomicU32, Ordering},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use tenure::blocking::Client;
-use tenure_testkit::{Server, ServerKind, eventually, raised_at_the_end, unique_key};
+use tenure::{OtherLibraries, blocking::Client};
+use tenure_testkit::{Clock, Server, ServerKind, eventually, raised_at_the_end, unique_key};
 
 use crate::{
     LIMIT, by_hand, ms, secs,
@@ -15,8 +15,9 @@ use crate::{
 };
 
 /// Clients of both kinds, which take the lock again and again.
-struct Contest {
-    server: &'static Server,
+struct Contest<'a> {
+    server: &'a Server,
+    others: OtherLibraries,
     key: String,
     /// Ours. Each has its own connection, as in separate processes.
     clients: [Client; 3],
@@ -26,10 +27,11 @@ struct Contest {
     theirs: AtomicU32,
 }
 
-impl Contest {
-    fn new(server: &'static Server) -> Self {
+impl<'a> Contest<'a> {
+    fn new(server: &'a Server) -> Self {
         Self {
             server,
+            others: OtherLibraries::Unknown,
             key: unique_key("mixed"),
             clients: [(); 3].map(|()| Client::connect(&server.url()).unwrap()),
             is_over: AtomicBool::new(false),
@@ -48,7 +50,7 @@ impl Contest {
     }
 
     fn queue(&self, client: &Client) {
-        let lock = client.lock(&self.key);
+        let lock = client.lock(&self.key).other_libraries(self.others);
         while !self.is_over.load(Ordering::SeqCst) {
             let guard = lock.acquire().unwrap();
             self.hold(&self.ours);
@@ -91,9 +93,9 @@ fn other_libraries_and_our_queue_both_get_the_lock() {
 
 /// No client of another library has held the lock yet, and it is never free.
 #[test]
-fn another_library_is_invited_to_a_queue_that_never_ends() {
-    let contest = Contest::new(any());
-    let lock = contest.clients[0].lock(&contest.key);
+fn a_library_that_is_known_to_be_present_gets_turns_from_the_start() {
+    let contest = Contest { others: OtherLibraries::Present, ..Contest::new(any()) };
+    let lock = contest.clients[0].lock(&contest.key).other_libraries(contest.others);
     let first = lock.acquire().unwrap();
     thread::scope(|scope| {
         let _over = raised_at_the_end(&contest.is_over);
@@ -103,8 +105,40 @@ fn another_library_is_invited_to_a_queue_that_never_ends() {
         eventually(LIMIT, "three wait", || lock.inspect().unwrap().waiting == Some(3));
         first.release().unwrap();
         scope.spawn(|| contest.poll("theirs", ms(5)));
-        eventually(LIMIT * 3, "theirs", || contest.theirs.load(Ordering::Relaxed) > 0);
+        eventually(secs(15), "theirs", || contest.theirs.load(Ordering::Relaxed) > 0);
     });
+}
+
+/// Each hold is by a new client, as with the command, and each has a successor in the queue. The
+/// server's clock passes a second with each.
+#[test]
+fn a_queue_pauses_for_unseen_libraries_only_after_twenty_seconds() {
+    for (others, expected) in [(OtherLibraries::Unknown, 1), (OtherLibraries::Absent, 0)] {
+        let clock = Clock::new();
+        let server = Server::builder(ServerKind::Redis70).clock(clock.clone()).start();
+        let lock = || {
+            let lock = Client::connect(&server.url()).unwrap().lock("busy").ttl(secs(60));
+            lock.min_validity(secs(1)).other_libraries(others)
+        };
+        let observer = lock();
+        let mut monitor = server.monitor();
+        let mut holder = lock().acquire().unwrap();
+        let began = Instant::now();
+        let mut pauses = Vec::new();
+        for second in 0..24 {
+            let next = lock();
+            let next = thread::spawn(move || next.acquire().unwrap());
+            eventually(LIMIT, "it waits", || observer.inspect().unwrap().waiting == Some(1));
+            holder.release().unwrap();
+            holder = next.join().unwrap();
+            if monitor.so_far().iter().any(|line| line.contains("\"DEL\" \"busy\"")) {
+                pauses.push(secs(second) + began.elapsed());
+            }
+            clock.advance(secs(1));
+        }
+        assert!(pauses.iter().all(|at| *at >= secs(20)), "{others:?}: {pauses:?}");
+        assert_eq!(pauses.len().min(1), expected, "{others:?}: {pauses:?}");
+    }
 }
 
 /// The lock stays free for other libraries, and none of them takes it.

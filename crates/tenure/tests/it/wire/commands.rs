@@ -86,10 +86,13 @@ fn a_released_lock_leaves_only_its_fence_key_and_that_ends() {
             .collect();
         keys.sort();
         assert_eq!(keys, ["{k}:tenure.fence", "{tag}k:tenure:fence"], "{kind}");
-        let a_day = 24 * 60 * 60 * 1_000;
+        let retention = 10 * 60 * 1_000;
         for key in keys {
             let left = server.cmd(&["PTTL", &key]).int();
-            assert!(left > a_day - 60_000 && left <= a_day + 20_000, "{kind} {key}: {left}");
+            assert!(
+                left > retention - 60_000 && left <= retention + 20_000,
+                "{kind} {key}: {left}"
+            );
         }
     }
 }

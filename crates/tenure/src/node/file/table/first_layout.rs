@@ -5,9 +5,9 @@
 //! acquire nor renew, and its lease ends by its own clock before the converted row does.
 
 use rusqlite::{Transaction, params};
-use tenure_core::{FENCE_FLOOR_TTL, wire};
+use tenure_core::{Retention, wire};
 
-use super::{Fault, ask, chain::Chain, duration_ms, entry_sum, record::StoredLock, signed};
+use super::{Fault, ask, chain::Chain, entry_sum, record::StoredLock, signed};
 use crate::node::file::boot::Boot;
 
 /// Whether the file has exactly the tables of layout 1, which did not set an application id.
@@ -57,7 +57,7 @@ fn check_clock(transaction: &Transaction<'_>, boot: &Boot) -> Result<(), Fault> 
 /// The rows that have not expired, in the order of their keys.
 fn locks(transaction: &Transaction<'_>, boot: &Boot) -> Result<Vec<(Vec<u8>, StoredLock)>, Fault> {
     let now = signed(boot.time().ttl_ms);
-    let full_life = now + signed(duration_ms(FENCE_FLOOR_TTL));
+    let full_life = now + signed(Retention::DAY.as_millis());
     let read = |row: &rusqlite::Row<'_>| {
         let mut lock = StoredLock {
             boot: Some(boot.id().to_owned()),

@@ -7,10 +7,10 @@ mod record;
 mod recovery;
 mod schema;
 
-use std::{cell::Cell, collections::BTreeSet, time::Duration};
+use std::{cell::Cell, collections::BTreeSet};
 
 use rusqlite::{OpenFlags, Transaction, params, types::FromSql};
-use tenure_core::{Channel, FENCE_FLOOR_TTL, LockKey, NodeTime, Row, Stored, StoredValue, wire};
+use tenure_core::{Channel, LockKey, NodeTime, Retention, Row, Stored, StoredValue, wire};
 
 use self::{
     chain::{Chain, Found, damaged},
@@ -132,7 +132,7 @@ impl StoredTable<'_> {
             return false;
         }
         let lease_ends = self.at.ttl_ms + record.life.unsigned_abs();
-        let number_ends = lease_ends + duration_ms(FENCE_FLOOR_TTL);
+        let number_ends = lease_ends + Retention::DAY.as_millis();
         let parts = [
             (&mut row.lock, lease_ends),
             (&mut row.fence, number_ends),
@@ -262,8 +262,4 @@ fn ends_ms(stored: Option<&Stored>) -> i64 {
 
 pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
-}
-
-fn duration_ms(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

@@ -22,14 +22,7 @@ impl Connection {
                 match self.refused.take() {
                     None => self.send_again(request),
                     // Neither form works, so report the earlier refusal.
-                    Some(refused) => {
-                        let error = fault::of_reply(
-                            &self.shared.name,
-                            &self.shared.address,
-                            &refused.words,
-                        );
-                        request.answer(Err(error));
-                    }
+                    Some(refused) => request.answer(Err(self.shared.refusal(&refused.words))),
                 }
                 Ok(())
             }
@@ -81,7 +74,7 @@ impl Connection {
     }
 
     /// Handles an error that another form of the script would not avoid.
-    fn refused(&mut self, request: Request, words: &str) -> Result<(), NodeError> {
+    pub(super) fn refused(&mut self, request: Request, words: &str) -> Result<(), NodeError> {
         let mut error = self.shared.refusal(words);
         if let Some(redirection) = Redirection::read(words, self.shared.address.host())
             && let Some(routes) = self.shared.routes()
@@ -135,7 +128,7 @@ impl Connection {
     }
 
     /// Gives a reply to its caller, unless the request must be sent once more.
-    fn deliver(&mut self, mut request: Request, reply: Reply) {
+    pub(super) fn deliver(&mut self, mut request: Request, reply: Reply) {
         // A replaced primary may go on granting and renewing, which proves nothing.
         if request.needs_owner()
             && let Some(routes) = self.shared.routes()
@@ -185,15 +178,19 @@ impl Connection {
         fault::refuses_messages(words, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
     }
 
-    /// Queues an op again that was not applied because the server has lost its scripts. Drops it if
-    /// its caller has gone, or if its undo was already sent, since it would arrive after the undo.
+    /// Queues an op again that was not applied because the server has lost its scripts.
     pub(super) fn send_again(&mut self, request: Request) {
         self.sent_scripts.clear();
-        let mut queue = self.shared.queue.borrow_mut();
-        let is_undone =
-            self.in_flight.requests().chain(&*queue).any(|later| later.undoes(&request));
-        if !request.is_pointless() && !is_undone {
-            queue.push_back(request);
+        if self.is_still_wanted(&request) {
+            self.shared.queue.borrow_mut().push_back(request);
         }
+    }
+
+    /// Whether to send a refused op again: not if its caller has gone, nor if it has an undo, since
+    /// it could arrive after that.
+    pub(super) fn is_still_wanted(&self, request: &Request) -> bool {
+        let queue = self.shared.queue.borrow();
+        let mut later = self.in_flight.requests().chain(&*queue);
+        !request.is_pointless() && !later.any(|later| later.undoes(request))
     }
 }

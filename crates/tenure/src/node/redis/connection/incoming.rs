@@ -47,8 +47,14 @@ impl Connection {
             Some(Expected::Op { request, in_full, proves_rights, sent }) => {
                 self.check_test_message();
                 self.shared.measure(clock::now().since(sent));
-                self.has_rights |= proves_rights && matches!(incoming, Incoming::Reply(_));
+                if proves_rights && matches!(incoming, Incoming::Reply(_)) {
+                    self.permitted = request.op.first_key().cloned();
+                }
                 self.reply(request, in_full, incoming)
+            }
+            Some(Expected::Batch { requests, number, sent }) => {
+                self.shared.measure(clock::now().since(sent));
+                self.reply_to_batch(requests, number, incoming)
             }
             Some(Expected::LastNumber { waiter, sent }) => match incoming {
                 // Kvrocks answers with nil if the key does not exist.

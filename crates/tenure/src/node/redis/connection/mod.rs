@@ -1,6 +1,7 @@
 //! One connection to a server: writes requests, and reads the replies in order.
 
 mod answers;
+mod batches;
 mod incoming;
 mod outgoing;
 
@@ -18,7 +19,7 @@ use bytes::{Buf, BytesMut};
 use tenure_core::{LockKey, Reply, Timestamp};
 use tokio::io::ReadBuf;
 
-use self::outgoing::RefusedForm;
+use self::{batches::Batches, outgoing::RefusedForm};
 use super::{
     Feature, OldConnections, Request, Shared,
     acknowledgement::Unacknowledged,
@@ -69,8 +70,9 @@ pub(super) struct Connection {
     sent_scripts: Vec<&'static str>,
     /// The form of scripts that the server refuses.
     refused: Option<RefusedForm>,
-    /// Whether the user has all permissions that a lease needs later.
-    has_rights: bool,
+    /// A lock for which the user has shown all permissions that a lease needs later.
+    permitted: Option<LockKey>,
+    batches: Batches,
 }
 
 impl Connection {
@@ -118,7 +120,8 @@ impl Connection {
             subscriptions: Subscriptions::default(),
             sent_scripts: Vec::new(),
             refused: None,
-            has_rights: false,
+            permitted: None,
+            batches: Batches::default(),
         })
     }
 
@@ -152,8 +155,7 @@ impl Connection {
         {
             request.answer(Err(error.clone().maybe_applied()));
         }
-        while let Some(expected) = self.in_flight.pop() {
-            let Expected::Op { request, .. } = expected else { continue };
+        for request in self.in_flight.take_requests() {
             let error = error.clone().maybe_applied();
             match is_reopened {
                 _ if request.outlasts(&error) => again.push_back(request),

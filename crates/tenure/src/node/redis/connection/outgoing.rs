@@ -1,12 +1,14 @@
 //! Writes requests to a server.
 
-use std::rc::Rc;
+use std::{collections::VecDeque, rc::Rc};
 
 use tenure_core::{Channel, LockKey, Op, script::Call, topology::Slot, wire};
 
 use super::{
     super::{request::SlotChannel, tracking::TrackingCommand},
-    Connection, Expected, Feature, Listener, Request, resp,
+    Connection, Expected, Feature, Listener, Request,
+    batches::Forming,
+    resp,
 };
 use crate::clock;
 
@@ -38,13 +40,13 @@ impl Form {
 }
 
 impl Connection {
-    /// Writes the queued requests in order.
+    /// Writes the queued requests, and what else the connection has to ask.
     pub(super) fn take_requests(&mut self) {
         if !self.greeting.lets_ops_through() {
             return;
         }
         if self.shared.is_acknowledged {
-            return self.take_batch();
+            return self.take_acknowledged();
         }
         // Not at once, since the acquisition's own test message may follow its reply.
         if let Some(key) = self.queued_for.take() {
@@ -52,20 +54,7 @@ impl Connection {
         }
         let shared = Rc::clone(&self.shared);
         let is_greeted = self.greeting.is_over();
-        let may_go = |request: &Request, is_first| is_greeted || request.may_follow_hello(is_first);
-        let mut queue = shared.queue.borrow_mut();
-        queue.retain(|request| !request.is_pointless());
-        let mut has_renewed = false;
-        while queue.front().is_some_and(|request| may_go(request, self.in_flight.is_empty()))
-            && let Some(mut request) = queue.pop_front()
-        {
-            self.give_place(&mut request);
-            has_renewed |= matches!(request.op.unchecked(), Op::Renew(_));
-            let watched = self.watched_by(&request.op);
-            self.send(request);
-            let commands = self.tracking.track_renewed(watched, &mut self.out);
-            self.expect_tracking(commands);
-        }
+        let has_renewed = self.take_ops();
         if is_greeted && has_renewed {
             self.ask_role();
         }
@@ -81,8 +70,48 @@ impl Connection {
         }
     }
 
+    /// Writes the queued ops, those of each lock in order. Returns whether one is a renewal.
+    fn take_ops(&mut self) -> bool {
+        let shared = Rc::clone(&self.shared);
+        let mut queue = shared.queue.borrow_mut();
+        queue.retain(|request| !request.is_pointless());
+        let may_batch = self.may_batch(&queue);
+        let mut forming = Forming::default();
+        let mut held = VecDeque::new();
+        let mut has_renewed = false;
+        while queue.front().is_some_and(|request| self.may_go(request))
+            && let Some(mut request) = queue.pop_front()
+        {
+            self.give_place(&mut request);
+            let is_shared = may_batch && request.may_share_script();
+            let slot = if is_shared { self.slot_of(request.op.first_key()) } else { None };
+            let place = if is_shared { forming.place_for(&request, slot) } else { None };
+            if place.is_none() {
+                self.send_formed(&mut forming);
+            }
+            if self.batches.holds_back(&request, &held) {
+                held.push_back(request);
+            } else if is_shared {
+                forming.add(place.unwrap_or(0), request, slot);
+            } else {
+                has_renewed |= matches!(request.op.unchecked(), Op::Renew(_));
+                let watched = self.watched_by(&request.op);
+                self.send(request);
+                let commands = self.tracking.track_renewed(watched, &mut self.out);
+                self.expect_tracking(commands);
+            }
+        }
+        self.send_formed(&mut forming);
+        held.into_iter().rev().for_each(|request| queue.push_front(request));
+        has_renewed
+    }
+
+    fn may_go(&self, request: &Request) -> bool {
+        self.greeting.is_over() || request.may_follow_hello(self.in_flight.is_empty())
+    }
+
     /// Writes all queued requests with one `WAIT` behind them, once the last batch is answered.
-    fn take_batch(&mut self) {
+    fn take_acknowledged(&mut self) {
         if !self.greeting.is_over() || self.unacknowledged.is_waiting() {
             return;
         }
@@ -228,12 +257,30 @@ impl Connection {
         commands.into_iter().for_each(|command| self.in_flight.push(Expected::Tracking(command)));
     }
 
-    /// Sends a script by its SHA-1, but in full the first time on this connection. Otherwise a
-    /// server without the script would answer out of order with the requests behind it. The first
-    /// op that begins a lease on this connection also checks the user's permissions.
-    fn send(&mut self, request: Request) {
+    /// Sends an op in a script of its own. The first one that begins a lease on this connection also
+    /// checks the user's permissions.
+    pub(super) fn send(&mut self, request: Request) {
         let mut call = Call::new(&request.op, request.number);
-        let proves_rights = !self.has_rights && call.prove_rights();
+        let proves_rights = self.permitted.is_none() && call.prove_rights();
+        if request.route.is_asking {
+            resp::encode(&mut self.out, &[b"ASKING"]);
+            self.in_flight.push(Expected::Asking);
+        }
+        let in_full = self.write_script(&call);
+        request.sent.set(Some(self.shared.id));
+        let is_release = matches!(request.op, Op::Release { .. });
+        let sent = clock::now();
+        self.in_flight.push(Expected::Op { request, in_full, proves_rights, sent });
+        if is_release {
+            // The server may have evicted the script, or given the slot away.
+            self.in_flight.mark_release(!in_full || self.is_cluster());
+        }
+    }
+
+    /// Writes a script by its SHA-1, but in full the first time on this connection. Otherwise a
+    /// server without the script would answer out of order with the requests behind it. Returns
+    /// whether it was written in full.
+    pub(super) fn write_script(&mut self, call: &Call<'_>) -> bool {
         let mut script = call.script;
         if self.shared.features.refuses_messages() {
             script = script.without_messages();
@@ -246,18 +293,7 @@ impl Connection {
             self.sent_scripts.push(script.sha1);
         }
         let head = if in_full { ["EVAL", script.text] } else { ["EVALSHA", script.sha1] };
-        if request.route.is_asking {
-            resp::encode(&mut self.out, &[b"ASKING"]);
-            self.in_flight.push(Expected::Asking);
-        }
-        resp::encode_call(&mut self.out, head, &call);
-        request.sent.set(Some(self.shared.id));
-        let is_release = matches!(request.op, Op::Release { .. });
-        let sent = clock::now();
-        self.in_flight.push(Expected::Op { request, in_full, proves_rights, sent });
-        if is_release {
-            // The server may have evicted the script, or given the slot away.
-            self.in_flight.mark_release(!in_full || self.is_cluster());
-        }
+        resp::encode_call(&mut self.out, head, call);
+        in_full
     }
 }

@@ -298,6 +298,10 @@ impl Node for RedisNode {
         &self.name
     }
 
+    fn is_server(&self) -> bool {
+        true
+    }
+
     fn call(&self, op: Op, limit: Duration) -> PendingReply {
         self.enqueue(op, None, limit)
     }

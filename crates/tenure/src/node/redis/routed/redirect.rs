@@ -48,7 +48,7 @@ pub(super) fn detour(request: &mut Request, redirection: Redirection, error: Nod
     {
         is_renewal = true;
         for lease in leases {
-            declared_number |= std::mem::take(&mut lease.keeps_number);
+            declared_number |= lease.retention.take().is_some();
         }
     }
     let at_once = match redirection {

@@ -1,0 +1,64 @@
+//! Many callers of one client at the same moment, whose requests may share scripts.
+
+use std::{
+    sync::{
+        Barrier,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+};
+
+use tenure::{LockOptions, OtherLibraries};
+
+use super::place::Place;
+use crate::{LIMIT, secs};
+
+/// Half of the locks are held by another client. All keys are in one slot.
+pub(super) fn callers_at_the_same_moment_each_get_their_own_answer(at: &Place) {
+    const CALLERS: usize = 12;
+    let key = |nth| format!("{{{}}}:{nth}", at.key);
+    let options = LockOptions::new().ttl(secs(30)).node_limit(LIMIT);
+    let other = at.client();
+    let hold = |nth| other.lock(key(nth)).with_options(options.clone()).acquire().unwrap();
+    let held: Vec<_> = (0..CALLERS).step_by(2).map(hold).collect();
+    at.all_catch_up(&other.lock(&at.key));
+    let client = at.client();
+    let start = Barrier::new(CALLERS);
+    let call = |nth| {
+        let lock = client.lock(key(nth)).with_options(options.clone());
+        start.wait();
+        let once = |_| {
+            let guard = lock.try_acquire().unwrap()?;
+            let number = guard.fencing_token();
+            guard.release().unwrap();
+            Some(number)
+        };
+        let numbers: Vec<_> = (0..8).filter_map(once).collect();
+        assert_eq!(numbers.len(), if nth % 2 == 0 { 0 } else { 8 }, "caller {nth}");
+        assert!(numbers.is_sorted_by(|a, b| a < b), "{numbers:?}");
+    };
+    thread::scope(|scope| (0..CALLERS).for_each(|nth| drop(scope.spawn(move || call(nth)))));
+    held.into_iter().for_each(|guard| guard.release().unwrap());
+}
+
+pub(super) fn a_crowd_takes_turns_whatever_it_knows_of_other_libraries(at: &Place) {
+    use OtherLibraries::{Absent, Present, Unknown};
+    let client = at.client();
+    let is_held = AtomicBool::new(false);
+    let take_turns = |others| {
+        let lock = client.lock(&at.key).with_options(LockOptions::new().other_libraries(others));
+        for _ in 0..3 {
+            let guard = lock.acquire().unwrap();
+            assert!(!is_held.swap(true, Ordering::SeqCst), "two callers hold the lock");
+            thread::yield_now();
+            is_held.store(false, Ordering::SeqCst);
+            guard.release().unwrap();
+        }
+    };
+    thread::scope(|scope| {
+        for others in [Present, Absent, Unknown, Present] {
+            scope.spawn(move || take_turns(others));
+        }
+    });
+    at.becomes_free();
+}
