@@ -23,8 +23,7 @@ pub(crate) fn connect(server: &ServerArgs) -> Result<Client, Failure> {
 
 /// Like [`connect`], but leaves the warnings to the caller.
 pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
-    let mut parts = server.addresses.split(|c: char| c == ',' || c.is_whitespace());
-    if parts.any(|part| part.starts_with("memory://")) {
+    if server.parts().any(|part| part.starts_with("memory://")) {
         let what = "memory:// is private to this process, so a lock there excludes nobody";
         let failure = Failure::new(exit::USAGE, what);
         return Err(failure.hint("use --local to lock on this host, or give a server's address"));

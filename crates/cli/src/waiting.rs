@@ -8,7 +8,7 @@ use tenure::{
 };
 
 use crate::{
-    args::AcquireSettings,
+    args::{AcquireSettings, ServerArgs},
     child::reap_orphans,
     duration::seconds,
     events::{Event, Events},
@@ -25,6 +25,7 @@ use crate::{
 pub(crate) struct WaitReporting<'a> {
     /// The lock's key, as shown in messages.
     pub(crate) key: &'a str,
+    pub(crate) server: &'a ServerArgs,
     pub(crate) settings: &'a AcquireSettings,
 }
 
@@ -137,10 +138,12 @@ impl ReportTimer {
 /// Prints what the tool is waiting for, if requested or unexpected. Later, prints once that the
 /// state of the lock has become unknown.
 async fn report_waiting(lock: &Lock, reporting: WaitReporting<'_>, timer: &ReportTimer) {
-    let WaitReporting { key, settings } = reporting;
+    let WaitReporting { key, server, settings } = reporting;
     timer.pause(NOTICE).await;
     print_holder(key, held(lock).await.as_ref(), settings.verbose);
-    let nodes = lock.nodes().await.unwrap_or_default();
+    // A single server that answers the wait has nothing more to report, except its level.
+    let asks_nodes = settings.verbose || server.are_several();
+    let nodes = if asks_nodes { lock.nodes().await.unwrap_or_default() } else { Vec::new() };
     if let Some(trouble) = trouble(&nodes, reporting) {
         print_message(&format!("waiting for the lock {key}: {trouble}"));
     }
@@ -148,7 +151,7 @@ async fn report_waiting(lock: &Lock, reporting: WaitReporting<'_>, timer: &Repor
         nodes.iter().flat_map(shortcomings).for_each(|words| print_message(&words));
     }
     // A store has no outages, and the checks of hundreds of waiters would keep it busy.
-    if nodes.iter().any(|node| node.is_store) {
+    if server.has_store() {
         return;
     }
     loop {
@@ -185,7 +188,7 @@ fn not_acquired(
     error: &AcquireError,
     reporting: WaitReporting<'_>,
 ) -> Failure {
-    let WaitReporting { key, settings } = reporting;
+    let WaitReporting { key, settings, .. } = reporting;
     match error {
         AcquireError::Config { error, .. } => failure::of_config(error),
         AcquireError::TimedOut { holder: last, waited, .. } => {

@@ -244,8 +244,9 @@ const IGNORED: [io::ErrorKind; 3] =
     [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
 
 /// The options that can have a default, by their long names.
-const OPTIONS: [&str; 16] = [
+const OPTIONS: [&str; 18] = [
     "conflict-exit-code",
+    "fence-retention",
     "jitter",
     "keep",
     "kill-after",
@@ -255,6 +256,7 @@ const OPTIONS: [&str; 16] = [
     "min-hold",
     "no-env",
     "node-limit",
+    "other-libraries",
     "quiet",
     "retry",
     "ttl",

@@ -9,6 +9,7 @@ mod manual;
 mod once;
 mod options;
 mod ping;
+mod policy;
 mod run;
 mod script;
 mod settings;

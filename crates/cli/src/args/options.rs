@@ -91,6 +91,21 @@ impl ServerArgs {
     const fn new(addresses: String, password_file: Option<String>) -> Self {
         Self { addresses, password_file, builder: OnceLock::new() }
     }
+
+    /// Whether there are several addresses.
+    pub(crate) fn are_several(&self) -> bool {
+        self.parts().filter(|part| part.contains("://") || *part == "local:").count() > 1
+    }
+
+    /// Whether one of the addresses is that of an embedded store.
+    pub(crate) fn has_store(&self) -> bool {
+        self.parts().any(|part| part == "local:" || part.starts_with("file://"))
+    }
+
+    /// The addresses, and the further hosts of a cluster or of sentinels.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = &str> {
+        self.addresses.split(|c: char| c == ',' || c.is_whitespace())
+    }
 }
 
 /// The servers from the options or the environment.

@@ -254,6 +254,7 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
         .arg(options::max_ttl())
         .arg(options::node_limit())
         .args(own)
+        .args([super::policy::fence_retention(), super::policy::other_libraries()])
         .arg(options::label())
         .args(limits())
         .arg(Arg::new("report").long("report").value_name("FILE|FD")

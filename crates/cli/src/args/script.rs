@@ -8,6 +8,7 @@ use tenure::{Token, Wait};
 use super::{
     force::{self, ForceArgs},
     options::{self, ServerArgs},
+    policy::{self, PolicyArgs},
     settings::AcquireSettings,
 };
 use crate::{exit, failure::Failure};
@@ -21,12 +22,18 @@ pub(crate) struct LockArgs {
     pub(crate) key: OsString,
     /// The key as shown in messages.
     pub(crate) shown: String,
+    pub(crate) policy: PolicyArgs,
 }
 
 impl LockArgs {
     fn read(matches: &ArgMatches) -> Result<Self, Failure> {
         let (key, shown) = options::given_key(matches);
-        Ok(Self { server: options::server(matches)?, key, shown })
+        Ok(Self {
+            server: options::server(matches)?,
+            key,
+            shown,
+            policy: PolicyArgs::read(matches),
+        })
     }
 }
 
@@ -187,6 +194,7 @@ pub(super) fn acquire() -> Command {
     .arg(options::max_ttl())
     .arg(options::node_limit())
     .args(options::waiting())
+    .args([policy::fence_retention(), policy::other_libraries()])
     .arg(options::label())
     .arg(json("Print token, fencing number and TTL as one line of JSON"))
     .arg(options::verbose())
@@ -203,6 +211,7 @@ pub(super) fn extend() -> Command {
         options::ttl("New TTL from now")
             .long_help("New TTL from now, unless the lock ends later anyway (minimum: 10ms)"),
     )
+    .arg(policy::fence_retention())
 }
 
 pub(super) fn release() -> Command {
@@ -223,6 +232,7 @@ pub(super) fn release() -> Command {
             .help("Release the lock of any holder"),
     )
     .args(force::confirmation().map(|arg| arg.requires("force")))
+    .args([policy::fence_retention(), policy::other_libraries()])
 }
 
 pub(super) fn status() -> Command {
@@ -262,6 +272,7 @@ pub(super) fn steal() -> Command {
     ))
     .arg(options::max_ttl())
     .arg(options::node_limit())
+    .arg(policy::fence_retention())
     .arg(options::label())
     .args(force::confirmation())
     .arg(json("Print token, fencing number and TTL as one line of JSON"))

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::ArgMatches;
 use tenure::{LockOptions, Wait};
 
-use super::options;
+use super::{options, policy::PolicyArgs};
 use crate::exit;
 
 /// The settings that `run` and `acquire` share.
@@ -17,6 +17,7 @@ pub(crate) struct AcquireSettings {
     max_ttl: Option<Duration>,
     /// The time limit for each server, if given.
     node_limit: Option<Duration>,
+    policy: PolicyArgs,
     /// How long to wait.
     pub(super) wait: Wait,
     /// The label that others see; `host/pid` if not given.
@@ -37,6 +38,7 @@ impl AcquireSettings {
             ttl,
             max_ttl: matches.get_one("max-ttl").copied(),
             node_limit: matches.get_one("node-limit").copied(),
+            policy: PolicyArgs::read(matches),
             wait,
             label: matches.get_one("label").cloned(),
             busy: matches.try_get_one("busy").ok().flatten().copied().unwrap_or(exit::BUSY),
@@ -51,7 +53,7 @@ impl AcquireSettings {
 
     /// The same settings for the library.
     pub(crate) fn lock_options(&self) -> LockOptions {
-        let mut options = LockOptions::new().ttl(self.ttl).wait(self.wait);
+        let mut options = self.policy.lock_options().ttl(self.ttl).wait(self.wait);
         if let Some(longest) = self.max_ttl {
             options = options.max_ttl(longest);
         }

@@ -177,7 +177,7 @@ fn acquire(
 ) -> Result<HeldLock, Failure> {
     let began = Instant::now();
     let settings = &wanted.acquire;
-    let reporting = WaitReporting { key, settings };
+    let reporting = WaitReporting { key, server: &wanted.server, settings };
     let acquired = match &wanted.period {
         None => waiting::acquire(lock, events, reporting).map(HeldLock::Run),
         Some(job) => under_lock::begin(job, delay, lock, events, reporting)

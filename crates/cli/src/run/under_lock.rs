@@ -74,7 +74,7 @@ pub(super) fn begin(
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<PeriodRun, Failure> {
-    let WaitReporting { key, settings } = reporting;
+    let WaitReporting { key, settings, .. } = reporting;
     let period = job.period.clone().delayed_by(delay);
     match waiting::until_signal(lock.once(&period), lock, events, reporting)? {
         Once::Due(run) => Ok(run),

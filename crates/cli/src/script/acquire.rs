@@ -30,7 +30,7 @@ pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
     let key = wanted.lock.shown.as_str();
-    let reporting = WaitReporting { key, settings };
+    let reporting = WaitReporting { key, server: &wanted.lock.server, settings };
     let guard = waiting::acquire(&lock, &mut events, reporting)?;
     hand_out(guard, wanted, &mut events)
 }

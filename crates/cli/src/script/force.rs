@@ -2,9 +2,7 @@
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 
-use tenure::{
-    FencingToken, Holder, InspectError, Inspection, LockOptions, Renewal, blocking::Lock,
-};
+use tenure::{FencingToken, Holder, InspectError, Inspection, Renewal, blocking::Lock};
 
 use super::{acquire::hand_out, blocking_lock, lock};
 use crate::{
@@ -31,7 +29,7 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
     let options = acquire.acquire.lock_options().renewal(Renewal::Manual);
     let lock = lock.with_options(options.overwrite_data(force.any_value));
     let (key, settings) = (acquire.lock.shown.as_str(), &acquire.acquire);
-    let reporting = WaitReporting { key, settings };
+    let reporting = WaitReporting { key, server: &acquire.lock.server, settings };
     let guard = waiting::until_signal(lock.steal(), &lock, &mut events, reporting)
         .map_err(|failure| with_any_value(failure, *force))?;
     hand_out(guard, acquire, &mut events)
@@ -43,7 +41,7 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
 ///
 /// Those of [`steal`], and a [`Failure`] if the lock is free.
 pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> {
-    let options = LockOptions::new().overwrite_data(force.any_value);
+    let options = args.policy.lock_options().overwrite_data(force.any_value);
     let (lock, key) = (blocking_lock(args)?.with_options(options), &args.shown);
     confirm(&lock, key, "release", force)?;
     match lock.force_release() {

@@ -1,6 +1,6 @@
 //! `tenure extend` and `tenure release`: commands for the owner of a token.
 
-use tenure::{AcquireError, LockOptions, Loss, LossReason, ReleaseError, Renewal, blocking::Lock};
+use tenure::{AcquireError, Loss, LossReason, ReleaseError, Renewal, blocking::Lock};
 
 use super::{blocking_lock, force};
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 /// A [`Failure`] that distinguishes "not held", "held by another client" and "unknown".
 pub(crate) fn extend(wanted: &ExtendArgs) -> Result<u8, Failure> {
     let key = &wanted.lock.shown;
-    let options = LockOptions::new().ttl(wanted.ttl).renewal(Renewal::Manual);
+    let options = wanted.lock.policy.lock_options().ttl(wanted.ttl).renewal(Renewal::Manual);
     let lock = blocking_lock(&wanted.lock)?.with_options(options);
     let what = format!("could not determine whether the lock {key} is extended");
     match lock.resume(wanted.token.clone()) {

@@ -38,7 +38,7 @@ fn lock(args: &LockArgs) -> Result<(tenure::Client, Lock), Failure> {
 /// Creates a blocking lock, for calls that no signal interrupts.
 fn blocking_lock(args: &LockArgs) -> Result<blocking::Lock, Failure> {
     let client = blocking::Client::from(connect(&args.server)?);
-    Ok(client.lock(args.key.as_encoded_bytes()))
+    Ok(client.lock(args.key.as_encoded_bytes()).with_options(args.policy.lock_options()))
 }
 
 /// A server's error in one line, which begins with its name.
