@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, env, error::Error, fmt::Write, fs, path::Path};
 
 /// The main file of each script in `src/script`.
-const SCRIPTS: [&str; 14] = [
+const SCRIPTS: [&str; 18] = [
     "acquire",
     "acquire_batch",
     "confirm",
@@ -22,6 +22,10 @@ const SCRIPTS: [&str; 14] = [
     "clock",
     "read_record",
     "write_record",
+    "share_acquire",
+    "share_resume",
+    "share_renew",
+    "share_release",
 ];
 
 /// The scripts that also exist behind the check of the server's marker.
@@ -29,7 +33,15 @@ const CHECKED: [&str; 7] =
     ["acquire", "acquire_batch", "confirm", "renew", "resume", "steal", "clock"];
 
 /// The scripts that also exist without messages to waiters, for services that refuse those.
-const MUTED: [&str; 3] = ["acquire", "release", "force_release"];
+const MUTED: [&str; 7] = [
+    "acquire",
+    "release",
+    "force_release",
+    "share_acquire",
+    "share_resume",
+    "share_renew",
+    "share_release",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=src/script");

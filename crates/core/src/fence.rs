@@ -17,6 +17,9 @@ impl FencingToken {
     /// The smallest number, below that of every grant.
     pub const MIN: Self = Self(0);
 
+    /// The smallest number that a message can carry.
+    pub(crate) const FIRST: Self = Self(1);
+
     /// The earlier name of [`FencingToken::MIN`].
     #[deprecated(note = "use `FencingToken::MIN`")]
     pub const LEAST: Self = Self::MIN;

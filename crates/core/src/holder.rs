@@ -2,7 +2,7 @@
 
 use std::{fmt, fmt::Write as _, sync::Arc, time::Duration};
 
-use crate::Shown;
+use crate::{Share, Shown};
 
 /// The label that a holder shows to other clients: `host/pid` unless the user sets one.
 // Stored percent-encoded, except for printable ASCII other than `%`.
@@ -13,6 +13,9 @@ impl HolderLabel {
     /// The maximum length, in bytes of UTF-8.
     pub const MAX_BYTES: usize = 64;
 
+    /// The maximum length in a token, where a byte may take three.
+    pub(crate) const MAX_ENCODED: usize = 3 * Self::MAX_BYTES;
+
     /// Creates a label. It may be empty.
     ///
     /// # Errors
@@ -22,6 +25,10 @@ impl HolderLabel {
         if label.len() > Self::MAX_BYTES {
             return Err(LabelError { bytes: label.len() });
         }
+        Ok(Self::of_any_length(label))
+    }
+
+    pub(crate) fn of_any_length(label: &str) -> Self {
         let mut encoded = String::with_capacity(label.len());
         for byte in label.bytes() {
             if byte.is_ascii_graphic() && byte != b'%' {
@@ -31,7 +38,7 @@ impl HolderLabel {
                 _ = write!(encoded, "%{byte:02X}");
             }
         }
-        Ok(Self(encoded.into()))
+        Self(encoded.into())
     }
 
     /// The percent-encoded label, as stored in a token.
@@ -128,7 +135,7 @@ impl Held {
 
 impl Holder {
     /// How many bytes of a foreign value are kept, since a value may have 512 MiB. Our longest
-    /// token has 225 bytes, so a truncated value never equals one.
+    /// token has 241 bytes, so a truncated value never equals one.
     pub const MAX_FOREIGN_BYTES: usize = 256;
 
     /// Reads the holder from the value at a lock's key.
@@ -140,10 +147,10 @@ impl Holder {
     pub fn from_value(value: &[u8]) -> Self {
         let value = value.get(..Self::MAX_FOREIGN_BYTES).unwrap_or(value);
         let ours = std::str::from_utf8(value).ok().and_then(|text| text.split_once('@'));
-        match ours {
+        match ours.map(|(secret, label)| (secret, Share::split(label).0)) {
             Some((secret, label))
                 if secret.len() == 32
-                    && label.len() <= 3 * HolderLabel::MAX_BYTES
+                    && label.len() <= HolderLabel::MAX_ENCODED
                     && secret.bytes().all(|b| b.is_ascii_hexdigit())
                     && label.bytes().all(|b| b.is_ascii_graphic()) =>
             {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{FenceFault, FencingToken, Held, Holder, Ticket};
+use crate::{FenceFault, FencingToken, Held, Holder, Share, Shares, Ticket};
 
 /// A waiter in the queue.
 #[non_exhaustive]
@@ -12,6 +12,17 @@ pub struct Waiter {
     pub holder: Holder,
     /// The server's clock when the waiter joined, in microseconds.
     pub ticket: Ticket,
+    /// What it waits for, unless that is the whole lock.
+    pub share: Option<Share>,
+}
+
+impl Waiter {
+    /// The waiter with this member of the queue.
+    pub(crate) fn of_member(member: &[u8], ticket: Ticket) -> Self {
+        let token = member.split(|&b| b == b' ').next().unwrap_or_default();
+        let share = std::str::from_utf8(token).ok().and_then(|token| Share::split(token).1);
+        Self { holder: Holder::from_value(token), ticket, share }
+    }
 }
 
 /// Which kind of server answered, and so how far the answer can be trusted.
@@ -32,6 +43,9 @@ pub enum Source {
 pub struct Inspection {
     /// The holder, if the lock is held.
     pub held: Option<Held>,
+    /// The readers or the holders of permits, if they hold the lock together. The holder is then
+    /// named `shared`.
+    pub shares: Option<Shares>,
     /// The number of the last grant, if the fence key exists and is valid.
     pub last_number: Option<FencingToken>,
     /// Why a free lock cannot be acquired.
@@ -55,11 +69,13 @@ impl Inspection {
     pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
     /// How long the holder has held the lock, by the server's clock, which its fencing number came
-    /// from. `None` if the lock is free or held by another library, or if the number is not a
-    /// plausible time.
+    /// from. `None` if the lock is free, or held by shares or by another library, or if the number is
+    /// not a plausible time.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
-        self.held.as_ref().filter(|held| !held.holder.is_foreign())?;
+        if self.held.as_ref()?.holder.is_foreign() || self.shares.is_some() {
+            return None;
+        }
         self.since_us(self.last_number?.get())
     }
 
@@ -104,7 +120,8 @@ mod tests {
         assert_eq!(held_for(&ours, -1), None, "a number that ran ahead of the clock");
         assert_eq!(held_for(&ours, 366 * 86_400_000_000), None);
         assert_eq!(held_for(&Holder::from_value(b"x"), 1_500_000), None);
-        let waiter = Waiter { holder: ours.clone(), ticket: Ticket::new(wall_us - 7).unwrap() };
+        let waiter =
+            Waiter { holder: ours.clone(), ticket: Ticket::new(wall_us - 7).unwrap(), share: None };
         assert_eq!(of(ours, 0).waiting_for(&waiter), Some(Duration::from_micros(7)));
     }
 }

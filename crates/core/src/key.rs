@@ -7,8 +7,14 @@ use crate::{MARKER_KEY, RecordName, Shown, marker::RECEIPT_KEY};
 /// The suffixes of derived keys. A lock key must not end in one of them.
 ///
 /// Otherwise the lock `a:tenure:fence` would overwrite the fence key of the lock `a`.
-pub const RESERVED_SUFFIXES: [&str; 4] =
-    [":tenure:fence", ":tenure:queue", ":tenure.fence", ":tenure.queue"];
+pub const RESERVED_SUFFIXES: [&str; 6] = [
+    ":tenure:fence",
+    ":tenure:queue",
+    ":tenure:shares",
+    ":tenure.fence",
+    ":tenure.queue",
+    ":tenure.shares",
+];
 
 /// The start of the suffixes of records' keys. A lock key must not contain it.
 const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
@@ -24,6 +30,7 @@ pub struct LockKey(Arc<[u8]>);
 impl LockKey {
     pub(crate) const FENCE: &str = "fence";
     pub(crate) const QUEUE: &str = "queue";
+    pub(crate) const SHARES: &str = "shares";
 
     /// The maximum length, in bytes.
     ///

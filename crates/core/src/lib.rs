@@ -39,6 +39,7 @@ mod row;
 pub mod script;
 #[cfg(feature = "serde")]
 mod serial;
+mod share;
 mod shown;
 mod slot;
 mod table;
@@ -71,6 +72,7 @@ pub use queue::{Channel, Entry, Notification, Place, Ticket};
 pub use quorum::{NodeId, Quorum};
 pub use reply::{Confirmation, Next, PollAnswer, Release, RenewalAnswer, Reply};
 pub use row::{NodeTime, Row, Stored, StoredValue};
+pub use share::{Share, ShareHolder, Shares};
 pub use shown::Shown;
 pub use table::Table;
 pub use timestamp::Timestamp;

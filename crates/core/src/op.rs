@@ -9,6 +9,10 @@ use crate::{
 ///
 /// Each op is sent with a request number, which begins the server's reply, so a reply is never
 /// matched to another request.
+///
+/// If the token of an acquisition, a resumption, a renewal or a release has the terms of a
+/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, number or cool-down.
+/// A renewal with a share has only shares, all of one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every node must carry out every op")]
 pub enum Op {
@@ -209,6 +213,20 @@ impl Op {
             Self::Poll(polls) => polls.first().map(|poll| &poll.key),
             Self::Clock => None,
             Self::Checked { op, .. } => op.first_key(),
+        }
+    }
+
+    /// Whether the op concerns shares.
+    #[must_use]
+    pub fn is_of_share(&self) -> bool {
+        match self {
+            Self::Acquire { token, .. }
+            | Self::Resume { token, .. }
+            | Self::Release { token, .. } => token.share().is_some(),
+            Self::Renew(leases) => {
+                leases.first().is_some_and(|lease| lease.token.share().is_some())
+            }
+            _ => false,
         }
     }
 

@@ -10,6 +10,13 @@ use crate::{
 pub enum Reply {
     /// The token holds the lock, with this number.
     Granted(FencingToken),
+    /// The token has a share.
+    Shared {
+        /// The share's number, which is new with each such reply.
+        number: FencingToken,
+        /// One slot for each of its permits. No other share has them.
+        slots: Vec<u32>,
+    },
     /// Another client holds the lock.
     Held(Held),
     /// Another client holds the lock, and the caller is in the queue.

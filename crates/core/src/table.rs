@@ -28,6 +28,10 @@ impl Table {
     ) -> (Reply, Vec<Notification>) {
         self.sweep_if_grown(at);
         match op {
+            Op::Renew(_) if op.is_of_share() => match op.first_key() {
+                Some(key) => self.step(key, |row| row.apply(at, present, op)),
+                None => (Reply::Renewed(Vec::new()), Vec::new()),
+            },
             Op::Renew(leases) => {
                 let renew =
                     |lease: &RenewRequest| self.step(&lease.key, |row| row.renew(at, lease));

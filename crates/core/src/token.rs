@@ -2,7 +2,7 @@
 
 use std::{borrow::Borrow, fmt, str::FromStr, sync::Arc};
 
-use crate::HolderLabel;
+use crate::{HolderLabel, Share};
 
 /// The value that an attempt writes to the lock's key. Its owner may extend and release the lock.
 ///
@@ -25,6 +25,18 @@ impl Token {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// The terms of the share, if this is the token of a reader or of a semaphore's permits.
+    #[must_use]
+    pub fn share(&self) -> Option<Share> {
+        // Each request asks this, and most labels have no `%`.
+        if self.0.contains('%') { Share::split(&self.0).1 } else { None }
+    }
+
+    /// The same token with these terms.
+    pub(crate) fn with_share(&self, share: Share) -> Self {
+        Self(format!("{}{}", Share::split(&self.0).0, share.suffix()).into())
     }
 
     /// The token's bytes. A secret.
@@ -58,7 +70,7 @@ impl FromStr for Token {
             && random.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
         // A space would end the token inside a queue entry.
         let printable = label.bytes().all(|b| b.is_ascii_graphic());
-        let short = label.len() <= 3 * HolderLabel::MAX_BYTES;
+        let short = Share::split(label).0.len() <= HolderLabel::MAX_ENCODED;
         if hex && printable && short { Ok(Self(text.into())) } else { Err(TokenError) }
     }
 }

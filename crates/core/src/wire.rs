@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::{
-    FencingToken, Held, Holder, HolderLabel, Inspection, KeyError, LockKey, RecordName, Source,
-    Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
+    FencingToken, Held, Holder, HolderLabel, Inspection, KeyError, LockKey, RecordName, Share,
+    Source, Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
 };
 
 /// Stands for the clients of other libraries in the queue of a lock.
@@ -20,6 +20,28 @@ pub fn fence_key(lock: &LockKey) -> Vec<u8> {
 #[must_use]
 pub fn queue_key(lock: &LockKey) -> Vec<u8> {
     lock.queue()
+}
+
+/// The value at the key of a lock that a group of shares holds.
+pub const SHARED: &str = crate::share::SHARED;
+
+/// The key of a lock's shares, in the lock's Cluster slot if possible.
+#[must_use]
+pub fn shares_key(lock: &LockKey) -> Vec<u8> {
+    lock.derived(LockKey::SHARES).concat()
+}
+
+/// The same token with the terms of a share.
+#[must_use]
+pub fn share_token(token: &Token, share: Share) -> Token {
+    token.with_share(share)
+}
+
+/// A label of any length that fits a token: up to 192 bytes once it is percent-encoded.
+#[must_use]
+pub fn long_label(text: &str) -> Option<HolderLabel> {
+    let label = HolderLabel::of_any_length(text);
+    (label.encoded().len() <= HolderLabel::MAX_ENCODED).then_some(label)
 }
 
 /// The pattern of the keys of a lock's records, in the lock's Cluster slot wherever such a key
@@ -95,7 +117,7 @@ pub const fn held(holder: Holder, ttl_left: TtlLeft) -> Held {
 /// A waiter in the queue.
 #[must_use]
 pub const fn waiter(holder: Holder, ticket: Ticket) -> Waiter {
-    Waiter { holder, ticket }
+    Waiter { holder, ticket, share: None }
 }
 
 /// The inspection of a lock without a holder, number, fault or queue, at this time of the server's
@@ -104,6 +126,7 @@ pub const fn waiter(holder: Holder, ticket: Ticket) -> Waiter {
 pub const fn inspection(wall_us: u64, source: Source) -> Inspection {
     Inspection {
         held: None,
+        shares: None,
         last_number: None,
         fault: None,
         waiters: Vec::new(),

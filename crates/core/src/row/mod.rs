@@ -1,10 +1,12 @@
 //! What each op does to the keys of one lock, in plain Rust.
 
+mod group;
 mod numbers;
 mod others;
 mod queue;
 mod record;
 mod release;
+mod shares;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,7 +17,7 @@ use self::{
 use crate::{
     Channel, Eligibility, FenceFault, FencingToken, Held, Holder, Inspection, Notification, Op,
     OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest, RenewalAnswer, Reply, Retention,
-    Source, Token, Ttl, TtlLeft, queue::MAX_SERVED,
+    Source, Ticket, Token, Ttl, TtlLeft, queue::MAX_SERVED,
 };
 
 /// The time of a node's two clocks during one op.
@@ -54,13 +56,13 @@ pub enum StoredValue {
     OtherType(String),
 }
 
-/// The state of one lock on one node: its key, its fence key, and its queue.
+/// The state of one lock on one node: its key, its fence key, its queue, and its shares.
 ///
 /// This is the reference implementation. Tests check that the scripts answer exactly as it does,
 /// and the embedded store runs it. Each key may hold any kind of value, since other programs write
 /// there too.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs, reason = "a lock has these three keys")]
+#[expect(clippy::exhaustive_structs, reason = "a lock has these four keys")]
 pub struct Row {
     /// The lock's key.
     pub lock: Option<Stored>,
@@ -68,6 +70,8 @@ pub struct Row {
     pub fence: Option<Stored>,
     /// The queue's key.
     pub queue: Option<Stored>,
+    /// The key of the shares. It counts only while the lock's key says that a group holds it.
+    pub shares: Option<Stored>,
 }
 
 impl Row {
@@ -77,12 +81,13 @@ impl Row {
         self.lock.take_if(|stored| !alive(stored));
         self.fence.take_if(|stored| !alive(stored));
         self.queue.take_if(|stored| !alive(stored));
+        self.shares.take_if(|stored| !alive(stored));
     }
 
     /// Whether nothing is stored.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.lock.is_none() && self.fence.is_none() && self.queue.is_none()
+        self.lock.is_none() && self.fence.is_none() && self.queue.is_none() && self.shares.is_none()
     }
 
     /// Carries out one op on this lock. The caller has chosen the row by the op's key.
@@ -111,6 +116,9 @@ impl Row {
         let policy = op.policy();
         let Policy { retention, .. } = policy;
         let mut outbox = Outbox { most, policy, present, sent: Vec::new() };
+        if let Some(reply) = self.apply_to_share(at, op, &mut outbox) {
+            return (reply, outbox.sent);
+        }
         let reply = match op {
             Op::Acquire { token, ttl, proposal, place, .. } => {
                 let reply = self.acquire(at, token, *ttl, *proposal, place.as_ref(), &mut outbox);
@@ -172,7 +180,23 @@ impl Row {
         (reply, outbox.sent)
     }
 
-    /// Raises the TTL if the token holds the lock. Never lowers it, never creates a key.
+    /// `None` if the op does the same as for an exclusive lease.
+    fn apply_to_share(&mut self, at: NodeTime, op: &Op, outbox: &mut Outbox<'_>) -> Option<Reply> {
+        match op {
+            _ if !op.is_of_share() => None,
+            Op::Acquire { token, ttl, place, .. } => {
+                Some(self.acquire_share(at, token, *ttl, place.as_ref(), outbox))
+            }
+            Op::Resume { token, ttl, .. } => Some(self.resume_share(at, token, *ttl, outbox)),
+            Op::Renew(leases) => Some(self.renew_shares(at, leases, outbox)),
+            Op::Release { token, entries, leave_tombstone, .. } => {
+                self.release_share(at, token, entries, *leave_tombstone, outbox)
+            }
+            _ => None,
+        }
+    }
+
+    /// Raises the TTL if the token holds the whole lock. Never lowers it, never creates a key.
     pub fn renew(&mut self, at: NodeTime, lease: &RenewRequest) -> RenewalAnswer {
         self.expire(at);
         match &self.lock {
@@ -209,7 +233,7 @@ impl Row {
         place: Option<&Place>,
         outbox: &mut Outbox<'_>,
     ) -> Reply {
-        let Policy { retention, other_libraries } = outbox.policy;
+        let retention = outbox.policy.retention;
         if self.lock.as_ref().is_some_and(|stored| holds(stored, token)) {
             return self.keep(at, token, ttl, retention, proposal);
         }
@@ -245,14 +269,27 @@ impl Row {
         }
         let held_now = || self.lock.as_ref().map(|stored| held(stored, at));
         let Some(held) = turn.map(held_by_others).or_else(held_now) else { return Reply::More };
+        self.refuse(at, token, held, joined, outbox.policy)
+    }
+
+    /// Answers a caller that does not get the lock, and that may have joined the queue.
+    fn refuse(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        held: Held,
+        joined: Option<(Ticket, &Place)>,
+        Policy { other_libraries, .. }: Policy,
+    ) -> Reply {
         let Some((ticket, place)) = joined else { return Reply::Held(held) };
         let is_foreign = self.lock.as_ref().is_some_and(is_of_others);
         if is_foreign && other_libraries != OtherLibraries::Absent {
             self.plan_turn_of_others(at, place.ticket.is_some());
         }
-        self.keep_queue(at, turn.unwrap_or_else(|| left(self.lock.as_ref(), at)));
+        let left = held.ttl_left.get().unwrap_or_default();
+        self.keep_queue(at, u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         // While a client of ours has the lock, a server does not look for their next turn.
-        let position = if is_foreign || turn.is_some() {
+        let position = if is_foreign || self.lock.is_none() {
             self.waiters_before(token, &place.entry)
         } else {
             self.position(token, &place.entry)
@@ -329,6 +366,7 @@ impl Row {
         let queue = self.queue_is_foreign().then_some(FenceFault::Queue);
         Inspection {
             held: self.lock.as_ref().map(|stored| held(stored, at)),
+            shares: self.is_shared().then(|| self.inspect_shares(at)),
             last_number: self.last_number().ok().flatten(),
             fault: queue.or_else(|| self.next_number(at, None).err()),
             waiters,

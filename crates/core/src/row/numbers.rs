@@ -92,13 +92,24 @@ impl Row {
         retention: Retention,
         number: FencingToken,
     ) {
-        self.fence = Some(Stored {
-            value: StoredValue::Bytes(number.to_string().into_bytes()),
-            ends_ms: Some(at.ttl_ms + retention.fence_ms(ttl_ms, number, at.wall_us)),
-        });
+        self.set_number(at, ttl_ms, retention, number);
         self.lock = Some(Stored {
             value: StoredValue::Bytes(token.to_vec()),
             ends_ms: Some(at.ttl_ms + ttl_ms),
+        });
+    }
+
+    /// Writes the fence key of a lock with this TTL.
+    pub(super) fn set_number(
+        &mut self,
+        at: NodeTime,
+        ttl_ms: u64,
+        retention: Retention,
+        number: FencingToken,
+    ) {
+        self.fence = Some(Stored {
+            value: StoredValue::Bytes(number.to_string().into_bytes()),
+            ends_ms: Some(at.ttl_ms + retention.fence_ms(ttl_ms, number, at.wall_us)),
         });
     }
 

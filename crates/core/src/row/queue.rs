@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
-    Channel, Entry, FencingToken, Holder, LockKey, Next, Notification, Place, Policy, Release,
-    Reply, Ticket, Token, Ttl, Waiter,
+    Channel, Entry, FencingToken, LockKey, Next, Notification, Place, Policy, Release, Reply,
+    Ticket, Token, Ttl, Waiter,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
         TOMBSTONES,
@@ -51,7 +51,7 @@ pub(super) struct Outbox<'a> {
 
 impl Outbox<'_> {
     /// Sends a message if its channel has a subscriber. Returns whether it was sent.
-    fn notify(&mut self, notification: Notification) -> bool {
+    pub(super) fn notify(&mut self, notification: Notification) -> bool {
         let received = (self.present)(notification.to());
         self.sent.extend(received.then_some(notification));
         received
@@ -82,13 +82,13 @@ impl Outbox<'_> {
 }
 
 /// The parts of an entry's member. Entries that no client of ours wrote do not parse.
-struct Parsed<'a> {
-    token: &'a str,
-    channel: Channel,
-    grant_ttl: Ttl,
+pub(super) struct Parsed<'a> {
+    pub(super) token: &'a str,
+    pub(super) channel: Channel,
+    pub(super) grant_ttl: Ttl,
 }
 
-fn parse(member: &[u8]) -> Option<Parsed<'_>> {
+pub(super) fn parse(member: &[u8]) -> Option<Parsed<'_>> {
     let text = std::str::from_utf8(member).ok()?;
     let mut words = text.split(' ');
     let (token, channel, grant_ttl) = (words.next()?, words.next()?, words.next()?);
@@ -258,7 +258,7 @@ impl Row {
 
     /// Names the successor watches of a hand-over. A caller that waits is one of them, since it is
     /// known to run, while the next waiter may be stopped, too.
-    fn watch_hand_over(
+    pub(super) fn watch_hand_over(
         &mut self,
         me: Option<&Token>,
         own: Option<&Channel>,
@@ -334,6 +334,14 @@ impl Row {
         if is_skipped(last) { None } else { name(last) }
     }
 
+    /// The member of the first waiter.
+    pub(super) fn first_entry(&self) -> Option<Vec<u8>> {
+        self.entries()
+            .map(|(_, member)| member)
+            .find(|member| *member != OTHERS.as_bytes())
+            .cloned()
+    }
+
     /// The members before the tombstones, in order.
     fn entries(&self) -> impl DoubleEndedIterator<Item = &(u64, Vec<u8>)> {
         self.members().range(..(TOMBSTONES, Vec::new()))
@@ -354,9 +362,7 @@ impl Row {
     pub(super) fn waiters(&self) -> Vec<Waiter> {
         let entries = self.entries().filter(|(_, member)| member != OTHERS.as_bytes());
         let waiter = |(score, member): &(u64, Vec<u8>)| {
-            let token = member.split(|&b| b == b' ').next().unwrap_or_default();
-            let ticket = Ticket::new(*score).unwrap_or(Ticket::LAST);
-            Waiter { holder: Holder::from_value(token), ticket }
+            Waiter::of_member(member, Ticket::new(*score).unwrap_or(Ticket::LAST))
         };
         entries.map(waiter).collect()
     }

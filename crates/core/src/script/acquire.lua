@@ -58,12 +58,7 @@ local function in_general()
     previous = given(ARGV[9]),
     suspect = given(ARGV[10]),
   })
-  if proves_rights and reply[2] == 'queued' then
-    -- The first request of a connection also tests its channel, which saves a second script. Some
-    -- proxies count a subscriber for any channel.
-    local channel = string.match(ARGV[5], ' (%S+)')
-    if not is_heard(channel .. ':nobody') then notify(channel, '') end
-  end
+  if proves_rights and reply[2] == 'queued' then test_channel(ARGV[5]) end
   return reply
 end
 return in_general()

@@ -1,6 +1,6 @@
 //! The keys and arguments of each op, in the order that the header of its script gives.
 
-use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue};
+use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue, Shares};
 use crate::{
     Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll, RenewRequest, ReplicaHistory,
     Retention, Ttl, wire,
@@ -17,6 +17,11 @@ pub(super) const KEYS_OF_CHECK: [CallWord<'static>; 2] =
 /// lock's key comes first, since a proxy sends a script to the server of its first key.
 pub(super) fn keys(op: &Op, add: WordSink<'_>) {
     match op {
+        _ if op.is_of_share() || matches!(op, Op::Inspect { .. }) => {
+            if let Some(key) = op.first_key() {
+                add(&[key.into(), Fence(key), Queue(key), Shares(key)]);
+            }
+        }
         Op::Acquire { key, .. }
         | Op::Resume { key, .. }
         | Op::Steal { key, .. }
@@ -107,6 +112,12 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);
         }
         Op::ReadRecord { .. } | Op::Clock => {}
+        Op::Renew(leases) if op.is_of_share() => {
+            add(&[leases.iter().filter_map(|lease| lease.retention).max().into()]);
+            leases
+                .iter()
+                .for_each(|RenewRequest { token, ttl, .. }| add(&[token.into(), ttl.into()]));
+        }
         Op::Renew(leases) => {
             let shared = |lease: &RenewRequest| (lease.ttl, lease.retention);
             for group in leases.chunk_by(|one, other| shared(one) == shared(other)) {

@@ -126,6 +126,9 @@ impl<'a> Batch<'a> {
 
 /// What an op would share with others, and its own part; `None` if it needs a script of its own.
 fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
+    if op.is_of_share() {
+        return None;
+    }
     let check = op.check().map(|check| MarkerCheck { client_ms: 0, ..*check });
     if check.is_some_and(|check| check.mode != MarkerMode::Check) {
         return None;

@@ -1,15 +1,17 @@
 -- Reads the holder, the remaining TTL, the number of the last grant, the waiters, and what would
 -- prevent the next grant.
 --
--- KEYS    1 lock, 2 fence, 3 queue
+-- KEYS    1 lock, 2 fence, 3 queue, 4 shares
 -- ARGV    1 request number, 2 maximum number of listed waiters, 3 '1' to answer without proof that
 --         this is a primary, else '0'
 -- Replies {request, clock (us), 'primary' | 'replica' | 'unverified', number or '',
 --         fault or '': 'type' | 'value' | 'exhausted' | 'queue', waiting, {entry, ticket, ...},
 --         'free' | 'held', value, ms left or -1 | 'type', type, ms left or -1}
+--         while a group holds the lock, also: shares, permits in use, {token, ms left, ...}
 -- Atomic  because holder, time left, number and queue must be of the same moment. Writes nothing.
 require 'lib/numbers'
 require 'lib/queue'
+require 'lib/shares'
 
 local request, most = ARGV[1], ARGV[2]
 
@@ -54,5 +56,16 @@ if not value and not other_type then
 else
   reply[8], reply[9] = other_type and 'type' or 'held', other_type or value
   reply[10] = redis.call('PTTL', KEYS[LOCK])
+end
+if value == SHARED then
+  local permits = permits_in_use()
+  for _, token in ipairs(ended_shares(most)) do
+    local _, unused = terms(token)
+    permits = permits - (unused or 0)
+  end
+  local holders = live_shares(most)
+  for i = 2, #holders, 2 do holders[i] = holders[i] - end_score(0) end
+  reply[11] = redis.call('ZCOUNT', KEYS[SHARES], digits(end_score(0)), '+inf')
+  reply[12], reply[13] = math.max(permits, 0), holders
 end
 return reply

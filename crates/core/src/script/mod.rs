@@ -17,7 +17,7 @@ pub use texts::{ALL, Script};
 use texts::{
     ACQUIRE, CHECKED_ACQUIRE, CHECKED_CLOCK, CHECKED_CONFIRM, CHECKED_RENEW, CHECKED_RESUME,
     CHECKED_STEAL, CLOCK, CONFIRM, FORCE_RELEASE, INSPECT, POLL, READ_RECORD, RELEASE, RENEW,
-    RESUME, STEAL, WRITE_RECORD,
+    RESUME, SHARE_ACQUIRE, SHARE_RELEASE, SHARE_RENEW, SHARE_RESUME, STEAL, WRITE_RECORD,
 };
 
 use self::{arguments::WordSink, word::CallWord};
@@ -106,7 +106,12 @@ impl<'a> Call<'a> {
 }
 
 fn script_of(op: &Op) -> &'static Script {
+    let is_of_share = op.is_of_share();
     match op {
+        Op::Acquire { .. } if is_of_share => &SHARE_ACQUIRE,
+        Op::Resume { .. } if is_of_share => &SHARE_RESUME,
+        Op::Renew(_) if is_of_share => &SHARE_RENEW,
+        Op::Release { .. } if is_of_share => &SHARE_RELEASE,
         Op::Acquire { .. } => &ACQUIRE,
         Op::Confirm { .. } => &CONFIRM,
         Op::Clock => &CLOCK,
@@ -175,6 +180,7 @@ mod tests {
             ("lock", "k"),
             ("fence", "{k}:tenure.fence"),
             ("queue", "{k}:tenure.queue"),
+            ("shares", "{k}:tenure.shares"),
             ("record of the last run", "{k}:tenure.run.last"),
             ("record of the run's period", "{k}:tenure.run.every.5000"),
             ("record,", &record),

@@ -21,6 +21,10 @@ impl Script {
             "checked acquire" => &CHECKED_MUTE_ACQUIRE,
             "release" => &MUTE_RELEASE,
             "force_release" => &MUTE_FORCE_RELEASE,
+            "share_acquire" => &MUTE_SHARE_ACQUIRE,
+            "share_resume" => &MUTE_SHARE_RESUME,
+            "share_renew" => &MUTE_SHARE_RENEW,
+            "share_release" => &MUTE_SHARE_RELEASE,
             _ => self,
         }
     }

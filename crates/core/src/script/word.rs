@@ -11,6 +11,8 @@ pub(super) enum CallWord<'a> {
     Fence(&'a LockKey),
     /// The key of a lock's queue.
     Queue(&'a LockKey),
+    /// The key of a lock's shares.
+    Shares(&'a LockKey),
     /// A waiter's member of the queue.
     Member(&'a Entry, &'a Token),
     /// What follows the token in such a member.
@@ -26,6 +28,7 @@ impl CallWord<'_> {
             Self::Number(number) => write(&[digits.format(number).as_bytes()]),
             Self::Fence(key) => write(&key.derived(LockKey::FENCE)),
             Self::Queue(key) => write(&key.derived(LockKey::QUEUE)),
+            Self::Shares(key) => write(&key.derived(LockKey::SHARES)),
             Self::Member(entry, token) => write(&entry.slices(token.as_bytes(), &mut digits)),
             Self::EntryEnd(entry) => write(&entry.slices(b"", &mut digits)),
         }

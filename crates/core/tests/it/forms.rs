@@ -46,6 +46,11 @@ impl Forms {
                 self.count(op.unchecked(), reply, &[]);
             }
             Reply::Granted(_) => self.add("granted"),
+            Reply::Shared { slots, .. } => self.add(match slots[..] {
+                [0] => "shared: the first slot",
+                [_] => "shared: a later slot",
+                _ => "shared: several slots",
+            }),
             Reply::Held(held) => self.held(held),
             Reply::Queued { held, position, .. } => {
                 self.held(held);
@@ -82,7 +87,10 @@ impl Forms {
             // Records have keys and tests of their own.
             Reply::Record { .. } | Reply::Recorded(_) => {}
             Reply::Released { release, next } => self.add(released(release, *next)),
-            Reply::Inspected(Inspection { held, last_number, waiters, .. }) => {
+            Reply::Inspected(Inspection { held, last_number, waiters, shares, .. }) => {
+                if shares.as_ref().is_some_and(|shares| shares.count > 1) {
+                    self.add("inspected: shares");
+                }
                 self.add(match (held, last_number) {
                     (None, _) => "inspected: free",
                     (_, None) => "inspected: no number",
@@ -112,8 +120,8 @@ impl Forms {
 
     /// Proof that the sequences reach the important states: every form occurred, and occurred
     /// often.
-    pub(crate) fn assert_often(&self, kind: ServerKind) {
-        for form in FORMS {
+    pub(crate) fn assert_often(&self, forms: &[&str], kind: ServerKind) {
+        for form in forms {
             let seen = self.0.get(form).copied().unwrap_or_default();
             assert!(seen > 20, "{kind}: only {seen} times {form:?}: {self:#?}");
         }
@@ -139,8 +147,28 @@ fn released(release: &Release, next: Next) -> &'static str {
     }
 }
 
-/// All forms of replies in these sequences.
-const FORMS: [&str; 49] = [
+/// The forms that the sequences with shares must reach.
+pub(crate) const FORMS_OF_SHARES: [&str; 16] = [
+    "shared: the first slot",
+    "shared: a later slot",
+    "shared: several slots",
+    "woken: granted",
+    "woken: becomes the successor watch",
+    "held",
+    "queued: the first",
+    "queued: behind",
+    "cancelled",
+    "more",
+    "renewed",
+    "gone",
+    "not resumed: free",
+    "released: nobody waits",
+    "released: handed over",
+    "inspected: shares",
+];
+
+/// All forms of replies in the sequences without shares.
+pub(crate) const FORMS: [&str; 49] = [
     "eligible",
     "opened by hand",
     "closed: new",

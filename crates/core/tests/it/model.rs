@@ -11,6 +11,7 @@ use tenure_core::{
 use crate::fairness::Before;
 use crate::listeners::{AT_FIRST, LINES, channels};
 use crate::node::Seen;
+use crate::steps::shares::ENDS;
 use crate::steps::{Listen, MarkerStep, Move, Part, Scored, TOMBSTONE_MS, TOMBSTONES, Write};
 
 /// The rows of all locks.
@@ -58,6 +59,9 @@ impl Model {
             | Op::Release { key, .. }
             | Op::ForceRelease { key, .. }
             | Op::Inspect { key, .. } => self.row(key).apply(at, &present, op),
+            Op::Renew(leases) if op.is_of_share() => {
+                self.row(&leases[0].key).apply(at, &present, op)
+            }
             Op::Renew(leases) => {
                 let renew = leases.iter().map(|l| self.row(&l.key).renew(at, l));
                 (Reply::Renewed(renew.collect()), Vec::new())
@@ -152,8 +156,11 @@ impl Model {
         }
     }
 
-    /// The state that an op finds, if it concerns one lock.
+    /// The state that an op finds, if it concerns one lock as a whole.
     pub(crate) fn before(&mut self, at: NodeTime, op: &Op) -> Option<Before> {
+        if op.is_of_share() {
+            return None;
+        }
         let (Op::Acquire { key, .. } | Op::Release { key, .. } | Op::ForceRelease { key, .. }) = op
         else {
             return None;
@@ -261,6 +268,14 @@ impl Model {
             Move::ToEnd(key, part, ms) => {
                 from_ms(after(self.part(key, *part).as_ref()?.ends_ms?, *ms))
             }
+            Move::ToEndOfShare(key, ms) => {
+                let StoredValue::Sorted(members) = &self.part(key, Part::Shares).as_ref()?.value
+                else {
+                    return None;
+                };
+                let (score, _) = members.iter().find(|(score, _)| *score >= ENDS + at.ttl_ms)?;
+                from_ms(after(score - ENDS, *ms))
+            }
             Move::ToOld(key, ms) => {
                 let StoredValue::Sorted(members) = &self.part(key, Part::Queue).as_ref()?.value
                 else {
@@ -283,13 +298,13 @@ impl Model {
             let row = self.rows.get_mut(lock).unwrap();
             row.expire(at);
             seen.extend([&row.lock, &row.fence].map(|stored| see(stored.as_ref(), at)));
-            let queue = see(row.queue.as_ref(), at);
-            seen.push(match &row.queue {
-                Some(Stored { value: StoredValue::Sorted(members), .. }) => {
-                    Seen { members: members.iter().cloned().collect(), ..queue }
+            for set in [&row.queue, &row.shares] {
+                let mut key = see(set.as_ref(), at);
+                if let Some(Stored { value: StoredValue::Sorted(members), .. }) = set {
+                    key.members = members.iter().cloned().collect();
                 }
-                _ => queue,
-            });
+                seen.push(key);
+            }
             if let Some(table) = &mut self.table {
                 let inspect = Op::Inspect { key: lock.clone(), allow_stale: false };
                 let nobody = |_: &Channel| false;
@@ -311,6 +326,7 @@ impl Model {
             Part::Lock => &mut row.lock,
             Part::Fence => &mut row.fence,
             Part::Queue => &mut row.queue,
+            Part::Shares => &mut row.shares,
         }
     }
 }

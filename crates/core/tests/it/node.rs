@@ -7,6 +7,8 @@ use tenure_core::script::{self, Answer, Batch, Call, MemberReply, Script};
 use tenure_core::{LockKey, NodeTime, Op, Reply, ServerIdentity, wire};
 use tenure_testkit::{Raw, Server, ServerKind, Value};
 
+use crate::steps::Part;
+
 /// The time of a new node, in µs: not a whole second, not even a whole millisecond.
 pub(crate) const START_US: u64 = 1_760_000_000_123_456;
 
@@ -20,7 +22,7 @@ pub(crate) struct Seen {
     pub(crate) kind: String,
     /// The reply to GET, for a string.
     pub(crate) value: Option<Vec<u8>>,
-    /// The reply to ZRANGE, for a sorted set at the queue's key.
+    /// The reply to ZRANGE, for a sorted set at the key of the queue or of the shares.
     pub(crate) members: Vec<(u64, Vec<u8>)>,
     /// The reply to PTTL: -1 without an expiry, -2 without a key.
     pub(crate) pttl: i64,
@@ -147,18 +149,16 @@ impl Node {
         (seen.chunks(3).flat_map(of_two).collect(), size)
     }
 
-    /// The contents of the three keys of each lock, and the number of keys.
+    /// The contents of the lock, fence and queue key of each lock, and the number of keys.
     pub(crate) fn read_all_keys(&mut self, locks: &[LockKey]) -> (Vec<Seen>, i64) {
-        let replies = self.pipeline(&read_keys(locks));
-        seen(&replies)
+        let (seen, size) = seen(&self.pipeline(&read_keys(locks)));
+        (seen.chunks(Part::ALL.len()).flat_map(|parts| parts[..3].to_vec()).collect(), size)
     }
 }
 
 /// The commands whose replies [`seen`] reads.
 pub(crate) fn read_keys(locks: &[LockKey]) -> Vec<Command> {
-    let three =
-        |lock: &LockKey| [lock.as_bytes().to_vec(), wire::fence_key(lock), wire::queue_key(lock)];
-    let keys: Command = locks.iter().flat_map(three).collect();
+    let keys: Command = locks.iter().flat_map(|lock| Part::ALL.map(|part| part.of(lock))).collect();
     // Looks up each key before it counts them, so that no expired key is counted. MGET returns nil
     // for values of other types, unlike GET.
     let mut commands = vec![[vec![b"MGET".to_vec()], keys.clone()].concat()];
@@ -166,23 +166,28 @@ pub(crate) fn read_keys(locks: &[LockKey]) -> Vec<Command> {
         commands.push(vec![b"TYPE".to_vec(), key.clone()]);
         commands.push(vec![b"PTTL".to_vec(), key.clone()]);
     }
-    for queue in keys.into_iter().skip(2).step_by(3) {
+    for set in locks.iter().flat_map(|lock| [wire::queue_key(lock), wire::shares_key(lock)]) {
         let [zrange, first, last] = ["ZRANGE", "0", "-1"].map(|word| word.as_bytes().to_vec());
-        commands.push(vec![zrange, queue, first, last, b"WITHSCORES".to_vec()]);
+        commands.push(vec![zrange, set, first, last, b"WITHSCORES".to_vec()]);
     }
     commands.push(vec![b"DBSIZE".to_vec()]);
     commands
 }
 
-/// Reads the replies to [`look`].
+/// Reads the replies to [`read_keys`].
 pub(crate) fn seen(replies: &[Value]) -> (Vec<Seen>, i64) {
     let [values, keys @ .., size] = replies else { panic!("too few replies: {replies:?}") };
     let values = values.array();
-    let (keys, queues) = keys.split_at(2 * values.len());
-    let seen = values.iter().zip(keys.chunks(2)).zip(0..).map(|((value, key), index)| Seen {
+    let (keys, sets) = keys.split_at(2 * values.len());
+    let mut sets = sets.iter();
+    let parts = Part::ALL.into_iter().cycle();
+    let seen = values.iter().zip(keys.chunks(2)).zip(parts).map(|((value, key), part)| Seen {
         kind: key[0].text().unwrap().to_owned(),
         value: value.bytes().map(<[u8]>::to_vec),
-        members: if index % 3 == 2 { members(&queues[index / 3]) } else { Vec::new() },
+        members: match part {
+            Part::Lock | Part::Fence => Vec::new(),
+            Part::Queue | Part::Shares => members(sets.next().unwrap()),
+        },
         pttl: key[1].int(),
     });
     (seen.collect(), size.int())

@@ -4,16 +4,17 @@
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 
+use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
 use tenure_testkit::{ServerKind, Value, scale};
 
-use crate::forms::Forms;
+use crate::forms::{FORMS, FORMS_OF_SHARES, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
 use crate::node::{self, Command, Node};
-use crate::steps::{Listen, MarkerStep, Step, locks, sequences};
+use crate::steps::{Listen, MarkerStep, Part, Step, locks, sequences, shares};
 
 #[test]
 fn redis_70_matches_the_model() {
@@ -30,21 +31,33 @@ fn valkey_91_matches_the_model() {
     does_as_the_model(ServerKind::Valkey91);
 }
 
-/// 10,000 sequences over the three kinds. They are the same on every run, except in a soak.
+#[test]
+fn shares_match_the_model() {
+    for kind in ServerKind::ALL {
+        compare(kind, &shares::sequences(), scale(700, 30_000))
+            .assert_often(&FORMS_OF_SHARES, kind);
+    }
+}
+
+/// 10,000 sequences over the three kinds.
 fn does_as_the_model(kind: ServerKind) {
-    let sequences = scale(3_334, 100_000);
+    compare(kind, &sequences(), scale(3_334, 100_000)).assert_often(&FORMS, kind);
+}
+
+/// The sequences are the same on every run, except in a soak.
+fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences: usize) -> Forms {
     let mut node = Node::start(kind);
     let runner = if scale(0, 1) == 0 {
         seeded(kind as u8, config(sequences))
     } else {
         TestRunner::new(config(sequences))
     };
-    let tried = try_sequences(&mut node, runner);
+    let tried = try_sequences(&mut node, steps, runner);
     if let Some(difference) = tried.difference {
         panic!("{kind}: {difference}");
     }
     assert_eq!(tried.sequences, sequences, "{kind}");
-    tried.forms.assert_often(kind);
+    tried.forms
 }
 
 /// The result of a number of sequences.
@@ -70,11 +83,15 @@ pub(crate) fn seeded(seed: u8, config: Config) -> TestRunner {
 }
 
 /// Tries random sequences until there is a difference.
-pub(crate) fn try_sequences(node: &mut Node, mut runner: TestRunner) -> Tries {
+pub(crate) fn try_sequences(
+    node: &mut Node,
+    sequences: &impl Strategy<Value = Vec<Step>>,
+    mut runner: TestRunner,
+) -> Tries {
     let pair = RefCell::new(Pair::new(node));
     let tried = Cell::new(0);
     let failed = Cell::new(false);
-    let outcome = runner.run(&sequences(), |steps| {
+    let outcome = runner.run(sequences, |steps| {
         // After the first difference, the runner shrinks it.
         if !failed.get() {
             tried.set(tried.get() + 1);
@@ -263,8 +280,7 @@ impl<'a> Pair<'a> {
         }
         let (seen, size) = node::seen(looked);
         let (expected, expected_size) = self.model.read_keys(self.node.now(), &self.locks);
-        let parts = ["lock", "fence", "queue"];
-        let keys = self.locks.iter().flat_map(|lock| parts.map(|part| (lock, part)));
+        let keys = self.locks.iter().flat_map(|lock| Part::ALL.map(|part| (lock, part)));
         for ((key, seen), expected) in keys.zip(seen).zip(expected) {
             if seen != expected {
                 return Err(format!("at {key:?} {}", differ("has", &seen, &expected)));

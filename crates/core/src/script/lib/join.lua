@@ -69,3 +69,10 @@ local function refuse(caller, ticket, value, left)
   end
   return {caller.request, 'queued', 'held', value, left, ticket, position, last_number_digits()}
 end
+
+-- The first request of a connection also tests the channel in its entry, which saves a second script.
+-- Some proxies count a subscriber for any channel.
+local function test_channel(entry)
+  local channel = string.match(entry, ' (%S+)')
+  if not is_heard(channel .. ':nobody') then notify(channel, '') end
+end

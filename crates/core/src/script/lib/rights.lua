@@ -16,12 +16,13 @@ local function missing(commands, ...)
 end
 
 -- The error for a missing permission, or nil. Servers before Redis 7 cannot check that.
-local function missing_rights()
+local function missing_rights(is_share)
   if not redis.acl_check_cmd then return end
   local reason = missing('time')
     or missing('get type pttl del exists zpopmin', KEYS[QUEUE])
     or missing('set pexpire zrem zrank zscore', KEYS[QUEUE], '0')
     or missing('getrange zadd zrange zrevrangebyscore', KEYS[QUEUE], '0', '0')
     or missing('zremrangebyrank zremrangebyscore', KEYS[QUEUE], '0', '0')
+    or is_share and missing('zcount zrangebyscore', KEYS[QUEUE], '0', '0')
   return reason and redis.error_reply(reason .. ', which a lock needs later')
 end

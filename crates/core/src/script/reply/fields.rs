@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::Answer;
 use crate::{
     Confirmation, FenceFault, FencingToken, Held, Holder, Inspection, JobRecord, Next, PollAnswer,
-    Recorded, Release, RenewRequest, RenewalAnswer, Reply, Source, Ticket, Token, TtlLeft, Waiter,
+    Recorded, Release, RenewRequest, RenewalAnswer, Reply, Share, ShareHolder, Shares, Source,
+    Ticket, Token, TtlLeft, Waiter, share::SHARED,
 };
 
 /// The remaining fields of a reply.
@@ -23,10 +24,23 @@ impl Fields {
                 Some(Reply::Queued { held, ticket, position, last_number })
             }
             "more" => Some(Reply::More),
-            "granted" => Some(Reply::Granted(self.number()?)),
+            form @ ("granted" | "shared") => self.granted(form, token),
             "cancelled" => Some(Reply::Cancelled),
             "fault" => self.fault().map(Reply::Faulty),
             form => self.held(form, token).map(Reply::Held),
+        }
+    }
+
+    /// A grant of the kind that the token asks for.
+    fn granted(&mut self, form: &str, token: &Token) -> Option<Reply> {
+        let number = self.number()?;
+        match (form, token.share()) {
+            ("granted", None) => Some(Reply::Granted(number)),
+            ("shared", Some(share)) => {
+                let slots = (0..share.permits()).map(|_| u32::try_from(self.count()?).ok());
+                Some(Reply::Shared { number, slots: slots.collect::<Option<_>>()? })
+            }
+            _ => None,
         }
     }
 
@@ -41,7 +55,8 @@ impl Fields {
 
     pub(super) fn resumed(&mut self, token: &Token) -> Option<Reply> {
         match self.text()?.as_str() {
-            "granted" => Some(Reply::Granted(self.number()?)),
+            form @ ("granted" | "shared") => self.granted(form, token),
+            "more" if token.share().is_some() => Some(Reply::More),
             "free" => Some(Reply::Free),
             "fault" => self.fault_of_fence().map(Reply::Faulty),
             form => self.held(form, token).map(Reply::Held),
@@ -120,13 +135,16 @@ impl Fields {
         let waiting = self.count()?;
         let Answer::Array(entries) = self.0.next()? else { return None };
         let waiters: Vec<_> = entries.chunks(2).map(waiter).collect::<Option<_>>()?;
+        let is_shared = matches!(self.0.as_slice().get(1), Some(Answer::Bytes(value)) if value == SHARED.as_bytes());
         let held = match self.text()?.as_str() {
             "free" => None,
             form => Some(self.held_by_any(form)?),
         };
+        let shares = if is_shared { Some(self.shares()?) } else { None };
         let listed = u64::try_from(waiters.len()).unwrap_or(u64::MAX);
         let inspection = Inspection {
             held,
+            shares,
             last_number,
             fault,
             waiters,
@@ -135,6 +153,21 @@ impl Fields {
             source,
         };
         (listed <= waiting).then_some(inspection)
+    }
+
+    fn shares(&mut self) -> Option<Shares> {
+        let count = self.count()?;
+        let permits_in_use = self.count()?;
+        let Answer::Array(listed) = self.0.next()? else { return None };
+        let mut holders = Vec::new();
+        for pair in listed.chunks(2) {
+            let [Answer::Bytes(token), Answer::Int(ms)] = pair else { return None };
+            let ttl_left = Duration::from_millis(u64::try_from(*ms).ok()?);
+            let share = std::str::from_utf8(token).ok().and_then(|token| Share::split(token).1);
+            let holder = Holder::from_value(token);
+            holders.extend(share.map(|share| ShareHolder { holder, share, ttl_left }));
+        }
+        Some(Shares { holders, count, permits_in_use })
     }
 
     /// Parses a batch: one answer for each request.
@@ -344,7 +377,5 @@ fn whole(digits: &[u8]) -> Option<u64> {
 /// Parses a waiter's entry and ticket.
 fn waiter(pair: &[Answer]) -> Option<Waiter> {
     let [Answer::Bytes(member), Answer::Bytes(ticket)] = pair else { return None };
-    let token = member.split(|&b| b == b' ').next()?;
-    let ticket = Ticket::new(whole(ticket)?)?;
-    Some(Waiter { holder: Holder::from_value(token), ticket })
+    Some(Waiter::of_member(member, Ticket::new(whole(ticket)?)?))
 }

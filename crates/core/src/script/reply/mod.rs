@@ -94,6 +94,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
 /// Parses the short reply of a common case, after its request number.
 fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
     match (op, rest) {
+        _ if op.is_of_share() => None,
         (Op::Acquire { proposal: None, .. }, [b' ', number @ ..]) => {
             FencingToken::parse(number).map(Reply::Granted)
         }

@@ -23,12 +23,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "ttl) then granted = lock break end",
     ),
     Mutant(
-        "a batch asks again for a lock that it has granted",
-        ACQUIRE,
-        "for_each_lock(granted + 1,",
-        "for_each_lock(math.max(granted, 1),",
-    ),
-    Mutant(
         "a batch gives all free locks to its first caller",
         ACQUIRE,
         "ARGV[TOKENS + lock]",

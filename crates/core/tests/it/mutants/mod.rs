@@ -11,6 +11,7 @@ mod others;
 mod places;
 mod polling;
 mod serving;
+mod shares;
 
 use std::{sync::Mutex, thread};
 
@@ -20,6 +21,7 @@ use tenure_testkit::ServerKind;
 
 use crate::node::Node;
 use crate::property::{config, seeded, try_sequences};
+use crate::steps;
 
 /// A mutant: its effect, and the text that replaces another in each of these scripts.
 struct Mutant(&'static str, &'static [&'static str], &'static str, &'static str);
@@ -47,7 +49,7 @@ fn every_broken_script_is_caught() {
 }
 
 /// The number of the first sequence that shows a difference.
-fn caught_by(Mutant(_, scripts, sound, broken): &Mutant, node: &mut Node) -> Option<usize> {
+fn caught_by(Mutant(fault, scripts, sound, broken): &Mutant, node: &mut Node) -> Option<usize> {
     node.load(|script| {
         if !scripts.contains(&script.name) {
             return script.text.to_owned();
@@ -56,7 +58,12 @@ fn caught_by(Mutant(_, scripts, sound, broken): &Mutant, node: &mut Node) -> Opt
     });
     // The size of a counterexample does not matter here.
     let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
-    let tried = try_sequences(node, seeded(SEED, config));
+    let runner = seeded(SEED, config);
+    let tried = if shares::MUTANTS.iter().any(|mutant| mutant.0 == *fault) {
+        try_sequences(node, &steps::shares::sequences(), runner)
+    } else {
+        try_sequences(node, &steps::sequences(), runner)
+    };
     tried.difference.map(|_| tried.sequences)
 }
 
@@ -100,6 +107,7 @@ fn mutants() -> impl Iterator<Item = &'static Mutant> {
         .chain(batches::MUTANTS)
         .chain(bodies)
         .chain(marker::MUTANTS)
+        .chain(shares::MUTANTS)
 }
 
 /// Each has its own server, and spends much of its time waiting for it.

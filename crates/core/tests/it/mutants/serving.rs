@@ -218,12 +218,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "",
     ),
     Mutant("there are two successor watches", HANDING, "if named then return named end", ""),
-    Mutant(
-        "a value that is no queue prevents leaving the lock free",
-        &["release"],
-        "redis.pcall('ZRANGE', KEYS[QUEUE], from",
-        "redis.call('ZRANGE', KEYS[QUEUE], from",
-    ),
 ];
 
 const HANDING: &[&str] = &["acquire", "release", "force_release"];

@@ -72,7 +72,7 @@ fn a_server_out_of_memory_grants_nothing_and_still_renews() {
         assert!(matches!(node.ask(&release()), Ok(Reply::Released { .. })), "{kind}");
         let refused = node.ask(&acquire(1_000)).unwrap_err();
         assert!(refused.contains("OOM"), "{kind}: {refused}");
-        let left = (vec![nothing(), fence(7, DAY + 1_000)], 1);
+        let left = (vec![nothing(), fence(7, DAY + 2_000)], 1);
         assert_eq!(node.read_keys(&[lock()]), left, "{kind}: no lock, and the same number");
     }
 }

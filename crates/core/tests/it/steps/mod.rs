@@ -3,6 +3,7 @@
 mod batch;
 mod marker;
 mod queue;
+pub(crate) mod shares;
 mod write;
 
 use std::time::Duration;
@@ -60,27 +61,33 @@ pub(crate) enum Move {
     By(i64),
     /// To this many milliseconds after the expiry of a key, which still exists at its expiry.
     ToEnd(LockKey, Part, i64),
+    /// To this many milliseconds after the end of the first share that has not ended.
+    ToEndOfShare(LockKey, i64),
     /// To this many milliseconds after the oldest tombstone of a lock becomes old.
     ToOld(LockKey, i64),
     /// To this many microseconds after the time that equals the last number.
     ToLastNumber(i64),
 }
 
-/// One of the three keys of a lock.
+/// One of the keys of a lock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Part {
     Lock,
     Fence,
     Queue,
+    Shares,
 }
 
 impl Part {
+    pub(crate) const ALL: [Self; 4] = [Self::Lock, Self::Fence, Self::Queue, Self::Shares];
+
     /// The key.
     pub(crate) fn of(self, lock: &LockKey) -> Vec<u8> {
         match self {
             Self::Lock => lock.as_bytes().to_vec(),
             Self::Fence => wire::fence_key(lock),
             Self::Queue => wire::queue_key(lock),
+            Self::Shares => wire::shares_key(lock),
         }
     }
 }
@@ -126,6 +133,11 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
         4 => vec(queue::step(), 1..=32),
         1 => vec(prop_oneof![1 => step, 1 => queue::step(), 3 => batch::step()], 1..=16),
     ];
+    with_policies(steps)
+}
+
+/// Gives most steps of a sequence one policy, and the others another.
+fn with_policies(steps: impl Strategy<Value = Vec<Step>>) -> impl Strategy<Value = Vec<Step>> {
     (steps, policy(), policy()).prop_map(|(mut steps, usual, rare)| {
         for (index, step) in steps.iter_mut().enumerate() {
             step.set_policy(if index % 4 == 3 { rare } else { usual });

@@ -116,7 +116,7 @@ pub(super) fn release() -> impl Strategy<Value = Op> {
         })
 }
 
-fn place() -> impl Strategy<Value = Place> {
+pub(super) fn place() -> impl Strategy<Value = Place> {
     (entry(), weighted(0.3, ticket()), weighted(0.5, entry()), weighted(0.2, channel())).prop_map(
         |(entry, ticket, previous, suspect)| Place {
             entry,

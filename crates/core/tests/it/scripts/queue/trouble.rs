@@ -1,6 +1,6 @@
 //! A queue on a server that is full, that forbids a command, or with other data at the queue's key.
 
-use tenure_core::FenceFault;
+use tenure_core::{CoolDown, FenceFault, RenewRequest, RenewalAnswer, Share};
 
 use super::*;
 
@@ -42,6 +42,45 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
         let grave = queue(&[tombstone(&ours(), 0)], EXTRA);
         assert_eq!(node.read_all_keys(&[lock()]).0[2], grave, "{kind}");
     }
+}
+
+#[test]
+fn a_server_out_of_memory_renews_shares_and_hands_them_over() {
+    let permit = |token: &Token| wire::share_token(token, Share::new(1, 1).unwrap());
+    let of_share = |mut op: Op| {
+        if let Op::Acquire { token, .. } | Op::Release { token, .. } = &mut op {
+            *token = permit(&ours());
+        }
+        op
+    };
+    for kind in ServerKind::ALL {
+        let mut node = Node::start(kind);
+        let _listeners = Listeners::start(&node.server);
+        assert!(matches!(node.ask(&of_share(acquire(500))), Ok(Reply::Shared { .. })), "{kind}");
+        let (_, waiter) = waits(5, &permit(&carol()), live(1));
+        node.cmd(&[b"ZADD".to_vec(), wire::queue_key(&lock()), b"5".to_vec(), waiter]);
+        assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
+
+        let ttl = Ttl::new(Duration::from_secs(9)).unwrap();
+        let lease = RenewRequest { key: lock(), token: permit(&ours()), ttl, retention: None };
+        let renewed = Reply::Renewed(vec![RenewalAnswer::Renewed]);
+        assert_eq!(node.ask(&Op::Renew(vec![lease])), Ok(renewed), "{kind}");
+        let handed = Reply::Released { release: Release::Released(alice()), next: Next::Waiter };
+        assert_eq!(node.ask(&of_share(release())), Ok(handed), "{kind}");
+    }
+}
+
+#[test]
+fn other_data_at_the_queues_key_does_not_prevent_a_cool_down() {
+    let mut node = Node::start(ServerKind::Valkey91);
+    put(&mut node, &[token(&ours(), 500), fence(7, 5_000)]);
+    node.cmd(&[b"RPUSH".to_vec(), wire::queue_key(&lock()), b"x".to_vec()]);
+    let mut op = release();
+    if let Op::Release { cool_down, .. } = &mut op {
+        *cool_down = Some(CoolDown { token: carol(), ms: 200 });
+    }
+    assert!(matches!(node.ask(&op), Ok(Reply::Released { .. })));
+    assert_eq!(node.read_keys(&[lock()]).0[0], token(&carol(), 200));
 }
 
 #[test]

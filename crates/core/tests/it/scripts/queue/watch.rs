@@ -113,9 +113,9 @@ fn every_broken_limit_is_caught() {
         ("FAR_WATCH_CANDIDATES = 4096", "FAR_WATCH_CANDIDATES = 4095"),
         ("FAR_WATCH_CANDIDATES = 4096", "FAR_WATCH_CANDIDATES = 4097"),
         ("if own == granted then", "if own then"),
-        ("#ARGV > 6 and ARGV[#ARGV]", "nil"),
+        ("entry = entries[#entries]", "entry = nil"),
         ("from, to = skipped,", "from, to = skipped + 1,"),
-        ("return last and name(last)", "return false"),
+        ("return last and ask_to_watch(", "return false and ask_to_watch("),
         ("last[1] == OTHERS and 2 or 1", "1"),
     ] {
         node.load(|script| script.text.replace(sound, broken));

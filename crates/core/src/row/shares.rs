@@ -1,0 +1,307 @@
+//! What each op does if its token is that of a share.
+
+use super::{
+    NodeTime, Row, Stored, StoredValue, held, holder, holds, is_string, left,
+    others::held_by_others,
+    queue::{Outbox, Parsed, Served, parse},
+    raise,
+};
+use crate::{
+    Channel, Entry, FencingToken, Held, Holder, Next, Notification, Place, Release, RenewRequest,
+    RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, share::SHARED,
+};
+
+/// Waiters that one op examines. Each one that it admits goes on with the next.
+const MAX_EXAMINED: usize = 8;
+
+/// Why an admission of waiters has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stop {
+    /// The caller is the first waiter, and fits.
+    Me,
+    /// Nobody waits any more.
+    Nobody,
+    /// The first waiter does not fit, or is a writer.
+    Blocked,
+    /// The op has reached one of its limits.
+    More,
+}
+
+/// The caller of an op that admits waiters.
+#[derive(Clone, Copy, Default)]
+struct Caller<'a> {
+    /// Its token, if it wants a share.
+    me: Option<&'a Token>,
+    /// The channel over which it has waited.
+    own: Option<&'a Channel>,
+    suspect: Option<&'a Channel>,
+}
+
+impl Row {
+    /// Whether a group of shares holds the lock.
+    pub(super) fn is_shared(&self) -> bool {
+        self.has_value(SHARED)
+    }
+
+    pub(super) fn acquire_share(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        ttl: Ttl,
+        place: Option<&Place>,
+        outbox: &mut Outbox<'_>,
+    ) -> Reply {
+        let own = place.map(|place| &place.entry.channel);
+        let suspect = place.and_then(|place| place.suspect.as_ref());
+        let holder = Caller { me: None, own, suspect };
+        if self.is_entitled(at, token) {
+            return self.hold_share(at, token, ttl, holder, outbox);
+        }
+        if let Some(refusal) = self.given_up(token) {
+            return refusal;
+        }
+        if let Some(stored) = self.lock.as_ref().filter(|stored| !is_string(stored)) {
+            return Reply::Held(held(stored, at));
+        }
+        if let Err(fault) = self.next_number(at, None) {
+            return Reply::Faulty(fault);
+        }
+
+        // Without a queue, a caller that fits need not join one.
+        let early = if self.queue.is_some() { place } else { None };
+        let ticket = early.map(|place| self.join(at, token, place));
+        let mut turn = None;
+        let stop = if self.lock.is_none() {
+            match self.serve(at, Some(token), own, suspect, None, outbox) {
+                Served::Me | Served::Nobody => Stop::Me,
+                Served::More => Stop::More,
+                Served::Waiter => Stop::Blocked,
+                Served::Others(left_ms) => {
+                    turn = Some(left_ms);
+                    Stop::Blocked
+                }
+            }
+        } else if self.is_shared() {
+            let (stop, _) = self.admit(at, Caller { me: Some(token), ..holder }, outbox);
+            self.cover(at);
+            if stop == Stop::Nobody && !self.fits(token.as_str()) { Stop::Blocked } else { stop }
+        } else {
+            Stop::Blocked
+        };
+
+        match stop {
+            Stop::Me | Stop::Nobody => self.hold_share(at, token, ttl, holder, outbox),
+            Stop::More => {
+                if ticket.is_some() {
+                    self.keep_queue(at, 0);
+                }
+                Reply::More
+            }
+            Stop::Blocked => {
+                let joined =
+                    place.map(|it| (ticket.unwrap_or_else(|| self.join(at, token, it)), it));
+                let held = turn.map(held_by_others).or_else(|| self.held_for_share(at));
+                let Some(held) = held else { return Reply::More };
+                self.refuse(at, token, held, joined, outbox.policy)
+            }
+        }
+    }
+
+    /// The holder, and when a share should ask again: each share that ends may make room.
+    fn held_for_share(&self, at: NodeTime) -> Option<Held> {
+        let mut held = held(self.lock.as_ref()?, at);
+        if self.is_shared()
+            && let Some(left) = self.first_end(at)
+        {
+            held.ttl_left = TtlLeft::Ends(left);
+        }
+        Some(held)
+    }
+
+    pub(super) fn resume_share(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        ttl: Ttl,
+        outbox: &mut Outbox<'_>,
+    ) -> Reply {
+        match &self.lock {
+            _ if self.is_entitled(at, token) => {
+                self.hold_share(at, token, ttl, Caller::default(), outbox)
+            }
+            Some(stored) if !self.is_shared() => Reply::Held(held(stored, at)),
+            _ => Reply::Free,
+        }
+    }
+
+    /// Renews shares of this lock, and admits the waiters that fit.
+    pub(super) fn renew_shares(
+        &mut self,
+        at: NodeTime,
+        leases: &[RenewRequest],
+        outbox: &mut Outbox<'_>,
+    ) -> Reply {
+        if !self.is_shared() {
+            let answer = |lease: &RenewRequest| match &self.lock {
+                Some(stored) if !holds(stored, &lease.token) => {
+                    RenewalAnswer::Other(holder(stored))
+                }
+                _ => RenewalAnswer::Gone,
+            };
+            return Reply::Renewed(leases.iter().map(answer).collect());
+        }
+        let renew = |lease: &RenewRequest| {
+            let is_held = self.prolong(at, lease.token.as_str(), lease.ttl.as_millis());
+            if is_held { RenewalAnswer::Renewed } else { RenewalAnswer::Gone }
+        };
+        let answers = leases.iter().map(renew).collect();
+        self.admit(at, Caller::default(), outbox);
+        let retention = leases.iter().filter_map(|lease| lease.retention).max();
+        if let Some((ttl_ms, retention)) = self.cover(at).zip(retention) {
+            raise(self.fence.as_mut(), at, ttl_ms + retention.as_millis());
+        }
+        Reply::Renewed(answers)
+    }
+
+    /// Releases a share. `None` if neither a group nor the share's writer holds the lock, so that
+    /// it is released like any other token.
+    pub(super) fn release_share(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        entries: &[Entry],
+        leaves_tombstone: bool,
+        outbox: &mut Outbox<'_>,
+    ) -> Option<Reply> {
+        // Its downgrade has not arrived.
+        let is_writer = self.has_value(Share::split(token.as_str()).0);
+        if !is_writer && !self.is_shared() {
+            return None;
+        }
+        let is_holder = is_writer || self.has_share(at, token.as_str());
+        if leaves_tombstone {
+            self.leave_tombstone(at, token, is_holder);
+        }
+        self.leave(token, entries);
+        let own = entries.last().map(|entry| &entry.channel);
+        if is_writer {
+            return Some(self.release(at, None, own, outbox));
+        }
+
+        if is_holder {
+            self.leave_group(token.as_bytes());
+        }
+        let mut next = match self.admit(at, Caller { own, ..Caller::default() }, outbox) {
+            (_, true) => Next::Waiter,
+            (Stop::More, false) => Next::More,
+            _ => Next::Nobody,
+        };
+        let has_shares = self.cover(at).is_some();
+        if is_holder && !has_shares {
+            self.lock = None;
+            self.shares = None;
+            next = self.serve(at, None, own, None, None, outbox).next();
+        }
+        let release = if is_holder {
+            Release::Released(Holder::from_value(token.as_bytes()))
+        } else if self.was_released(token) {
+            Release::AlreadyReleased
+        } else {
+            Release::Free
+        };
+        Some(Reply::Released { release, next })
+    }
+
+    /// Whether the token already has its share, or has the whole lock: as a waiter that an exclusive
+    /// release has served, or as a writer that becomes a reader.
+    fn is_entitled(&self, at: NodeTime, token: &Token) -> bool {
+        if self.is_shared() {
+            return self.has_share(at, token.as_str());
+        }
+        self.has_value(token.as_str()) || self.has_value(Share::split(token.as_str()).0)
+    }
+
+    /// Gives the token its share, or prolongs it, with a new number.
+    fn hold_share(
+        &mut self,
+        at: NodeTime,
+        token: &Token,
+        ttl: Ttl,
+        caller: Caller<'_>,
+        outbox: &mut Outbox<'_>,
+    ) -> Reply {
+        let number = match self.next_number(at, None) {
+            Ok(number) => number,
+            Err(fault) => return Reply::Faulty(fault),
+        };
+        let mut ttl_ms = ttl.as_millis();
+        if !self.is_shared() {
+            ttl_ms = ttl_ms.max(left(self.lock.as_ref(), at));
+            // The shares of an earlier group, which was released by force, must not come back.
+            self.shares = None;
+            self.lock = Some(Stored { value: StoredValue::Bytes(SHARED.into()), ends_ms: None });
+        }
+        if !self.prolong(at, token.as_str(), ttl_ms) {
+            self.enter(at, token.as_str(), ttl_ms);
+        }
+        let admitted = self.admit(at, caller, outbox);
+        let lock_ms = self.cover(at).unwrap_or_default();
+        self.set_number(at, lock_ms, outbox.policy.retention, number);
+        // Nobody else would go on to the live waiters behind many dead ones.
+        if admitted == (Stop::More, false) {
+            return Reply::More;
+        }
+        let slots = token.share().map(|share| self.slots(token.as_str(), share));
+        Reply::Shared { number, slots: slots.unwrap_or_default() }
+    }
+
+    /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
+    /// they fit, and removes dead ones. Also returns whether a waiter got a share.
+    fn admit(&mut self, at: NodeTime, caller: Caller<'_>, outbox: &mut Outbox<'_>) -> (Stop, bool) {
+        if self.remove_ended(at) {
+            return (Stop::More, false);
+        }
+        let mut stop = Stop::More;
+        let mut granted = None;
+        for _ in 0..MAX_EXAMINED.min(outbox.most) {
+            let Some(entry) = self.first_entry() else {
+                stop = Stop::Nobody;
+                break;
+            };
+            let is_me = |token| caller.me.is_some_and(|me| me.as_str() == token);
+            // An old entry of a token that has its share must not give it other slots.
+            let waiter = parse(&entry).filter(|Parsed { token, channel, .. }| {
+                (is_me(*token) || (outbox.present)(channel)) && !self.has_share(at, token)
+            });
+            if waiter.as_ref().is_some_and(|waiter| !self.fits(waiter.token)) {
+                stop = Stop::Blocked;
+                break;
+            }
+            self.remove(&entry);
+            let Some(Parsed { token, channel, grant_ttl }) = waiter else { continue };
+            if is_me(token) {
+                stop = Stop::Me;
+                break;
+            }
+            // Only a suspect that fits is skipped: room for it shows that its last grant has ended.
+            if caller.suspect != Some(&channel) {
+                self.enter(at, token, grant_ttl.as_millis());
+                let to = channel.clone();
+                outbox.notify(Notification::Grant { to, token: token.into(), number: NO_NUMBER });
+                granted = Some((channel, grant_ttl));
+            }
+        }
+        if let Some((channel, grant_ttl)) = &granted {
+            self.watch_hand_over(caller.me, caller.own, channel, grant_ttl.as_millis(), outbox);
+        }
+        (stop, granted.is_some())
+    }
+
+    fn has_value(&self, value: &str) -> bool {
+        matches!(&self.lock, Some(Stored { value: StoredValue::Bytes(its), .. })
+            if its == value.as_bytes())
+    }
+}
+
+/// The number in the message to a share, which gets its real one when it confirms the grant.
+const NO_NUMBER: FencingToken = FencingToken::FIRST;

@@ -1,0 +1,35 @@
+-- The grant of a share.
+require 'lib/numbers'
+require 'lib/group'
+
+-- Whether the token already has its share, or has the whole lock: as a waiter that an exclusive
+-- release has served, or as a writer that becomes a reader.
+local function is_entitled(token, value)
+  if value == SHARED then return live_score(token) end
+  return value == token or value == terms(token)
+end
+
+-- Gives the caller its share, or prolongs it, with a new number. `value` is that of the lock.
+local function hold_share(caller, value)
+  local number, fault = next_number()
+  if fault then return {caller.request, 'fault', fault} end
+  local ttl = tonumber(caller.ttl)
+  if value ~= SHARED then
+    ttl = math.max(ttl, redis.call('PTTL', KEYS[LOCK]))
+    -- The shares of an earlier group, which was released by force, must not come back.
+    redis.call('DEL', KEYS[SHARES])
+    redis.call('SET', KEYS[LOCK], SHARED, 'PX', caller.ttl)
+  end
+  if not prolong(caller.token, ttl) then enter(caller.token, ttl) end
+  local outcome, has_granted = admit(caller)
+  local fence_ttl = number_ttl(number, cover(), caller.retention)
+  redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
+  -- Nobody else would go on to the live waiters behind many dead ones.
+  if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
+  local reply = {caller.request, 'shared', number}
+  local _, permits = terms(caller.token)
+  for i = 1, permits do
+    reply[3 + i] = tonumber(redis.call('ZSCORE', KEYS[SHARES], slot_member(i, caller.token)))
+  end
+  return reply
+end

@@ -1,0 +1,71 @@
+-- Takes a share if it fits and no live waiter is before it. If the token already has one, raises
+-- its end: a waiter confirms its provisional share in this way. Otherwise a caller that waits joins
+-- the queue.
+--
+-- KEYS    1 lock, 2 fence, 3 queue, 4 shares
+-- ARGV    those of acquire.lua, without a proposal
+-- Replies {request, 'shared', number, slot, slot, ...}, or a refusal as from acquire.lua. While a
+--         group holds the lock, its "ms left" are those of the share that ends first.
+-- Atomic  because two callers could take the last permit.
+require 'lib/arguments'
+require 'lib/primary'
+require 'lib/rights'
+require 'lib/late'
+require 'lib/serve'
+require 'lib/join'
+require 'lib/hold_share'
+
+-- When the caller should ask again: each share that ends may make room.
+local function ms_left(value)
+  local first = value == SHARED and live_shares(1)[2]
+  return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
+end
+
+local function acquire_share(caller)
+  local value, other_type = read(LOCK)
+  if is_entitled(caller.token, value) then return hold_share(caller, value) end
+  local late = refuse_if_late(caller.request, caller.token)
+  if late then return late end
+  if other_type then return {caller.request, 'type', other_type, ms_left()} end
+  local _, fault = next_number()
+  if fault then return {caller.request, 'fault', fault} end
+
+  -- Without a queue, a caller that fits need not join one.
+  local ticket = caller.entry and redis.call('EXISTS', KEYS[QUEUE]) == 1 and join(caller)
+  local outcome, turn_ms = 'blocked', nil
+  if not value then
+    outcome, turn_ms = serve(caller, caller.token, false)
+  elseif value == SHARED then
+    outcome = admit(caller, caller.token)
+    if outcome == 'nobody' and not fits(caller.token) then outcome = 'blocked' end
+    cover()
+  end
+
+  if outcome == 'me' or outcome == 'nobody' then return hold_share(caller, value) end
+  if outcome == 'more' then
+    if ticket then redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS) end
+    return {caller.request, 'more'}
+  end
+  ticket = ticket or caller.entry and join(caller)
+  if outcome == 'others' then return refuse(caller, ticket, OTHERS, turn_ms) end
+  value = read(LOCK)
+  return refuse(caller, ticket, value, ms_left(value))
+end
+
+local proves_rights = ARGV[11] == 'prove'
+-- After the write in not_primary, a server that is out of memory still admits waiters.
+local refusal = proves_rights and missing_rights(true) or not_primary(QUEUE)
+if refusal then return refusal end
+local reply = acquire_share({
+  request = ARGV[1],
+  token = ARGV[2],
+  ttl = ARGV[3],
+  retention = ARGV[4] - ARGV[3],
+  entry = given(ARGV[5]),
+  others = given(ARGV[7]),
+  ticket = given(ARGV[8]),
+  previous = given(ARGV[9]),
+  suspect = given(ARGV[10]),
+})
+if proves_rights and reply[2] == 'queued' then test_channel(ARGV[5]) end
+return reply

@@ -1,0 +1,56 @@
+-- Ends the token's share, removes the token from the queue, and admits the waiters that fit then.
+-- The last share hands the lock to the next waiter.
+--
+-- KEYS    1 lock, 2 fence, 3 queue, 4 shares
+-- ARGV    those of release.lua, without a number, and without a value that keeps the lock
+-- Replies those of release.lua; 'free' also if a group holds the lock without this share
+-- Atomic  because the last share must not end a group that another one is entering.
+require 'lib/arguments'
+require 'lib/release'
+require 'lib/group'
+
+-- Admits waiters, and returns who is next.
+local function admit_next(caller)
+  local outcome, has_granted = admit(caller)
+  if has_granted then return 'waiter' end
+  return outcome == 'more' and 'more' or 'nobody'
+end
+
+local function release_share(caller)
+  local value = read(LOCK)
+  local is_writer = value == terms(caller.token) -- its downgrade has not arrived
+  if value ~= SHARED and not is_writer then return release(caller) end
+  local is_holder = is_writer or live_score(caller.token)
+  local tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
+  leave_queue(caller.entries)
+  if is_writer then return release_as_holder(caller) end
+
+  if is_holder then leave(caller.token) end
+  local served = admit_next(caller)
+  local has_shares = cover()
+  if not is_holder then
+    local reply = release_as_other(caller, value, nil, tombstone_error)
+    if reply.err then return reply end
+    return {caller.request, reply[2] == 'already' and 'already' or 'free', served}
+  end
+  if not has_shares then
+    redis.call('DEL', KEYS[LOCK], KEYS[SHARES])
+    served = serve(caller, nil, false)
+  end
+  return {caller.request, 'released', caller.token, served}
+end
+
+-- After this write, a server that is out of memory still admits waiters.
+local refusal = not_primary(QUEUE)
+if refusal then return refusal end
+local entries = {}
+for i = 9, #ARGV do entries[#entries + 1] = ARGV[i] end
+return release_share({
+  request = ARGV[1],
+  token = ARGV[2],
+  retention = given(ARGV[4]) or DEFAULT_RETENTION_MS,
+  others = given(ARGV[5]),
+  leaves_tombstone = ARGV[6] == '1',
+  entries = entries,
+  entry = entries[#entries],
+})

@@ -1,0 +1,21 @@
+-- If the token has a share, raises its end, and gives it a new number. If the token without its
+-- terms holds the whole lock, that becomes a share: a writer is downgraded in this way.
+--
+-- KEYS    1 lock, 2 fence, 3 queue, 4 shares
+-- ARGV    those of resume.lua
+-- Replies {request, 'shared', number, slot, slot, ...}
+--         {request, 'more'} many dead waiters were removed: ask again at once
+--         a refusal as from resume.lua; 'free' also if a group holds the lock without this share
+-- Atomic  because no writer may get the lock between the end of the write and the start of the read.
+require 'lib/primary'
+require 'lib/rights'
+require 'lib/hold_share'
+
+local caller = {request = ARGV[1], token = ARGV[2], ttl = ARGV[3], retention = ARGV[4]}
+local refusal = ARGV[5] == 'prove' and missing_rights(true) or not_primary(QUEUE)
+if refusal then return refusal end
+local value, other_type = read(LOCK)
+if is_entitled(caller.token, value) then return hold_share(caller, value) end
+if other_type then return {caller.request, 'type', other_type, redis.call('PTTL', KEYS[LOCK])} end
+if not value or value == SHARED then return {caller.request, 'free'} end
+return {caller.request, 'held', value, redis.call('PTTL', KEYS[LOCK])}

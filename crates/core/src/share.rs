@@ -1,0 +1,110 @@
+//! Shares: leases on some permits of a lock, which several holders can have at once.
+//!
+//! A group of shares holds the ordinary lock, so it excludes writers, earlier releases and other
+//! libraries. A share's terms are the end of its token, which tells every node what the token is.
+
+use std::time::Duration;
+
+use crate::Holder;
+
+/// The terms of a share: how many permits it takes, and how many may be in use beside it in total.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Share {
+    permits: u32,
+    limit: u32,
+}
+
+impl Share {
+    /// A reader: one permit, under the largest limit.
+    pub const READER: Self = Self { permits: 1, limit: u32::MAX };
+
+    /// The most permits of one share, since each takes a member in the server's set.
+    pub const MAX_PERMITS: u32 = 100;
+
+    /// `None` unless the permits are from 1 to the limit, and at most [`Share::MAX_PERMITS`].
+    #[must_use]
+    pub const fn new(permits: u32, limit: u32) -> Option<Self> {
+        let is_valid = 0 < permits && permits <= limit && permits <= Self::MAX_PERMITS;
+        if is_valid { Some(Self { permits, limit }) } else { None }
+    }
+
+    /// The number of permits that it takes.
+    #[must_use]
+    pub const fn permits(self) -> u32 {
+        self.permits
+    }
+
+    /// The most permits that may be in use while it is held, including its own.
+    #[must_use]
+    pub const fn limit(self) -> u32 {
+        self.limit
+    }
+
+    /// The end of a token with these terms. No encoded label contains `%p`.
+    pub(crate) fn suffix(self) -> String {
+        format!("%p{}/{}", self.permits, self.limit)
+    }
+
+    /// Splits a token, or its label, into the part without terms and the terms, if it has any.
+    pub(crate) fn split(token: &str) -> (&str, Option<Self>) {
+        let number = |digits: &str| {
+            let is_plain = digits.bytes().all(|b| b.is_ascii_digit()) && !digits.starts_with('0');
+            if is_plain { digits.parse().ok() } else { None }
+        };
+        let split = token.rsplit_once("%p").and_then(|(bare, terms)| {
+            let (permits, limit) = terms.split_once('/')?;
+            Some((bare, Some(Self::new(number(permits)?, number(limit)?)?)))
+        });
+        split.unwrap_or((token, None))
+    }
+}
+
+/// The shares that hold a lock together.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shares {
+    /// The first [`Shares::MAX_LISTED`] of them, in the order in which they end.
+    pub holders: Vec<ShareHolder>,
+    /// The number of shares.
+    pub count: u64,
+    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that have
+    /// ended and are not removed yet, this may be too high.
+    pub permits_in_use: u64,
+}
+
+impl Shares {
+    /// The most holders that are listed, so that an inspection does not block the server.
+    pub const MAX_LISTED: usize = 100;
+}
+
+/// The holder of a share.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShareHolder {
+    /// Its label.
+    pub holder: Holder,
+    /// Its terms.
+    pub share: Share,
+    /// When it ends unless it is renewed.
+    pub ttl_left: Duration,
+}
+
+/// The value at the key of a lock that a group of shares holds. It looks like a token, so that
+/// earlier releases queue behind it.
+pub(crate) const SHARED: &str = "00000000000000000000000000000000@shared";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terms_are_read_only_as_they_are_written() {
+        for share in [Share::READER, Share::new(100, 100).unwrap()] {
+            assert_eq!(Share::split(&format!("a@b{}", share.suffix())), ("a@b", Some(share)));
+        }
+        for terms in ["", "0/1", "2/1", "101/200", "01/2", "1/02", "+1/2", "1/4294967296", "1/2 "] {
+            let token = format!("a@b%p{terms}");
+            assert_eq!(Share::split(&token), (token.as_str(), None));
+        }
+    }
+}

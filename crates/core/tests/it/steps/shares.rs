@@ -1,0 +1,148 @@
+//! Events at a lock that readers, holders of permits and writers want.
+
+use std::time::Duration;
+
+use proptest::collection::vec;
+use proptest::option::weighted;
+use proptest::prelude::{Just, Strategy, any, prop_oneof};
+use proptest::sample::select;
+use tenure_core::{
+    HolderLabel, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl, wire,
+};
+
+use super::{Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
+use crate::listeners::connections;
+use crate::node::START_US;
+
+/// Scores from these on are the limits of shares, and their ends in milliseconds.
+const LIMITS: u64 = 10_000_000_000;
+pub(crate) const ENDS: u64 = 20_000_000_000;
+
+pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
+    let foreign_queue = queue::write().prop_map(|write| Step::Foreign(lock(), Part::Queue, write));
+    let step = prop_oneof![
+        16 => acquire(share()).prop_map(Step::Ask).boxed(),
+        5 => acquire(share()).prop_map(Step::Again).boxed(),
+        8 => release(share()).prop_map(Step::Ask).boxed(),
+        4 => renew().prop_map(Step::Ask).boxed(),
+        3 => resume().prop_map(Step::Ask).boxed(),
+        6 => of_writer().prop_map(Step::Ask).boxed(),
+        2 => Just(Step::Ask(Op::Inspect { key: lock(), allow_stale: false })),
+        5 => clock().prop_map(Step::Clock).boxed(),
+        2 => prop_oneof![ended_shares(), waiting_readers()].boxed(),
+        2 => foreign_queue.boxed(),
+        2 => write::foreign().boxed(),
+        1 => queue::listen().boxed(),
+    ];
+    with_policies(vec(step, 1..=32))
+}
+
+fn lock() -> LockKey {
+    locks().remove(0)
+}
+
+/// Three readers, and permits under limits that disagree. Each is a writer's token with terms.
+fn share() -> impl Strategy<Value = Token> + Clone {
+    let of = |permits, limit| Share::new(permits, limit).unwrap();
+    let readers = [0, 1, 2].map(|writer| (writer, Share::READER));
+    let permits = [(1, of(1, 2)), (2, of(1, 3)), (3, of(2, 3)), (3, of(1, 1)), (0, of(3, 5))];
+    let shares = readers.into_iter().chain(permits);
+    let tokens = shares.map(|(writer, share)| wire::share_token(&tokens()[writer], share));
+    select(tokens.collect::<Vec<_>>())
+}
+
+fn ttl() -> impl Strategy<Value = Ttl> + Clone {
+    let ms = select(vec![10, 1_000, 30_000, 30_000, 30_001, 60_000]);
+    ms.prop_map(|ms| Ttl::new(Duration::from_millis(ms)).unwrap())
+}
+
+fn acquire(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
+    (token, ttl(), weighted(0.7, queue::place())).prop_map(|(token, ttl, place)| Op::Acquire {
+        key: lock(),
+        token,
+        policy: Policy::default(),
+        ttl,
+        proposal: None,
+        place,
+    })
+}
+
+fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
+    let leave_tombstone = prop_oneof![4 => Just(false), 1 => Just(true)];
+    (token, vec(queue::entry(), 0..=3), leave_tombstone).prop_map(
+        |(token, entries, leave_tombstone)| Op::Release {
+            key: lock(),
+            token,
+            policy: Policy::default(),
+            entries,
+            leave_tombstone,
+            cool_down: None,
+            number: None,
+        },
+    )
+}
+
+/// The shares of one renewal have one retention, or none.
+fn renew() -> impl Strategy<Value = Op> {
+    (vec((share(), ttl()), 1..=4), any::<bool>()).prop_map(|(shares, keeps_number)| {
+        let retention = keeps_number.then_some(Retention::DAY);
+        let request = |(token, ttl)| RenewRequest { key: lock(), token, ttl, retention };
+        Op::Renew(shares.into_iter().map(request).collect())
+    })
+}
+
+fn resume() -> impl Strategy<Value = Op> {
+    let policy = Policy::default();
+    (share(), ttl()).prop_map(move |(token, ttl)| Op::Resume { key: lock(), token, policy, ttl })
+}
+
+fn of_writer() -> impl Strategy<Value = Op> {
+    let policy = Policy::default();
+    let steal = move |(token, ttl)| Op::Steal { key: lock(), token, policy, ttl, any: false };
+    prop_oneof![
+        5 => acquire(select(tokens())),
+        5 => release(select(tokens())),
+        1 => (select(tokens()), ttl()).prop_map(steal),
+        2 => queue::force_release(Just(lock())),
+    ]
+}
+
+fn clock() -> impl Strategy<Value = Move> {
+    prop_oneof![
+        2 => (-1_000_000..2_000_000_i64).prop_map(Move::By),
+        1 => (-1..=1_i64).prop_map(|ms| Move::ToEnd(lock(), Part::Lock, ms)),
+        5 => (-1..=1_i64).prop_map(|ms| Move::ToEndOfShare(lock(), ms)),
+    ]
+}
+
+fn readers(count: u64) -> impl Iterator<Item = (u64, Token)> {
+    let label = HolderLabel::new("crowd").unwrap();
+    let reader = move |nth: u64| wire::share_token(&wire::token(nth.into(), &label), Share::READER);
+    (0..count).map(move |nth| (nth, reader(nth)))
+}
+
+/// Slightly fewer or more of them than one script removes.
+fn ended_shares() -> impl Strategy<Value = Step> {
+    select(vec![2, 63, 64, 65]).prop_map(|count| {
+        let members = |(nth, token): (u64, Token)| {
+            let token = token.as_str();
+            [
+                Scored(1_000 + nth, format!("#1 {token}").into()),
+                Scored(LIMITS + u64::from(u32::MAX), format!("<{token}").into()),
+                Scored(ENDS + nth, token.into()),
+            ]
+        };
+        Step::Foreign(lock(), Part::Shares, Write::Add(readers(count).flat_map(members).collect()))
+    })
+}
+
+/// Slightly fewer or more of them than one script admits.
+fn waiting_readers() -> impl Strategy<Value = Step> {
+    select(vec![2, 7, 8, 9]).prop_map(|count| {
+        let channel = connections().remove(0);
+        let entry = |(nth, token): (u64, Token)| {
+            Scored(START_US - 400 + nth, format!("{} {channel} 1000", token.as_str()).into())
+        };
+        Step::Foreign(lock(), Part::Queue, Write::Add(readers(count).map(entry).collect()))
+    })
+}
