@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Held, Holder, JobRecord, LockKey, Op, RecordName, Reply, Token, Ttl};
+use tenure_core::{Held, Holder, JobRecord, LockKey, Op, RecordName, Reply, Timestamp, Token, Ttl};
 use tokio::sync::oneshot;
 
 use super::{
@@ -53,6 +53,8 @@ pub(crate) enum Command {
     },
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
     Close { reply: oneshot::Sender<usize> },
+    /// Reply at this time. Handles have no timers, since they run on any executor.
+    Sleep { until: Timestamp, reply: oneshot::Sender<()> },
     /// Report when every release is written.
     Flush { reply: oneshot::Sender<()> },
     /// Let all nodes fail from now on, or work again.

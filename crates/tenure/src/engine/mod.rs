@@ -85,6 +85,11 @@ impl Engine {
         Ok(Self(Arc::new(inner)))
     }
 
+    /// Distinguishes this engine from all others that exist at the same time.
+    pub(crate) fn id(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     /// Like [`Engine::start`], but the engine runs where the future is polled, inside a `LocalSet`.
     #[cfg(feature = "simulation")]
     pub(crate) fn without_thread(nodes: Vec<Address>) -> (Self, crate::host::Running) {

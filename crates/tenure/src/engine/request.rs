@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tenure_core::{
-    FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Token, Ttl, Wait,
+    FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Share, Token, Ttl, Wait,
 };
 
 use crate::event::Class;
@@ -16,6 +16,8 @@ pub(crate) const ONE_ATTEMPT: Wait = Wait::Within(Duration::ZERO);
 pub(crate) struct AcquireRequest {
     pub(crate) key: LockKey,
     pub(crate) how: How,
+    /// The terms of new tokens, unless they take the whole lock. Never with several nodes.
+    pub(crate) share: Option<Share>,
     pub(crate) settings: LeaseSettings,
     pub(crate) policy: Policy,
     /// The lock stays held for at least this long, even if it is released earlier.

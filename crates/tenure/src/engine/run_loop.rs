@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use tenure_core::Op;
+use tenure_core::{Op, Timestamp};
 use tokio::sync::oneshot;
 
 use super::{
@@ -76,6 +76,7 @@ impl Parts {
                 let this = Rc::clone(self);
                 answer(reply, async move { this.flush(|| this.is_written()).await });
             }
+            Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Detach { lease, open } => self.detach(lease, &open),
             Command::Ask { op: op @ Op::WriteRecord { .. }, reply, .. } => {
                 answer(reply, Rc::clone(self).write_record(op));
@@ -113,6 +114,18 @@ impl Parts {
         if let Some(entry) = self.leases.remove(lease) {
             self.reaper.detach_lease(entry);
         }
+    }
+
+    fn sleep(&self, until: Timestamp, mut reply: oneshot::Sender<()>) {
+        let sleep = self.timers.sleep_until(until);
+        task::spawn(async move {
+            tokio::select! {
+                () = sleep => {}
+                // A caller that has stopped waiting leaves no timer behind.
+                () = reply.closed() => {}
+            }
+            _ = reply.send(());
+        });
     }
 
     /// Waits until everything is written, at most as long as the exit flush.

@@ -52,7 +52,11 @@ pub(super) fn token_for(request: &AcquireRequest) -> Result<Token, AcquireError>
         key: Some(request.key.clone()),
         error: ConfigError::no_randomness(&error),
     })?;
-    Ok(wire::token(random, &request.label))
+    let token = wire::token(random, &request.label);
+    Ok(match request.share {
+        Some(share) => wire::share_token(&token, share),
+        None => token,
+    })
 }
 
 /// A grant that becomes a lease.
@@ -60,6 +64,8 @@ pub(super) struct Grant {
     pub(super) lease: LeaseState,
     pub(super) token: Token,
     pub(super) number: FencingToken,
+    /// The slots of a share.
+    pub(super) slots: Box<[u32]>,
     /// What is known about it on each node.
     pub(super) holds: Vec<NodeHold>,
 }
@@ -72,9 +78,9 @@ impl Grant {
         request: &AcquireRequest,
         added: impl FnOnce(LeaseId),
     ) -> Result<Holding, AcquireError> {
-        let Self { lease, token, number, holds } = self;
+        let Self { lease, token, number, slots, holds } = self;
         let placement = Placement::new(holds, clock::now());
-        let (id, cell) = parts.leases.insert(lease, request, token, number, placement);
+        let (id, cell) = parts.leases.insert(lease, request, token, number, slots, placement);
         added(id);
         let stopped = || AcquireError::EngineStopped { key: request.key.clone() };
         let inbox = parts.inbox.upgrade().ok_or_else(stopped)?;

@@ -37,6 +37,8 @@ pub(super) struct AtPrimary<'a> {
     sent: Timestamp,
     /// The number of a provisional grant that has ended the last pause.
     notified: Option<FencingToken>,
+    /// The slots of a granted share.
+    slots: Box<[u32]>,
     /// What is known about the granted lease on the node.
     holds: Vec<NodeHold>,
 }
@@ -53,6 +55,7 @@ impl<'a> Acquisition<'a> for AtPrimary<'a> {
             is_provisional: false,
             sent: Timestamp::default(),
             notified: None,
+            slots: Box::default(),
             holds: Vec::new(),
         })
     }
@@ -110,7 +113,8 @@ impl<'a> Acquisition<'a> for AtPrimary<'a> {
         };
         let token = self.waiter.token().clone();
         let holds = std::mem::take(&mut self.holds);
-        Grant { lease, token, number, holds }.hold(self.parts, self.request, drop)
+        let slots = std::mem::take(&mut self.slots);
+        Grant { lease, token, number, slots, holds }.hold(self.parts, self.request, drop)
     }
 }
 
@@ -133,7 +137,9 @@ impl AtPrimary<'_> {
         waiting: &mut Waiting,
         limit: Limit,
     ) -> AttemptResult {
-        if !matches!(answer, Ok(Reply::More)) {
+        // A share may ask before the suspect's grant has ended, and names it until it has its own.
+        let is_share = self.waiter.token().share().is_some();
+        if !is_share && !matches!(answer, Ok(Reply::More)) {
             drop(waiting.take_suspect());
         }
         let spare = if self.request.wait == ONE_ATTEMPT { MAX_LIMIT } else { Duration::ZERO };
@@ -143,11 +149,18 @@ impl AtPrimary<'_> {
                 AttemptResult::NotALock(held.holder)
             }
             Ok(Reply::Queued { held, ticket, position, last_number }) => {
-                self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
+                // A share always confirms its grant, since it needs a number and its slots.
+                if !is_share {
+                    self.waiter.proof.set(Some(GrantProof::new(self.sent, last_number)));
+                }
                 return AttemptResult::Queued { held, ticket, position };
             }
             Ok(Reply::More) if clock::now() < waiting.deadline() + spare => {
                 return AttemptResult::Again;
+            }
+            Ok(Reply::Shared { number, slots }) => {
+                self.slots = slots.into();
+                self.read_vote(Ok(Reply::Granted(number)), waiting.ticket().is_some(), limit)
             }
             Ok(Reply::Free) => AttemptResult::Free,
             answer => self.read_vote(answer, waiting.ticket().is_some(), limit),

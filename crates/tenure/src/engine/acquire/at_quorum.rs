@@ -101,7 +101,8 @@ impl<'a> Acquisition<'a> for AtQuorum<'a> {
     fn hold(mut self, number: FencingToken) -> Result<Holding, AcquireError> {
         let lease = LeaseState::new(self.sent, self.request.settings);
         let holds = std::mem::take(&mut self.holds);
-        let grant = Grant { lease, token: self.token.clone(), number, holds };
+        let grant =
+            Grant { lease, token: self.token.clone(), number, slots: Box::default(), holds };
         let round = self.round.take();
         grant.hold(self.parts, self.request, |id| {
             if let Some(round) = round {

@@ -33,6 +33,8 @@ pub(crate) struct LeaseCell {
     key: LockKey,
     token: Token,
     number: FencingToken,
+    /// The slots of a share.
+    slots: Box<[u32]>,
     status: Arc<EngineStatus>,
     /// The end of validity, in nanoseconds of the lease clock; [`RAN_OUT`] once the expiry was
     /// reported.
@@ -59,12 +61,14 @@ impl LeaseCell {
         key: LockKey,
         token: Token,
         number: FencingToken,
+        slots: Box<[u32]>,
         status: Arc<EngineStatus>,
     ) -> Self {
         Self {
             key,
             token,
             number,
+            slots,
             status,
             deadline: AtomicU64::new(RAN_OUT),
             excuse: AtomicU64::new(0),
@@ -117,6 +121,11 @@ impl LeaseCell {
 
     pub(crate) fn number(&self) -> FencingToken {
         self.number
+    }
+
+    /// One slot for each permit of a share; none for an exclusive lease.
+    pub(crate) fn slots(&self) -> &[u32] {
+        &self.slots
     }
 
     /// The remaining validity by the local clock; `None` once the lease is lost.
@@ -238,7 +247,7 @@ mod tests {
         let status = EngineStatus::begin(None);
         let (key, token) = (LockKey::new(b"k").unwrap(), wire::token(7, &label()));
         let number = FencingToken::new(7).unwrap();
-        let cell = LeaseCell::new(key, token, number, status);
+        let cell = LeaseCell::new(key, token, number, Box::default(), status);
         cell.set_deadline(in_an_hour(), Timestamp::default());
         cell
     }

@@ -119,13 +119,14 @@ impl Leases {
         request: &AcquireRequest,
         token: Token,
         number: FencingToken,
+        slots: Box<[u32]>,
         placement: Placement,
     ) -> Leased {
         let AcquireRequest { key, settings, min_hold, class, repair, max_ttl, policy, .. } =
             request;
         let id = LeaseId(self.next_id.get());
         self.next_id.set(id.0 + 1);
-        let cell = LeaseCell::new(key.clone(), token, number, Arc::clone(&self.status));
+        let cell = LeaseCell::new(key.clone(), token, number, slots, Arc::clone(&self.status));
         let cell = Arc::new(cell);
         cell.set_deadline(lease.deadline(), lease.excuse());
         cell.set_provisional(lease.is_provisional());
@@ -235,9 +236,10 @@ impl Leases {
     }
 
     /// Plans to watch the key of a lease that was just granted or restored. With several nodes, or
-    /// with a short TTL, renewals notice a change as quickly.
+    /// with a short TTL, renewals notice a change as quickly. The key says nothing about one share.
     fn watch_later(&self, id: LeaseId, entry: &LeaseEntry) {
-        if entry.max_ttl.is_none() && entry.lease.ttl().get() >= MIN_WATCHED_TTL {
+        let is_exclusive = entry.cell.slots().is_empty();
+        if is_exclusive && entry.max_ttl.is_none() && entry.lease.ttl().get() >= MIN_WATCHED_TTL {
             self.to_watch.insert(clock::now() + MIN_HOLD, id);
         }
     }

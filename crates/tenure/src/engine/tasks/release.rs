@@ -3,8 +3,8 @@
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{
-    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, Policy, RenewRequest,
-    Reply, Timestamp, Token, wire,
+    Backoff, CoolDown, FencingToken, HolderLabel, LockKey, Next, NodeId, Op, Policy, Release,
+    RenewRequest, Reply, Share, Timestamp, Token, wire,
 };
 
 use super::release_job::{Answered, ReleaseJob};
@@ -125,8 +125,11 @@ impl Reaper {
     async fn until_undone(&self, mut pending: PendingRelease, first: Result<Answered, NodeError>) {
         // The old connection may still deliver the attempt after the release on the new one.
         pending.residue.ambiguous |= first.as_ref().is_err_and(NodeError::may_be_applied);
-        if self.until_answered(&pending, first).await.is_err() {
-            return;
+        let Ok((release, _)) = self.until_answered(&pending, first).await else { return };
+        if !pending.residue.entries.is_empty()
+            && release == Release::Other(wire::holder(wire::SHARED.as_bytes()))
+        {
+            self.admit_shares(&pending).await;
         }
         // A broken connection may still deliver the attempt after this release. It may have broken
         // unnoticed, after the attempt was given up.
@@ -136,6 +139,15 @@ impl Reaper {
             let again = self.ask_release(&pending).await;
             _ = self.until_answered(&pending, again).await;
         }
+    }
+
+    /// Admits the shares that waited behind a writer which has given up. The release of a share does
+    /// that, even if its token has none.
+    async fn admit_shares(&self, writer: &PendingRelease) {
+        let Ok(random) = random::token() else { return };
+        let unused =
+            wire::share_token(&wire::token(random, &HolderLabel::default()), Share::READER);
+        self.serve_rest(writer.node, &writer.key, &unused, writer.policy).await;
     }
 
     /// Releases a lease on every node, and returns the result to the caller. Continues until each

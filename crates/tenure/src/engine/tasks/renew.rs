@@ -79,11 +79,16 @@ impl Renewals {
                 continue;
             }
             let mut renewals = self.leases.take_due(clock::now());
-            // One request concerns leases with the same `max_ttl`, since eligibility depends on it.
-            let max_ttl = |(id, _): &LeaseRenewal| self.leases.max_ttl(*id);
-            renewals.sort_by_key(max_ttl);
-            for alike in renewals.chunk_by(|one, other| max_ttl(one) == max_ttl(other)) {
-                for batch in alike.chunks(MAX_IN_A_BATCH) {
+            // One request concerns leases with the same `max_ttl`, since eligibility depends on it,
+            // or the shares of one lock.
+            let kind = |(id, renewal): &LeaseRenewal| {
+                let shared_lock = renewal.token.share().map(|_| renewal.key.clone());
+                (self.leases.max_ttl(*id), shared_lock)
+            };
+            renewals.sort_by_cached_key(kind);
+            for alike in renewals.chunk_by(|one, other| kind(one) == kind(other)) {
+                let are_shares = alike.first().is_some_and(|first| kind(first).1.is_some());
+                for batch in alike.chunks(if are_shares { MAX_SHARES } else { MAX_IN_A_BATCH }) {
                     drop(self.begin_round(batch.to_vec(), Purpose::Renewal));
                     self.pause_between_batches().await;
                 }
@@ -306,6 +311,9 @@ impl Batch for RoundOnNode {
 
 /// One such script blocks a server for about 0.4 ms.
 const MAX_IN_A_BATCH: usize = 128;
+
+/// A share takes several times as long.
+const MAX_SHARES: usize = 32;
 
 const MAX_OPEN_ROUNDS: usize = 16;
 

@@ -177,7 +177,7 @@ impl QueuePoller {
                 WaiterEvent::Granted(number) => return Some(number),
                 WaiterEvent::SuccessorWatch { grant_ttl_ms, granted } => {
                     // A successor watch polls by itself, since it must name the suspect.
-                    drop(registration.take());
+                    let own_poll = if registration.take().is_some() { next } else { until };
                     if granted == Channel::nobody() {
                         // Their turn ends when one of them takes the lock.
                         let watch = watch_for(waiter, key.clone(), Awaited::Change);
@@ -190,6 +190,10 @@ impl QueuePoller {
                     }
                     until =
                         waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
+                    // Several shares can be provisional at once, and each may end unconfirmed.
+                    if waiter.token().share().is_some() {
+                        until = until.min(own_poll);
+                    }
                 }
             }
         }
@@ -278,6 +282,11 @@ impl QueuePoller {
         let poll = |(_, id)| {
             let Parked { key, waiter, asked, .. } = parked.get_mut(&id)?;
             *asked = now;
+            // Only an acquisition finds out whether a share fits.
+            if waiter.token().share().is_some() {
+                waiter.notify(WaiterEvent::Acquire);
+                return None;
+            }
             // A parked waiter has an entry in the queue.
             let (key, token, entry) = (key.clone(), waiter.token().clone(), waiter.entry()?);
             Some((id, Poll { key, token, entry }))

@@ -166,11 +166,12 @@ impl Connection {
 
     /// Whether this error says that the request's script must not send messages.
     fn refuses_messages(&self, request: &Request, words: &str) -> bool {
-        let (Op::Acquire { key, token, .. }
-        | Op::Release { key, token, .. }
-        | Op::ForceRelease { key, token, .. }) = request.op.unchecked()
-        else {
-            return false;
+        let (key, token) = match request.op.unchecked() {
+            Op::Acquire { key, token, .. }
+            | Op::Release { key, token, .. }
+            | Op::ForceRelease { key, token, .. } => (key, token),
+            Op::Resume { key, token, .. } if request.op.is_of_share() => (key, token),
+            _ => return false,
         };
         let login = self.shared.address.credentials();
         let user = login.as_ref().and_then(|login| login.user.as_ref());

@@ -3,7 +3,7 @@
 //! While a slot is migrated key by key, a script runs only where all its declared keys are. A
 //! renewal can do with the lock's own key, which is always in one place, so leases survive. All
 //! other ops wait for the end of the migration: with fewer keys, the target would grant a lock that
-//! is held on the source.
+//! is held on the source. That includes the renewal of a share, which needs two keys.
 
 use std::time::Duration;
 
@@ -43,7 +43,8 @@ pub(super) fn detour(request: &mut Request, redirection: Redirection, error: Nod
     }
     let mut declared_number = false;
     let mut is_renewal = false;
-    if let Op::Renew(leases) = &mut request.op
+    if !request.op.is_of_share()
+        && let Op::Renew(leases) = &mut request.op
         && !matches!(redirection, Redirection::Moved(..))
     {
         is_renewal = true;
