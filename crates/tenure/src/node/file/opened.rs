@@ -218,6 +218,13 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             (Reply::Checked { eligibility, reply: Box::new(reply) }, notifications)
         }
         Op::Renew(leases) => {
+            // Shares are renewed for one lock at a time. The waiters that this admits get their
+            // numbers when they confirm.
+            if op.is_of_share()
+                && let Some(key) = op.first_key()
+            {
+                return table.with(key, |row| row.apply(at, table.present, op));
+            }
             let renew = |lease: &RenewRequest| table.with(&lease.key, |row| row.renew(at, lease));
             let answers = leases.iter().map(renew).collect::<Result<_, _>>()?;
             (Reply::Renewed(answers), Vec::new())
@@ -252,8 +259,12 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
         })?,
-        Op::Resume { key, .. } => table.with(key, |row| row.apply(at, table.present, op))?,
+        // An exclusive lease keeps its number, and a share gets a new one.
+        Op::Resume { key, .. } if !op.is_of_share() => {
+            table.with(key, |row| row.apply(at, table.present, op))?
+        }
         Op::Acquire { key, .. }
+        | Op::Resume { key, .. }
         | Op::Confirm { key, .. }
         | Op::Steal { key, .. }
         | Op::Release { key, .. }

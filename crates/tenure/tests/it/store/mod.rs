@@ -14,6 +14,7 @@ mod killed;
 mod power_loss;
 mod rows;
 mod seal;
+mod shares;
 mod stopped;
 mod unfit;
 mod waiters;

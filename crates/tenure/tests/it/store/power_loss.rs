@@ -15,7 +15,7 @@ use super::{Store, connect, indeterminate, seal, stopped::is_held_up, unfit::is_
 use crate::{ms, secs};
 
 /// As long as a real id, so that rows stay on their pages.
-const EARLIER_BOOT: &str = "00000000-0000-0000-0000-000000000000";
+pub(super) const EARLIER_BOOT: &str = "00000000-0000-0000-0000-000000000000";
 
 const PAGE: usize = 4_096;
 
@@ -29,7 +29,7 @@ impl Store {
     }
 
     /// Makes all rows those of an earlier boot, and returns the bytes of the file.
-    fn age_rows(&self) -> Vec<u8> {
+    pub(super) fn age_rows(&self) -> Vec<u8> {
         let sql = self.sql();
         sql.execute_batch("PRAGMA synchronous=OFF").unwrap();
         let mut age =
@@ -41,7 +41,7 @@ impl Store {
     }
 
     /// Makes the synced database that of an earlier boot, and returns its bytes.
-    fn age_synced(&self) -> Vec<u8> {
+    pub(super) fn age_synced(&self) -> Vec<u8> {
         let sql = Connection::open(self.synced_file()).unwrap();
         let read = |row: &rusqlite::Row<'_>| <(i64, i64)>::try_from(row);
         let (floor, ceiling) =
@@ -54,7 +54,7 @@ impl Store {
 
     /// Moves the last number of a lock a day ahead. The clock is then behind it, as it is on a host
     /// that starts without a battery for its clock.
-    fn put_number_ahead(&self, key: &str) {
+    pub(super) fn put_number_ahead(&self, key: &str) {
         let sql = self.sql();
         let ahead = "UPDATE locks SET number = number + 86400000000 WHERE key = ?1";
         assert_eq!(sql.execute(ahead, [key.as_bytes()]).unwrap(), 1);

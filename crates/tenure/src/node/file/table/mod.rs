@@ -3,6 +3,7 @@
 mod chain;
 mod fault;
 mod first_layout;
+mod group;
 mod record;
 mod recovery;
 mod schema;
@@ -14,6 +15,7 @@ use tenure_core::{Channel, LockKey, NodeTime, Retention, Row, Stored, StoredValu
 
 use self::{
     chain::{Chain, Found, damaged},
+    group::StoredGroup,
     record::StoredLock,
 };
 pub(super) use self::{fault::Fault, record::sum, recovery::recover, schema::begin};
@@ -55,10 +57,17 @@ impl StoredTable<'_> {
         let stored = self.stored(key, &found)?;
         let mut row = stored.clone();
         let is_foreign = self.adopt(&found, &mut row);
+        let group = self.load_group(key, &mut row)?;
         let answer = step(&mut row);
+        let shares = row.shares.take();
+        if is_shared(&row) {
+            self.save_group(key, group.as_ref(), members(shares.as_ref()))?;
+        } else if is_shared(&stored) {
+            StoredGroup::remove(self.transaction, key.as_bytes())?;
+        }
         if is_foreign || row != stored {
             self.wrote.set(true);
-            self.save_queue(key, members(&stored), members(&row))?;
+            self.save_queue(key, members(stored.queue.as_ref()), members(row.queue.as_ref()))?;
             self.save(key, found, &stored, &row)?;
         }
         Ok(answer)
@@ -111,7 +120,7 @@ impl StoredTable<'_> {
         Ok(())
     }
 
-    /// The row as stored, with times on the clock of its own boot.
+    /// The row as stored, without its shares, and with times on the clock of its own boot.
     fn stored(&self, key: &LockKey, found: &Found) -> Result<Row, Fault> {
         let Found::Here(record) = found else { return Ok(Row::default()) };
         let number = record.number.map(|number| number.to_string().into_bytes());
@@ -121,6 +130,7 @@ impl StoredTable<'_> {
             lock: value(record.token.clone().map(StoredValue::Bytes), record.token_ends),
             fence: value(number.map(StoredValue::Bytes), record.number_ends),
             queue: value(queue, record.queue_ends),
+            shares: None,
         })
     }
 
@@ -147,13 +157,52 @@ impl StoredTable<'_> {
         true
     }
 
-    fn load_queue(&self, key: &LockKey) -> Result<QueueMembers, Fault> {
+    /// Adds the shares to a row that a group holds, and returns them as stored. Like a lease, a
+    /// share of another boot gets the time that it had left when its group was last written.
+    fn load_group(&self, key: &LockKey, row: &mut Row) -> Result<Option<StoredGroup>, Fault> {
+        let now = signed(self.at.ttl_ms);
+        let ends = ends_ms(row.lock.as_ref());
+        if !is_shared(row) || ends < now {
+            return Ok(None);
+        }
+        let group = StoredGroup::load(self.transaction, key.as_bytes())?;
+        if !group.members.is_empty() {
+            // The set expires with the lock.
+            row.shares = value(Some(StoredValue::Sorted(group.members.clone())), ends);
+        }
+        if group.boot != self.boot {
+            row.shift_shares(now - group.written_ms);
+        }
+        Ok(Some(group))
+    }
+
+    fn save_group(
+        &self,
+        key: &LockKey,
+        was: Option<&StoredGroup>,
+        members: &Members,
+    ) -> Result<(), Fault> {
+        match was {
+            Some(was) if was.boot == self.boot && was.members == *members => return Ok(()),
+            Some(_) => {}
+            None => StoredGroup::prepare(self.transaction)?,
+        }
+        self.wrote.set(true);
+        let group = StoredGroup {
+            boot: self.boot.to_owned(),
+            written_ms: signed(self.at.ttl_ms),
+            members: members.clone(),
+        };
+        group.save(self.transaction, key.as_bytes())
+    }
+
+    fn load_queue(&self, key: &LockKey) -> Result<Members, Fault> {
         let sql = "SELECT score, member, sum FROM queue WHERE key = ?1";
         let mut select = self.transaction.prepare(sql)?;
         let entry = |row: &rusqlite::Row<'_>| {
             Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?, row.get::<_, i64>(2)?))
         };
-        let mut members = QueueMembers::new();
+        let mut members = Members::new();
         for found in select.query_map([key.as_bytes()], entry)? {
             let (score, member, sum) = found?;
             if sum != entry_sum(key.as_bytes(), score, &member) {
@@ -192,12 +241,7 @@ impl StoredTable<'_> {
         }
     }
 
-    fn save_queue(
-        &self,
-        key: &LockKey,
-        was: &QueueMembers,
-        is: &QueueMembers,
-    ) -> Result<(), Fault> {
+    fn save_queue(&self, key: &LockKey, was: &Members, is: &Members) -> Result<(), Fault> {
         for (score, member) in was.difference(is) {
             let sql = "DELETE FROM queue WHERE key = ?1 AND score = ?2 AND member = ?3";
             let values = params![key.as_bytes(), signed(*score), member];
@@ -218,14 +262,20 @@ pub(super) const OPEN: OpenFlags = OpenFlags::SQLITE_OPEN_READ_WRITE
     .union(OpenFlags::SQLITE_OPEN_NO_MUTEX)
     .union(OpenFlags::SQLITE_OPEN_NOFOLLOW);
 
-type QueueMembers = BTreeSet<(u64, Vec<u8>)>;
+/// The members of a sorted set, each after its score.
+type Members = BTreeSet<(u64, Vec<u8>)>;
 
-fn members(row: &Row) -> &QueueMembers {
-    const NONE: &QueueMembers = &QueueMembers::new();
-    match row.queue.as_ref().map(|stored| &stored.value) {
+fn members(set: Option<&Stored>) -> &Members {
+    const NONE: &Members = &Members::new();
+    match set.map(|stored| &stored.value) {
         Some(StoredValue::Sorted(members)) => members,
         _ => NONE,
     }
+}
+
+/// Whether the lock has the value of a group of shares.
+fn is_shared(row: &Row) -> bool {
+    row.lock.as_ref().and_then(bytes) == Some(wire::SHARED.as_bytes())
 }
 
 /// The single value that a statement returns.

@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 
 use rusqlite::{Connection, config::DbConfig};
+use tenure_core::wire;
 
 use super::{
     Fault, ask,
     chain::Chain,
+    group::StoredGroup,
     record::{COLUMNS, StoredLock},
     schema::begin,
 };
@@ -27,11 +29,12 @@ pub(in crate::node::file) fn recover(
 ) -> Result<u64, Fault> {
     match check(connection, boot) {
         Err(damage) if damage.is_damage() => {
-            let rows = salvage(connection)?;
+            let mut rows = salvage(connection)?;
             if rows.values().any(|row| row.boot.as_deref() == Some(boot.id())) {
                 return Err(damage);
             }
-            rebuild(connection, boot, rows)?;
+            let groups = salvage_groups(connection, &mut rows)?;
+            rebuild(connection, boot, rows, &groups)?;
             check(connection, boot)
         }
         checked => checked,
@@ -45,12 +48,22 @@ fn check(connection: &mut Connection, boot: &Boot) -> Result<u64, Fault> {
         return Err(Fault::Damaged("its pages do not fit together".into()));
     }
     Chain(&transaction).check()?;
+    check_groups(&transaction)?;
     // Their waiters have ended, and their entries may be older than their rows.
     let sql = "DELETE FROM queue WHERE key NOT IN (SELECT key FROM locks WHERE boot = ?1)";
     transaction.execute(sql, [boot.id()])?;
     let largest: Option<i64> = ask(&transaction, "SELECT max(number) FROM locks")?;
     transaction.commit()?;
     Ok(largest.unwrap_or(0).unsigned_abs())
+}
+
+/// Checks that each lock with the value of a group has its shares.
+fn check_groups(connection: &Connection) -> Result<(), Fault> {
+    let mut select = connection.prepare("SELECT key FROM locks WHERE token = ?1")?;
+    for key in select.query_map([wire::SHARED.as_bytes()], |row| row.get::<_, Vec<u8>>(0))? {
+        StoredGroup::load(connection, &key?)?;
+    }
+    Ok(())
 }
 
 /// The rows with a right checksum, as far as SQLite can read the table from either end.
@@ -75,11 +88,31 @@ fn salvage(connection: &Connection) -> Result<BTreeMap<Vec<u8>, StoredLock>, Fau
     Ok(intact)
 }
 
+/// The groups of these rows that can be read. Frees the locks of the others.
+fn salvage_groups(
+    connection: &Connection,
+    rows: &mut BTreeMap<Vec<u8>, StoredLock>,
+) -> Result<Vec<(Vec<u8>, StoredGroup)>, Fault> {
+    let mut intact = Vec::new();
+    for (key, row) in rows {
+        if row.token.as_deref() != Some(wire::SHARED.as_bytes()) {
+            continue;
+        }
+        match StoredGroup::load(connection, key) {
+            Ok(group) => intact.push((key.clone(), group)),
+            Err(fault) if fault.is_damage() => row.token = None,
+            Err(fault) => return Err(fault),
+        }
+    }
+    Ok(intact)
+}
+
 /// Empties the file in place, since other processes may have it open, and writes the rows.
 fn rebuild(
     connection: &mut Connection,
     boot: &Boot,
     rows: BTreeMap<Vec<u8>, StoredLock>,
+    groups: &[(Vec<u8>, StoredGroup)],
 ) -> Result<(), Fault> {
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_RESET_DATABASE, true)?;
     let emptied = connection.execute_batch("VACUUM");
@@ -87,5 +120,9 @@ fn rebuild(
     emptied?;
     let transaction = begin(connection, boot)?;
     Chain(&transaction).create(rows.into_iter().collect())?;
+    for (key, group) in groups {
+        StoredGroup::prepare(&transaction)?;
+        group.save(&transaction, key)?;
+    }
     Ok(transaction.commit()?)
 }

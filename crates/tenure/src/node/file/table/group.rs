@@ -1,0 +1,90 @@
+//! The shares of a lock that a group holds: one row of the table `shares`.
+//!
+//! The table appears with the first group. Earlier versions of this layout ignore it, and to them
+//! the group is one holder. They may take its lock away and leave the row, so the row counts only
+//! while the lock has the group's value. It must exist then, so a missing one is damage.
+
+use rusqlite::{Connection, OptionalExtension as _, params};
+
+use super::{Fault, Members, chain::damaged, sum};
+
+/// The shares of one lock, as stored.
+#[derive(Debug)]
+pub(super) struct StoredGroup {
+    /// The boot whose clock the times refer to. An earlier version takes over the lock's row after
+    /// a reboot without this one, so the two may differ.
+    pub(super) boot: String,
+    /// When it was written, in milliseconds. That shows how long each share had left.
+    pub(super) written_ms: i64,
+    pub(super) members: Members,
+}
+
+impl StoredGroup {
+    /// Creates the table unless it exists.
+    pub(super) fn prepare(connection: &Connection) -> Result<(), Fault> {
+        Ok(connection.execute_batch(TABLE)?)
+    }
+
+    /// Reads the group of a lock that has the group's value.
+    pub(super) fn load(connection: &Connection, key: &[u8]) -> Result<Self, Fault> {
+        let sql = "SELECT boot, written_ms, members, sum FROM shares WHERE key = ?1";
+        let read = |row: &rusqlite::Row<'_>| <(String, i64, Vec<u8>, i64)>::try_from(row);
+        let found = connection.query_row(sql, [key], read).optional()?;
+        let (boot, written_ms, bytes, sum) = found.ok_or_else(|| damaged(key))?;
+        if sum != group_sum(key, &boot, written_ms, &bytes) {
+            return Err(damaged(key));
+        }
+        let members = decode(&bytes).ok_or_else(|| damaged(key))?;
+        Ok(Self { boot, written_ms, members })
+    }
+
+    pub(super) fn save(&self, connection: &Connection, key: &[u8]) -> Result<(), Fault> {
+        let Self { boot, written_ms, members } = self;
+        let bytes = encode(members);
+        let sum = group_sum(key, boot, *written_ms, &bytes);
+        let sql = "REPLACE INTO shares VALUES (?1, ?2, ?3, ?4, ?5)";
+        connection.execute(sql, params![key, boot, written_ms, bytes, sum])?;
+        Ok(())
+    }
+
+    pub(super) fn remove(connection: &Connection, key: &[u8]) -> Result<(), Fault> {
+        connection.execute("DELETE FROM shares WHERE key = ?1", [key])?;
+        Ok(())
+    }
+}
+
+/// One line for each member: its score, a space, and the member, which is printable.
+fn encode(members: &Members) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for (score, member) in members {
+        bytes.extend_from_slice(score.to_string().as_bytes());
+        bytes.push(b' ');
+        bytes.extend_from_slice(member);
+        bytes.push(b'\n');
+    }
+    bytes
+}
+
+fn decode(bytes: &[u8]) -> Option<Members> {
+    let member = |line: &str| {
+        let (score, member) = line.split_once(' ')?;
+        Some((score.parse().ok()?, member.as_bytes().to_vec()))
+    };
+    std::str::from_utf8(bytes).ok()?.lines().map(member).collect()
+}
+
+fn group_sum(key: &[u8], boot: &str, written_ms: i64, members: &[u8]) -> i64 {
+    sum([Some(key), Some(boot.as_bytes()), Some(&written_ms.to_le_bytes()), Some(members)])
+}
+
+/// The trigger also runs in earlier versions, so no row outlives that of its lock.
+const TABLE: &str = "\
+CREATE TABLE IF NOT EXISTS shares (
+    key BLOB PRIMARY KEY,
+    boot TEXT NOT NULL,
+    written_ms INTEGER NOT NULL,
+    members BLOB NOT NULL,
+    sum INTEGER NOT NULL
+);
+CREATE TRIGGER IF NOT EXISTS sweep_shares AFTER DELETE ON locks
+BEGIN DELETE FROM shares WHERE key = OLD.key; END";
