@@ -3,6 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{FencingToken, LockKey, LossReason, Token, Ttl};
+use tokio::sync::oneshot;
 
 use crate::{
     engine::{Command, Engine, Holding, LeaseCell, Leased},
@@ -36,6 +37,10 @@ impl LockGuard {
         Self { holding, engine }
     }
 
+    pub(crate) const fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
     /// The lock's key.
     #[must_use]
     pub fn key(&self) -> &LockKey {
@@ -51,10 +56,29 @@ impl LockGuard {
     /// The fencing number of this acquisition. It is larger than that of every earlier acquisition
     /// of this lock.
     ///
-    /// It never changes, even after a loss.
+    /// It never changes, even after a loss. Permits and readers hold the lock together, so the
+    /// resource must compare their numbers per [`slot`](Self::slot): one gate for all of them would
+    /// reject live holders.
+    #[doc(alias = "getToken")]
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
         self.holding.cell().number()
+    }
+
+    /// The first of [`slots`](Self::slots), which is the only one of a single permit or a reader.
+    /// `None` for an exclusive lock.
+    #[must_use]
+    pub fn slot(&self) -> Option<u32> {
+        self.slots().first().copied()
+    }
+
+    /// The slots of a permit or a reader, one for each permit; none for an exclusive lock.
+    ///
+    /// They are the lowest that were free, from 0, and no other holder has them at the same time.
+    /// Use them to choose among resources: see [`Semaphore`](crate::Semaphore).
+    #[must_use]
+    pub fn slots(&self) -> &[u32] {
+        self.holding.cell().slots()
     }
 
     /// How much longer the lease is valid by the local clock, or `None` once it is lost.
@@ -176,12 +200,21 @@ impl LockGuard {
     ///
     /// Dropping the future does not undo the release: it continues in the background.
     #[doc(alias = "unlock")]
-    pub async fn release(mut self) -> Result<(), ReleaseError> {
+    pub async fn release(self) -> Result<(), ReleaseError> {
+        self.send_release().await
+    }
+
+    /// Sends the release now, so that several can be on their way before the first is awaited.
+    pub(crate) fn send_release(mut self) -> impl Future<Output = Result<(), ReleaseError>> {
         let lease = self.holding.disarm();
         let open = self.holding.cell().open_release();
-        let command = |reply| Command::Release { lease, reply: Some(reply), open };
-        let reply = self.engine.ask(command).await;
-        reply.unwrap_or_else(|| Err(ReleaseError::EngineStopped { key: self.key().clone() }))
+        let (reply, answer) = oneshot::channel();
+        self.engine.send(Command::Release { lease, reply: Some(reply), open });
+        async move {
+            // Exempt from the task's budget, as in `Engine::ask`.
+            let answer = tokio::task::unconstrained(answer).await;
+            answer.unwrap_or_else(|_| Err(ReleaseError::EngineStopped { key: self.key().clone() }))
+        }
     }
 
     /// The arguments that identify the lease in a command.
@@ -229,6 +262,18 @@ impl Lease {
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
         self.cell.number()
+    }
+
+    /// See [`LockGuard::slot`].
+    #[must_use]
+    pub fn slot(&self) -> Option<u32> {
+        self.slots().first().copied()
+    }
+
+    /// See [`LockGuard::slots`].
+    #[must_use]
+    pub fn slots(&self) -> &[u32] {
+        self.cell.slots()
     }
 
     /// See [`LockGuard::token`].

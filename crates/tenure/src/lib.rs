@@ -22,6 +22,21 @@
 //! A lock is `SET key token PX ttl` if absent, at the key exactly as given. Libraries that do the
 //! same (go-zero, redsync, redis-py, hand-written code) exclude `tenure` and are excluded by it.
 //!
+//! # Other kinds of locks
+//!
+//! All of them are leases, with fencing numbers and the loss signal.
+//!
+//! | need | use |
+//! |---|---|
+//! | at most N holders | [`Semaphore`] |
+//! | many readers or one writer | [`RwLock`] |
+//! | several keys, without deadlock | [`LockSet`] |
+//! | work on one of many replicas | [`Election`] |
+//! | acquiring a lock again while it is held | [`Owner`] |
+//! | separate keys for each tenant | [`Client::with_prefix`] |
+//!
+//! Several servers that vote have no permits and no readers, and offer the rest.
+//!
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
@@ -125,8 +140,8 @@
 //!   the kinds below: warn; `node`, `words`
 //!
 //! The span `acquire` (debug; `key`, `class`) is around each call that acquires, and the span
-//! `work` (debug; `key`, `fencing_token`) around the work of [`Lock::run`] and
-//! [`Lock::try_run`].
+//! `work` (debug; `key`, `fencing_token`) around the work of [`Lock::run`], [`Lock::try_run`] and
+//! [`Election::lead`].
 //!
 //! # Metrics
 //!
@@ -190,10 +205,13 @@ pub use error::{
 };
 pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
 pub use guard::{Lease, LockGuard};
-pub use lock::{Lock, LockOptions, Once, PastRun, Period, PeriodRun, Renewal};
+pub use lock::{
+    Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Once, Owner, PastRun,
+    Period, PeriodRun, ReentrantGuard, Renewal, RwLock, Semaphore,
+};
 pub use report::{Level, NodeReport};
 pub use tenure_core::{
     FenceFault, FencingToken, Held, Holder, HolderLabel, Inspection, JobState, KeyError,
-    LabelError, LockKey, LossReason, OtherLibraries, Source, Ticket, Token, TokenError, TtlError,
-    TtlLeft, Wait, Waiter,
+    LabelError, LockKey, LossReason, OtherLibraries, Share, ShareHolder, Shares, Source, Ticket,
+    Token, TokenError, TtlError, TtlLeft, Wait, Waiter,
 };

@@ -3,13 +3,17 @@
 //! Each call blocks the calling thread until the reply arrives. The calls work anywhere, even
 //! inside an async runtime, where they block one of its threads.
 
+mod election;
 mod once;
+mod owner;
 mod park;
 mod run;
+mod set;
+mod shares;
 
 use std::{fmt, time::Duration};
 
-pub use crate::lock::Renewal;
+pub use crate::lock::{Leader, Renewal};
 use crate::{
     FencingToken, Holder, Inspection, KeyError, Lease, LockKey, LockOptions, LossReason,
     NodeReport, Token,
@@ -19,8 +23,12 @@ use crate::{
     },
     guard, lock,
 };
+pub use election::{Election, Observer};
 pub use once::PeriodRun;
+pub use owner::{Owner, ReentrantGuard};
 pub(crate) use park::block_on;
+pub use set::{LockSet, LockSetGuard};
+pub use shares::{RwLock, Semaphore};
 
 /// See [`crate::Client`].
 #[derive(Clone)]
@@ -46,6 +54,12 @@ impl Client {
     #[must_use]
     pub fn lock(&self, key: impl AsRef<[u8]>) -> Lock {
         Lock(self.0.lock(key))
+    }
+
+    /// See [`crate::Client::with_prefix`].
+    #[must_use = "this client keeps its own prefix; use the returned one"]
+    pub fn with_prefix(&self, prefix: impl AsRef<[u8]>) -> Self {
+        Self(self.0.with_prefix(prefix))
     }
 
     /// See [`crate::Client::nodes`].
@@ -254,6 +268,18 @@ impl LockGuard {
         self.0.fencing_token()
     }
 
+    /// See [`crate::LockGuard::slot`].
+    #[must_use]
+    pub fn slot(&self) -> Option<u32> {
+        self.0.slot()
+    }
+
+    /// See [`crate::LockGuard::slots`].
+    #[must_use]
+    pub fn slots(&self) -> &[u32] {
+        self.0.slots()
+    }
+
     /// See [`crate::LockGuard::valid_for`].
     #[must_use]
     pub fn valid_for(&self) -> Option<Duration> {
@@ -333,3 +359,4 @@ macro_rules! debug_as_twin {
 }
 
 debug_as_twin!(Client, Lock, LockGuard, PeriodRun);
+debug_as_twin!(Semaphore, RwLock, LockSet, LockSetGuard, Election, Observer, Owner, ReentrantGuard);

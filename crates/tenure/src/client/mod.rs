@@ -1,12 +1,13 @@
 //! The client: an engine, and handles on locks.
 
 mod builder;
+mod family;
 #[cfg(feature = "redis-1")]
 mod redis_1;
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{HolderLabel, MarkerMode, Ttl};
+use tenure_core::{HolderLabel, MarkerMode, Shown, Ttl};
 
 pub use self::builder::ClientBuilder;
 use crate::{
@@ -36,6 +37,7 @@ use crate::{
 pub struct Client {
     engine: Engine,
     label: HolderLabel,
+    prefix: Arc<[u8]>,
     warnings: Arc<[String]>,
     /// The name of the first address that is not a server.
     table: Option<Arc<str>>,
@@ -106,7 +108,13 @@ impl Client {
     }
 
     fn of(engine: Engine, warnings: Vec<String>, table: Option<Arc<str>>) -> Self {
-        Self { engine, label: default_label(), warnings: warnings.into(), table }
+        Self {
+            engine,
+            label: default_label(),
+            prefix: Arc::default(),
+            warnings: warnings.into(),
+            table,
+        }
     }
 
     #[cfg(feature = "testing")]
@@ -132,13 +140,34 @@ impl Client {
         &self.warnings
     }
 
-    /// Creates a handle on the lock at this key, which is used exactly as given.
+    /// Creates a handle on the lock at this key, which is used exactly as given, after the
+    /// client's prefix if it has one.
     ///
     /// A key has 1 to 65 536 bytes with any values. It must not end with a suffix that tenure
     /// reserves, such as `:tenure:fence`. The first operation on the lock refuses a bad key.
+    #[doc(alias("getLock", "getFairLock", "getFencedLock"))]
     #[must_use]
     pub fn lock(&self, key: impl AsRef<[u8]>) -> Lock {
-        Lock::new(self.engine.clone(), self.label.clone(), key.as_ref())
+        Lock::new(self.engine.clone(), self.label.clone(), &self.prefix, key.as_ref())
+    }
+
+    /// A client that puts this prefix before each key. It shares the thread and the connections of
+    /// this one, so closing either closes both. Prefixes add up.
+    ///
+    /// The rules for keys apply to the whole key, which guards and errors show. On a cluster, a hash
+    /// tag in the prefix puts all its locks in one slot.
+    ///
+    /// ```
+    /// let client = tenure::Client::connect("memory://")?;
+    /// let tenant = client.with_prefix("tenant:7:");
+    /// assert_eq!(tenant.lock("stock").key()?.as_bytes(), b"tenant:7:stock");
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias("namespace", "NameMapper"))]
+    #[must_use = "this client keeps its own prefix; use the returned one"]
+    pub fn with_prefix(&self, prefix: impl AsRef<[u8]>) -> Self {
+        let prefix = [&*self.prefix, prefix.as_ref()].concat();
+        Self { prefix: prefix.into(), ..self.clone() }
     }
 
     /// Checks whether each server would vote now, in the order of the addresses.
@@ -259,6 +288,9 @@ impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = f.debug_struct("Client");
         self.engine.describe(&mut shown);
+        if !self.prefix.is_empty() {
+            shown.field("prefix", &format_args!("{}", Shown::quoted(&*self.prefix)));
+        }
         shown.field("label", &self.label).finish()
     }
 }

@@ -4,7 +4,7 @@ use std::{error::Error, fmt, iter, time::Duration};
 
 use tenure_core::{Holder, LockKey, TtlLeft};
 
-use super::{ConfigError, NodeError, NodeErrorKind, STOPPED, hint, named};
+use super::{ConfigError, Loss, NodeError, NodeErrorKind, STOPPED, hint, named};
 
 /// Why a lock was not acquired.
 #[non_exhaustive]
@@ -68,6 +68,23 @@ pub enum AcquireError {
         /// The lock's key.
         key: LockKey,
     },
+    /// An [`Owner`](crate::Owner) asked for more than it holds of this lock, such as a write inside
+    /// a read. Nothing has changed, and its hold remains.
+    #[error(
+        "acquiring {}: its owner holds a smaller share of it, and could wait for itself; release \
+         that first, or begin with the larger request",
+        named(Some(key))
+    )]
+    #[non_exhaustive]
+    WouldDeadlock {
+        /// The lock's key.
+        key: LockKey,
+    },
+    /// A lease that the call depends on is lost: the hold that an [`Owner`](crate::Owner) would
+    /// enter again, the writer of a downgrade, or an earlier lock of a [`LockSet`](crate::LockSet).
+    /// No key of this call remains.
+    #[error("acquiring: {0}")]
+    Lost(Loss),
 }
 
 /// Too few servers granted the lock, and too few refused it to conclude that another client holds

@@ -43,6 +43,14 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
+    pub(crate) fn setting(
+        setting: &'static str,
+        value: impl std::fmt::Display,
+        bound: &'static str,
+    ) -> Self {
+        Self::Setting { setting, value: value.to_string(), bound }
+    }
+
     /// The fault of the key or the address, if one of the servers has shown one.
     pub(crate) fn shown_by<'a>(
         errors: impl IntoIterator<Item = &'a NodeError>,

@@ -18,7 +18,7 @@ pub enum InspectError {
         /// The error.
         error: ConfigError,
     },
-    /// No lock library writes the value at the key, so a forced release left it alone.
+    /// No lock library writes the value at the key, so it was left alone.
     #[error("{} cannot be a lock: it holds {found}; use another key", named(Some(key)))]
     #[non_exhaustive]
     NotALock {

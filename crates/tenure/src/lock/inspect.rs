@@ -41,6 +41,17 @@ impl Lock {
         self.inspected(true).await
     }
 
+    /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an error.
+    pub(super) async fn inspect_lock(&self) -> Result<Inspection, InspectError> {
+        let inspection = self.inspect().await?;
+        match inspection.held {
+            Some(held) if held.is_data() => {
+                Err(InspectError::NotALock { key: self.inspected_key()?, found: held.holder })
+            }
+            _ => Ok(inspection),
+        }
+    }
+
     async fn inspected(&self, allow_stale: bool) -> Result<Inspection, InspectError> {
         let key = self.inspected_key()?;
         match self.ask_node(&key, Op::Inspect { key: key.clone(), allow_stale }).await? {

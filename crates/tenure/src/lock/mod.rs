@@ -1,11 +1,21 @@
-//! A lock that has not been acquired yet, and the operations on it.
+//! A lock that has not been acquired yet, the operations on it, and the handles that are built from
+//! it.
 
+mod election;
 mod inspect;
+mod mode;
+mod observer;
 mod once;
 mod options;
+mod owner;
+mod patience;
 mod period;
 mod request;
 mod run;
+mod rw_lock;
+mod semaphore;
+mod set;
+mod set_guard;
 mod setters;
 
 use std::{fmt, time::Duration};
@@ -15,12 +25,21 @@ use tenure_core::{
 };
 use tracing::Instrument as _;
 
+use self::mode::Mode;
 pub use self::{
+    election::Election,
+    observer::{Leader, Observer},
     once::{Once, PastRun, PeriodRun},
     options::{LockOptions, Renewal},
+    owner::{Owner, ReentrantGuard},
     period::Period,
+    rw_lock::RwLock,
+    semaphore::Semaphore,
+    set::LockSet,
+    set_guard::LockSetGuard,
 };
 pub(crate) use self::{
+    election::resign,
     run::{finish, flatten},
     setters::setters,
 };
@@ -35,7 +54,8 @@ use crate::{
 /// A named lock and its settings: a cheap handle that holds nothing.
 ///
 /// Created by [`Client::lock`](crate::Client::lock). A bad key or setting is stored, and the first
-/// operation returns it as an error before anything is sent.
+/// operation returns it as an error before anything is sent. The permits of a [`Semaphore`] and the
+/// readers of a [`RwLock`] are locks, too.
 ///
 /// ```
 /// # fn example(client: &tenure::Client) -> tenure::Lock {
@@ -44,26 +64,49 @@ use crate::{
 /// client.lock("order:7").ttl(Duration::from_secs(30)).label("billing")
 /// # }
 /// ```
-#[doc(alias("mutex", "redlock"))]
+#[doc(alias("mutex", "redlock", "RFencedLock", "FairLock"))]
 #[derive(Clone)]
 pub struct Lock {
     engine: Engine,
     default_label: HolderLabel,
     key: Result<LockKey, KeyError>,
+    /// How many bytes at the start of the key are the client's prefix.
+    prefix_len: usize,
+    mode: Mode,
     options: LockOptions,
 }
 
 impl Lock {
-    pub(crate) fn new(engine: Engine, default_label: HolderLabel, key: &[u8]) -> Self {
-        Self { engine, default_label, key: LockKey::new(key), options: LockOptions::new() }
+    pub(crate) fn new(
+        engine: Engine,
+        default_label: HolderLabel,
+        prefix: &[u8],
+        key: &[u8],
+    ) -> Self {
+        let key = if prefix.is_empty() {
+            LockKey::new(key)
+        } else {
+            LockKey::new([prefix, key].concat())
+        };
+        Self {
+            engine,
+            default_label,
+            key,
+            prefix_len: prefix.len(),
+            mode: Mode::Exclusive,
+            options: LockOptions::new(),
+        }
+    }
+
+    fn with_mode(&self, mode: Mode) -> Self {
+        Self { mode, ..self.clone() }
     }
 
     /// The same lock, with these settings in place of all its own. To change one setting and keep
     /// the others, call its setter, such as [`Lock::ttl`].
     #[must_use = "this lock keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
-        let Self { engine, default_label, key, .. } = self.clone();
-        Self { engine, default_label, key, options }
+        Self { options, ..self.clone() }
     }
 
     /// This lock's settings.
@@ -72,7 +115,7 @@ impl Lock {
         &self.options
     }
 
-    /// The lock's key.
+    /// The lock's key, which begins with the client's prefix if it has one.
     ///
     /// # Errors
     ///
@@ -84,8 +127,8 @@ impl Lock {
     /// Acquires the lock, waiting as set by [`LockOptions::wait`].
     ///
     /// A lock is not re-entrant: a caller that already holds it waits for itself, without a limit
-    /// by default. Pass [`LockGuard::lease`] to the work that needs the lock, or use
-    /// [`Lock::try_acquire`].
+    /// by default. Pass [`LockGuard::lease`] to the work that needs the lock, or acquire it through
+    /// an [`Owner`].
     ///
     /// A single server serves waiters in arrival order. Several servers have no queue: all waiters
     /// are notified of a release and try again, each after a random delay of a few round trips; the
@@ -100,6 +143,7 @@ impl Lock {
     ///
     /// Cancel safe. Dropping the future ends the wait. If the key was set already, it is released
     /// in the background; until then, at most for the TTL, others may see the lock as held.
+    #[doc(alias = "lockInterruptibly")]
     pub async fn acquire(&self) -> Result<LockGuard, AcquireError> {
         self.acquire_waiting(self.options.wait).await
     }
@@ -129,6 +173,7 @@ impl Lock {
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`].
+    #[doc(alias("tryLock", "try_lock"))]
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, AcquireError> {
         Ok(self.acquire_as(How::Try, ONE_ATTEMPT).await?.ok())
     }
@@ -138,6 +183,9 @@ impl Lock {
     /// The fencing number stays the same, and the TTL is only raised. (With several servers the
     /// number may be larger, if some of those that agreed on it do not answer.) `None` if the token
     /// no longer holds the lock: a lease that has ended is never acquired again.
+    ///
+    /// The token of a permit or a reader is resumed as what it was, whichever handle of its key this
+    /// is, and gets a new, larger number.
     ///
     /// # Errors
     ///
@@ -167,20 +215,11 @@ impl Lock {
     /// Dropping the future does not undo the request.
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
-        let request = self.request(How::Try, ONE_ATTEMPT);
+        // Checked like a resumption, since the token may be that of a share.
+        let request = self.request(How::Resume(token.clone()), ONE_ATTEMPT);
         let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
-        let of = request.key.clone();
-        let op = Op::Release {
-            key: request.key,
-            token: token.clone(),
-            policy: request.policy,
-            entries: Vec::new(),
-            // The client that acquired the lock may be gone, and nobody knows whether its requests
-            // have arrived. The tombstone makes late ones harmless.
-            leave_tombstone: true,
-            cool_down: None,
-            number: None,
-        };
+        let op = release_by_token(&request, token.clone());
+        let of = request.key;
         let reply = self.ask_node(&of, op).await;
         let reason = match reply {
             Ok(Reply::Released { release: Release::Released(_), .. }) => return Ok(()),
@@ -208,11 +247,13 @@ impl Lock {
     /// [`AcquireError::NotALock`] if no lock library writes the value at the key; see
     /// [`LockOptions::overwrite_data`]. [`AcquireError::NoQuorum`] if the outcome is unknown: the
     /// request is then undone in the background, and takes nothing if it arrives after that.
+    /// [`AcquireError::Config`] for a permit or a reader.
     ///
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`]; the earlier holder does not get the lock back.
     pub async fn steal(&self) -> Result<LockGuard, AcquireError> {
+        self.mode.require_exclusive("steal").map_err(|error| self.bad_input(error))?;
         match self.acquire_as(How::Steal { any: self.options.overwrite_data }, ONE_ATTEMPT).await? {
             Ok(guard) => Ok(guard),
             Err(missed) => Err(missed.into_error()),
@@ -235,6 +276,7 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request.
+    #[doc(alias = "forceUnlock")]
     pub async fn force_release(&self) -> Result<Option<Holder>, InspectError> {
         let AcquireRequest { key, policy, .. } = *self.inspected_request()?;
         let token = self.new_token(&key)?;
@@ -256,9 +298,23 @@ impl Lock {
         wait: Wait,
     ) -> Result<Box<AcquireRequest>, (Option<LockKey>, ConfigError)> {
         let key = self.key().map_err(|error| (None, ConfigError::Key(error)))?;
-        let (label, has_several_nodes) = (&self.default_label, self.engine.has_several_nodes());
+        let with_key = |error| (Some(key.clone()), error);
+        let label = &self.default_label;
+        let has_several_nodes = self.engine.has_several_nodes();
         let request = self.options.request(key.clone(), how, wait, label, has_several_nodes);
-        request.map_err(|error| (Some(key.clone()), error))
+        let mut request = request.map_err(with_key)?;
+        self.mode.apply(&mut request, has_several_nodes).map_err(with_key)?;
+        Ok(request)
+    }
+
+    /// The request for one attempt, for callers that must find bad input before they act.
+    fn checked_request(&self) -> Result<Box<AcquireRequest>, AcquireError> {
+        let request = self.request(How::Try, ONE_ATTEMPT);
+        request.map_err(|(key, error)| AcquireError::Config { key, error })
+    }
+
+    fn bad_input(&self, error: ConfigError) -> AcquireError {
+        AcquireError::Config { key: self.key().ok().cloned(), error }
     }
 
     /// The key, for an operation that needs no lease. A bad setting is an error there, too.
@@ -335,8 +391,26 @@ impl fmt::Debug for Lock {
             Ok(key) => shown.field("key", key),
             Err(error) => shown.field("key", error),
         };
+        if self.mode != Mode::Exclusive {
+            shown.field("mode", &self.mode);
+        }
         self.engine.describe(&mut shown);
         shown.field("options", &self.options).finish()
+    }
+}
+
+/// The release of a lease that no guard holds.
+fn release_by_token(request: &AcquireRequest, token: Token) -> Op {
+    Op::Release {
+        key: request.key.clone(),
+        token,
+        policy: request.policy,
+        entries: Vec::new(),
+        // The client that acquired the lock may be gone, and nobody knows whether its requests have
+        // arrived. The tombstone makes late ones harmless.
+        leave_tombstone: true,
+        cool_down: None,
+        number: None,
     }
 }
 

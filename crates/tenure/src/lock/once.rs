@@ -212,7 +212,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// Those of [`Lock::try_acquire`]. Also [`AcquireError::Config`] for an invalid period.
+    /// Those of [`Lock::try_acquire`]. Also [`AcquireError::Config`] for an invalid period, and for
+    /// a permit or a reader.
     ///
     /// # Cancel safety
     ///
@@ -237,9 +238,8 @@ impl Lock {
     /// # }
     /// ```
     pub async fn once(&self, period: &Period) -> Result<Once, AcquireError> {
-        let name = period.record_name();
-        let name =
-            name.map_err(|error| AcquireError::Config { key: self.key().ok().cloned(), error })?;
+        self.mode.require_exclusive("once").map_err(|error| self.bad_input(error))?;
+        let name = period.record_name().map_err(|error| self.bad_input(error))?;
         let first = self.read_record(&name, None).await;
         let first = first.map_err(|error| self.not_begun(FailedStep::Read, error))?;
         let settled = match turn(period, &first) {
@@ -367,8 +367,8 @@ impl Lock {
         }
     }
 
-    /// Releases the lock by its token, since a minimum hold is for jobs that have begun.
-    async fn give_back(&self, guard: LockGuard) -> Result<(), ReleaseError> {
+    /// Releases the lock by its token, since a minimum hold is for work that has begun.
+    pub(super) async fn give_back(&self, guard: LockGuard) -> Result<(), ReleaseError> {
         self.release(&guard.detach()).await
     }
 

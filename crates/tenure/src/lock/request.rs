@@ -100,6 +100,7 @@ impl LockOptions {
         Ok(Box::new(AcquireRequest {
             key,
             how,
+            share: None,
             settings: LeaseSettings { ttl, renewed: self.is_renewed(), max_hold: self.max_hold },
             policy: Policy { retention, other_libraries: self.other_libraries },
             min_hold: self.min_hold,
@@ -123,5 +124,5 @@ fn setting<T>(
     value: Duration,
     bound: &'static str,
 ) -> Result<T, ConfigError> {
-    Err(ConfigError::Setting { setting, value: format!("{value:?}"), bound })
+    Err(ConfigError::setting(setting, format!("{value:?}"), bound))
 }

@@ -2,7 +2,6 @@
 
 use std::{future::poll_fn, pin::pin, task::Poll};
 
-use tenure_core::LossReason;
 use tracing::Instrument as _;
 
 use super::Lock;
@@ -37,7 +36,7 @@ impl Lock {
         let guard = self.acquire().await.map_err(RunError::Acquire)?;
         let lease = guard.lease();
         let work = work(guard.lease()).instrument(event::work(guard.key(), guard.fencing_token()));
-        match until_lost(work, guard.lost()).await {
+        match unless(work, guard.lost()).await {
             Ok(output) => finish(output, guard.release().await),
             // The caller must learn of the loss at once, so it does not wait for the release.
             Err(reason) => Err(RunError::Lost { loss: lease.loss(reason), output: None }),
@@ -95,17 +94,18 @@ impl Lock {
     }
 }
 
-/// Runs the work until the lease is lost. If both could continue after a pause of the process, the
-/// loss comes first.
+/// Runs the work, unless the interruption comes first, such as the loss of a lease. If both could
+/// continue after a pause of the process, the interruption wins.
 ///
 /// tokio's `select!` cannot be used: it polls nothing once the budget of the surrounding tokio task
 /// is spent, so an executor that blocks inside that task would wait forever.
-async fn until_lost<T>(
+pub(super) async fn unless<T, I>(
     work: impl Future<Output = T>,
-    lost: impl Future<Output = LossReason>,
-) -> Result<T, LossReason> {
-    let (mut work, mut lost) = (pin!(work), pin!(lost));
-    poll_fn(|cx| match lost.as_mut().poll(cx) {
+    interruption: impl Future<Output = I>,
+) -> Result<T, I> {
+    let mut work = pin!(work);
+    let mut interruption = pin!(interruption);
+    poll_fn(|cx| match interruption.as_mut().poll(cx) {
         Poll::Ready(reason) => Poll::Ready(Err(reason)),
         Poll::Pending => work.as_mut().poll(cx).map(Ok),
     })
@@ -133,12 +133,14 @@ where
 mod tests {
     use std::future::ready;
 
+    use tenure_core::LossReason;
+
     use super::*;
 
     #[test]
     fn work_takes_no_step_after_a_loss() {
         let work = async { panic!("it writes without the lock") };
-        let lost: Result<(), _> = smol::block_on(until_lost(work, ready(LossReason::Expired)));
+        let lost: Result<(), _> = smol::block_on(unless(work, ready(LossReason::Expired)));
         assert_eq!(lost, Err(LossReason::Expired));
     }
 }

@@ -1,0 +1,107 @@
+//! The election of a leader.
+
+use super::{Client, Lock, LockGuard, park::block_on};
+use crate::{
+    Leader, Lease, LockOptions,
+    error::{AcquireError, InspectError, RunError},
+    event,
+    lock::{self, resign},
+};
+
+/// Leaders.
+impl Client {
+    /// See [`crate::Client::election`].
+    #[must_use]
+    pub fn election(&self, key: impl AsRef<[u8]>) -> Election {
+        Election(self.0.election(key))
+    }
+}
+
+/// See [`crate::Election`].
+///
+/// ```
+/// let election = tenure::blocking::Client::connect("memory://")?.election("scheduler");
+/// election.lead("10.0.0.5:8080", |lease| {
+///     for job in ["backup", "report"] {
+///         lease.ensure_held()?;
+///         println!("starting {job}");
+///     }
+///     Ok::<_, tenure::Loss>(())
+/// })??;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone)]
+pub struct Election(pub(super) lock::Election);
+
+impl Election {
+    /// See [`crate::Election::with_options`].
+    #[must_use = "this election keeps its own settings; use the returned one"]
+    pub fn with_options(&self, options: LockOptions) -> Self {
+        Self(self.0.with_options(options))
+    }
+
+    /// See [`crate::Election::candidate`].
+    #[must_use]
+    pub fn candidate(&self, value: &str) -> Lock {
+        Lock(self.0.candidate(value))
+    }
+
+    /// See [`crate::Election::campaign`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn campaign(&self, value: &str) -> Result<LockGuard, AcquireError> {
+        block_on(self.0.campaign(value)).map(LockGuard)
+    }
+
+    /// Runs the work in each term of this candidate. Unlike [`crate::Election::lead`], it cannot stop
+    /// the work: the work must return once [`Lease::ensure_held`] fails. Its output is then dropped,
+    /// and the candidate campaigns again.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn lead<T>(&self, value: &str, mut work: impl FnMut(Lease) -> T) -> Result<T, RunError<T>> {
+        loop {
+            let term = block_on(self.0.campaign_through_outages(value));
+            let term = term.map_err(RunError::Acquire)?;
+            let span = event::work(term.key(), term.fencing_token());
+            let output = span.in_scope(|| work(term.lease()));
+            if let Some(result) = block_on(resign(term, output)) {
+                return result;
+            }
+        }
+    }
+
+    /// See [`crate::Election::leader`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn leader(&self) -> Result<Option<Leader>, InspectError> {
+        block_on(self.0.leader())
+    }
+
+    /// See [`crate::Election::observe`].
+    #[must_use]
+    pub fn observe(&self) -> Observer {
+        Observer(self.0.observe())
+    }
+}
+
+/// See [`crate::Observer`].
+#[derive(Clone)]
+pub struct Observer(pub(super) lock::Observer);
+
+impl Observer {
+    /// Blocks until the leader changes. See [`crate::Observer::next`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    #[expect(clippy::should_implement_trait, reason = "it never ends, and has the async name")]
+    pub fn next(&mut self) -> Result<Option<Leader>, InspectError> {
+        block_on(self.0.next())
+    }
+}

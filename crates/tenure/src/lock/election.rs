@@ -1,0 +1,168 @@
+//! The election of one leader among many candidates.
+
+use tracing::Instrument as _;
+
+use super::{
+    Lock, LockOptions, finish,
+    mode::Mode,
+    observer::{self, Leader, Observer},
+    patience::Patience,
+    run::unless,
+};
+use crate::{
+    error::{AcquireError, InspectError, NoQuorum, RunError},
+    event,
+    guard::{Lease, LockGuard},
+};
+
+/// The election of a leader: a cheap handle that holds nothing.
+///
+/// Created by [`Client::election`](crate::Client::election). The leader holds the ordinary lock at
+/// the key, and publishes a value, such as its address, for as long as its term lasts. Each term
+/// has a larger fencing number. Only the lease proves leadership; [`LockOptions::max_hold`] limits
+/// a term.
+///
+/// ```
+/// # smol::block_on(async {
+/// let client = tenure::Client::connect("memory://")?;
+/// let election = client.election("scheduler");
+///
+/// let term = election.campaign("10.0.0.5:8080").await?;
+/// assert_eq!(election.leader().await?.unwrap().value, "10.0.0.5:8080");
+/// term.release().await?;
+///
+/// // Runs the work in each term of this process, until the work ends.
+/// election.lead("10.0.0.5:8080", async |lease| println!("term {}", lease.fencing_token())).await?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
+#[doc(alias("LeaderElection", "LeaderLatch", "singleton"))]
+#[derive(Clone, Debug)]
+pub struct Election {
+    lock: Lock,
+}
+
+impl Election {
+    pub(crate) const fn new(lock: Lock) -> Self {
+        Self { lock }
+    }
+
+    /// The same election, with these settings. A candidate's value replaces
+    /// [`LockOptions::label`], and a candidate refuses [`LockOptions::min_hold`].
+    #[must_use = "this election keeps its own settings; use the returned one"]
+    pub fn with_options(&self, options: LockOptions) -> Self {
+        Self { lock: self.lock.with_options(options) }
+    }
+
+    /// The lock whose holder is the leader, with this value: for [`Lock::try_acquire`] and the other
+    /// ways to acquire it.
+    ///
+    /// The value has at most 192 bytes, where a space, a `%` and each byte that is not printable
+    /// ASCII count as three. The first operation refuses a longer one.
+    #[must_use]
+    pub fn candidate(&self, value: &str) -> Lock {
+        self.lock.with_mode(Mode::Candidate { value: value.into() })
+    }
+
+    /// Waits until this candidate is the leader, for one term. Releasing the guard resigns.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::acquire`]. See [`Election::candidate`] for the value.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::acquire`].
+    pub async fn campaign(&self, value: &str) -> Result<LockGuard, AcquireError> {
+        self.candidate(value).acquire().await
+    }
+
+    /// Runs the work in each term of this candidate. When the work ends during a term, it resigns
+    /// and returns the output.
+    ///
+    /// When the lease is lost, the work's future is dropped, as in [`Lock::run`], and the candidate
+    /// campaigns again. That also happens if the work has ended, but its lease was lost before the
+    /// release. A campaign continues through an outage, even if no server was ever reached, for as
+    /// long as [`LockOptions::wait`] permits: without a limit by default.
+    ///
+    /// # Errors
+    ///
+    /// [`RunError::Acquire`] if the wait of a campaign is over, or if waiting cannot help: bad
+    /// input, a wrong password, a closed client. [`RunError::Release`], with the work's output, if
+    /// the resignation was not confirmed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the work's, and resigns in the background.
+    pub async fn lead<T, F, W>(&self, value: &str, mut work: F) -> Result<T, RunError<T>>
+    where
+        F: FnMut(Lease) -> W,
+        W: Future<Output = T>,
+    {
+        loop {
+            let term = self.campaign_through_outages(value).await.map_err(RunError::Acquire)?;
+            let span = event::work(term.key(), term.fencing_token());
+            let Ok(output) = unless(work(term.lease()).instrument(span), term.lost()).await else {
+                continue;
+            };
+            if let Some(result) = resign(term, output).await {
+                return result;
+            }
+        }
+    }
+
+    /// The current leader, for people and for routing requests; `None` if there is none.
+    ///
+    /// The term may have ended by the time the answer arrives. A candidate is shown from the moment
+    /// that the lock is handed to it, even if it is stopped and never begins its term.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::inspect`]. [`InspectError::NotALock`] if the key holds other data.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it changes nothing.
+    pub async fn leader(&self) -> Result<Option<Leader>, InspectError> {
+        observer::leader(&self.lock).await
+    }
+
+    /// Follows the changes of the leader, without being a candidate. Sends nothing yet.
+    #[doc(alias("watch", "listener"))]
+    #[must_use]
+    pub fn observe(&self) -> Observer {
+        Observer::new(self.lock.clone())
+    }
+
+    /// As [`Election::campaign`], but begins again after a failure that time may end.
+    pub(crate) async fn campaign_through_outages(
+        &self,
+        value: &str,
+    ) -> Result<LockGuard, AcquireError> {
+        let candidate = self.candidate(value);
+        let mut patience = Patience::begin(candidate.options.wait);
+        loop {
+            match candidate.acquire_waiting(patience.left()).await {
+                Err(AcquireError::NoQuorum(none)) if is_outage(&none) && !patience.is_over() => {}
+                result => return result,
+            }
+            patience.pause(&candidate.engine).await;
+        }
+    }
+}
+
+/// Ends a term whose work has returned. `None` if the term was lost first: the work may have
+/// returned only for that reason.
+pub(crate) async fn resign<T>(term: LockGuard, output: T) -> Option<Result<T, RunError<T>>> {
+    term.ensure_held().ok()?;
+    match finish(output, term.release().await) {
+        Err(RunError::Lost { .. }) => None,
+        result => Some(result),
+    }
+}
+
+/// Whether a majority may be reached later without a change of settings.
+fn is_outage(none: &NoQuorum) -> bool {
+    let lasting = none.failed.iter().filter(|error| !error.is_retryable()).count();
+    lasting == 0 || lasting < none.needed.min(none.failed.len())
+}

@@ -1,0 +1,141 @@
+//! What a lock asks for: the whole lock, a share of it, or the term of a leader.
+
+use std::sync::Arc;
+
+use tenure_core::{HolderLabel, Share, wire};
+
+use crate::{
+    engine::{AcquireRequest, How},
+    error::ConfigError,
+};
+
+/// What a lock asks for, as the user gave it. It is checked when a request is made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Exclusive,
+    Shared {
+        permits: u32,
+        limit: u32,
+    },
+    /// The exclusive lock, with a leader's value as its label.
+    Candidate {
+        value: Arc<str>,
+    },
+}
+
+impl Mode {
+    pub(super) const READ: Self =
+        Self::Shared { permits: Share::READER.permits(), limit: Share::READER.limit() };
+
+    /// Adds the terms of a share, or the value of a leader, to a request.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError`] if they are invalid, or do not go with the request or the servers.
+    pub(super) fn apply(
+        &self,
+        request: &mut AcquireRequest,
+        has_several_nodes: bool,
+    ) -> Result<(), ConfigError> {
+        match self {
+            Self::Exclusive => {}
+            Self::Shared { permits, limit } => {
+                request.share = Some(share(*permits, *limit)?);
+                permit_share(request, has_several_nodes)?;
+                request.label = cut(&request.label);
+            }
+            Self::Candidate { value } => {
+                request.label = leader_label(value)?;
+                refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
+            }
+        }
+        // A token keeps the terms that it was acquired with, whichever handle it is given to.
+        if let How::Resume(token) = &request.how {
+            request.share = token.share();
+            if request.share.is_some() {
+                permit_share(request, has_several_nodes)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses an operation that only an exclusive lock has, if this is a share.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError`] with the name of the operation.
+    pub(super) fn require_exclusive(&self, operation: &str) -> Result<(), ConfigError> {
+        if let Self::Shared { .. } = self {
+            let bound = "it needs the exclusive lock, and this is a permit or a reader";
+            return Err(ConfigError::setting("the operation", operation, bound));
+        }
+        Ok(())
+    }
+}
+
+fn share(permits: u32, limit: u32) -> Result<Share, ConfigError> {
+    if limit == 0 {
+        return Err(ConfigError::setting("limit", limit, "it must be above zero"));
+    }
+    Share::new(permits, limit).ok_or_else(|| {
+        let value = format!("{permits}, with a limit of {limit}");
+        ConfigError::setting("permits", value, "it must be from 1 to the limit, and at most 100")
+    })
+}
+
+fn permit_share(request: &AcquireRequest, has_several_nodes: bool) -> Result<(), ConfigError> {
+    if has_several_nodes {
+        return Err(ConfigError::setting(
+            "the number of servers",
+            "more than one",
+            "permits and readers need one server, Sentinel or Cluster: majorities cannot count \
+             permits, and without a queue readers could starve a writer",
+        ));
+    }
+    refuse_min_hold(request, "a permit or a reader has no minimum hold, so leave it unset")
+}
+
+fn refuse_min_hold(request: &AcquireRequest, why: &'static str) -> Result<(), ConfigError> {
+    match request.min_hold {
+        Some(least) => Err(ConfigError::setting("min_hold", format!("{least:?}"), why)),
+        None => Ok(()),
+    }
+}
+
+fn leader_label(value: &str) -> Result<HolderLabel, ConfigError> {
+    wire::long_label(value).ok_or_else(|| {
+        ConfigError::setting(
+            "the leader's value",
+            format!("{} bytes long", value.len()),
+            "it must have at most 192 bytes, where a space, a `%` and each byte that is not \
+             printable ASCII count as three",
+        )
+    })
+}
+
+/// Cuts a label between two characters, to leave room in the token for the terms of a share.
+fn cut(label: &HolderLabel) -> HolderLabel {
+    let mut label = label.clone();
+    while label.encoded().len() > MAX_SHARE_LABEL {
+        let mut text = label.decoded();
+        text.pop();
+        label = HolderLabel::new(&text).unwrap_or_default();
+    }
+    label
+}
+
+/// In encoded bytes. With the longest terms, this makes the 192 that earlier releases can read.
+const MAX_SHARE_LABEL: usize = 176;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_label_is_cut_between_characters_and_only_if_it_must_be() {
+        let cut = |text: &str| cut(&HolderLabel::new(text).unwrap()).decoded();
+        assert_eq!(cut(&"x".repeat(64)), "x".repeat(64));
+        // Each of these takes nine encoded bytes.
+        assert_eq!(cut(&"\u{9501}".repeat(21)), "\u{9501}".repeat(19));
+    }
+}

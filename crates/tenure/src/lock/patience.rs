@@ -1,0 +1,66 @@
+//! One wait that spans several acquisitions.
+
+use std::time::Duration;
+
+use tenure_core::{Backoff, Timestamp, Wait};
+
+use crate::{
+    clock,
+    engine::{Command, Engine},
+    random,
+};
+
+/// What is left of a wait, and the pauses before it begins again.
+pub(super) struct Patience {
+    began: Timestamp,
+    wait: Wait,
+    backoff: Backoff,
+}
+
+impl Patience {
+    pub(super) fn begin(wait: Wait) -> Self {
+        Self { began: clock::now(), wait, backoff: Backoff::new(MIN_PAUSE, MAX_PAUSE) }
+    }
+
+    pub(super) fn waited(&self) -> Duration {
+        clock::now().since(self.began)
+    }
+
+    /// The wait for the next acquisition. After the deadline, that is one attempt.
+    pub(super) fn left(&self) -> Wait {
+        match self.wait {
+            Wait::Forever => Wait::Forever,
+            Wait::Within(longest) => Wait::Within(longest.saturating_sub(self.waited())),
+        }
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        clock::now() >= self.deadline()
+    }
+
+    /// Pauses after a failure: longer each time, but not past the deadline.
+    pub(super) async fn pause(&mut self, engine: &Engine) {
+        let end = clock::now() + self.backoff.next_delay(random::jitter());
+        sleep_until(engine, end.min(self.deadline())).await;
+    }
+
+    fn deadline(&self) -> Timestamp {
+        match self.wait {
+            Wait::Forever => Timestamp::MAX,
+            Wait::Within(longest) => self.began + longest,
+        }
+    }
+}
+
+/// Sleeps on the engine's timers, since the caller's executor may have none. It returns early if the
+/// engine stops, which the next request reports.
+pub(super) async fn sleep_until(engine: &Engine, until: Timestamp) {
+    if clock::now() < until {
+        engine.ask(|reply| Command::Sleep { until, reply }).await;
+    }
+}
+
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+
+/// Short enough that a leader is found soon after an outage.
+const MAX_PAUSE: Duration = Duration::from_secs(1);

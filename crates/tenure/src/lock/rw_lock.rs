@@ -1,0 +1,139 @@
+//! A lock for many readers or one writer.
+
+use tenure_core::{LockKey, LossReason, Op, Share, Shown, wire};
+use tokio::sync::oneshot;
+
+use super::{Lock, LockOptions, mode::Mode, release_by_token};
+use crate::{
+    engine::{Command, Engine, How, ONE_ATTEMPT},
+    error::{AcquireError, ConfigError, Loss},
+    guard::LockGuard,
+};
+
+/// A lock that many readers or one writer hold: a cheap handle that holds nothing.
+///
+/// Created by [`Client::rw_lock`](crate::Client::rw_lock). Both sides are a [`Lock`], with the same
+/// guard and errors. They wait in one queue, so a waiting writer stops later readers. A reader that
+/// asks for a second read can therefore wait for itself; an [`Owner`](crate::Owner) prevents that.
+/// There is no upgrade, since two readers that asked for one would wait for each other.
+///
+/// Several servers that vote have no readers: every operation on one returns a `Config` error.
+///
+/// ```
+/// # smol::block_on(async {
+/// let client = tenure::Client::connect("memory://")?;
+/// let prices = client.rw_lock("prices");
+///
+/// let writing = prices.write().acquire().await?;
+/// assert!(prices.read().try_acquire().await?.is_none());
+///
+/// let _reading = prices.downgrade(writing).await?;
+/// assert!(prices.read().try_acquire().await?.is_some());
+/// assert!(prices.write().try_acquire().await?.is_none());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
+#[doc(alias("RReadWriteLock", "ReadWriteLock"))]
+#[derive(Clone, Debug)]
+pub struct RwLock {
+    lock: Lock,
+}
+
+impl RwLock {
+    pub(crate) const fn new(lock: Lock) -> Self {
+        Self { lock }
+    }
+
+    /// The same lock, with these settings for readers and writers.
+    #[must_use = "this lock keeps its own settings; use the returned one"]
+    pub fn with_options(&self, options: LockOptions) -> Self {
+        Self { lock: self.lock.with_options(options) }
+    }
+
+    /// The lock for a reader. It refuses [`Lock::steal`], [`Lock::once`] and
+    /// [`LockOptions::min_hold`]. [`Lock::force_release`] ends the leases of all readers.
+    #[doc(alias("readLock", "shared"))]
+    #[must_use]
+    pub fn read(&self) -> Lock {
+        self.lock.with_mode(Mode::READ)
+    }
+
+    /// The lock for a writer, which is the ordinary lock at this key.
+    #[doc(alias = "writeLock")]
+    #[must_use]
+    pub fn write(&self) -> Lock {
+        self.lock.clone()
+    }
+
+    /// Turns a writer into a reader, with no other writer in between.
+    ///
+    /// The reader has this handle's settings, a new lease and a larger fencing number. The writer's
+    /// [`Lease`](crate::Lease) ends as if it had been released.
+    ///
+    /// # Errors
+    ///
+    /// [`AcquireError::Config`] unless the guard is an exclusive one of this key and this client.
+    /// [`AcquireError::Lost`] if its lease was lost. [`AcquireError::NoQuorum`] if the outcome is
+    /// unknown. After any error the caller holds nothing: the lock is released in the background,
+    /// or expires with its TTL if the server cannot be reached.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up the lock, as an error does.
+    pub async fn downgrade(&self, writing: LockGuard) -> Result<LockGuard, AcquireError> {
+        let reader = self.read();
+        let request = reader.checked_request()?;
+        let checked = self.check_writer(&writing, &request.key);
+        checked.map_err(|error| reader.bad_input(error))?;
+        writing.ensure_held().map_err(AcquireError::Lost)?;
+
+        // The writer's renewals must end first: they would take the group for another holder.
+        let token = wire::share_token(&writing.detach(), Share::READER);
+        let release = release_by_token(&request, token.clone());
+        let mut unowned = Unowned { engine: &reader.engine, release: Some(release) };
+        match reader.acquire_as(How::Resume(token), ONE_ATTEMPT).await? {
+            Ok(reading) => {
+                unowned.release = None;
+                Ok(reading)
+            }
+            Err(missed) => {
+                let reason = match missed.held {
+                    Some(held) => LossReason::Taken { holder: held.holder },
+                    None => LossReason::Gone,
+                };
+                Err(AcquireError::Lost(Loss::new(&missed.key, reason, None)))
+            }
+        }
+    }
+
+    fn check_writer(&self, guard: &LockGuard, key: &LockKey) -> Result<(), ConfigError> {
+        let found = if guard.key() != key {
+            format!("that of {}", Shown::quoted(guard.key().as_bytes()))
+        } else if guard.engine().id() != self.lock.engine.id() {
+            "that of another client".to_owned()
+        } else if guard.token().share().is_some() {
+            "that of a permit or a reader".to_owned()
+        } else {
+            return Ok(());
+        };
+        let bound = "a downgrade needs a writer of the same key and client";
+        Err(ConfigError::setting("the guard", found, bound))
+    }
+}
+
+/// A hold between two guards. Dropping it releases the hold, whether or not the server has turned it
+/// into a share yet.
+struct Unowned<'a> {
+    engine: &'a Engine,
+    release: Option<Op>,
+}
+
+impl Drop for Unowned<'_> {
+    fn drop(&mut self) {
+        if let Some(op) = self.release.take() {
+            // Nobody awaits the answer. Nothing renews the hold, so it ends with its TTL at worst.
+            let (reply, _) = oneshot::channel();
+            self.engine.send(Command::Ask { op, max_ttl: None, reply });
+        }
+    }
+}
