@@ -1,6 +1,8 @@
 //! Creates the client.
 
-use tenure::{Client, ClientBuilder};
+use std::ffi::OsStr;
+
+use tenure::{Client, ClientBuilder, Lock, Share};
 
 use crate::{
     args::ServerArgs,
@@ -29,6 +31,16 @@ pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
         return Err(failure.hint("use --local to lock on this host, or give a server's address"));
     }
     builder(server).clone().connect().map_err(|error| of_config(&error))
+}
+
+/// The lock with this key, or a share of it.
+pub(crate) fn lock(client: &Client, key: &OsStr, share: Option<Share>) -> Lock {
+    let key = key.as_encoded_bytes();
+    match share {
+        None => client.lock(key),
+        Some(Share::READER) => client.rw_lock(key).read(),
+        Some(share) => client.semaphore(key, share.limit()).permits(share.permits()),
+    }
 }
 
 /// The addresses for another process. Each contains its own password file, so that no other server

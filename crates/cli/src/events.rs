@@ -14,7 +14,7 @@ use std::{
 };
 
 use signal_hook::{
-    consts::SIGCHLD,
+    consts::{SIGCHLD, SIGINT, SIGTERM},
     flag::register_conditional_shutdown,
     iterator::{backend::SignalDelivery, exfiltrator::SignalOnly},
 };
@@ -60,6 +60,7 @@ pub(crate) struct Events {
     self_pipe: Arc<SelfPipe>,
     waker: Waker,
     timer: SystemTimer,
+    was_told_to_end: bool,
 }
 
 impl Events {
@@ -80,7 +81,15 @@ impl Events {
         let delivery = SignalDelivery::with_pipe(reader, writer, SignalOnly, wanted)?;
         ARE_UNWATCHED.store(false, Ordering::Relaxed);
         let waker = Waker::from(Arc::clone(&self_pipe));
-        Ok(Self { delivery, came: VecDeque::new(), self_pipe, waker, timer: SystemTimer::new()? })
+        let timer = SystemTimer::new()?;
+        Ok(Self {
+            delivery,
+            came: VecDeque::new(),
+            self_pipe,
+            waker,
+            timer,
+            was_told_to_end: false,
+        })
     }
 
     /// Receives one more signal, unless the tool was started with it ignored.
@@ -101,6 +110,7 @@ impl Events {
         loop {
             self.came.extend(self.delivery.pending());
             if let Some(signal) = self.came.pop_front() {
+                self.was_told_to_end |= matches!(signal, SIGTERM | SIGINT);
                 return Some(Event::Signal(signal));
             }
             if self.self_pipe.woken.swap(false, Ordering::AcqRel) {
@@ -111,6 +121,12 @@ impl Events {
             }
             self.timer.wait(self.delivery.get_read().as_fd(), until);
         }
+    }
+
+    /// Whether SIGTERM or SIGINT has been among the events. Other signals may be meant for the
+    /// command alone, as SIGHUP often is.
+    pub(crate) const fn was_told_to_end(&self) -> bool {
+        self.was_told_to_end
     }
 
     /// A waker that causes [`Event::Woken`], for any thread.

@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// The lock is free, or the token does not hold it.
+/// The lock is free, the token does not hold it, or there is no leader.
 pub(crate) const NO: u8 = 1;
 
 /// Bad usage: no server, a bad duration, a bad key.
@@ -56,18 +56,20 @@ struct Meaning {
 }
 
 /// The table in the help, the manual and `docs/exit-codes.md`.
-const TABLE: [Meaning; 23] = [
+const TABLE: [Meaning; 26] = [
     of(0, &["acquire", "steal", "extend", "release", "init"], "done"),
     of(0, &["once"], "CMD succeeded, now or earlier in this period"),
     of(0, &["status"], "the lock is held"),
     of(0, &["wait"], "the lock is free"),
     of(0, &["ping"], "locks can be acquired"),
+    of(0, &["leader"], "there is a leader"),
+    of(NO, &["leader"], "there is no leader"),
     of(NO, &["status"], "the lock is free"),
     of(NO, &["extend", "release"], "the lock is no longer held"),
     of(USAGE, &[], "bad usage: nothing was acquired and nothing changed"),
     of(
         NOT_A_LOCK,
-        &["run", "once", "acquire", "steal", "wait"],
+        &["run", "once", "elect", "acquire", "steal", "wait"],
         "the value at KEY cannot be a lock, such as a hash",
     ),
     of(NOT_A_LOCK, &["release"], "with --force: the value at KEY cannot be a lock, such as a hash"),
@@ -77,10 +79,11 @@ const TABLE: [Meaning; 23] = [
         "the state is unknown: the server, or too many of several, is unreachable or refuses",
     ),
     of(LOST, &["run", "once"], "the lease was lost, or --max-hold was over, whatever CMD returned"),
+    of(LOST, &["elect"], "the lease was lost, and a signal has ruled out another term"),
     of(NO_RESOURCES, &[], "the system has run out of file descriptors, threads or memory"),
-    of(NOT_WRITTEN, &["run", "once"], "the report cannot be written"),
+    of(NOT_WRITTEN, &["run", "once", "elect"], "the report cannot be written"),
     of(NOT_WRITTEN, &["acquire", "steal"], "the token cannot be written, and the lock is released"),
-    of(NOT_WRITTEN, &["status", "ping", "init"], "the output cannot be written"),
+    of(NOT_WRITTEN, &["status", "leader", "ping", "init"], "the output cannot be written"),
     of(BUSY, &["run", "acquire"], "another holds the lock (default of -E)"),
     of(
         BUSY,
@@ -90,8 +93,8 @@ const TABLE: [Meaning; 23] = [
     of(BUSY, &["extend", "release"], "another holds the lock"),
     of(BUSY, &["wait"], "the lock was held for the whole wait"),
     of(BUSY, &["ping"], "another holds the lock KEY, so it was not tried"),
-    of(NOT_EXECUTABLE, &["run", "once"], "CMD cannot be executed"),
-    of(NOT_FOUND, &["run", "once"], "CMD is not found"),
+    of(NOT_EXECUTABLE, &["run", "once", "elect"], "CMD cannot be executed"),
+    of(NOT_FOUND, &["run", "once", "elect"], "CMD is not found"),
 ];
 
 const fn of(code: u8, commands: &'static [&'static str], text: &'static str) -> Meaning {
@@ -103,7 +106,7 @@ pub(crate) fn table_of(command: &str) -> String {
     let rows =
         TABLE.iter().filter(|row| row.commands.is_empty() || row.commands.contains(&command));
     let first = match command {
-        "run" | "once" => format!("  {OF_RUN}\n"),
+        "run" | "once" | "elect" => format!("  {OF_RUN}\n"),
         "acquire" | "wait" => format!("  {OF_WAIT}\n"),
         _ => String::new(),
     };
@@ -114,7 +117,7 @@ pub(crate) fn table_of(command: &str) -> String {
 
 /// The codes of all commands.
 pub(crate) fn table() -> String {
-    let first = format!("Exit codes:\n  run, once: {OF_RUN}\n  acquire, wait: {OF_WAIT}\n");
+    let first = format!("Exit codes:\n  run, once, elect: {OF_RUN}\n  acquire, wait: {OF_WAIT}\n");
     TABLE.iter().fold(first, |text, row| {
         let commands = row.commands.join(", ");
         let colon = if commands.is_empty() { "" } else { ": " };

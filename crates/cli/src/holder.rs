@@ -1,12 +1,15 @@
 //! Describes the holder of a lock, and the last run of a job.
 
-use tenure::{Holder, Inspection, JobState, PastRun, TtlLeft};
+use tenure::{Holder, Inspection, JobState, PastRun, Share, Shares, TtlLeft};
 
 use crate::duration::seconds;
 
 /// The holder's label, how long it has held the lock, and when the TTL ends.
 pub(crate) fn described(inspection: &Inspection) -> Option<String> {
     let held = inspection.held.as_ref()?;
+    if let Some(shares) = &inspection.shares {
+        return Some(of_group(shares));
+    }
     let mut text = held.holder.to_string();
     if let (true, TtlLeft::Ends(left)) = (is_cooling_down(&held.holder), held.ttl_left) {
         return Some(format!("{text} (free in {})", seconds(left)));
@@ -21,6 +24,29 @@ pub(crate) fn described(inspection: &Inspection) -> Option<String> {
         TtlLeft::Never => text.push_str(" (without a TTL, so it never expires)"),
     }
     Some(text)
+}
+
+/// How many shares hold a lock, and how many permits they have.
+fn of_group(shares: &Shares) -> String {
+    let Shares { count, permits_in_use, .. } = shares;
+    let noun = if *count == 1 { "share" } else { "shares" };
+    if permits_in_use == count {
+        return format!("{count} {noun}");
+    }
+    format!("{count} {noun} with {permits_in_use} permits")
+}
+
+/// The way in which a share holds a lock.
+pub(crate) fn of_share(share: Share) -> String {
+    match share {
+        Share::READER => "as a reader".to_owned(),
+        share => format!("with {} of {} permits", share.permits(), share.limit()),
+    }
+}
+
+/// Slots, separated by commas.
+pub(crate) fn slot_list(slots: &[u32]) -> String {
+    slots.iter().map(u32::to_string).collect::<Vec<_>>().join(",")
 }
 
 /// Whether the holder has released the lock, which only stays held for its minimum hold.

@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use tenure::{Holder, HolderLabel};
 use tenure_core::Shown;
 
+use crate::{args::Prefix, holder::slot_list};
+
 /// An object to which members are appended.
 #[derive(Debug)]
 pub(crate) struct Object(String);
@@ -28,6 +30,22 @@ impl Object {
         }
         let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
         self.text("key", Some(&Shown::new(key).to_string())).text("key_hex", Some(&hex))
+    }
+
+    /// The prefix before `key`, if there is one.
+    pub(crate) fn prefix(self, prefix: &Prefix) -> Self {
+        match prefix.as_str() {
+            "" => self,
+            prefix => self.text("prefix", Some(prefix)),
+        }
+    }
+
+    /// The slots of a share; nothing for an exclusive lock.
+    pub(crate) fn slots(self, slots: &[u32]) -> Self {
+        match slots {
+            [] => self,
+            slots => self.member("slots", Some(format!("[{}]", slot_list(slots)))),
+        }
     }
 
     /// The holder of a lock, or null. The label is exact. If there is none, or another library

@@ -14,6 +14,7 @@ mod holder;
 mod json;
 mod level;
 mod messages;
+mod outer;
 mod output;
 mod run;
 mod script;
@@ -35,6 +36,7 @@ fn main() -> ExitCode {
         CommandLine::Status(wanted) => script::status(&wanted),
         CommandLine::Wait(wanted) => script::wait(&wanted),
         CommandLine::Steal(wanted) => script::steal(&wanted),
+        CommandLine::Leader(wanted) => script::leader(&wanted),
         CommandLine::Ping(wanted) => script::ping(&wanted),
         CommandLine::Init(wanted) => script::init(&wanted),
         CommandLine::Text(text) => output::show(&text).map(|()| 0),

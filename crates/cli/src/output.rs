@@ -56,11 +56,14 @@ pub(crate) fn show(text: &str) -> Result<(), Failure> {
     match Standard::Output.write_all(text.as_bytes()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(error) => {
-            let code = exit::of_system(&error, exit::NOT_WRITTEN);
-            Err(Failure::new(code, format!("cannot write to standard output: {error}")))
-        }
+        Err(error) => Err(not_shown(&error)),
     }
+}
+
+/// The failure if standard output cannot be written.
+pub(crate) fn not_shown(error: &io::Error) -> Failure {
+    let code = exit::of_system(error, exit::NOT_WRITTEN);
+    Failure::new(code, format!("cannot write to standard output: {error}"))
 }
 
 /// Starts to write. The result is sent through the channel, and then the waker is woken.

@@ -1,10 +1,10 @@
 //! Waits for the lock until it is acquired or a signal arrives.
 
-use std::{cell::Cell, env, future::poll_fn, pin::pin, task::Poll, time::Duration};
+use std::{cell::Cell, future::poll_fn, pin::pin, slice, task::Poll, time::Duration};
 
+use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTSTP};
 use tenure::{
-    AcquireError, FencingToken, InspectError, Inspection, Lock, LockGuard, NodeError,
-    NodeErrorKind, NodeReport, TtlLeft,
+    AcquireError, InspectError, Inspection, Lock, NodeError, NodeErrorKind, NodeReport, TtlLeft,
 };
 
 use crate::{
@@ -13,11 +13,12 @@ use crate::{
     duration::seconds,
     events::{Event, Events},
     exit,
-    failure::{self, Failure},
+    failure::{self, Failure, quoted},
     holder::described,
     level::shortcomings,
     messages::print_message,
-    system::Moment,
+    outer,
+    system::{Moment, stop_this_group},
 };
 
 /// What to print during a wait.
@@ -29,43 +30,25 @@ pub(crate) struct WaitReporting<'a> {
     pub(crate) settings: &'a AcquireSettings,
 }
 
-/// The variable with the fencing numbers of all locks that are held around a command, separated by
-/// commas.
-pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
-
-/// The value of the variable for a command under the lock with this number.
-pub(crate) fn with_outer_fences(number: FencingToken) -> String {
-    let outer = env::var(OUTER_FENCES).ok().filter(|numbers| !numbers.is_empty());
-    outer.map_or_else(|| number.to_string(), |outer| format!("{outer},{number}"))
-}
-
-/// Whether this process is a part of the work under this lock, and so would wait for itself. The
-/// number tells: servers draw it from a clock in microseconds, so no other lock has the same.
-fn is_nested(now: &Inspection) -> bool {
-    let is_ours = now.held.as_ref().is_some_and(|held| !held.holder.is_foreign());
-    let Some(number) = now.last_number.filter(|_| is_ours) else { return false };
-    let outer = env::var(OUTER_FENCES).unwrap_or_default();
-    outer.split(',').any(|one| one.parse() == Ok(number.get()))
-}
-
 /// Acquires the lock, unless a signal ends the wait. Dropping the future then undoes the
 /// acquisition, and dropping the client waits until the undo is sent.
 ///
 /// # Errors
 ///
 /// A [`Failure`] that distinguishes "held by another client", "unknown" and a signal.
-pub(crate) fn acquire(
-    lock: &Lock,
-    events: &mut Events,
-    reporting: WaitReporting<'_>,
-) -> Result<LockGuard, Failure> {
-    until_signal(lock.acquire(), lock, events, reporting)
-}
-
-/// Like [`acquire`], but for any way to acquire the lock.
 pub(crate) fn until_signal<T>(
     acquiring: impl Future<Output = Result<T, AcquireError>>,
     lock: &Lock,
+    events: &mut Events,
+    reporting: WaitReporting<'_>,
+) -> Result<T, Failure> {
+    all_until_signal(acquiring, slice::from_ref(lock), events, reporting)
+}
+
+/// Like [`until_signal`], for one or more locks.
+pub(crate) fn all_until_signal<T>(
+    acquiring: impl Future<Output = Result<T, AcquireError>>,
+    locks: &[Lock],
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<T, Failure> {
@@ -73,12 +56,12 @@ pub(crate) fn until_signal<T>(
     // The reason for the wait is determined concurrently. A hung server may answer late, which must
     // not delay the lock or a signal.
     let timer = ReportTimer::default();
-    let mut report = pin!(report_waiting(lock, reporting, &timer));
+    let mut report = pin!(report_waiting(locks, reporting, &timer));
     let mut is_reporting = reporting.settings.explains_wait;
     loop {
         match events.poll(acquiring.as_mut()) {
             Some(Ok(acquired)) => return Ok(acquired),
-            Some(Err(error)) => return Err(not_acquired(lock, events, &error, reporting)),
+            Some(Err(error)) => return Err(not_acquired(locks, events, &error, reporting)),
             None => {}
         }
         if is_reporting {
@@ -113,9 +96,11 @@ pub(crate) fn ready_by<F: Future>(
 fn next_event(events: &mut Events, until: Option<Moment>) -> Result<bool, Failure> {
     match events.next(until) {
         // As the first process of a container, the tool is the parent of all orphans.
-        Some(Event::Signal(signal_hook::consts::SIGCHLD)) => reap_orphans(),
+        Some(Event::Signal(SIGCHLD)) => reap_orphans(),
+        // A candidate still watches these two after its first term.
+        Some(Event::Signal(SIGTSTP)) => stop_this_group(SIGTSTP),
+        Some(Event::Signal(SIGCONT) | Event::Woken) => {}
         Some(Event::Signal(signal)) => return Err(Failure::silent(exit::of_signal(signal))),
-        Some(Event::Woken) => {}
         None => return Ok(false),
     }
     Ok(true)
@@ -137,10 +122,18 @@ impl ReportTimer {
 
 /// Prints what the tool is waiting for, if requested or unexpected. Later, prints once that the
 /// state of the lock has become unknown.
-async fn report_waiting(lock: &Lock, reporting: WaitReporting<'_>, timer: &ReportTimer) {
+async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &ReportTimer) {
     let WaitReporting { key, server, settings } = reporting;
     timer.pause(NOTICE).await;
-    print_holder(key, held(lock).await.as_ref(), settings.verbose);
+    // Of several locks, this process may be the holder of some.
+    let names_holder = settings.verbose && locks.len() == 1;
+    if settings.verbose && !names_holder {
+        print_message(&format!("waiting for the lock {key}"));
+    }
+    for lock in locks {
+        print_holder(lock, held(lock).await.as_ref(), names_holder);
+    }
+    let Some(lock) = locks.first() else { return };
     // A single server that answers the wait has nothing more to report, except its level.
     let asks_nodes = settings.verbose || server.are_several();
     let nodes = if asks_nodes { lock.nodes().await.unwrap_or_default() } else { Vec::new() };
@@ -169,21 +162,29 @@ pub(crate) fn print_outage(key: &str, error: &InspectError) {
 
 /// Prints who holds the lock. Without `verbose`, prints this only if the wait may never end: if a
 /// surrounding command holds the lock, or its key has no TTL.
-pub(crate) fn print_holder(key: &str, now: Option<&Inspection>, verbose: bool) {
-    let nested = now.is_some_and(is_nested);
+pub(crate) fn print_holder(lock: &Lock, now: Option<&Inspection>, verbose: bool) {
+    let Ok(key) = lock.key() else { return };
+    let nested = now.is_some_and(|now| outer::holds(key, now));
     let ttl_left = now.and_then(|now| now.held.as_ref()).map(|held| held.ttl_left);
     if !verbose && !nested && ttl_left != Some(TtlLeft::Never) {
         return;
     }
     let holder = now.and_then(described);
     let holder = holder.map_or_else(String::new, |holder| format!(", which is held by {holder}"));
-    let own =
-        if nested { "; this process runs under that lock, so it waits for itself" } else { "" };
+    let own = match now {
+        _ if !nested => "",
+        // Another share may make room.
+        Some(Inspection { shares: Some(_), .. }) => {
+            "; this process runs under a share of that lock, so it may wait for itself"
+        }
+        _ => "; this process runs under that lock, so it waits for itself",
+    };
+    let key = quoted(key.as_bytes());
     print_message(&format!("waiting for the lock {key}{holder}{own}"));
 }
 
 fn not_acquired(
-    lock: &Lock,
+    locks: &[Lock],
     events: &mut Events,
     error: &AcquireError,
     reporting: WaitReporting<'_>,
@@ -191,20 +192,26 @@ fn not_acquired(
     let WaitReporting { key, settings, .. } = reporting;
     match error {
         AcquireError::Config { error, .. } => failure::of_config(error),
-        AcquireError::TimedOut { holder: last, waited, .. } => {
-            let now = events.block_on(held(lock));
+        AcquireError::TimedOut { key, holder: last, waited, .. } => {
+            let lock = locks.iter().find(|lock| lock.key().is_ok_and(|its| its == key));
+            let now = lock.and_then(|lock| events.block_on(held(lock)));
+            let key = quoted(key.as_bytes());
             let holder = now.as_ref().and_then(described).unwrap_or_else(|| last.to_string());
             let waited = match waited.as_millis() {
                 0..100 => String::new(),
                 _ => format!(" after a wait of {}", seconds(*waited)),
             };
-            let what = format!("the lock {key} is held by {holder}{waited}");
+            let mut what = format!("the lock {key} is held by {holder}{waited}");
+            if settings.share.is_some() && now.as_ref().is_some_and(has_queue_behind_shares) {
+                what += "; a share does not pass those who wait";
+            }
             let holder =
                 now.and_then(|now| now.held).map_or_else(|| last.clone(), |held| held.holder);
             Failure::skip(settings.busy, what, Some(holder))
         }
-        AcquireError::NotALock { found, .. } => {
-            let failure = failure::not_a_lock(key, found).hint("name another key");
+        AcquireError::NotALock { key, found, .. } => {
+            let failure = failure::not_a_lock(&quoted(key.as_bytes()), found);
+            let failure = failure.hint("name another key");
             Failure { holder: Some(found.clone()), ..failure }
         }
         error => failure::indeterminate(
@@ -212,6 +219,11 @@ fn not_acquired(
             error,
         ),
     }
+}
+
+/// Whether a share may have been refused although there is room for it.
+fn has_queue_behind_shares(now: &Inspection) -> bool {
+    now.shares.is_some() && !now.waiters.is_empty()
 }
 
 /// The holder of the lock, if there is one and a server knows it.

@@ -67,7 +67,8 @@ impl Defaults {
                     return Err(Failure::new(exit::USAGE, format!("{name} is not valid UTF-8")));
                 }
             };
-            if !value.is_empty() {
+            // An outer run passes on that it has no prefix, which precedes the one in a file.
+            if !value.is_empty() || option == "prefix" {
                 let (option, values) = (option.to_owned(), vec![value]);
                 defaults.0.push(OptionDefault { verb: None, option, values, source: name });
             }
@@ -244,7 +245,7 @@ const IGNORED: [io::ErrorKind; 3] =
     [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
 
 /// The options that can have a default, by their long names.
-const OPTIONS: [&str; 18] = [
+const OPTIONS: [&str; 19] = [
     "conflict-exit-code",
     "fence-retention",
     "jitter",
@@ -257,6 +258,7 @@ const OPTIONS: [&str; 18] = [
     "no-env",
     "node-limit",
     "other-libraries",
+    "prefix",
     "quiet",
     "retry",
     "ttl",

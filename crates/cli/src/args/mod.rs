@@ -3,6 +3,7 @@
 mod completions;
 mod config_file;
 mod defaults;
+mod election;
 mod force;
 #[cfg(test)]
 mod manual;
@@ -10,9 +11,11 @@ mod once;
 mod options;
 mod ping;
 mod policy;
+mod prefix;
 mod run;
 mod script;
 mod settings;
+mod share;
 
 use std::ffi::OsString;
 
@@ -23,9 +26,11 @@ use clap::{
 
 use self::defaults::Defaults;
 pub(crate) use self::{
+    election::LeaderArgs,
     force::ForceArgs,
     options::ServerArgs,
     ping::PingArgs,
+    prefix::Prefix,
     run::{JobArgs, RESERVE, ReportTarget, RunArgs},
     script::{
         AcquireArgs, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs, StealArgs, TOKEN,
@@ -38,7 +43,7 @@ use crate::{exit, failure::Failure};
 /// The parsed command line.
 #[derive(Debug)]
 pub(crate) enum CommandLine {
-    /// `tenure run`.
+    /// `tenure run`, `tenure once` or `tenure elect`.
     Run(Box<RunArgs>),
     /// `tenure acquire`.
     Acquire(AcquireArgs),
@@ -52,6 +57,8 @@ pub(crate) enum CommandLine {
     Wait(WaitArgs),
     /// `tenure steal`.
     Steal(StealArgs),
+    /// `tenure leader`.
+    Leader(LeaderArgs),
     /// `tenure ping`.
     Ping(PingArgs),
     /// `tenure init`.
@@ -100,6 +107,10 @@ fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Fai
     match matches.subcommand() {
         Some(("run", matches)) => RunArgs::read(matches, line).map(Box::new).map(CommandLine::Run),
         Some(("once", matches)) => once::read(matches, line).map(Box::new).map(CommandLine::Run),
+        Some(("elect", matches)) => {
+            election::read_elect(matches, line).map(Box::new).map(CommandLine::Run)
+        }
+        Some(("leader", matches)) => LeaderArgs::read(matches).map(CommandLine::Leader),
         Some(("acquire", matches)) => AcquireArgs::read(matches).map(CommandLine::Acquire),
         Some(("extend", matches)) => ExtendArgs::read(matches).map(CommandLine::Extend),
         Some(("release", matches)) => ReleaseArgs::read(matches).map(CommandLine::Release),
@@ -183,9 +194,11 @@ fn with_one_dash(line: &[OsString]) -> Option<String> {
 /// The name of a subcommand, and the function that defines it.
 type Verb = (&'static str, fn() -> Command);
 
-const VERBS: [Verb; 11] = [
+const VERBS: [Verb; 13] = [
     ("run", run::command),
     ("once", once::command),
+    ("elect", election::elect),
+    ("leader", election::leader),
     ("acquire", script::acquire),
     ("extend", script::extend),
     ("release", script::release),

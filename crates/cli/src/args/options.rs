@@ -150,7 +150,7 @@ pub(super) fn key() -> Arg {
         .required_unless_present("key-hex")
         .conflicts_with("key-hex")
         .value_parser(value_parser!(OsString))
-        .help("Key of the lock on the server, exactly as given")
+        .help("Key of the lock on the server, exactly as given, after any prefix")
 }
 
 /// `--key-hex`, which replaces [`key`].
@@ -309,11 +309,9 @@ pub(super) fn given_token(matches: &ArgMatches) -> Result<Option<Token>, Failure
     text.map(|text| text.trim().parse::<Token>().map_err(|error| bad(&error))).transpose()
 }
 
-/// The key as given, and as shown in messages.
-pub(super) fn given_key(matches: &ArgMatches) -> (OsString, String) {
-    let key = hex_key(matches).or_else(|| matches.get_one("key").cloned()).unwrap_or_default();
-    let shown = quoted(key.as_encoded_bytes());
-    (key, shown)
+/// The key as given.
+pub(super) fn given_key(matches: &ArgMatches) -> OsString {
+    hex_key(matches).or_else(|| matches.get_one("key").cloned()).unwrap_or_default()
 }
 
 /// Whether an argument may be a token, or an address with a password.

@@ -6,6 +6,7 @@ use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::{
     options::{self, ServerArgs},
+    prefix::{self, Prefix},
     script::json,
 };
 use crate::{exit, failure::Failure};
@@ -17,6 +18,8 @@ pub(crate) struct PingArgs {
     pub(crate) server: ServerArgs,
     /// The key to try, if not the command's own.
     pub(crate) key: Option<OsString>,
+    /// Applies only to a given key.
+    pub(crate) prefix: Prefix,
     pub(crate) json: bool,
 }
 
@@ -25,6 +28,7 @@ impl PingArgs {
         Ok(Self {
             server: options::server(matches)?,
             key: matches.get_one("key").cloned(),
+            prefix: Prefix::read(matches),
             json: matches.get_flag("json"),
         })
     }
@@ -37,12 +41,13 @@ pub(super) fn command() -> Command {
             "Acquires a lock for a moment at each server, and prints a line for each. With\n\
              several servers, a majority of them must vote.\n\n\
              Name a KEY if this user may not use keys that begin with tenure:. It must be one\n\
-             that nobody locks.\n\n\
+             that nobody locks. A prefix is put only before such a KEY.\n\n\
              {}",
             exit::table_of("ping")
         ))
         .disable_help_flag(true)
         .args(options::servers())
+        .arg(prefix::option())
         .arg(
             Arg::new("key")
                 .value_name("KEY")

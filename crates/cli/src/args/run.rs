@@ -2,6 +2,7 @@
 
 use std::{
     ffi::{OsStr, OsString},
+    iter,
     path::PathBuf,
     time::Duration,
 };
@@ -10,8 +11,11 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use tenure::{Period, Wait};
 
 use super::{
+    election::CandidateArgs,
     options::{self, ServerArgs},
+    prefix::{self, Prefix},
     settings::AcquireSettings,
+    share,
 };
 use crate::{duration, exit, failure::Failure};
 
@@ -24,6 +28,10 @@ pub(crate) struct RunArgs {
     pub(crate) acquire: AcquireSettings,
     /// The periods in each of which the command runs once.
     pub(crate) period: Option<JobArgs>,
+    /// Set if the command runs again in each term as the leader.
+    pub(crate) candidate: Option<CandidateArgs>,
+    /// Whether to use the hold of an outer run, if there is one.
+    pub(crate) is_reentrant: bool,
     /// The longest time that the lock may be held.
     pub(crate) max_hold: Option<Duration>,
     /// The lock stays held for at least this long, even if the command ends earlier.
@@ -44,8 +52,11 @@ pub(crate) struct RunArgs {
     pub(crate) names_server: bool,
     /// Where to write the outcome as JSON.
     pub(crate) report: Option<ReportTarget>,
-    /// The lock's key.
+    /// The lock's key, without the prefix.
     pub(crate) key: OsString,
+    /// The keys of further locks.
+    pub(crate) also: Vec<OsString>,
+    pub(crate) prefix: Prefix,
     /// The program to run.
     pub(crate) program: OsString,
     /// Its arguments.
@@ -95,7 +106,23 @@ impl ReportTarget {
 impl RunArgs {
     /// Reads the parser's result for this command line.
     pub(super) fn read(matches: &ArgMatches, line: &[OsString]) -> Result<Self, Failure> {
-        Self::waiting(matches, line, options::wait(matches))
+        Ok(Self {
+            also: matches.get_many("also").unwrap_or_default().cloned().collect(),
+            is_reentrant: matches.get_flag("reentrant"),
+            ..Self::waiting(matches, line, options::wait(matches))?
+        })
+    }
+
+    /// All keys, in the order of their variables.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &OsString> {
+        iter::once(&self.key).chain(&self.also)
+    }
+
+    /// All keys, as shown in messages.
+    pub(crate) fn shown_keys(&self) -> String {
+        let key = self.prefix.shown(&self.key);
+        let also: Vec<_> = self.also.iter().map(|key| self.prefix.shown(key)).collect();
+        if also.is_empty() { key } else { format!("{key} (with {})", also.join(", ")) }
     }
 
     /// As [`RunArgs::read`], for a command that waits so long.
@@ -144,8 +171,10 @@ impl RunArgs {
         let kill_after = grace(ttl, matches.get_one("kill-after").copied(), &mut warnings)?;
         Ok(Self {
             server: options::server(matches)?,
-            acquire: AcquireSettings::read(matches, ttl, wait),
+            acquire: AcquireSettings::read(matches, ttl, wait)?,
             period: None,
+            candidate: None,
+            is_reentrant: false,
             max_hold: matches.get_one("max-hold").copied(),
             min_hold: matches.get_one("min-hold").copied().filter(|least| *least != Duration::ZERO),
             waits_for_group: matches.get_flag("wait-group"),
@@ -159,6 +188,8 @@ impl RunArgs {
                 .get_one::<OsString>("report")
                 .map(|text| ReportTarget::read(OsStr::new(text))),
             key,
+            also: Vec::new(),
+            prefix: Prefix::read(matches),
             program,
             args: words.collect(),
         })
@@ -235,7 +266,32 @@ pub(super) fn command() -> Command {
         .override_usage("tenure run [OPTIONS] KEY [--] CMD [ARGS]...")
         .about("Wait for the lock, run a command while holding it, and release it")
         .after_long_help(format!("{NOTES}\n{}\n{}", options::DURATIONS, exit::table_of("run")));
-    under_lock(run, options::waiting())
+    under_lock(run, options::waiting().into_iter().chain(share::options()).chain(other_holds()))
+}
+
+/// `--also` and `--reentrant`.
+fn other_holds() -> [Arg; 2] {
+    [
+        Arg::new("also")
+            .long("also")
+            .value_name("KEY")
+            .action(ArgAction::Append)
+            .value_parser(value_parser!(OsString))
+            .help("Hold this lock too; may be repeated")
+            .long_help(
+                "Hold this lock too, with the same options; may be repeated. Runs that name the \
+                 same keys in different orders do not deadlock. CMD is ended if any lock is lost",
+            ),
+        Arg::new("reentrant")
+            .long("reentrant")
+            .action(ArgAction::SetTrue)
+            .conflicts_with("also")
+            .help("Use the hold of the outer run if it has this lock")
+            .long_help(
+                "Use the hold of the outer run if the server confirms that TENURE_TOKEN holds this \
+                 lock, and leave it held; otherwise acquire the lock as usual",
+            ),
+    ]
 }
 
 /// Adds what every command has that runs another under a lock, and what it has itself.
@@ -265,6 +321,7 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
             ))
         .args(manners())
         .arg(options::verbose())
+        .arg(prefix::option())
         .arg(options::key_hex())
         .arg(
             // A single argument, so that nothing after its first word is parsed as an option.
@@ -276,8 +333,8 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
                 .value_parser(value_parser!(OsString))
                 .help("Key of the lock, then the command, which runs without a shell")
                 .long_help(
-                    "Key of the lock on the server, exactly as given; then the command, which runs \
-                     without a shell",
+                    "Key of the lock on the server, exactly as given, after any prefix; then the \
+                     command, which runs without a shell",
                 ),
         )
         .arg(options::help())
@@ -369,7 +426,11 @@ Environment: CMD inherits it, with TENURE_KEY, TENURE_TOKEN (a secret: it can ex
 release the lock), TENURE_FENCE (a number that grows with each acquisition: pass it to the
 resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server that --server or
 --local names, with its password file), and TENURE_DEADLINES and TENURE_OUTER_FENCES for a
-tenure run inside CMD. Ignored and blocked signals are inherited, too.
+tenure run inside CMD. Ignored and blocked signals are inherited, too. TENURE_PREFIX has the
+prefix, which TENURE_KEY does not contain. With --shared or --limit, TENURE_SLOT has the slots:
+one for each permit, counted from 0 and separated by commas. No other holder has the same, and
+numbers grow in each slot. The first --also has TENURE_KEY_2, TENURE_TOKEN_2, TENURE_FENCE_2 and
+TENURE_SLOT_2, and so on.
 
 Signals: CMD runs in its own process group, which owns the terminal if tenure did. SIGTERM,
 SIGINT and every other standard signal that would end tenure are forwarded to that group,
@@ -384,9 +445,11 @@ another user cannot be ended and are named: use sudo tenure run, not tenure run 
 tenure is killed by SIGKILL, so is CMD, but not what CMD started.
 
 Nesting: a tenure run for the same lock inside CMD waits for the outer one, which waits for CMD,
-and says so: use -n or --wait there.
+and says so: use --reentrant, -n or --wait there. --reentrant knows only the locks of the nearest
+outer run, and exits with 64 if that holds a share and more is asked for.
 
 Report: key (and key_hex if it is not text), outcome, reason (the message, if any), exit_code,
 waited_ms, held_ms, fence, child_status, child_signal, holder (if another holds the lock),
-lost, taken_by. A file keeps its content until the report is written.
+lost, taken_by; where they apply, prefix, slots, also (key, fence and slots of each further
+lock) and lost_key. A file keeps its content until the report is written.
 ";

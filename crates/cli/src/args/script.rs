@@ -9,7 +9,9 @@ use super::{
     force::{self, ForceArgs},
     options::{self, ServerArgs},
     policy::{self, PolicyArgs},
+    prefix::{self, Prefix},
     settings::AcquireSettings,
+    share,
 };
 use crate::{exit, failure::Failure};
 
@@ -18,20 +20,23 @@ use crate::{exit, failure::Failure};
 pub(crate) struct LockArgs {
     /// The address of the server.
     pub(crate) server: ServerArgs,
-    /// The lock's key.
+    /// The lock's key, without the prefix.
     pub(crate) key: OsString,
+    pub(crate) prefix: Prefix,
     /// The key as shown in messages.
     pub(crate) shown: String,
     pub(crate) policy: PolicyArgs,
 }
 
 impl LockArgs {
-    fn read(matches: &ArgMatches) -> Result<Self, Failure> {
-        let (key, shown) = options::given_key(matches);
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
+        let key = options::given_key(matches);
+        let prefix = Prefix::read(matches);
         Ok(Self {
             server: options::server(matches)?,
+            shown: prefix.shown(&key),
             key,
-            shown,
+            prefix,
             policy: PolicyArgs::read(matches),
         })
     }
@@ -84,7 +89,7 @@ impl StealArgs {
         let ttl = options::needed_ttl(matches);
         let acquire = AcquireArgs {
             lock: LockArgs::read(matches)?,
-            acquire: AcquireSettings::read(matches, ttl, Wait::Forever),
+            acquire: AcquireSettings::read(matches, ttl, Wait::Forever)?,
             json: matches.get_flag("json"),
         };
         Ok(Self { acquire, force: ForceArgs::read(matches) })
@@ -137,7 +142,7 @@ impl AcquireArgs {
                 matches,
                 options::needed_ttl(matches),
                 options::wait(matches),
-            ),
+            )?,
             json: matches.get_flag("json"),
         })
     }
@@ -186,7 +191,9 @@ pub(super) fn acquire() -> Command {
          token. The token is a secret, so keep it in TENURE_TOKEN and off command lines:\n\n  \
          TENURE_TOKEN=$(tenure acquire --local --ttl 60 nightly) || exit\n  \
          export TENURE_TOKEN\n  \
-         trap 'tenure release --local nightly' EXIT\n",
+         trap 'tenure release --local nightly' EXIT\n\n\
+         The token of a share says that it is one, so extend and release need no further option.\n\
+         --json also prints its slots.\n",
     )
     .arg(options::ttl("TTL of the lock, which is not renewed").long_help(
         "TTL of the lock, which ends then unless it is extended or released (minimum: 10ms)",
@@ -194,6 +201,7 @@ pub(super) fn acquire() -> Command {
     .arg(options::max_ttl())
     .arg(options::node_limit())
     .args(options::waiting())
+    .args(share::options())
     .args([policy::fence_retention(), policy::other_libraries()])
     .arg(options::label())
     .arg(json("Print token, fencing number and TTL as one line of JSON"))
@@ -220,8 +228,8 @@ pub(super) fn release() -> Command {
         "Release the lock that the token holds",
         "The lock of another holder is never touched. A second release with the same token within\n\
          a minute reports that the lock is already released, and exits with 0.\n\n\
-         --force releases the lock of any holder. The holder learns of that at its next\n\
-         renewal, and works on until then: use it only if the holder is gone.\n",
+         --force releases the lock of any holder, or all its shares. A holder learns of that at \
+         its\nnext renewal, and works on until then: use it only if the holder is gone.\n",
     )
     .arg(options::token())
     .arg(
@@ -249,7 +257,10 @@ pub(super) fn status() -> Command {
          first 100 in order, each with holder and waiting_ms). Several servers have no queue:\n\
          waiting and waiters are null, and nodes lists each server with node, votes, reason,\n\
          votes_in_ms (how long until it votes by itself) and level (A, or less if it refuses\n\
-         commands; a single server is listed only then). held is null if it is unknown.\n",
+         commands; a single server is listed only then). held is null if it is unknown.\n\n\
+         While shares hold the lock, there are also share_count, permits_in_use and shares (the\n\
+         first 100 to end, each with holder, permits, limit and ttl_ms). A waiting share has\n\
+         permits and limit, too. The limit of a reader is null.\n",
     )
     .arg(options::max_ttl())
     .arg(stale.help("Also accept a replica, or a user without write access").long_help(
@@ -341,13 +352,15 @@ pub(super) fn json(help: &'static str) -> Arg {
     Arg::new("json").long("json").action(ArgAction::SetTrue).help(help)
 }
 
-fn described(name: &'static str, about: &'static str, notes: &'static str) -> Command {
+/// A command about one lock.
+pub(super) fn described(name: &'static str, about: &'static str, notes: &'static str) -> Command {
     Command::new(name)
         .about(about)
         .after_help(options::DURATIONS)
         .after_long_help(format!("{notes}\n{}\n{}", options::DURATIONS, exit::table_of(name)))
         .disable_help_flag(true)
         .args(options::servers())
+        .arg(prefix::option())
         .arg(options::key_hex())
         .arg(options::key())
         .arg(options::help().display_order(usize::MAX))

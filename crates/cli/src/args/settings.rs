@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use clap::ArgMatches;
-use tenure::{LockOptions, Wait};
+use tenure::{LockOptions, Share, Wait};
 
-use super::{options, policy::PolicyArgs};
-use crate::exit;
+use super::{options, policy::PolicyArgs, share};
+use crate::{exit, failure::Failure};
 
 /// The settings that `run` and `acquire` share.
 #[derive(Debug)]
 pub(crate) struct AcquireSettings {
     /// The TTL of the key.
     pub(crate) ttl: Duration,
+    /// The share of the lock that is wanted; `None` for all of it.
+    pub(crate) share: Option<Share>,
     /// The longest TTL that any client uses, if given.
     max_ttl: Option<Duration>,
     /// The time limit for each server, if given.
@@ -33,9 +35,10 @@ pub(crate) struct AcquireSettings {
 
 impl AcquireSettings {
     /// Reads all settings except the TTL and the wait.
-    pub(super) fn read(matches: &ArgMatches, ttl: Duration, wait: Wait) -> Self {
-        Self {
+    pub(super) fn read(matches: &ArgMatches, ttl: Duration, wait: Wait) -> Result<Self, Failure> {
+        Ok(Self {
             ttl,
+            share: share::read(matches)?,
             max_ttl: matches.get_one("max-ttl").copied(),
             node_limit: matches.get_one("node-limit").copied(),
             policy: PolicyArgs::read(matches),
@@ -48,7 +51,7 @@ impl AcquireSettings {
                 Wait::Within(Duration::ZERO) => options::is_verbose(matches),
                 Wait::Within(_) => !options::is_quiet(matches),
             },
-        }
+        })
     }
 
     /// The same settings for the library.

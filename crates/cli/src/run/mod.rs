@@ -1,13 +1,14 @@
-//! `tenure run`: runs a command under a lock.
+//! `tenure run`, `once` and `elect`: run a command under a lock.
 
+mod environment;
 mod on_lost;
+mod reenter;
 mod report;
 mod schedule;
 mod supervise;
 mod under_lock;
 
 use std::{
-    ffi::OsString,
     fmt::Write as _,
     future::pending,
     hash::{BuildHasher as _, Hasher as _, RandomState},
@@ -17,13 +18,14 @@ use std::{
 
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP};
 use tenure::{
-    Client, FencingToken, Lock, LockGuard, Loss, LossReason, ReleaseError, RenewalFailure,
+    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, ReleaseError,
+    RenewalFailure, Wait,
 };
 
 use self::{
     report::RunRecord,
-    supervise::{Ended, Supervisor},
-    under_lock::HeldLock,
+    supervise::{Ended, LostLease, Supervisor},
+    under_lock::{Grant, HeldLock},
 };
 use crate::{
     args::{RESERVE, RunArgs},
@@ -35,7 +37,7 @@ use crate::{
     failure::{self, Failure},
     messages::{flush, print_message},
     system::{Deadline, Moment, interrupt_this_group},
-    waiting::{self, OUTER_FENCES, WaitReporting, with_outer_fences},
+    waiting::{self, WaitReporting},
 };
 
 /// Waits for the lock, runs the command, and releases the lock. Returns the command's exit code.
@@ -45,7 +47,7 @@ use crate::{
 /// A [`Failure`] if the tool must report something other than the command's exit code.
 pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     let report = wanted.report.as_ref().map(report::open).transpose()?;
-    let mut record = RunRecord::new(wanted.key.as_encoded_bytes());
+    let mut record = RunRecord::new();
     let mut result = under_lock(wanted, &mut record);
     let code = result.as_ref().map_or_else(|failure| failure.code, |code| *code);
     if let Err(failure) = &result {
@@ -58,7 +60,7 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
         failure.message = None;
     }
     if let Some(report) = report
-        && let Err(failure) = report.write(&record, code)
+        && let Err(failure) = report.write(record.line(wanted, code))
     {
         if code == 0 {
             result = Err(failure);
@@ -74,14 +76,14 @@ pub(crate) fn run(wanted: &RunArgs) -> Result<u8, Failure> {
     result
 }
 
-/// The four steps of a run: connect, acquire, supervise, release.
+/// Connects, and runs the command once or, for a candidate, until it ends by itself.
 fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
-    let key = failure::quoted(wanted.key.as_encoded_bytes());
-    if wanted.period.is_some() {
-        // It would use up the run of a job that another host can run.
+    if wanted.period.is_some() || wanted.candidate.is_some() {
+        // It would use up the run of a job that another host can run, or be found out only when the
+        // leader fails.
         check_program(&wanted.program)?;
     }
-    let (client, lock) = connect(wanted)?;
+    let (client, locks) = connect(wanted)?;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(failure::cannot_watch)?;
     let warn = || {
@@ -92,65 +94,108 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
         warn();
     }
     let delay = pause(wanted.jitter, &mut events)?;
-    let held = acquire(wanted, &key, &lock, delay, &mut events, record)?;
+    let mut held = acquire(wanted, &locks, delay, &mut events, record)?;
     // Only on the host that runs the command, since cron sends mail for any output.
     if wanted.quiet {
         warn();
     }
-    let number = held.guard().fencing_token();
-    let (reason, failure) = match supervise(wanted, held.guard(), &mut events, record) {
-        Ok(Ended { lost: Some(reason), .. }) => {
-            let failure = held.guard().renewal_failure();
-            // This releases what is left of the lock, so there is nothing to wait for.
-            drop(held);
-            (reason, failure)
-        }
-        Ok(Ended { end, .. }) => {
-            match events.block_on(held.release(end.code(), client.clone())) {
-                Ok(()) => {
-                    print_released(wanted, &key, record);
-                    // The engine ends with the process. Releases that a minority of the servers has
-                    // not received yet are written at exit.
-                    std::mem::forget((lock, client));
-                    return Ok(end.code());
+    loop {
+        match hold(wanted, held, &client, &locks, &mut events, record) {
+            Err(failure) if failure.code == exit::LOST && wanted.candidate.is_some() => {
+                if events.was_told_to_end() || record.interrupts_all {
+                    return Err(failure);
                 }
-                Err(ReleaseError::NotHeld(Loss { reason, failure, .. })) => {
-                    (reason, failure.map(|failure| *failure))
-                }
-                Err(ReleaseError::AlreadyReleased { .. }) => (LossReason::Released, None),
-                // The command finished in time, so its exit code counts.
-                Err(error) => {
-                    print_unconfirmed(&error, wanted, &key, record);
-                    return Ok(end.code());
-                }
+                failure.hint("waiting for another term").print();
             }
+            result => return result,
         }
+        *record = RunRecord::new();
+        let patient: Vec<_> = locks.iter().map(through_outages).collect();
+        held = acquire(wanted, &patient, delay, &mut events, record)?;
+    }
+}
+
+/// The same lock, for a server whose address has proved right. A wait without a limit would give up
+/// if its first attempt were not answered.
+fn through_outages(lock: &Lock) -> Lock {
+    const TEN_YEARS: Duration = Duration::from_secs(3_650 * 86_400);
+    lock.with_options(lock.options().clone().wait(Wait::Within(TEN_YEARS)))
+}
+
+/// Supervises the command, and releases its locks. Returns the command's exit code.
+fn hold(
+    wanted: &RunArgs,
+    held: HeldLock,
+    client: &Client,
+    locks: &[Lock],
+    events: &mut Events,
+    record: &mut RunRecord,
+) -> Result<u8, Failure> {
+    let leases = held.leases(wanted);
+    let grants = held.grants(wanted);
+    let is_own = !matches!(held, HeldLock::Outer(_));
+    let (key, reason, failure) = match supervise(wanted, &leases, &grants, events, record) {
+        Ok(Ended { lost: Some(LostLease { lease, reason }), .. }) => {
+            let failure = lease.renewal_failure();
+            held.give_up();
+            (lease.key().clone(), reason, failure)
+        }
+        Ok(Ended { end, .. }) => match events.block_on(held.release(end.code(), client.clone())) {
+            Ok(()) => {
+                if is_own {
+                    print_released(wanted, record);
+                }
+                // The engine ends with the process. Releases that a minority of the servers has not
+                // received yet are written at exit.
+                std::mem::forget(client.clone());
+                return Ok(end.code());
+            }
+            Err(ReleaseError::NotHeld(Loss { key, reason, failure, .. })) => {
+                (key, reason, failure.map(|failure| *failure))
+            }
+            Err(ReleaseError::AlreadyReleased { key, .. }) => (key, LossReason::Released, None),
+            // The command finished in time, so its exit code counts.
+            Err(error) => {
+                print_unconfirmed(&error, wanted, record);
+                return Ok(end.code());
+            }
+        },
         Err(failure) => {
-            let released = events.block_on(held.withdraw(&lock));
+            let released = events.block_on(held.withdraw(locks));
             if let Err(error @ ReleaseError::Unconfirmed(_)) = released {
-                print_unconfirmed(&error, wanted, &key, record);
+                print_unconfirmed(&error, wanted, record);
             }
-            return Err(failure);
+            return Err(if is_own { failure.hint("the lock is released again") } else { failure });
         }
     };
-    record.lost(&reason);
-    on_lost::run(wanted, number, &reason, &mut events);
+    record.lost(&key, &reason);
+    on_lost::run(wanted, &grants, &reason, events);
     Err(lost(&key, &reason, failure.as_ref()))
 }
 
-/// Creates the client and the lock. Sends nothing.
-fn connect(wanted: &RunArgs) -> Result<(Client, Lock), Failure> {
-    let client = client::connect_silently(&wanted.server)?;
-    // With less, the command would be ended at once.
-    let mut options = wanted.acquire.lock_options().min_validity(wanted.kill_after + RESERVE);
+/// Creates the client, and a lock for each key. Sends nothing.
+fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
+    let client = client::connect_silently(&wanted.server)?.with_prefix(wanted.prefix.as_str());
+    let mut options = lease_options(wanted);
     if let Some(longest) = wanted.max_hold {
         options = options.max_hold(longest);
     }
     if let Some(least) = wanted.min_hold {
         options = options.min_hold(least);
     }
-    let lock = client.lock(wanted.key.as_encoded_bytes()).with_options(options);
-    Ok((client, lock))
+    let value = wanted.candidate.as_ref().and_then(|candidate| candidate.value.as_deref());
+    let locks = wanted.keys().map(|key| match value {
+        Some(value) => client.election(key.as_encoded_bytes()).candidate(value),
+        None => client::lock(&client, key, wanted.acquire.share),
+    });
+    let locks = locks.map(|lock| lock.with_options(options.clone())).collect();
+    Ok((client, locks))
+}
+
+/// The settings of a lease under which the command can run.
+fn lease_options(wanted: &RunArgs) -> LockOptions {
+    // With less, the command would be ended at once.
+    wanted.acquire.lock_options().min_validity(wanted.kill_after + RESERVE)
 }
 
 /// Waits for a random part of this time, unless a signal ends the wait. Returns how long it took.
@@ -166,37 +211,61 @@ fn pause(jitter: Duration, events: &mut Events) -> Result<Duration, Failure> {
     Ok(Moment::now().since(began))
 }
 
-/// Waits for the lock, and records the result. The call began `delay` ago.
+/// Waits for the locks, and records the result. The call began `delay` ago.
 fn acquire(
     wanted: &RunArgs,
-    key: &str,
-    lock: &Lock,
+    locks: &[Lock],
     delay: Duration,
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<HeldLock, Failure> {
     let began = Instant::now();
-    let settings = &wanted.acquire;
-    let reporting = WaitReporting { key, server: &wanted.server, settings };
-    let acquired = match &wanted.period {
-        None => waiting::acquire(lock, events, reporting).map(HeldLock::Run),
-        Some(job) => under_lock::begin(job, delay, lock, events, reporting)
-            .map(|run| HeldLock::Period(Box::new(run))),
-    };
+    let key = wanted.shown_keys();
+    let reporting = WaitReporting { key: &key, server: &wanted.server, settings: &wanted.acquire };
+    let acquired = wait_for(wanted, locks, delay, events, reporting);
     record.waited(began.elapsed());
     let held = acquired?;
-    record.acquired(held.guard());
-    if settings.verbose {
-        let (number, waited) = (held.guard().fencing_token(), seconds(began.elapsed()));
-        print_message(&format!("acquired the lock {key} after {waited}, number {number}"));
+    let grants = held.grants(wanted);
+    record.acquired(&grants);
+    if wanted.acquire.verbose {
+        let verb = if matches!(held, HeldLock::Outer(_)) { "re-entered" } else { "acquired" };
+        let waited = seconds(began.elapsed());
+        let numbers: Vec<_> = grants.iter().map(|grant| grant.number.to_string()).collect();
+        let numbers = numbers.join(", ");
+        print_message(&format!("{verb} the lock {key} after {waited}, number {numbers}"));
     }
     Ok(held)
 }
 
-/// Runs the command while the lock is held, and ends it if the lock is lost.
+fn wait_for(
+    wanted: &RunArgs,
+    locks: &[Lock],
+    delay: Duration,
+    events: &mut Events,
+    reporting: WaitReporting<'_>,
+) -> Result<HeldLock, Failure> {
+    let [lock] = locks else {
+        let set = LockSet::of(locks.iter().cloned());
+        let acquired = waiting::all_until_signal(set.acquire(), locks, events, reporting);
+        return acquired.map(HeldLock::Several);
+    };
+    if let Some(job) = &wanted.period {
+        let run = under_lock::begin(job, delay, lock, events, reporting)?;
+        return Ok(HeldLock::Period(Box::new(run)));
+    }
+    if wanted.is_reentrant
+        && let Some(guard) = reenter::resume(wanted, lock, events)?
+    {
+        return Ok(HeldLock::Outer(guard));
+    }
+    waiting::until_signal(lock.acquire(), lock, events, reporting).map(HeldLock::Run)
+}
+
+/// Runs the command while the locks are held, and ends it if one is lost.
 fn supervise(
     wanted: &RunArgs,
-    guard: &LockGuard,
+    leases: &[Lease],
+    grants: &[Grant],
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<Ended, Failure> {
@@ -205,44 +274,24 @@ fn supervise(
     }
     let (terminal, deadline) = (Terminal::of_this_process(), Deadline::new());
     let terminal = terminal.as_ref();
-    let child = start(wanted, guard, terminal, &deadline)?;
-    let supervisor = Supervisor::new(child, guard, terminal, &deadline, wanted.kill_after);
+    let mut command = Command::new(&wanted.program);
+    command.args(&wanted.args);
+    environment::name_locks(&mut command, wanted, grants);
+    environment::pass_leases(&mut command, wanted, leases, &deadline);
+    let child = Child::start(command, terminal)?;
+    let supervisor = Supervisor::new(child, leases, terminal, &deadline, wanted.kill_after);
     let ended = supervisor.until_ended(events, wanted.waits_for_group);
     let by_signal = matches!(ended.end, CommandEnd::Signal(_));
     let had_terminal = terminal.is_some_and(|terminal| terminal.take_back_from_ended(by_signal));
     // Ctrl-C was only sent to the command. Without tenure, it would have reached the whole group,
     // and so would also have ended the surrounding script or shell loop.
     record.interrupts_all = had_terminal && ended.end == CommandEnd::Signal(SIGINT);
-    record.ended(&ended);
+    record.ended(ended.end);
     Ok(ended)
 }
 
-fn start(
-    wanted: &RunArgs,
-    guard: &LockGuard,
-    terminal: Option<&Terminal>,
-    deadline: &Deadline,
-) -> Result<Child, Failure> {
-    let mut command = Command::new(&wanted.program);
-    command.args(&wanted.args).envs(variables(wanted, guard.fencing_token()));
-    command.env("TENURE_TOKEN", guard.token().as_str());
-    command.env("TENURE_TTL_MS", wanted.acquire.ttl.as_millis().to_string());
-    command.env(Deadline::VARIABLE, deadline.variable());
-    command.env(OUTER_FENCES, with_outer_fences(guard.fencing_token()));
-    Child::start(command, terminal).map_err(|failure| failure.hint("the lock is released again"))
-}
-
-/// The variables that name the lock and its servers.
-fn variables(wanted: &RunArgs, number: FencingToken) -> Vec<(&'static str, OsString)> {
-    let mut variables =
-        vec![("TENURE_KEY", wanted.key.clone()), ("TENURE_FENCE", number.to_string().into())];
-    if wanted.names_server {
-        variables.push(("TENURE_SERVERS", client::addresses_for_command(&wanted.server).into()));
-    }
-    variables
-}
-
-fn lost(key: &str, reason: &LossReason, failure: Option<&RenewalFailure>) -> Failure {
+fn lost(key: &LockKey, reason: &LossReason, failure: Option<&RenewalFailure>) -> Failure {
+    let key = failure::quoted(key.as_bytes());
     let mut what = format!("lost the lock {key} while the command ran: {reason}");
     let failure = failure.filter(|_| *reason == LossReason::Expired);
     if let Some(failure) = failure {
@@ -265,10 +314,11 @@ fn lost(key: &str, reason: &LossReason, failure: Option<&RenewalFailure>) -> Fai
     }
 }
 
-fn print_released(wanted: &RunArgs, key: &str, record: &RunRecord) {
+fn print_released(wanted: &RunArgs, record: &RunRecord) {
     if !wanted.acquire.verbose {
         return;
     }
+    let key = wanted.shown_keys();
     let held = record.held();
     print_message(&match wanted.min_hold.and_then(|least| least.checked_sub(held)) {
         Some(left) if !left.is_zero() => {
@@ -278,7 +328,8 @@ fn print_released(wanted: &RunArgs, key: &str, record: &RunRecord) {
     });
 }
 
-fn print_unconfirmed(error: &ReleaseError, wanted: &RunArgs, key: &str, record: &mut RunRecord) {
+fn print_unconfirmed(error: &ReleaseError, wanted: &RunArgs, record: &mut RunRecord) {
+    let key = wanted.shown_keys();
     let mut what = format!("the release of {key} is not confirmed; the lock ends with its TTL");
     if wanted.period.is_some() {
         what += ", and the job may run again in this period";

@@ -3,8 +3,9 @@
 use std::process::{Command, Stdio};
 
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN, SIGTTOU};
-use tenure::{FencingToken, LossReason};
+use tenure::LossReason;
 
+use super::{environment, under_lock::Grant};
 use crate::{
     args::RunArgs,
     child::{Child, ChildState, CommandEnd, Terminal},
@@ -14,16 +15,12 @@ use crate::{
 
 /// Runs the command of `--on-lost`, if there is one, and waits for its end. It gets the signals and
 /// the terminal, but Ctrl-Z does not stop it.
-pub(super) fn run(
-    wanted: &RunArgs,
-    number: FencingToken,
-    reason: &LossReason,
-    events: &mut Events,
-) {
+pub(super) fn run(wanted: &RunArgs, grants: &[Grant], reason: &LossReason, events: &mut Events) {
     let Some(string) = &wanted.on_lost else { return };
     let mut command = Command::new("sh");
     command.arg("-c").arg(string).stdin(Stdio::null());
-    command.envs(super::variables(wanted, number)).env("TENURE_LOST", reason.to_string());
+    environment::name_locks(&mut command, wanted, grants);
+    command.env("TENURE_LOST", reason.to_string());
     let terminal = Terminal::of_this_process();
     let child = match Child::start(command, terminal.as_ref()) {
         Ok(child) => child,

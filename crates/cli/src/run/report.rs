@@ -10,11 +10,11 @@ use std::{
 };
 
 use rustix::fs::OFlags;
-use tenure::{Holder, LockGuard, LossReason};
+use tenure::{Holder, LockKey, LossReason};
 
-use super::supervise::Ended;
+use super::under_lock::Grant;
 use crate::{
-    args::ReportTarget,
+    args::{ReportTarget, RunArgs},
     child::CommandEnd,
     exit,
     failure::{Failure, Skipped, quoted},
@@ -65,8 +65,7 @@ impl ReportFile {
     /// # Errors
     ///
     /// A [`Failure`] if the report cannot be written.
-    pub(super) fn write(self, record: &RunRecord, code: u8) -> Result<(), Failure> {
-        let line = record.line(code);
+    pub(super) fn write(self, line: String) -> Result<(), Failure> {
         let written = output::start(move || self.replace(&line), None);
         let written = match written.recv_timeout(WRITING) {
             Ok(written) => written,
@@ -91,33 +90,34 @@ impl ReportFile {
 /// The record of a run.
 #[derive(Debug)]
 pub(super) struct RunRecord {
-    key: Vec<u8>,
     outcome: &'static str,
     reason: Option<String>,
     holder: Option<Holder>,
     waited: Duration,
     acquired_at: Option<Instant>,
     held: Option<Duration>,
-    fence: Option<u64>,
+    /// One for each key, once they are acquired.
+    grants: Vec<Grant>,
     end: Option<CommandEnd>,
     lost: Option<LossReason>,
+    lost_key: Option<LockKey>,
     /// Whether Ctrl-C has ended the command, and should also end the surrounding script.
     pub(super) interrupts_all: bool,
 }
 
 impl RunRecord {
-    pub(super) fn new(key: &[u8]) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            key: key.to_owned(),
             outcome: "not_started",
             reason: None,
             holder: None,
             waited: Duration::ZERO,
             acquired_at: None,
             held: None,
-            fence: None,
+            grants: Vec::new(),
             end: None,
             lost: None,
+            lost_key: None,
             interrupts_all: false,
         }
     }
@@ -150,23 +150,21 @@ impl RunRecord {
         };
     }
 
-    pub(super) fn acquired(&mut self, guard: &LockGuard) {
+    pub(super) fn acquired(&mut self, grants: &[Grant]) {
         self.acquired_at = Some(Instant::now());
-        self.fence = Some(guard.fencing_token().get());
+        self.grants = grants.to_vec();
     }
 
-    pub(super) fn ended(&mut self, ended: &Ended) {
+    pub(super) fn ended(&mut self, end: CommandEnd) {
         self.outcome = "ended";
-        self.end = Some(ended.end);
+        self.end = Some(end);
         self.held = Some(self.held());
-        if let Some(reason) = &ended.lost {
-            self.lost(reason);
-        }
     }
 
-    pub(super) fn lost(&mut self, reason: &LossReason) {
+    pub(super) fn lost(&mut self, key: &LockKey, reason: &LossReason) {
         self.outcome = "lost";
         self.lost = Some(reason.clone());
+        self.lost_key = Some(key.clone());
     }
 
     /// How long the lock has been held while the command ran.
@@ -175,7 +173,8 @@ impl RunRecord {
         self.held.or_else(so_far).unwrap_or_default()
     }
 
-    fn line(&self, code: u8) -> String {
+    /// The report.
+    pub(super) fn line(&self, wanted: &RunArgs, code: u8) -> String {
         let (status, signal) = match self.end {
             Some(CommandEnd::Status(status)) => (Some(u64::from(status)), None),
             Some(CommandEnd::Signal(signal)) => (None, Some(u64::from(signal.unsigned_abs()))),
@@ -185,20 +184,40 @@ impl RunRecord {
             Some(LossReason::Taken { holder }) => Some(holder),
             _ => None,
         };
-        Object::new()
-            .key(&self.key)
+        let report = Object::new()
+            .key(wanted.key.as_encoded_bytes())
+            .prefix(&wanted.prefix)
             .text("outcome", Some(self.outcome))
             .text("reason", self.reason.as_deref())
             .number("exit_code", Some(code))
             .number("waited_ms", Some(milliseconds(self.waited)))
             .number("held_ms", self.acquired_at.map(|_| milliseconds(self.held())))
-            .number("fence", self.fence)
+            .number("fence", self.fence(0))
             .number("child_status", status)
             .number("child_signal", signal)
             .holder("holder", self.holder.as_ref().or(taken_by))
             .text("lost", self.lost.as_ref().map(word))
             .holder("taken_by", taken_by)
-            .line()
+            .slots(self.slots(0));
+        if wanted.also.is_empty() {
+            return report.line();
+        }
+        let also = wanted.keys().enumerate().skip(1).map(|(index, key)| {
+            let lock = Object::new().key(key.as_encoded_bytes());
+            lock.number("fence", self.fence(index)).slots(self.slots(index))
+        });
+        let prefix = wanted.prefix.as_str().as_bytes();
+        let lost_key = self.lost_key.as_ref().and_then(|key| key.as_bytes().strip_prefix(prefix));
+        let lost_key = lost_key.map(String::from_utf8_lossy);
+        report.objects("also", also).text("lost_key", lost_key.as_deref()).line()
+    }
+
+    fn fence(&self, index: usize) -> Option<u64> {
+        self.grants.get(index).map(|grant| grant.number.get())
+    }
+
+    fn slots(&self, index: usize) -> &[u32] {
+        self.grants.get(index).map_or(&[], |grant| &grant.slots)
     }
 }
 

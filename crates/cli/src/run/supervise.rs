@@ -1,13 +1,9 @@
-//! Supervises a command under a lease.
+//! Supervises a command under one or more leases.
 
-use std::{
-    future::Future,
-    pin::{Pin, pin},
-    time::Duration,
-};
+use std::{pin::Pin, time::Duration};
 
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
-use tenure::{LockGuard, LossReason};
+use tenure::{Lease, LossReason};
 
 use super::schedule::{NextStep, Schedule};
 use crate::{
@@ -17,10 +13,10 @@ use crate::{
     system::{Deadline, Moment, ProcessInfo, stop_this_group},
 };
 
-/// A command that runs under a lease.
+/// A command that runs for as long as all its leases are valid.
 pub(super) struct Supervisor<'a> {
     child: Child,
-    guard: &'a LockGuard,
+    leases: &'a [Lease],
     terminal: Option<&'a Terminal>,
     /// Tells inner tools when they will be killed.
     deadline: &'a Deadline,
@@ -38,8 +34,8 @@ pub(super) struct Supervisor<'a> {
 
 /// The state of a command that has received SIGTERM.
 struct Ending {
-    /// The reason of the loss; `None` if an outer tool ends this one.
-    reason: Option<LossReason>,
+    /// `None` if an outer tool ends this one.
+    lost: Option<LostLease>,
     kill_at: Moment,
     /// Whether a message has listed the processes that cannot be killed.
     survivors_were_named: bool,
@@ -50,14 +46,21 @@ struct Ending {
 pub(super) struct Ended {
     /// How the command ended.
     pub(super) end: CommandEnd,
-    /// Why the lease was lost, if it was.
-    pub(super) lost: Option<LossReason>,
+    /// The first lease that was lost, if one was.
+    pub(super) lost: Option<LostLease>,
+}
+
+/// A lease that is lost, or is given up because it is about to expire.
+#[derive(Debug)]
+pub(super) struct LostLease {
+    pub(super) lease: Lease,
+    pub(super) reason: LossReason,
 }
 
 impl<'a> Supervisor<'a> {
     pub(super) fn new(
         child: Child,
-        guard: &'a LockGuard,
+        leases: &'a [Lease],
         terminal: Option<&'a Terminal>,
         deadline: &'a Deadline,
         grace: Duration,
@@ -65,7 +68,7 @@ impl<'a> Supervisor<'a> {
         let schedule = Schedule::new(grace, Moment::now());
         Self {
             child,
-            guard,
+            leases,
             terminal,
             deadline,
             schedule,
@@ -76,10 +79,10 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Waits until the command has ended, and all that it started if `with_group`. Ends them if the
+    /// Waits until the command has ended, and all that it started if `with_group`. Ends them if a
     /// lease is lost.
     pub(super) fn until_ended(mut self, events: &mut Events, with_group: bool) -> Ended {
-        let mut lost = pin!(self.guard.lost());
+        let mut losses: Vec<_> = self.leases.iter().map(|lease| Box::pin(lease.lost())).collect();
         let end = loop {
             match self.child.try_wait() {
                 ChildState::Ended(end) => {
@@ -97,7 +100,7 @@ impl<'a> Supervisor<'a> {
                 }
                 ChildState::Running => {}
             }
-            let until = self.check(events, lost.as_mut());
+            let until = self.check(events, &mut losses);
             let until = self.forward_when_due().map_or(until, |due| due.min(until));
             // The end of a process that the tool has not adopted causes no signal.
             let until = if with_group { until.min(Moment::now() + OTHERS_INTERVAL) } else { until };
@@ -109,39 +112,43 @@ impl<'a> Supervisor<'a> {
             }
         };
         self.end_others(events);
-        Ended { end, lost: self.ending.and_then(|ending| ending.reason) }
+        Ended { end, lost: self.ending.and_then(|ending| ending.lost) }
     }
 
-    /// Ends the command if the lease is lost, or about to expire. Returns when to check again.
+    /// Ends the command if a lease is lost, or about to expire. Returns when to check again.
     fn check(
         &mut self,
         events: &Events,
-        lost: Pin<&mut impl Future<Output = LossReason>>,
+        losses: &mut [Pin<Box<impl Future<Output = LossReason>>>],
     ) -> Moment {
         let now = Moment::now();
         if self.ending.is_some() {
             return self.kill_when_due(now);
         }
-        let left = self.guard.valid_for();
-        // After a stop of this process, this check may come before the engine's.
-        let is_lost = || self.guard.ensure_held().err().map(|loss| loss.reason);
-        if let Some(reason) = events.poll(lost).or_else(is_lost) {
-            let kill_at = self.schedule.after_loss(&reason, now);
-            return self.end(Some(reason), kill_at);
+        let validities = self.leases.iter().map(|lease| (lease, lease.valid_for()));
+        let Some((shortest, left)) = validities.min_by_key(|(_, left)| *left) else { return now };
+        for (lease, lost) in self.leases.iter().zip(losses) {
+            // After a stop of this process, this check may come before the engine's.
+            let is_lost = || lease.ensure_held().err().map(|loss| loss.reason);
+            if let Some(reason) = events.poll(lost.as_mut()).or_else(is_lost) {
+                let kill_at = self.schedule.after_loss(&reason, now);
+                return self.end(lease, reason, kill_at);
+            }
         }
         match self.schedule.step(now, left.unwrap_or_default()) {
             NextStep::CheckAt(at) => at,
-            NextStep::EndBy(at) => self.end(Some(LossReason::Expired), at),
+            NextStep::EndBy(at) => self.end(shortest, LossReason::Expired, at),
         }
     }
 
     /// Sends SIGTERM to the command and its descendants, and tells inner tools the time of the
     /// kill.
-    fn end(&mut self, reason: Option<LossReason>, kill_at: Moment) -> Moment {
+    fn end(&mut self, lease: &Lease, reason: LossReason, kill_at: Moment) -> Moment {
         // Before the signal, after which inner tools read it.
         self.deadline.publish(kill_at);
         self.child.signal_all(SIGTERM);
-        self.ending = Some(Ending { reason, kill_at, survivors_were_named: false });
+        let lost = Some(LostLease { lease: lease.clone(), reason });
+        self.ending = Some(Ending { lost, kill_at, survivors_were_named: false });
         kill_at
     }
 
@@ -197,7 +204,7 @@ impl<'a> Supervisor<'a> {
             {
                 // The outer tool has sent SIGTERM to all its descendants, including this command.
                 self.deadline.publish(kill_at);
-                self.ending = Some(Ending { reason: None, kill_at, survivors_were_named: false });
+                self.ending = Some(Ending { lost: None, kill_at, survivors_were_named: false });
                 return;
             }
             // If a signal is sent to a whole control group, nested tools get it too, and each
@@ -256,9 +263,9 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Continues a stopped command, and gives it the terminal if the tool's group has it. Does
-    /// nothing if the lease has ended, which the next check handles.
+    /// nothing if a lease has ended, which the next check handles.
     fn continue_command(&self) {
-        if self.guard.valid_for().is_none() {
+        if self.leases.iter().any(|lease| lease.valid_for().is_none()) {
             return;
         }
         if let Some(terminal) = self.terminal {

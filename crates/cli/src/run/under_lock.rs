@@ -1,17 +1,19 @@
-//! The lock that a command runs under: an ordinary lock, or the lock of a periodic job.
+//! What a command runs under: a lock, several, that of an outer run, or that of a periodic job.
 
 use std::time::Duration;
 
 use tenure::{
-    Client, Lock, LockGuard, NodeError, NodeErrorKind, Once, PastRun, PeriodRun, ReleaseError,
+    Client, FencingToken, Lease, Lock, LockGuard, LockSetGuard, NodeError, NodeErrorKind, Once,
+    PastRun, PeriodRun, ReleaseError,
 };
 
 use crate::{
-    args::JobArgs,
+    args::{JobArgs, RunArgs},
     duration::seconds,
     events::Events,
     failure::{Failure, Skipped},
     holder::of_run,
+    outer,
     waiting::{self, WaitReporting},
 };
 
@@ -20,43 +22,103 @@ use crate::{
 pub(super) enum HeldLock {
     /// For a single run.
     Run(LockGuard),
+    /// For a run with `--also`.
+    Several(LockSetGuard),
+    /// By an outer run, which will release it.
+    Outer(LockGuard),
     /// For the run of a periodic job.
     Period(Box<PeriodRun>),
 }
 
+/// What a command is told about one of its locks.
+#[derive(Clone, Debug)]
+pub(super) struct Grant {
+    pub(super) number: FencingToken,
+    /// Empty unless a share was wanted, or is held.
+    pub(super) slots: Vec<u32>,
+}
+
 impl HeldLock {
-    pub(super) const fn guard(&self) -> &LockGuard {
+    /// One lease for each key.
+    pub(super) fn leases(&self, wanted: &RunArgs) -> Vec<Lease> {
         match self {
-            Self::Run(guard) => guard,
-            Self::Period(run) => run.guard(),
+            Self::Run(guard) | Self::Outer(guard) => vec![guard.lease()],
+            Self::Several(guard) => {
+                wanted.keys().filter_map(|key| guard.lease(key.as_encoded_bytes())).collect()
+            }
+            Self::Period(run) => vec![run.guard().lease()],
         }
     }
 
-    /// Releases the lock at once, because the command could not start. A periodic job is left to
+    /// One grant for each key.
+    pub(super) fn grants(&self, wanted: &RunArgs) -> Vec<Grant> {
+        let own =
+            |lease: &Lease| Grant { number: lease.fencing_token(), slots: lease.slots().to_vec() };
+        let Self::Outer(guard) = self else { return self.leases(wanted).iter().map(own).collect() };
+        let mut grant = own(&guard.lease());
+        match (guard.token().share(), wanted.acquire.share) {
+            // A resumed share gets a larger number, whose use would fence off the outer command.
+            (Some(_), _) => grant.number = outer::number(guard.key()).unwrap_or(grant.number),
+            // The holder of the whole lock may use any slot.
+            (None, Some(share)) => grant.slots = (0..share.permits()).collect(),
+            (None, None) => {}
+        }
+        vec![grant]
+    }
+
+    /// Releases what is left after a loss, without waiting for it.
+    pub(super) fn give_up(self) {
+        match self {
+            // The outer run may still have renewed it in time.
+            Self::Outer(guard) => drop(guard.detach()),
+            own => drop(own),
+        }
+    }
+
+    /// Releases the locks at once, because the command could not start. A periodic job is left to
     /// other hosts.
-    pub(super) async fn withdraw(self, lock: &Lock) -> Result<(), ReleaseError> {
-        match self {
-            // By its token, since a minimum hold is for commands that have run.
-            Self::Run(guard) => lock.release(&guard.detach()).await,
-            Self::Period(run) => run.withdraw().await,
+    pub(super) async fn withdraw(self, locks: &[Lock]) -> Result<(), ReleaseError> {
+        let guards = match self {
+            Self::Run(guard) => vec![guard],
+            Self::Several(guard) => guard.into_guards(),
+            Self::Outer(guard) => {
+                drop(guard.detach());
+                return Ok(());
+            }
+            Self::Period(run) => return run.withdraw().await,
+        };
+        for guard in guards {
+            let is_its = |lock: &&Lock| lock.key().is_ok_and(|key| key == guard.key());
+            if let Some(lock) = locks.iter().find(is_its) {
+                // By its token, since a minimum hold is for commands that have run.
+                lock.release(&guard.detach()).await?;
+            }
         }
+        Ok(())
     }
 
-    /// Releases the lock. A periodic job records the command's exit code.
+    /// Releases the locks. A periodic job records the command's exit code.
     pub(super) async fn release(self, code: u8, client: Client) -> Result<(), ReleaseError> {
+        let released = match self {
+            Self::Run(guard) => guard.release().await,
+            Self::Several(guard) => guard.release().await,
+            Self::Outer(guard) => {
+                let held = guard.ensure_held();
+                drop(guard.detach());
+                return held.map_err(ReleaseError::NotHeld);
+            }
+            Self::Period(run) if code == 0 => return run.succeed().await,
+            Self::Period(run) => return run.fail(Some(code.into())).await,
+        };
         // A server that has hung has already taken as long as this may take.
         let is_brief =
             |error: &NodeError| error.is_retryable() && error.kind() != NodeErrorKind::TimedOut;
-        match self {
-            Self::Run(guard) => match guard.release().await {
-                // The server may be restarting. The engine repeats the release until it is closed.
-                Err(ReleaseError::Unconfirmed(errors)) if errors.iter().all(is_brief) => {
-                    client.close().await.map_err(|_| ReleaseError::Unconfirmed(errors))
-                }
-                released => released,
-            },
-            Self::Period(run) if code == 0 => run.succeed().await,
-            Self::Period(run) => run.fail(Some(code.into())).await,
+        match released {
+            // The server may be restarting. The engine repeats the release until it is closed.
+            Err(ReleaseError::Unconfirmed(errors)) if errors.iter().all(is_brief) => {
+                client.close().await.map_err(|_| ReleaseError::Unconfirmed(errors))
+            }
+            released => released,
         }
     }
 }

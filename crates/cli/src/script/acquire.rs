@@ -24,14 +24,14 @@ use crate::{
 ///
 /// A [`Failure`] if the lock was not acquired, or the token cannot be printed.
 pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
-    let (_client, lock) = lock(&wanted.lock)?;
+    let (_client, lock) = lock(&wanted.lock, wanted.acquire.share)?;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
     let key = wanted.lock.shown.as_str();
     let reporting = WaitReporting { key, server: &wanted.lock.server, settings };
-    let guard = waiting::acquire(&lock, &mut events, reporting)?;
+    let guard = waiting::until_signal(lock.acquire(), &lock, &mut events, reporting)?;
     hand_out(guard, wanted, &mut events)
 }
 
@@ -50,9 +50,14 @@ pub(super) fn hand_out(
     let number = guard.fencing_token();
     let ttl_ms = u64::try_from(settings.ttl.as_millis()).ok();
     let line = if wanted.json {
-        let token = Some(guard.token().as_str());
-        let object = Object::new().key(wanted.lock.key.as_encoded_bytes()).text("token", token);
-        object.number("fence", Some(number.get())).number("ttl_ms", ttl_ms).line()
+        Object::new()
+            .key(wanted.lock.key.as_encoded_bytes())
+            .prefix(&wanted.lock.prefix)
+            .text("token", Some(guard.token().as_str()))
+            .number("fence", Some(number.get()))
+            .number("ttl_ms", ttl_ms)
+            .slots(guard.slots())
+            .line()
     } else {
         format!("{}\n", guard.token().as_str())
     };

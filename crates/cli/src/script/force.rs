@@ -25,7 +25,7 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
     let StealArgs { acquire, force } = wanted;
     confirm(&blocking_lock(&acquire.lock)?, &acquire.lock.shown, "take", *force)?;
     let mut events = Events::watch().map_err(cannot_watch)?;
-    let (_client, lock) = lock(&acquire.lock)?;
+    let (_client, lock) = lock(&acquire.lock, None)?;
     let options = acquire.acquire.lock_options().renewal(Renewal::Manual);
     let lock = lock.with_options(options.overwrite_data(force.any_value));
     let (key, settings) = (acquire.lock.shown.as_str(), &acquire.acquire);

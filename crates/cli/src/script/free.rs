@@ -23,7 +23,7 @@ use crate::{
 /// A [`Failure`] if the lock is held for the whole wait, if its state is unknown, or if the value
 /// at the key cannot be a lock.
 pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
-    let (_client, lock) = lock(&wanted.lock)?;
+    let (_client, lock) = lock(&wanted.lock, None)?;
     let key = &wanted.lock.shown;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
@@ -46,7 +46,7 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
                     return Err(Failure::new(exit::BUSY, what));
                 }
                 if !std::mem::replace(&mut was_held, true) {
-                    print_holder(key, Some(&inspection), false);
+                    print_holder(&lock, Some(&inspection), false);
                 }
             }
             Some(Err(InspectError::Config { error, .. })) => return Err(of_config(&error)),
@@ -72,7 +72,7 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
 }
 
 /// Whether this state may end without a change of settings.
-fn may_end(error: &InspectError) -> bool {
+pub(super) fn may_end(error: &InspectError) -> bool {
     matches!(error, InspectError::Unanswered(nodes) if nodes.iter().any(NodeError::is_retryable))
 }
 

@@ -1,6 +1,6 @@
 //! `tenure extend` and `tenure release`: commands for the owner of a token.
 
-use tenure::{AcquireError, Loss, LossReason, ReleaseError, Renewal, blocking::Lock};
+use tenure::{AcquireError, Loss, LossReason, ReleaseError, Renewal, Token, blocking::Lock};
 
 use super::{blocking_lock, force};
 use crate::{
@@ -27,7 +27,7 @@ pub(crate) fn extend(wanted: &ExtendArgs) -> Result<u8, Failure> {
             drop(guard.detach());
             Ok(0)
         }
-        Ok(None) => Err(not_ours(&lock, "extended", key)),
+        Ok(None) => Err(not_ours(&lock, &wanted.token, "extended", key)),
         Err(AcquireError::Config { error, .. }) => Err(of_config(&error)),
         Err(error) => Err(indeterminate(&what, &error)),
     }
@@ -72,8 +72,12 @@ pub(crate) fn release(wanted: &ReleaseArgs) -> Result<u8, Failure> {
 }
 
 /// The failure if the token does not hold the lock. Checks whether another client does.
-fn not_ours(lock: &Lock, what: &str, key: &str) -> Failure {
+fn not_ours(lock: &Lock, token: &Token, what: &str, key: &str) -> Failure {
     match lock.inspect() {
+        // Other shares may have been there all along.
+        Ok(inspection) if inspection.shares.is_some() && token.share().is_some() => {
+            nobodys(what, key)
+        }
         Ok(inspection) => described(&inspection)
             .map_or_else(|| nobodys(what, key), |holder| others(what, key, &holder)),
         Err(error) => {

@@ -6,11 +6,12 @@ mod force;
 mod free;
 mod held;
 mod init;
+mod leader;
 mod node;
 mod ping;
 mod status;
 
-use tenure::{Lock, NodeError, blocking};
+use tenure::{Client, Lock, NodeError, Share, blocking};
 
 pub(crate) use self::{
     acquire::acquire,
@@ -18,27 +19,37 @@ pub(crate) use self::{
     free::wait,
     held::{extend, release},
     init::init,
+    leader::leader,
     ping::ping,
     status::status,
 };
 use crate::{
     args::LockArgs,
-    client::connect,
+    client::{self, connect},
     failure::{Failure, chain},
     messages::one_line,
 };
 
-/// Creates the client and the lock. Sends nothing.
-fn lock(args: &LockArgs) -> Result<(tenure::Client, Lock), Failure> {
-    let client = connect(&args.server)?;
-    let lock = client.lock(args.key.as_encoded_bytes());
+/// Creates a client with the prefix. Sends nothing.
+fn prefixed_client(args: &LockArgs) -> Result<Client, Failure> {
+    Ok(connect(&args.server)?.with_prefix(args.prefix.as_str()))
+}
+
+/// Creates the client, and the lock or a share of it.
+fn lock(args: &LockArgs, share: Option<Share>) -> Result<(Client, Lock), Failure> {
+    let client = prefixed_client(args)?;
+    let lock = client::lock(&client, &args.key, share);
     Ok((client, lock))
 }
 
-/// Creates a blocking lock, for calls that no signal interrupts.
+/// Creates a blocking client, for calls that no signal interrupts.
+fn blocking_client(args: &LockArgs) -> Result<blocking::Client, Failure> {
+    prefixed_client(args).map(blocking::Client::from)
+}
+
 fn blocking_lock(args: &LockArgs) -> Result<blocking::Lock, Failure> {
-    let client = blocking::Client::from(connect(&args.server)?);
-    Ok(client.lock(args.key.as_encoded_bytes()).with_options(args.policy.lock_options()))
+    let lock = blocking_client(args)?.lock(args.key.as_encoded_bytes());
+    Ok(lock.with_options(args.policy.lock_options()))
 }
 
 /// A server's error in one line, which begins with its name.

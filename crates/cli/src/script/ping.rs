@@ -7,7 +7,7 @@ use crate::{
     args::PingArgs,
     client::connect,
     exit,
-    failure::{Failure, indeterminate, of_config, quoted},
+    failure::{Failure, indeterminate, of_config},
     holder::described,
     json::Object,
     output::show,
@@ -20,12 +20,16 @@ use crate::{
 /// A [`Failure`] if too few servers vote, or if the given key cannot be tried because it is held.
 pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     let client = Client::from(connect(&wanted.server)?);
-    let key = wanted.key.as_ref().map(|key| key.as_encoded_bytes());
-    let lock = client.lock(key.unwrap_or(OWN_KEY));
+    let key = wanted.key.as_deref();
+    let lock = match key {
+        Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
+        None => client.lock(OWN_KEY),
+    };
     if let Some(key) = key
         && let Some(holder) = lock.inspect().ok().as_ref().and_then(described)
     {
-        let what = format!("cannot try the lock {}: it is held by {holder}", quoted(key));
+        let what =
+            format!("cannot try the lock {}: it is held by {holder}", wanted.prefix.shown(key));
         return Err(Failure::new(exit::BUSY, what).hint("name a key that nobody locks"));
     }
     let reports = lock.try_nodes().map_err(|error| match error {

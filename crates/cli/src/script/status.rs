@@ -3,17 +3,17 @@
 use std::{panic::resume_unwind, thread, time::Duration};
 
 use tenure::{
-    InspectError, Inspection, JobState, LockOptions, NodeReport, PastRun, Renewal, Source,
-    blocking::Lock,
+    InspectError, Inspection, JobState, LockOptions, NodeReport, PastRun, Renewal, Share, Shares,
+    Source, blocking::Lock,
 };
 
 use super::{blocking_lock, node};
 use crate::{
-    args::StatusArgs,
+    args::{LockArgs, StatusArgs},
     duration::seconds,
     exit,
     failure::{Failure, chain, indeterminate, of_config},
-    holder::{described, of_run},
+    holder::{described, of_run, of_share},
     json::Object,
     level::shortcomings,
     output::show,
@@ -46,7 +46,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     let inspection = inspection.map_err(failed);
     let known = inspection.as_ref().ok();
     let text = if wanted.json {
-        json(wanted.lock.key.as_encoded_bytes(), known, &last_run, &nodes)
+        json(&wanted.lock, known, &last_run, &nodes)
     } else {
         let may_run = known.is_none_or(|inspection| inspection.held.is_some());
         let last_run = match &last_run {
@@ -99,9 +99,13 @@ fn words(inspection: &Inspection) -> String {
         _ => ", unverified: this user has no write permission, so the server may be a replica",
     };
     text.push('\n');
+    if let Some(shares) = &inspection.shares {
+        text += &share_lines(shares);
+    }
     for waiter in &inspection.waiters {
         let since = inspection.waiting_for(waiter).map(|since| format!(" for {}", seconds(since)));
-        text += &format!("{} waits{}\n", waiter.holder, since.unwrap_or_default());
+        let share = waiter.share.map(|share| format!(", {}", of_share(share))).unwrap_or_default();
+        text += &format!("{} waits{}{share}\n", waiter.holder, since.unwrap_or_default());
     }
     let listed = u64::try_from(inspection.waiters.len()).unwrap_or(u64::MAX);
     let more = inspection.waiting.unwrap_or_default().saturating_sub(listed);
@@ -111,13 +115,29 @@ fn words(inspection: &Inspection) -> String {
     text
 }
 
+/// One line for each share.
+fn share_lines(shares: &Shares) -> String {
+    let mut text = String::new();
+    for one in &shares.holders {
+        let share = of_share(one.share);
+        let left = seconds(one.ttl_left);
+        text += &format!("{} holds it {share} (ends in {left} unless renewed)\n", one.holder);
+    }
+    let listed = u64::try_from(shares.holders.len()).unwrap_or(u64::MAX);
+    let more = shares.count.saturating_sub(listed);
+    if more > 0 {
+        text += &format!("{more} more hold it\n");
+    }
+    text
+}
+
 fn json(
-    key: &[u8],
+    lock: &LockArgs,
     inspection: Option<&Inspection>,
     last_run: &LastRun,
     nodes: &[NodeReport],
 ) -> String {
-    let object = Object::new().key(key);
+    let object = Object::new().key(lock.key.as_encoded_bytes()).prefix(&lock.prefix);
     let object = match (inspection, last_run) {
         (None, _) => object.text("held", None),
         (Some(inspection), None) => of_lock(object, inspection),
@@ -160,12 +180,17 @@ fn of_lock(object: Object, inspection: &Inspection) -> Object {
     let Inspection { held, last_number, fault, waiters, waiting, source, .. } = inspection;
     let holder = held.as_ref().map(|held| &held.holder);
     let left = held.as_ref().and_then(|held| held.ttl_left.get());
-    let since = inspection.held_for();
+    // The last number only says when the latest share began.
+    let since = if inspection.shares.is_some() { None } else { inspection.held_for() };
     let waiters = waiting.map(|_| {
         waiters.iter().map(|waiter| {
-            Object::new()
+            let object = Object::new()
                 .holder("holder", Some(&waiter.holder))
-                .number("waiting_ms", inspection.waiting_for(waiter).map(ms))
+                .number("waiting_ms", inspection.waiting_for(waiter).map(ms));
+            match waiter.share {
+                Some(share) => with_terms(object, share),
+                None => object,
+            }
         })
     });
     let source = match source {
@@ -173,7 +198,7 @@ fn of_lock(object: Object, inspection: &Inspection) -> Object {
         Source::Replica => "replica",
         _ => "unverified",
     };
-    object
+    let object = object
         .flag("held", held.is_some())
         .holder("holder", holder)
         .flag("foreign", holder.is_some_and(tenure::Holder::is_foreign))
@@ -183,5 +208,25 @@ fn of_lock(object: Object, inspection: &Inspection) -> Object {
         .text("fault", fault.map(|fault| fault.to_string()).as_deref())
         .text("source", Some(source))
         .number("waiting", *waiting)
-        .objects_or_null("waiters", waiters)
+        .objects_or_null("waiters", waiters);
+    match &inspection.shares {
+        Some(shares) => with_shares(object, shares),
+        None => object,
+    }
+}
+
+fn with_shares(object: Object, shares: &Shares) -> Object {
+    let holders = shares.holders.iter().map(|one| {
+        let object = Object::new().holder("holder", Some(&one.holder));
+        with_terms(object, one.share).number("ttl_ms", Some(ms(one.ttl_left)))
+    });
+    object
+        .number("share_count", Some(shares.count))
+        .number("permits_in_use", Some(shares.permits_in_use))
+        .objects("shares", holders)
+}
+
+fn with_terms(object: Object, share: Share) -> Object {
+    let limit = if share == Share::READER { None } else { Some(share.limit()) };
+    object.number("permits", Some(share.permits())).number("limit", limit)
 }

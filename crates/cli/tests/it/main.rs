@@ -6,6 +6,7 @@
 //! - [`usage`], [`output`]: what is typed, and what is printed.
 //! - [`run`]: the command under the lock. [`signals`]: who gets them. [`loss`]: how it ends then.
 //! - [`script`]: `acquire`, `extend`, `release` and `status`.
+//! - [`family`]: shares, several keys, re-entry, prefixes and leaders.
 //! - [`servers`]: one server, several, and the store of this host.
 //!
 //! The files beside the folders are what tests share.
@@ -17,6 +18,7 @@
     reason = "a test reports trouble by failing"
 )]
 
+mod family;
 mod force;
 mod free;
 mod loss;

@@ -39,7 +39,7 @@ impl Tenure {
     pub(crate) fn to(name: &str) -> Self {
         let mut command = in_a_session();
         command.arg(TENURE).arg(name);
-        for variable in ["TENURE_SERVERS", "TENURE_TOKEN", "TENURE_KEY"] {
+        for variable in ["TENURE_SERVERS", "TENURE_TOKEN", "TENURE_KEY", "TENURE_PREFIX"] {
             command.env_remove(variable);
         }
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -166,6 +166,20 @@ impl Running {
             || self.outputs.as_ref().map(|(_, errors)| errors.so_far()).unwrap_or_default();
         eventually(PATIENCE, "the tool prints something", || message().contains('\n'));
         message()
+    }
+
+    /// Waits until it has printed this many lines on standard output, and returns all so far.
+    pub(crate) fn lines(&self, count: usize) -> Vec<String> {
+        let printed =
+            || self.outputs.as_ref().map(|(output, _)| output.so_far()).unwrap_or_default();
+        eventually(PATIENCE, "the lines are printed", || printed().matches('\n').count() >= count);
+        printed().lines().map(str::to_owned).collect()
+    }
+
+    /// Waits until it has printed this on standard error.
+    pub(crate) fn until_it_says(&self, words: &str) {
+        let said = || self.outputs.as_ref().map(|(_, errors)| errors.so_far()).unwrap_or_default();
+        eventually(PATIENCE, words, || said().contains(words));
     }
 
     /// Waits until the lock is held.

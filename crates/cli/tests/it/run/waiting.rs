@@ -36,6 +36,8 @@ fn a_wait_without_a_limit_reports_once_that_the_server_has_gone() {
     server.cmd(&["SET", "k", "somebody", "PX", "3600000"]);
     let mut monitor = server.monitor();
     let run = Tenure::new().server(&server).args(["-q", "k"]).sh("echo ran").start();
+    // The monitor may show the attempt before its reply is sent, and without that no wait begins.
+    monitor.lines_until(|line| line.contains(" lua] ") && line.contains("\"k\""));
     monitor.lines_until(|line| line.contains("\"k\"") && line.contains("EVAL"));
     server.kill();
     run.first_words();

@@ -21,6 +21,8 @@ fn help_manual_and_document_have_the_same_exit_codes() {
     for (command, expected) in [
         ("run", &[64, 65, 69, 70, 71, 74, 75, 126, 127][..]),
         ("once", &[0, 64, 65, 69, 70, 71, 74, 75, 126, 127]),
+        ("elect", &[64, 65, 69, 70, 71, 74, 126, 127]),
+        ("leader", &[0, 1, 64, 69, 71, 74]),
         ("acquire", &[0, 64, 65, 69, 71, 74, 75]),
         ("steal", &[0, 64, 65, 69, 71, 74]),
         ("extend", &[0, 1, 64, 69, 71, 75]),
@@ -70,6 +72,13 @@ fn every_member_of_the_json_is_documented() {
         printed += &to("ping").args(["--json"]).run().code(0).stdout;
         printed += &to("init").args(["--json"]).run().code(0).stdout;
     }
+    let key = key();
+    let to = |verb| Tenure::to(verb).url(one).args(["--prefix", "p:"]);
+    to("run").args(["-s", "--also", "k", "--report", &report, &key, "true"]).run().code(0);
+    printed += &fs::read_to_string(&report).unwrap();
+    printed += &to("leader").args(["--json", &key]).run().code(1).stdout;
+    printed += &to("acquire").args(["--json", "-s", "--ttl", "60", &key]).run().code(0).stdout;
+    printed += &to("status").args(["--json", &key]).run().code(0).stdout;
     let members: BTreeSet<&str> =
         printed.split("\":").filter_map(|text| text.rsplit('"').next()).collect();
     assert!(members.len() > 30, "{members:?}");

@@ -5,4 +5,5 @@ mod defaults;
 mod documents;
 mod durations;
 mod password_files;
+mod policy;
 mod schedules;

@@ -1,0 +1,101 @@
+//! The command lines of `tenure elect` and `tenure leader`.
+
+use std::ffi::OsString;
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use tenure::Wait;
+
+use super::{
+    options,
+    run::{self, RunArgs},
+    script::{self, LockArgs},
+};
+use crate::{exit, failure::Failure};
+
+/// What `tenure elect` adds to the arguments of `tenure run`.
+#[derive(Debug)]
+pub(crate) struct CandidateArgs {
+    /// What observers see during its terms; the label if not given.
+    pub(crate) value: Option<String>,
+}
+
+/// The arguments of `tenure leader`.
+#[derive(Debug)]
+pub(crate) struct LeaderArgs {
+    pub(crate) lock: LockArgs,
+    /// Whether to print each change, without an end.
+    pub(crate) follows: bool,
+    pub(crate) json: bool,
+}
+
+impl LeaderArgs {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
+        Ok(Self {
+            lock: LockArgs::read(matches)?,
+            follows: matches.get_flag("follow"),
+            json: matches.get_flag("json"),
+        })
+    }
+}
+
+/// Reads the parser's result for a command line of `tenure elect`.
+pub(super) fn read_elect(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, Failure> {
+    let wanted = RunArgs::waiting(matches, line, Wait::Forever)?;
+    let candidate = CandidateArgs { value: matches.get_one("value").cloned() };
+    Ok(RunArgs { candidate: Some(candidate), ..wanted })
+}
+
+pub(super) fn elect() -> Command {
+    let elect = Command::new("elect")
+        .override_usage("tenure elect [OPTIONS] KEY [--] CMD [ARGS]...")
+        .about("Run a command while this host is the leader, and again in each term")
+        .after_long_help(format!("{NOTES}\n{}\n{}", options::DURATIONS, exit::table_of("elect")));
+    let value = Arg::new("value")
+        .long("value")
+        .value_name("TEXT")
+        .conflicts_with("label")
+        .display_order(0)
+        .help("What tenure leader prints, such as an address (default: the label)")
+        .long_help(
+            "What tenure leader prints while this host leads, such as an address; at most 192 \
+             bytes, where a space, a % and each byte outside of ASCII count as three (default: the \
+             label)",
+        );
+    // A candidate is never skipped.
+    run::under_lock(elect, [value]).mut_arg("quiet", |quiet| quiet.hide(true))
+}
+
+pub(super) fn leader() -> Command {
+    script::described(
+        "leader",
+        "Print the value of the leader; exit with 1 if there is none",
+        "The leader is the holder of the lock KEY, and its value is what tenure elect --value has\n\
+         published. It may have changed by the time you read it: only the lock proves \
+         leadership.\n\n\
+         --follow asks four times a second, so it may miss a short term. It continues through an\n\
+         outage of a server that has answered before.\n\n\
+         JSON: key (and key_hex if it is not text), prefix (if there is one), value and fence \
+         (the\n\
+         number of the term). Both are null if there is no leader.\n",
+    )
+    .arg(
+        Arg::new("follow")
+            .long("follow")
+            .short('f')
+            .action(ArgAction::SetTrue)
+            .help("Print a line for each change, an empty one if nobody leads"),
+    )
+    .arg(script::json("Print value and fencing number as one line of JSON"))
+}
+
+/// Additional notes in the long help of `tenure elect`.
+const NOTES: &str = "\
+Start the same command on every host. The leader is the one that holds the lock KEY: it runs CMD
+as tenure run does, and the others wait. See its value with tenure leader KEY.
+
+If the lock is lost, or --max-hold is over, CMD is ended, and tenure waits for another term, also
+through an outage of the server. CMD starts again in that term, with a larger TENURE_FENCE.
+
+If CMD ends by itself, tenure resigns and exits with its code. After SIGTERM or SIGINT, no further
+term begins. A report describes the last term, or the wait for it.
+";

@@ -1,0 +1,46 @@
+//! `--prefix`: text that is put before every key.
+
+use std::ffi::OsStr;
+
+use clap::{Arg, ArgMatches};
+
+use super::options;
+use crate::failure::quoted;
+
+/// The prefix of the keys. `None` if nothing mentions one, and empty if it is turned off.
+#[derive(Clone, Debug)]
+pub(crate) struct Prefix(Option<String>);
+
+impl Prefix {
+    /// The variable with its default, which a command under a lock inherits.
+    pub(crate) const VARIABLE: &str = "TENURE_PREFIX";
+
+    pub(super) fn read(matches: &ArgMatches) -> Self {
+        let is_turned_off = options::ignored_defaults(matches).any(|option| option == "prefix");
+        let given = matches.get_one::<String>("prefix").cloned();
+        Self(given.or_else(|| is_turned_off.then(String::new)))
+    }
+
+    /// The text before each key.
+    pub(crate) fn as_str(&self) -> &str {
+        self.0.as_deref().unwrap_or_default()
+    }
+
+    /// The value of the variable for a command. Without one, an inner `tenure` has its own default.
+    pub(crate) fn variable(&self) -> Option<&str> {
+        self.0.as_deref()
+    }
+
+    /// A key as shown in messages: with the prefix, as it is on the server.
+    pub(crate) fn shown(&self, key: &OsStr) -> String {
+        quoted(&[self.as_str().as_bytes(), key.as_encoded_bytes()].concat())
+    }
+}
+
+/// `--prefix`.
+pub(super) fn option() -> Arg {
+    let prefix = Arg::new("prefix").long("prefix").value_name("TEXT");
+    prefix.help("Put this before KEY (default: TENURE_PREFIX)").long_help(
+        "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX)",
+    )
+}

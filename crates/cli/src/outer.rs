@@ -1,0 +1,76 @@
+//! The locks that are held around this process, according to its environment.
+
+use std::{env, ffi::OsString};
+
+use tenure::{FencingToken, Holder, Inspection, Lease, LockKey, Token};
+
+use crate::args::Prefix;
+
+/// The variable with the fencing numbers of all locks that are held around a command, separated by
+/// commas.
+pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
+
+/// The value of the variable for a command under these leases.
+pub(crate) fn with_outer_fences(leases: &[Lease]) -> String {
+    let outer = env::var(OUTER_FENCES).ok().filter(|numbers| !numbers.is_empty());
+    let own = leases.iter().map(|lease| lease.fencing_token().to_string());
+    outer.into_iter().chain(own).collect::<Vec<_>>().join(",")
+}
+
+/// The name of a variable for the key at this index: `TENURE_FENCE` for KEY, `TENURE_FENCE_2` for
+/// the first `--also`.
+pub(crate) fn variable(name: &str, index: usize) -> String {
+    match index {
+        0 => format!("TENURE_{name}"),
+        _ => format!("TENURE_{name}_{}", index + 1),
+    }
+}
+
+/// The number of keys that the nearest outer run holds.
+pub(crate) fn key_count() -> usize {
+    (0..).take_while(|index| env::var_os(variable("KEY", *index)).is_some()).count()
+}
+
+/// The index of this key among those of the nearest outer run.
+fn index_of(key: &LockKey) -> Option<usize> {
+    let prefix = env::var_os(Prefix::VARIABLE).unwrap_or_default();
+    let wanted = key.as_bytes().strip_prefix(prefix.as_encoded_bytes())?;
+    let is_wanted = |name: OsString| name.as_encoded_bytes() == wanted;
+    (0..key_count()).find(|index| env::var_os(variable("KEY", *index)).is_some_and(is_wanted))
+}
+
+/// The token that may hold this key. Only the server can confirm it. A script that has acquired a
+/// lock sets `TENURE_TOKEN` alone.
+pub(crate) fn token(key: &LockKey) -> Option<Token> {
+    let index = index_of(key).unwrap_or(0);
+    env::var(variable("TOKEN", index)).ok()?.trim().parse().ok()
+}
+
+/// The number with which the nearest outer run holds this key.
+pub(crate) fn number(key: &LockKey) -> Option<FencingToken> {
+    let number = env::var(variable("FENCE", index_of(key)?)).ok()?;
+    FencingToken::new(number.parse().ok()?)
+}
+
+/// Whether this process is a part of the work under this lock, or under one of its shares.
+pub(crate) fn holds(key: &LockKey, now: &Inspection) -> bool {
+    has_last_number(now) || has_listed_share(key, now)
+}
+
+/// Servers draw numbers from a clock in microseconds, so no other lock has the same.
+fn has_last_number(now: &Inspection) -> bool {
+    if now.held.as_ref().is_none_or(|held| held.holder.is_foreign()) {
+        return false;
+    }
+    let Some(number) = now.last_number else { return false };
+    let outer = env::var(OUTER_FENCES).unwrap_or_default();
+    outer.split(',').any(|one| one.parse() == Ok(number.get()))
+}
+
+/// Only the latest share has the last number. The others are recognised by their labels.
+fn has_listed_share(key: &LockKey, now: &Inspection) -> bool {
+    let Some(shares) = &now.shares else { return false };
+    let Some(token) = index_of(key).and_then(|_| token(key)) else { return false };
+    let holder = Holder::from_value(token.as_bytes());
+    shares.holders.iter().any(|one| one.holder == holder && Some(one.share) == token.share())
+}

@@ -1,0 +1,54 @@
+//! The variables that tell a command about its locks.
+
+use std::process::Command;
+
+use tenure::Lease;
+
+use super::under_lock::Grant;
+use crate::{
+    args::{Prefix, RunArgs},
+    client,
+    holder::slot_list,
+    outer::{self, OUTER_FENCES, variable},
+    system::Deadline,
+};
+
+/// Sets the variables that name the locks and their servers. They stay true after a loss.
+pub(super) fn name_locks(command: &mut Command, wanted: &RunArgs, grants: &[Grant]) {
+    // Those of an outer run would seem to belong to this one.
+    for index in 1..outer::key_count() {
+        for name in ["KEY", "FENCE", "SLOT", "TOKEN"] {
+            command.env_remove(variable(name, index));
+        }
+    }
+    for (index, (key, grant)) in wanted.keys().zip(grants).enumerate() {
+        command.env(variable("KEY", index), key);
+        command.env(variable("FENCE", index), grant.number.to_string());
+        if grant.slots.is_empty() {
+            command.env_remove(variable("SLOT", index));
+        } else {
+            command.env(variable("SLOT", index), slot_list(&grant.slots));
+        }
+    }
+    if let Some(prefix) = wanted.prefix.variable() {
+        command.env(Prefix::VARIABLE, prefix);
+    }
+    if wanted.names_server {
+        command.env("TENURE_SERVERS", client::addresses_for_command(&wanted.server));
+    }
+}
+
+/// Sets the variables for a command that runs under these leases.
+pub(super) fn pass_leases(
+    command: &mut Command,
+    wanted: &RunArgs,
+    leases: &[Lease],
+    deadline: &Deadline,
+) {
+    for (index, lease) in leases.iter().enumerate() {
+        command.env(variable("TOKEN", index), lease.token().as_str());
+    }
+    command.env("TENURE_TTL_MS", wanted.acquire.ttl.as_millis().to_string());
+    command.env(Deadline::VARIABLE, deadline.variable());
+    command.env(OUTER_FENCES, outer::with_outer_fences(leases));
+}

@@ -1,0 +1,112 @@
+//! `tenure elect` and `tenure leader`.
+
+use rustix::process::Signal;
+use tenure_testkit::{Server, ServerKind, eventually};
+
+use super::{acquired, assert_has, at, everywhere};
+use crate::tool::{PATIENCE, key};
+
+/// Prints the number of its term, and lasts until it is ended.
+const TERM: &str = "echo $TENURE_FENCE; exec sleep 600";
+
+fn number(line: &str) -> u64 {
+    line.parse().unwrap()
+}
+
+#[test]
+fn a_candidate_follows_a_leader_that_resigns_and_an_observer_sees_both() {
+    for servers in everywhere() {
+        let key = key();
+        at(servers, &format!("leader {key}")).run().code(1).stdout("").silent();
+        let observer = at(servers, &format!("leader --follow {key}")).start();
+        assert_eq!(observer.lines(1), [""]);
+        let long = "b".repeat(192);
+        let elect = |value| at(servers, &format!("elect --value {value} {key}")).sh(TERM).start();
+        let first = elect("a:80");
+        let first_term = first.lines(1).remove(0);
+        let second = elect(long.as_str());
+        assert_eq!(observer.lines(2)[1], "a:80");
+        let json = at(servers, &format!("leader --json {key}")).run().code(0).stdout;
+        assert_has(&json, &[&format!("\"value\":\"a:80\",\"fence\":{first_term}}}")]);
+        first.signal(Signal::TERM);
+        first.wait().code(143).silent();
+        assert!(number(&second.lines(1)[0]) > number(&first_term));
+        eventually(PATIENCE, "the new leader is seen", || observer.lines(3).last() == Some(&long));
+    }
+}
+
+#[test]
+fn the_command_starts_again_in_each_term_until_it_ends_by_itself() {
+    for servers in everywhere() {
+        let key = key();
+        // The first term leaves a lock behind, by which the second knows that it is the second.
+        let script = "echo $TENURE_FENCE
+            $T acquire -n --ttl 20 $TENURE_KEY.was >/dev/null 2>&1 || exit 7
+            $T release $TENURE_KEY; exec sleep 600";
+        let ran = at(servers, &format!("elect --ttl 3 {key}")).sh(script).run();
+        let ran = ran.code(7).mentions(&["lost the lock", "waiting for another term"]);
+        let numbers: Vec<_> = ran.stdout.lines().map(number).collect();
+        assert!(numbers.len() == 2 && numbers[0] < numbers[1], "{ran:?}");
+    }
+}
+
+#[test]
+fn a_candidate_and_an_observer_outlast_an_outage() {
+    let server = Server::start(ServerKind::Redis70);
+    let leader = at(&server.url(), "elect --ttl 2 --value me k").sh(TERM).start();
+    leader.lines(1);
+    let observer = at(&server.url(), "leader -f --json k").start();
+    observer.lines(1);
+    server.kill();
+    leader.until_it_says("waiting for another term");
+    observer.until_it_says("still following the leader");
+    at(&server.url(), "leader k").run().code(69).stdout("").mentions(&["cannot be reached"]);
+    at(&server.url(), "elect k true").run().code(69).mentions(&["cannot be reached"]);
+    server.start_again();
+    let second_term = leader.lines(2).remove(1);
+    let is_seen = || observer.lines(2).iter().any(|line| line.contains(&second_term));
+    eventually(PATIENCE, "the new term is seen", is_seen);
+}
+
+/// It receives SIGCONT since its first term.
+#[test]
+fn a_former_leader_waits_on_after_a_stop_and_ends_by_sigterm() {
+    let [servers, ..] = everywhere();
+    let key = key();
+    let leader = at(servers, &format!("elect --ttl 3 {key}")).sh(TERM).start();
+    leader.lines(1);
+    at(servers, &format!("steal --yes --ttl 60 {key}")).run().code(0);
+    leader.until_it_says("waiting for another term");
+    leader.signal(Signal::CONT);
+    at(servers, &format!("release --force --yes {key}")).run().code(0);
+    leader.lines(2);
+    leader.signal(Signal::TERM);
+    leader.wait().code(143);
+}
+
+#[test]
+fn a_signal_during_the_end_of_a_term_rules_out_another() {
+    let [servers, ..] = everywhere();
+    let script = "exec 2>/dev/null; trap 'kill -TERM $PPID; exit' TERM; echo began
+        $T release $TENURE_KEY; while :; do sleep 0.02; done";
+    let ran = at(servers, "elect --ttl 9").args([key()]).sh(script).run();
+    ran.code(70).stdout("began\n").mentions(&["lost the lock"]);
+}
+
+#[test]
+fn a_candidate_that_cannot_lead_fails_without_waiting() {
+    let [servers, ..] = everywhere();
+    let key = key();
+    acquired(servers, &key);
+    at(servers, &format!("elect {key} /nonexistent")).run().code(127);
+    let long = at(servers, &format!("elect --value {} {key} true", "x".repeat(193))).run();
+    long.code(64).mentions(&["value", "192"]);
+}
+
+#[test]
+fn a_value_is_one_line_and_exact_in_json() {
+    let [servers, ..] = everywhere();
+    let elect = at(servers, "elect --value").args(["a b\n\u{1b}%\u{4e3b}", &key()]);
+    let ran = elect.sh("$T leader $TENURE_KEY; $T leader --json $TENURE_KEY").run().code(0);
+    assert_has(&ran.stdout, &["a b\\n\\u{1b}%\u{4e3b}\n{", "\"a b\\u000a\\u001b%\u{4e3b}\""]);
+}
