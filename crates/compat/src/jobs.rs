@@ -53,9 +53,14 @@ impl Jobs {
     /// Starts a job, and waits until it is in the queue.
     pub(crate) fn queue(&self, tool: &Tool, label: &str) -> Process {
         let job = self.start(tool, "run --ttl 1h", label);
+        self.wait_for_place(tool, label);
+        job
+    }
+
+    /// Waits until this version finds the job in the queue.
+    pub(crate) fn wait_for_place(&self, tool: &Tool, label: &str) {
         let is_queued = || waiters(&tool.status(&self.servers, KEY)).iter().any(|one| one == label);
         eventually(PATIENCE, &format!("{label} is in the queue"), is_queued);
-        job
     }
 
     pub(crate) fn wait_for_begin(&self, label: &str) {

@@ -10,6 +10,7 @@ mod migration;
 mod once;
 mod queue;
 mod quorum;
+mod readers;
 
 use crate::releases::Release;
 use crate::versions::Versions;
@@ -35,6 +36,8 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: order at a server", always, queue::order_at_a_server),
     check("together: order at a cluster", always, queue::order_at_a_cluster),
     check("together: order at a store", Release::shares_store, queue::order_at_a_store),
+    check("together: between readers at a server", always, readers::at_a_server),
+    check("together: between readers at a store", Release::shares_store, readers::at_a_store),
     check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),
     check("together: markers", Release::has_once_and_init, quorum::markers_mean_the_same),
     check("together: once", Release::has_once_and_init, once::a_job_runs_once),
