@@ -7,6 +7,7 @@
 //! - [`acquire`], [`renew`], [`release`], [`loss`]: the life of a lease.
 //! - [`wait`]: the wait queue. [`exclusion`]: never two holders, whatever goes wrong.
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
+//! - [`family`]: semaphores, readers, sets, leaders and owners, beyond their contract.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
 //! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
 //! - [`topology`]: clusters, sentinels, failovers and acknowledged grants.
@@ -37,6 +38,7 @@ mod eligibility;
 mod errors;
 mod exclusion;
 mod fake;
+mod family;
 mod fencing;
 mod jobs;
 mod levels;

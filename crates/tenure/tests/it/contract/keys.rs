@@ -70,3 +70,24 @@ pub(super) fn inspect_reports_what_is_at_the_key(at: &Place) {
     // The number outlives the lease, since the next one must be larger.
     assert_eq!((free.held, free.last_number), (None, Some(number)));
 }
+
+pub(super) fn similar_names_are_separate_locks_behind_a_prefix(at: &Place) {
+    let names = ["a", "A", "{a}", "{a}b", "a\0", "a\n", "\u{e9}", "e\u{301}", "\u{9501}"];
+    let client = at.client();
+    let has_shares = !at.refuses_shares(&client.semaphore(&at.key, 1).permit());
+    for prefix in [at.key.clone(), format!("{{{}}}", at.key)] {
+        let tenant = client.with_prefix(&prefix).with_prefix(":7:");
+        let hold = |name: &str| {
+            let lock =
+                if has_shares { tenant.semaphore(name, 1).permit() } else { tenant.lock(name) };
+            let guard = lock.try_acquire().unwrap().expect("no other name holds it");
+            let full = format!("{prefix}:7:{name}");
+            assert_eq!(guard.key().as_bytes(), full.as_bytes());
+            assert!(client.lock(&full).try_acquire().unwrap().is_none(), "{full:?}");
+            guard
+        };
+        for guard in names.map(hold) {
+            guard.release().unwrap();
+        }
+    }
+}

@@ -7,6 +7,7 @@
 
 mod acquire;
 mod crowds;
+mod elections;
 mod extend;
 mod force;
 mod grants;
@@ -14,13 +15,18 @@ mod handover;
 mod keys;
 mod labels;
 mod loss;
+mod members;
 mod nodes;
 mod numbers;
 mod once;
+mod owners;
 pub(crate) mod place;
+mod readers;
 mod release;
 mod revalidate;
 mod run;
+mod semaphores;
+mod sets;
 mod settings;
 pub(crate) mod subject;
 
@@ -57,6 +63,8 @@ macro_rules! contract {
                 crowds:
                     callers_at_the_same_moment_each_get_their_own_answer,
                     a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
+                elections:
+                    leaders_follow_each_other_and_an_observer_follows_them;
                 extend:
                     an_extension_raises_the_ttl,
                     an_extension_never_shortens,
@@ -79,6 +87,7 @@ macro_rules! contract {
                     a_token_that_holds_nothing_resumes_nothing;
                 keys:
                     odd_keys_are_used_exactly_as_given,
+                    similar_names_are_separate_locks_behind_a_prefix,
                     inspect_reports_what_is_at_the_key;
                 labels:
                     the_label_is_host_and_process_unless_set,
@@ -105,6 +114,13 @@ macro_rules! contract {
                     a_job_is_not_begun_while_another_runs,
                     each_of_many_jobs_runs_once,
                     a_bad_period_is_refused;
+                owners:
+                    an_owner_enters_again_and_its_last_guard_releases;
+                readers:
+                    readers_hold_together_and_a_writer_alone,
+                    waiting_readers_enter_together_however_the_writer_before_them_ends,
+                    each_reader_has_a_ttl_of_its_own,
+                    a_downgrade_lets_readers_in_and_keeps_writers_out;
                 release:
                     a_dropped_guard_releases,
                     a_minimum_hold_outlasts_the_release,
@@ -124,7 +140,15 @@ macro_rules! contract {
                     try_run_returns_the_result_of_the_work,
                     a_loss_during_fallible_work_is_reported,
                     fallible_work_does_not_begin_without_the_lock;
+                semaphores:
+                    permits_are_counted_and_take_the_lowest_free_slots,
+                    a_share_that_is_dropped_or_expires_frees_only_its_own_permit,
+                    a_share_is_resumed_and_released_only_by_its_token,
+                    the_smallest_limit_among_the_holders_is_reached_and_never_exceeded;
+                sets:
+                    a_set_is_held_whole_or_not_at_all;
                 settings:
+                    bad_input_for_shares_sets_leaders_and_prefixes_is_refused,
                     a_bad_setting_is_returned_by_each_first_call,
                     a_setting_at_its_bound_is_accepted,
                     settings_of_one_lock_do_not_affect_another;

@@ -1,11 +1,18 @@
 //! Where a case runs, and how it calls the library.
 
-use std::{sync::Mutex, thread, time::Duration};
+use std::{
+    sync::Mutex,
+    thread::{self, Scope, ScopedJoinHandle},
+    time::Duration,
+};
 
 use tenure::{Inspection, Level, NodeReport};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually, unique_key};
 
-use super::subject::{Client, Guard, Lock, Way};
+use super::{
+    members::refused_setting,
+    subject::{Client, Guard, Lock, Way},
+};
 use crate::{
     LIMIT,
     levels::{self, Restriction},
@@ -171,8 +178,7 @@ impl Place {
     /// Waits for the lock, and has its holder release it. Where waiters have a queue, that happens
     /// once this one is in it.
     pub(crate) fn acquire_after(&self, lock: &Lock, release: impl FnOnce()) -> Guard {
-        let is_notified = |report: &NodeReport| report.level != Some(Level::C);
-        let has_queue = self.voters().is_none() && lock.nodes().unwrap().iter().all(is_notified);
+        let has_queue = self.has_queue(lock);
         thread::scope(|scope| {
             let waiter = scope.spawn(|| lock.acquire_within(LIMIT).unwrap());
             if has_queue {
@@ -181,6 +187,38 @@ impl Place {
             release();
             waiter.join().unwrap()
         })
+    }
+
+    /// Whether waiters are served in the order of their arrival.
+    pub(crate) fn has_queue(&self, lock: &Lock) -> bool {
+        let is_notified = |report: &NodeReport| report.level != Some(Level::C);
+        self.voters().is_none() && lock.nodes().unwrap().iter().all(is_notified)
+    }
+
+    /// Starts a thread that waits for the lock. Where waiters have a queue, returns once the thread
+    /// is in it, or has ended.
+    pub(crate) fn enqueue<'scope, T: Send + 'scope>(
+        &self,
+        scope: &'scope Scope<'scope, '_>,
+        lock: &Lock,
+        wait: impl FnOnce() -> T + Send + 'scope,
+    ) -> ScopedJoinHandle<'scope, T> {
+        let waiting = || lock.inspect().unwrap().waiting;
+        let before = waiting();
+        let waiter = scope.spawn(wait);
+        if self.has_queue(lock) {
+            eventually(LIMIT, "it waits", || waiting() > before || waiter.is_finished());
+        }
+        waiter
+    }
+
+    /// Whether this place offers no shares. If so, checks that it refuses this one as bad input.
+    pub(crate) fn refuses_shares(&self, share: &Lock) -> bool {
+        let is_quorum = self.voters().is_some();
+        if is_quorum {
+            assert_eq!(refused_setting(share.try_acquire()), "the number of servers");
+        }
+        is_quorum
     }
 
     pub(crate) fn inspect(&self) -> Inspection {

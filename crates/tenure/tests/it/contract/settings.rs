@@ -7,7 +7,11 @@ use tenure::{
     TtlLeft,
 };
 
-use super::{place::Place, subject::Lock};
+use super::{
+    members::{LockSet, refused_setting},
+    place::Place,
+    subject::Lock,
+};
 use crate::{LIMIT, ms, secs};
 
 /// Every operation with settings, and its error.
@@ -140,4 +144,47 @@ pub(super) fn settings_of_one_lock_do_not_affect_another(at: &Place) {
     assert!(label == "set" && ttl > secs(500) && ttl <= secs(600), "{label} {ttl:?}");
     let (label, ttl) = left(&plain);
     assert!(label != "set" && ttl > secs(5) && ttl <= secs(10), "{label} {ttl:?}");
+}
+
+pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Place) {
+    let client = at.client();
+    let of = |limit| client.semaphore(&at.key, limit);
+    let reader = client.rw_lock(&at.key).read();
+    let lock = || client.lock(&at.key);
+    let held_longer = reader.with_options(LockOptions::new().min_hold(secs(1)));
+    let of_shares = [
+        (refused_setting(of(0).permit().try_acquire()), "limit"),
+        (refused_setting(of(2).permits(0).try_acquire()), "permits"),
+        (refused_setting(of(2).permits(3).try_acquire()), "permits"),
+        (refused_setting(of(200).permits(101).try_acquire()), "permits"),
+        (refused_setting(held_longer.try_acquire()), "min_hold"),
+        (refused_setting(reader.steal()), "the operation"),
+        (refused_setting(reader.once(&Period::named("once"))), "the operation"),
+        (refused_setting(LockSet::of(lock(), reader).try_acquire()), "the lock key"),
+    ];
+    for (refused, expected) in of_shares {
+        // Several servers have a second reason to refuse each of these.
+        let is_quorum = at.voters().is_some() && refused == "the number of servers";
+        assert!(refused == expected || is_quorum, "{refused:?} instead of {expected:?}");
+    }
+
+    let too_many: Vec<_> = (0..1_025).map(|nth| format!("{}-{nth}", at.key)).collect();
+    for keys in [&[][..], &too_many] {
+        assert_eq!(refused_setting(client.lock_all(keys).try_acquire()), "the number of locks");
+    }
+    let mixed = LockSet::of(lock(), at.client().lock(&too_many[0]));
+    assert_eq!(refused_setting(mixed.try_acquire()), "the lock key");
+    for value in ["x".repeat(193), "\u{e9}".repeat(33)] {
+        let campaign = client.election(&at.key).campaign(&value);
+        assert_eq!(refused_setting(campaign), "the leader's value");
+    }
+    for lock in [
+        client.lock(format!("{{{}}}:tenure.shares", at.key)),
+        client.with_prefix(&format!("{{{}}}:tenure", at.key)).lock(":shares"),
+        client.with_prefix(&"x".repeat(65_536)).lock("x"),
+    ] {
+        let errors = refusals(&lock);
+        assert!(errors.iter().all(|error| matches!(error, ConfigError::Key(_))), "{errors:?}");
+    }
+    assert_eq!(lock().inspect().unwrap().last_number, None, "something was sent");
 }

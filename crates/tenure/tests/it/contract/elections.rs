@@ -1,0 +1,45 @@
+//! Leaders and their observers.
+
+use tenure::LockOptions;
+
+use super::place::Place;
+use crate::ms;
+
+pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place) {
+    let election = at.client().election(&at.key);
+    let mut observer = at.client().election(&at.key).observe();
+    assert_eq!(observer.next().unwrap(), None);
+    // A value may be much longer than a label.
+    let address = format!("10.0.0.5:8080/{}", "x".repeat(150));
+    let first = election.campaign(&address).unwrap();
+    at.all_catch_up(&election.candidate(&address));
+    let leader = observer.next().unwrap().expect("it has a leader");
+    assert_eq!(leader.value, address);
+    assert_eq!(leader.number, first.fencing_token());
+
+    let value = "节点 2, 100%p1/2";
+    let candidate = at.client().election(&at.key).candidate(value);
+    assert!(candidate.try_acquire().unwrap().is_none());
+    let second = at.acquire_after(&candidate, || first.release().unwrap());
+    at.all_catch_up(&candidate);
+    let successor = observer.next().unwrap().expect("it has a leader");
+    assert_eq!(successor.value, value);
+    assert_eq!(successor.number, second.fencing_token());
+    assert!(successor.number > leader.number);
+    second.release().unwrap();
+    assert_eq!(observer.next().unwrap(), None);
+
+    // The first term is lost, so the work begins again in another.
+    let mut terms = vec![successor.number];
+    let limited = election.with_options(LockOptions::new().max_hold(ms(200)));
+    let led = limited.lead("again", |lease| {
+        terms.push(lease.fencing_token());
+        if terms.len() == 2 {
+            smol::block_on(lease.lost());
+        }
+        lease.fencing_token()
+    });
+    assert_eq!(terms.last(), Some(&led.unwrap()));
+    assert!(terms.len() >= 3 && terms.is_sorted_by(|a, b| a < b), "{terms:?}");
+    at.becomes_free();
+}
