@@ -3,6 +3,7 @@
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
 //! locks, and [`search_periods`] jobs that run once per period. Three more have a primary that
 //! changes: [`search_migration`], [`search_failover`] and [`search_sentinels`].
+//! [`search_shares`] covers readers and permits.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -92,6 +93,7 @@ mod rank;
 mod report;
 mod search;
 mod server;
+mod shares;
 mod state;
 mod step;
 mod time;
@@ -108,6 +110,7 @@ pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
 pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};
 pub use report::{Counterexample, Report};
 pub use search::{Limits, search};
+pub use shares::{SharesClient, SharesConfig, SharesFlaw, search_shares};
 pub use topology::{
     FailoverConfig, FailoverFlaw, MigrationConfig, MigrationFlaw, Promotion, SentinelsConfig,
     SentinelsFlaw, search_failover, search_migration, search_sentinels,

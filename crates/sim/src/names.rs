@@ -118,6 +118,7 @@ impl Names {
             } else {
                 stored(StoredValue::Sorted(members), QUEUE_EXTRA_MS)
             },
+            shares: None,
         }
     }
 
@@ -125,7 +126,9 @@ impl Names {
     /// missing TTL, or a value that no client writes. The second mark next to a tombstone is
     /// ignored, since it only affects the result of a repeated release.
     pub(crate) fn keep(&self, row: Row, state: &mut QueueState) -> Result<(), String> {
-        let Row { lock, fence, queue } = row;
+        let Row { lock, fence, queue, shares: None } = row else {
+            return Err("shares, for which no client has asked".into());
+        };
         let endless = |stored: &Option<Stored>| {
             stored.as_ref().is_some_and(|stored| stored.ends_ms.is_none())
         };

@@ -301,6 +301,7 @@ fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Cont
             next,
         } => Content::Released { more: next == Next::More },
         reply @ (Reply::Held(_)
+        | Reply::Shared { .. }
         | Reply::Free
         | Reply::Faulty(_)
         | Reply::Polled(_)

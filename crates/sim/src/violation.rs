@@ -35,6 +35,10 @@ pub enum Kind {
     Belief,
     /// At most one client believes that it holds the lock.
     TwoBelieve,
+    /// The permits of the clients that believe in their shares exceed none of their limits.
+    Limit,
+    /// Each permit has a slot, and no two clients believe in the same.
+    Slot,
     /// Numbers grow in the order in which clients begin to believe.
     Numbers,
     /// The lock is not granted before a live waiter that is ahead in the queue.

@@ -3,6 +3,7 @@
 use super::{
     random::Draw,
     scenario::{ClientPlan, HoldEnd, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, fault},
+    sharing,
 };
 
 impl Scenario {
@@ -17,26 +18,11 @@ impl Scenario {
             6 | 16 | 56 | 66 => batches_under_faults(seed, draw),
             7 | 57 => jobs_together(seed, draw),
             5 | 8 | 15 | 18 | 55 | 58 => jobs_under_faults(seed, draw),
+            9 | 19 | 29 | 39 | 59 | 69 | 79 | 89 => sharing::shares_under_faults(seed, draw),
+            49 => sharing::stopped_shares(seed, draw),
             _ => Self::random(seed),
         }
     }
-}
-
-fn calm(seed: u64, servers: usize, clients: Vec<ClientPlan>, draw: &mut Draw) -> Scenario {
-    Scenario {
-        seed,
-        servers,
-        is_slow: false,
-        permits_kill: draw.chance(60),
-        has_resp3: draw.chance(75),
-        clients,
-        faults: Vec::new(),
-        end_ms: Scenario::LATEST_END_MS,
-    }
-}
-
-fn client(tasks: usize, hold: PlannedHold) -> ClientPlan {
-    ClientPlan { drift_ppm: 0, tasks, holds: vec![hold] }
 }
 
 /// A waiter detaches its lease in its first milliseconds, and closes its client.
@@ -44,7 +30,12 @@ pub(super) fn detached_after_hand_over(seed: u64, draw: &mut Draw) -> Scenario {
     let holder = PlannedHold { hold_ms: draw.between_ms(60, 700), ..PlannedHold::BRIEF };
     let hold_ms = draw.spread(40);
     let waiter = PlannedHold { pause_ms: 30, hold_ms, end: HoldEnd::Detach, ..PlannedHold::BRIEF };
-    calm(seed, draw.one_of(&[1, 1, 1, 3]), vec![client(1, holder), client(1, waiter)], draw)
+    Scenario::calm(
+        seed,
+        draw.one_of(&[1, 1, 1, 3]),
+        vec![ClientPlan::once(1, holder), ClientPlan::once(1, waiter)],
+        draw,
+    )
 }
 
 /// A process with more waiters than a script examines at once is stopped or killed. The waiter
@@ -70,9 +61,13 @@ pub(super) fn long_queue(seed: u64, draw: &mut Draw) -> Scenario {
         due_ms: Some(FREE_MS + allowed_ms),
         ..PlannedHold::BRIEF
     };
-    let clients = vec![client(1, holder), client(waiters, crowd), client(1, waiter)];
+    let clients = vec![
+        ClientPlan::once(1, holder),
+        ClientPlan::once(waiters, crowd),
+        ClientPlan::once(1, waiter),
+    ];
     let faults = vec![PlannedFault { at_ms: 700, kind }];
-    Scenario { faults, ..calm(seed, 1, clients, draw) }
+    Scenario { faults, ..Scenario::calm(seed, 1, clients, draw) }
 }
 
 /// The tasks of each client ask at the same moments, so that they share scripts. Some give up.
@@ -81,7 +76,7 @@ pub(super) fn batches_under_faults(seed: u64, draw: &mut Draw) -> Scenario {
     let hosts = draw.between(1, 3);
     let hold = |draw: &mut Draw| PlannedHold {
         pause_ms: draw.between_ms(1, 300),
-        alternates: true,
+        is_burst: true,
         wait_ms: draw.chance(50).then_some(0),
         cancelled_after_ms: draw.chance(25).then(|| draw.spread(30)),
         hold_ms: draw.spread(30),
@@ -103,7 +98,7 @@ pub(super) fn batches_under_faults(seed: u64, draw: &mut Draw) -> Scenario {
         faults,
         has_resp3: true,
         is_slow: draw.chance(25),
-        ..calm(seed, servers, clients, draw)
+        ..Scenario::calm(seed, servers, clients, draw)
     }
 }
 
@@ -128,21 +123,21 @@ pub(super) fn job_after_a_loss(seed: u64, draw: &mut Draw) -> Scenario {
     // The servers that restarted vote again once they have been asked for the longest TTL.
     let other_lock = PlannedHold { pause_ms: 1_200, key: 1, ..PlannedHold::BRIEF };
     let again = PlannedHold { pause_ms: AGAIN_MS, ..JOB };
-    let clients = [JOB, other_lock, again].map(|hold| client(1, hold)).into();
+    let clients = [JOB, other_lock, again].map(|hold| ClientPlan::once(1, hold)).into();
     let faults = faults.into_iter().map(|(at_ms, kind)| PlannedFault { at_ms, kind }).collect();
-    Scenario { faults, ..calm(seed, servers, clients, draw) }
+    Scenario { faults, ..Scenario::calm(seed, servers, clients, draw) }
 }
 
 /// Cron starts a job on all hosts at once, while a minority of the servers is down.
 pub(super) fn jobs_together(seed: u64, draw: &mut Draw) -> Scenario {
     let servers = draw.one_of(&[3, 5]);
-    let clients = (0..draw.between(2, 4)).map(|_| client(1, JOB)).collect();
+    let clients = (0..draw.between(2, 4)).map(|_| ClientPlan::once(1, JOB)).collect();
     let down = |server| {
         let kind = PlannedFaultKind::Restart { server, down_ms: 20_000, keeps: true };
         PlannedFault { at_ms: 0, kind }
     };
     let faults = (0..servers / 2).map(down).collect();
-    Scenario { faults, ..calm(seed, servers, clients, draw) }
+    Scenario { faults, ..Scenario::calm(seed, servers, clients, draw) }
 }
 
 /// Hosts ask for a job again and again, under faults at random.
@@ -163,5 +158,5 @@ fn jobs_under_faults(seed: u64, draw: &mut Draw) -> Scenario {
     let mut faults: Vec<_> =
         (0..draw.between(1, 8)).map(|_| fault(draw, hosts, servers, 1, 0)).collect();
     faults.sort_by_key(|fault| fault.at_ms);
-    Scenario { faults, is_slow: draw.chance(25), ..calm(seed, servers, clients, draw) }
+    Scenario { faults, is_slow: draw.chance(25), ..Scenario::calm(seed, servers, clients, draw) }
 }

@@ -31,6 +31,7 @@ mod resp;
 mod run;
 mod scenario;
 mod server;
+mod sharing;
 mod shrink;
 mod story;
 mod world;

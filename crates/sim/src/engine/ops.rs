@@ -74,7 +74,7 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
     // Empty arguments at the end may be missing.
     let arg = |index: usize| args.get(index).map_or(&[][..], Vec::as_slice);
     match name {
-        "acquire" => Op::Acquire {
+        "acquire" | "share_acquire" => Op::Acquire {
             key: key(),
             token: token(&args[0]),
             policy: policy(Some(number(&args[2]) - number(&args[1])), arg(5)),
@@ -82,7 +82,7 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
             proposal: optional(arg(4)).and_then(tenure_core::FencingToken::new),
             place: (!arg(3).is_empty()).then(|| place([3, 6, 7, 8].map(arg))),
         },
-        "resume" => Op::Resume {
+        "resume" | "share_resume" => Op::Resume {
             key: key(),
             token: token(&args[0]),
             policy: policy(optional(arg(2)), b""),
@@ -102,7 +102,7 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
             number: tenure_core::FencingToken::new(number(&args[1])).expect("a number"),
             ttl: ttl(number(&args[2])),
         },
-        "release" => Op::Release {
+        "release" | "share_release" => Op::Release {
             key: key(),
             token: token(&args[0]),
             policy: policy(optional(arg(2)), arg(3)),
@@ -130,6 +130,17 @@ fn op(name: &str, keys: &[Vec<u8>], args: &[Vec<u8>]) -> Op {
             keep_last: ttl(number(&args[3])),
         },
         "renew" => Op::Renew(renewals(keys, args)),
+        "share_renew" => Op::Renew(
+            args[1..]
+                .chunks(2)
+                .map(|share| RenewRequest {
+                    key: key(),
+                    token: token(&share[0]),
+                    ttl: ttl(number(&share[1])),
+                    retention: optional(&args[0]).map(retention),
+                })
+                .collect(),
+        ),
         "poll" => Op::Poll(
             keys.chunks(2)
                 .zip(args.chunks(2))

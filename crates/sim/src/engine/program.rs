@@ -5,7 +5,8 @@ use std::{cell::RefCell, future::poll_fn, rc::Rc, task::Poll, time::Duration};
 use tenure::{
     Client, Lease, Lock, LockGuard, LockOptions, LossReason, Once, Period, Renewal, Token, Wait,
 };
-use tokio::task::JoinSet;
+use tenure_core::Share;
+use tokio::{sync::Barrier, task::JoinSet};
 
 use super::{
     agenda::Happening,
@@ -45,6 +46,8 @@ pub(super) struct Claim {
     pub(super) client: usize,
     pub(super) key: usize,
     pub(super) lease: Lease,
+    /// `None` for an exclusive lease.
+    pub(super) share: Option<Share>,
     /// When the call began, and when it returned.
     pub(super) began: u64,
     pub(super) acquired: u64,
@@ -54,6 +57,15 @@ pub(super) struct Claim {
     pub(super) proved: Option<u64>,
     /// The holder has released the lock, or has stopped because of a loss.
     pub(super) is_over: bool,
+}
+
+impl Claim {
+    /// Whether the two must not be held together: one is exclusive, or they have a slot in common.
+    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
+        let is_exclusive = self.share.is_none() || other.share.is_none();
+        let is_taken = |slot| other.lease.slots().contains(slot);
+        self.key == other.key && (is_exclusive || self.lease.slots().iter().any(is_taken))
+    }
 }
 
 /// A lease that its holder has left to its TTL.
@@ -79,14 +91,24 @@ pub(super) fn key_name(key: usize) -> String {
     format!("job{key}")
 }
 
+fn options(hold: &PlannedHold) -> LockOptions {
+    let ms = Duration::from_millis;
+    let wait = hold.wait_ms.map_or(Wait::Forever, |wait| Wait::Within(ms(wait)));
+    let renewal = if hold.is_renewed { Renewal::Background } else { Renewal::Manual };
+    let options = LockOptions::new().ttl(ms(hold.ttl_ms)).max_ttl(ms(Scenario::MAX_TTL_MS));
+    options.wait(wait).renewal(renewal)
+}
+
 impl ClientProgram {
     /// Holds all planned locks, and closes the client.
     pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
         let mut others = JoinSet::new();
+        let meeting = Rc::new(Barrier::new(plan.tasks));
         for task in 1..plan.tasks as u64 {
-            others.spawn_local(Rc::clone(&self).hold_all(task, plan.holds.clone()));
+            let holds = Rc::clone(&self).hold_all(task, plan.holds.clone(), Rc::clone(&meeting));
+            others.spawn_local(holds);
         }
-        Rc::clone(&self).hold_all(0, plan.holds).await;
+        Rc::clone(&self).hold_all(0, plan.holds, meeting).await;
         others.join_all().await;
         match self.client.clone().close().await {
             Ok(()) => self.log(|| "has ended".to_owned()),
@@ -94,23 +116,27 @@ impl ClientProgram {
         }
     }
 
-    async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>) {
+    async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>, meeting: Rc<Barrier>) {
         for hold in &holds {
             self.sleep(hold.pause_ms + task * hold.stagger_ms).await;
-            let key = (hold.key + usize::from(hold.alternates && task % 2 == 1)) % 2;
+            if hold.is_burst {
+                meeting.wait().await;
+            }
+            let key = (hold.key + usize::from(hold.is_burst && task % 2 == 1)) % 2;
             self.hold(&PlannedHold { key, ..*hold }).await;
         }
     }
 
     async fn hold(&self, hold: &PlannedHold) {
-        let ms = Duration::from_millis;
-        let wait = hold.wait_ms.map_or(Wait::Forever, |wait| Wait::Within(ms(wait)));
-        let renewal = if hold.is_renewed { Renewal::Background } else { Renewal::Manual };
-        let options = LockOptions::new().ttl(ms(hold.ttl_ms)).max_ttl(ms(Scenario::MAX_TTL_MS));
-        let options = options.wait(wait).renewal(renewal);
-        let lock = self.client.lock(key_name(hold.key)).with_options(options);
+        let name = key_name(hold.key);
+        let lock = match hold.share {
+            None => self.client.lock(&name),
+            Some(Share::READER) => self.client.rw_lock(&name).read(),
+            Some(share) => self.client.semaphore(&name, share.limit()).permits(share.permits()),
+        };
+        let lock = lock.with_options(options(hold));
         let began = self.now();
-        self.log(|| format!("wants {}", key_name(hold.key)));
+        self.log(|| format!("wants {name}{}", story::terms(hold.share)));
         if hold.end == HoldEnd::Job {
             return self.job(hold, &lock, began).await;
         }
@@ -181,14 +207,17 @@ impl ClientProgram {
                 let token = guard.detach();
                 let began = self.now();
                 match lock.resume(token).await {
-                    Ok(Some(guard)) => {
-                        let claim = self.claim(hold.key, guard.lease(), began);
-                        _ = self.until_lost(&guard, hold.hold_ms / 2).await;
-                        self.claims.borrow_mut().all[claim].is_over = true;
-                        self.released(guard).await;
-                    }
+                    Ok(Some(guard)) => self.held_again(hold, guard, began).await,
                     Ok(None) => self.stays(|| "did not get it back".to_owned()),
                     Err(error) => self.stays(|| format!("did not resume it: {error}")),
+                }
+            }
+            (None, HoldEnd::Downgrade) => {
+                let began = self.now();
+                let both = self.client.rw_lock(key_name(hold.key)).with_options(options(hold));
+                match both.downgrade(guard).await {
+                    Ok(guard) => self.held_again(hold, guard, began).await,
+                    Err(error) => self.stays(|| format!("did not downgrade it: {error}")),
                 }
             }
             (None, HoldEnd::ReleaseByToken) => {
@@ -212,6 +241,13 @@ impl ClientProgram {
         }
     }
 
+    async fn held_again(&self, hold: &PlannedHold, guard: LockGuard, began: u64) {
+        let claim = self.claim(hold.key, guard.lease(), began);
+        _ = self.until_lost(&guard, hold.hold_ms / 2).await;
+        self.claims.borrow_mut().all[claim].is_over = true;
+        self.released(guard).await;
+    }
+
     async fn released(&self, guard: LockGuard) {
         self.log(|| "releases".to_owned());
         let released = guard.release().await;
@@ -223,10 +259,15 @@ impl ClientProgram {
 
     fn claim(&self, key: usize, lease: Lease, began: u64) -> usize {
         let number = lease.fencing_token().get();
-        self.log(|| format!("holds {} with number {number}", key_name(key)));
+        let share = lease.token().share();
+        self.log(|| match lease.slots() {
+            [] => format!("holds {} with number {number}", key_name(key)),
+            slots => format!("holds the slots {slots:?} of {} with number {number}", key_name(key)),
+        });
         let (acquired, was_valid) = (self.now(), lease.valid_for().is_some());
         let (client, proved, is_over) = (self.index, None, false);
-        let claim = Claim { client, key, lease, began, acquired, was_valid, proved, is_over };
+        let claim =
+            Claim { client, key, lease, share, began, acquired, was_valid, proved, is_over };
         let mut claims = self.claims.borrow_mut();
         claims.all.push(claim);
         claims.all.len() - 1

@@ -10,6 +10,7 @@ use super::resp::ServerValue;
 /// The value of a lock's key before and after an op, since replies repeat it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyValue {
+    /// For the release of a share, its token.
     pub(super) before: Vec<u8>,
     pub(super) after: Vec<u8>,
 }
@@ -26,6 +27,10 @@ fn add(fields: &mut Vec<ServerValue>, reply: &Reply, values: &[KeyValue]) {
     let held = |left: TtlLeft| [ServerValue::Bytes(value.after.clone()), ms(left)];
     match reply {
         Reply::Granted(number) => fields.extend([word("granted"), digits(*number)]),
+        Reply::Shared { number, slots } => {
+            fields.extend([word("shared"), digits(*number)]);
+            fields.extend(slots.iter().map(|slot| count((*slot).into())));
+        }
         Reply::Held(other) => {
             fields.push(word("held"));
             fields.extend(held(other.ttl_left));

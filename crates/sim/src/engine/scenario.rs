@@ -1,5 +1,7 @@
 //! Scenarios: what clients do and what fails in one run, generated from a seed.
 
+use tenure_core::Share;
+
 use super::random::Draw;
 
 /// The plan of one run. Times are in milliseconds since its beginning.
@@ -28,6 +30,13 @@ pub(super) struct ClientPlan {
     pub(super) holds: Vec<PlannedHold>,
 }
 
+impl ClientPlan {
+    /// Each of its tasks makes this one hold.
+    pub(super) fn once(tasks: usize, hold: PlannedHold) -> Self {
+        Self { drift_ppm: 0, tasks, holds: vec![hold] }
+    }
+}
+
 /// One acquisition, and how it ends.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PlannedHold {
@@ -35,8 +44,10 @@ pub(super) struct PlannedHold {
     /// Each further task of the client pauses this much longer.
     pub(super) stagger_ms: u64,
     pub(super) key: usize,
-    /// Whether the tasks of the client alternate between the two locks.
-    pub(super) alternates: bool,
+    /// Whether the tasks of the client ask at the same moment, half of them for the other lock.
+    pub(super) is_burst: bool,
+    /// `None` for the exclusive lock.
+    pub(super) share: Option<Share>,
     pub(super) ttl_ms: u64,
     pub(super) is_renewed: bool,
     /// `None` for a wait without a limit.
@@ -55,7 +66,8 @@ impl PlannedHold {
         pause_ms: 1,
         stagger_ms: 0,
         key: 0,
-        alternates: false,
+        is_burst: false,
+        share: None,
         ttl_ms: Scenario::MAX_TTL_MS,
         is_renewed: true,
         wait_ms: None,
@@ -73,6 +85,8 @@ pub(super) enum HoldEnd {
     Drop,
     /// The guard is detached, and the lease is resumed and released.
     Resume,
+    /// The writer becomes a reader, which is released.
+    Downgrade,
     /// The guard is detached, and the lock is released by its token.
     ReleaseByToken,
     /// The TTL is extended first.
@@ -161,6 +175,25 @@ impl Scenario {
         let has_resp3 = draw.chance(75);
         let (clients, end_ms) = (clients_plans, Self::LATEST_END_MS);
         Self { seed, servers, is_slow, permits_kill, has_resp3, clients, faults, end_ms }
+    }
+
+    /// A scenario without faults or slow messages.
+    pub(super) fn calm(
+        seed: u64,
+        servers: usize,
+        clients: Vec<ClientPlan>,
+        draw: &mut Draw,
+    ) -> Self {
+        Self {
+            seed,
+            servers,
+            is_slow: false,
+            permits_kill: draw.chance(60),
+            has_resp3: draw.chance(75),
+            clients,
+            faults: Vec::new(),
+            end_ms: Self::LATEST_END_MS,
+        }
     }
 
     /// The longest TTL that any client uses.
@@ -282,7 +315,7 @@ fn client(draw: &mut Draw, tasks: usize, keys: usize, servers: usize) -> ClientP
     ClientPlan { drift_ppm, tasks, holds: (0..holds).map(|_| hold(draw, keys, servers)).collect() }
 }
 
-fn hold(draw: &mut Draw, keys: usize, servers: usize) -> PlannedHold {
+pub(super) fn hold(draw: &mut Draw, keys: usize, servers: usize) -> PlannedHold {
     let is_renewed = draw.chance(80);
     let end = match draw.below(10) {
         0..4 => HoldEnd::Release,

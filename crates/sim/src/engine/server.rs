@@ -1,10 +1,13 @@
 //! A server: real rows and the real marker rule, with its own clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use tenure_core::{
-    Channel, LockKey, MarkerCheck, MarkerFound, MarkerMode, NodeTime, Op, ServerIdentity, Stored,
-    StoredValue, Table, wire,
+    Channel, LockKey, MarkerCheck, MarkerFound, MarkerMode, NodeTime, Op, RenewRequest,
+    RenewalAnswer, Reply, Row, ServerIdentity, Stored, StoredValue, Table, Token, Ttl, wire,
 };
 
 use super::{
@@ -110,6 +113,17 @@ impl SimulatedServer {
         row.lock.map(|stored| bytes(&stored))
     }
 
+    /// Whether the token holds the lock at this time, or a share of it.
+    pub(super) fn has_lease(&self, now_ns: u64, key: &LockKey, token: &Token) -> bool {
+        let Some(row) = self.table.row(key) else { return false };
+        // A renewal of a copy shows it.
+        let ttl = Ttl::new(Duration::from_secs(1)).expect("a TTL");
+        let lease = RenewRequest { key: key.clone(), token: token.clone(), ttl, retention: None };
+        let mut copy = Row { lock: row.lock.clone(), shares: row.shares.clone(), ..Row::default() };
+        let (reply, _) = copy.apply(self.time(now_ns), &|_| false, &Op::Renew(vec![lease]));
+        reply == Reply::Renewed(vec![RenewalAnswer::Renewed])
+    }
+
     /// The remaining queues and locks at this time, but no lock that would have expired without a
     /// step back of the clock.
     pub(super) fn left_behind(&self, now_ns: u64) -> Vec<String> {
@@ -126,6 +140,9 @@ impl SimulatedServer {
                     "the key {key} holds {}",
                     String::from_utf8_lossy(&bytes(stored))
                 ));
+            }
+            if row.shares.is_some() {
+                left.push(format!("{key} has shares"));
             }
             // Without a last release, the member of other libraries expires with the queue.
             let is_waiter = |(_, member): &&(u64, Vec<u8>)| {
@@ -341,7 +358,12 @@ impl SimulatedServer {
             self.publish(notification.to().as_bytes(), &notification.text(), sent);
         }
         let values = before.into_iter().zip(after);
-        let values: Vec<_> = values.map(|(before, after)| KeyValue { before, after }).collect();
+        let mut values: Vec<_> = values.map(|(before, after)| KeyValue { before, after }).collect();
+        if let Op::Release { token, .. } = op
+            && op.is_of_share()
+        {
+            values[0].before = token.as_bytes().to_vec();
+        }
         replies::encode(&reply, &values)
     }
 

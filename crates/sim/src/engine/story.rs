@@ -1,11 +1,22 @@
 //! Describes events in words.
 
+use tenure_core::Share;
+
 use super::scenario::PlannedFaultKind;
 
 /// A line with its time.
 pub(super) fn line(now_ns: u64, words: &str) -> String {
     let us = now_ns / 1_000;
     format!("{:>8}.{:03} ms  {words}", us / 1_000, us % 1_000)
+}
+
+/// Describes what a client wants of a lock, after the lock's name.
+pub(super) fn terms(share: Option<Share>) -> String {
+    match share {
+        None => String::new(),
+        Some(Share::READER) => " as a reader".to_owned(),
+        Some(share) => format!(", {} of {} permits", share.permits(), share.limit()),
+    }
 }
 
 /// Describes a fault.

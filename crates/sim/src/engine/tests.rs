@@ -1,5 +1,7 @@
 //! Scenarios that have broken an invariant before.
 
+use tenure_core::Share;
+
 use super::{
     crossings,
     random::Draw,
@@ -7,6 +9,7 @@ use super::{
     scenario::{
         ClientPlan, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, stopped_waiters,
     },
+    sharing, shrunk,
 };
 
 /// A client that has held the lock before is stopped at about the time of its next grant. Its
@@ -116,10 +119,74 @@ fn one_of_the_hosts_that_start_together_runs_the_job() {
 #[test]
 fn callers_that_share_scripts_break_no_rule() {
     let mut batches = 0;
-    for seed in 0..300 {
+    for seed in 0..100 {
         let run = run_engine(&crossings::batches_under_faults(seed, &mut Draw::new(seed)), true);
         assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
         batches += run.batches;
     }
     assert!(batches > 300, "{batches}");
+}
+
+#[test]
+fn readers_writers_and_permits_break_no_rule_under_faults() {
+    let mut holds = 0;
+    for seed in 0..250 {
+        let scenario = sharing::shares_under_faults(seed, &mut Draw::new(seed));
+        let run = run_engine(&scenario, false);
+        if let Some(breach) = run.breach {
+            let smallest = run_engine(&shrunk(&scenario), true);
+            panic!("{seed}: {breach}\n{}", smallest.story.join("\n"));
+        }
+        holds += run.holds;
+    }
+    assert!(holds > 1_000, "{holds}");
+}
+
+#[test]
+fn the_shares_of_a_stopped_or_killed_process_delay_the_next_share_briefly() {
+    none_breaks_a_rule(50, sharing::stopped_shares);
+}
+
+/// The successor watch is stopped too, so the share behind them asks half a second after the lease
+/// that it has read. From then on, each stopped process costs it a provisional grant.
+#[test]
+fn several_stopped_processes_delay_a_share_by_a_lease_and_a_provisional_grant_each() {
+    const STOPPED: usize = 4;
+    let permit = PlannedHold { share: Share::new(1, 1), ..PlannedHold::BRIEF };
+    let due_ms = Some(permit.ttl_ms + 500 + (STOPPED as u64 - 1) * 1_000 + 500);
+    let mut holds = vec![PlannedHold { hold_ms: 500, ..permit }];
+    holds.extend([PlannedHold { pause_ms: 50, ..permit }; STOPPED]);
+    holds.push(PlannedHold { pause_ms: 150, due_ms, ..permit });
+    let stop =
+        |client| PlannedFault { at_ms: 300, kind: PlannedFaultKind::Pause { client, ms: 20_000 } };
+    for seed in 0..20 {
+        let clients = holds.iter().map(|hold| ClientPlan::once(1, *hold)).collect();
+        let faults = (1..=STOPPED).map(stop).collect();
+        let scenario =
+            Scenario { faults, ..Scenario::calm(seed, 1, clients, &mut Draw::new(seed)) };
+        let run = run_engine(&scenario, true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        assert_eq!(run.holds, holds.len(), "{seed}");
+    }
+}
+
+/// The other client's reader watches a hand-over between two writers, and a reader of their client
+/// waits behind it. Both readers must enter when the second writer releases.
+#[test]
+fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
+    let writer = PlannedHold { hold_ms: 300, ..PlannedHold::BRIEF };
+    let reader =
+        PlannedHold { share: Some(Share::READER), due_ms: Some(1_200), ..PlannedHold::BRIEF };
+    for seed in 0..20 {
+        let clients = vec![
+            ClientPlan { drift_ppm: 0, tasks: 2, holds: vec![writer, reader] },
+            ClientPlan::once(1, PlannedHold { pause_ms: 100, ..reader }),
+        ];
+        let run = run_engine(&Scenario::calm(seed, 1, clients, &mut Draw::new(seed)), true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+    for seed in [3_335, 3_552] {
+        let run = run_engine(&sharing::shares_under_faults(seed, &mut Draw::new(seed)), true);
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
 }

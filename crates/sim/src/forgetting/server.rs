@@ -82,6 +82,7 @@ impl ClientTokens {
             // All grants have the same number, since another model covers the numbers.
             fence: lock.map(|(_, left)| stored(NUMBER.to_string().as_bytes(), left)),
             queue: None,
+            shares: None,
         };
         let (reply, _) = row.apply(NOW, &|_: &Channel| false, op);
         server.data.lock = row.lock.map(|stored| {

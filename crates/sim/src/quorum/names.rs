@@ -52,6 +52,7 @@ impl AttemptTokens {
                 stored(token(node.last).to_string().as_bytes())
             },
             queue: None,
+            shares: None,
         };
         let (reply, _) = row.apply(NOW, &|_: &Channel| false, op);
         self.keep(&row, node).map(|()| reply)

@@ -14,6 +14,7 @@ mod numbers;
 mod periods;
 mod protocol;
 mod retention;
+mod shares;
 mod slower;
 mod topology;
 mod walks;

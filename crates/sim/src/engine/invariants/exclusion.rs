@@ -1,4 +1,4 @@
-//! No two clients have valid leases of the same lock at the same time.
+//! No two clients have valid leases of the same lock at the same time, unless both are shares.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
     let claims = world.claims.borrow();
     let valid: Vec<&Claim> = claims.all.iter().filter(|claim| is_valid(world, claim)).collect();
     for (nth, one) in valid.iter().enumerate() {
-        let other = valid[..nth].iter().find(|other| other.key == one.key);
+        let are_shares = |other: &Claim| one.share.is_some() && other.share.is_some();
+        let other = valid[..nth].iter().find(|other| other.key == one.key && !are_shares(other));
         if let Some(other) = other {
             return Some(format!(
                 "clients {} and {} have valid leases of job{}",

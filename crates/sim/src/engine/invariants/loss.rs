@@ -11,10 +11,7 @@ pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
     let claims = world.claims.borrow();
     claims.all.iter().filter(|claim| is_valid(world, claim)).find_map(|claim| {
         let (key, token) = (lock_key(claim.key), claim.lease.token());
-        let has = world
-            .servers
-            .iter()
-            .filter(|server| server.value(now, &key).as_deref() == Some(token.as_bytes()));
+        let has = world.servers.iter().filter(|server| server.has_lease(now, &key, token));
         let (has, all) = (has.count(), world.servers.len());
         (2 * has <= all).then(|| {
             format!(

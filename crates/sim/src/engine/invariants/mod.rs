@@ -9,6 +9,7 @@ mod lost_waiter;
 mod numbers;
 mod order;
 mod own_keys;
+mod permits;
 mod prompt;
 mod proof;
 
@@ -42,8 +43,9 @@ impl fmt::Display for Breach {
 type Rule = (&'static str, fn(&EngineWorld<'_>) -> Option<String>);
 
 /// Checked after every event.
-const AT_EACH_MOMENT: [Rule; 8] = [
+const AT_EACH_MOMENT: [Rule; 9] = [
     ("exclusion", exclusion::breach),
+    ("permits", permits::breach),
     ("numbers", numbers::breach),
     ("loss in time", loss::breach),
     ("only own keys", own_keys::breach),

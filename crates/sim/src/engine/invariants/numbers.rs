@@ -1,16 +1,18 @@
-//! An acquisition that began after another had returned has a larger number.
+//! An acquisition that began after another had returned has a larger number. So has a
+//! share after a writer or another share of its slot, and a writer after a share.
 
-use crate::engine::world::EngineWorld;
+use crate::engine::{program::Claim, world::EngineWorld};
 
 pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
     let claims = world.claims.borrow();
     let newest = claims.all.last()?;
     let number = newest.lease.fencing_token();
     let earlier = claims.all.iter().filter(|claim| claim.key == newest.key);
-    let mut earlier = earlier.filter(|claim| claim.acquired < newest.began);
-    // A resumed lease keeps its number.
+    let mut earlier =
+        earlier.filter(|claim| claim.acquired < newest.began || follows_in_slot(newest, claim));
+    // A resumed exclusive lease keeps its number.
     let other = earlier.find(|claim| {
-        let is_resumed = claim.lease.token() == newest.lease.token();
+        let is_resumed = claim.share.is_none() && claim.lease.token() == newest.lease.token();
         let other = claim.lease.fencing_token();
         other > number || other == number && !is_resumed
     })?;
@@ -21,4 +23,11 @@ pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
         other.client,
         other.lease.fencing_token()
     ))
+}
+
+/// Whether the later lease has taken the place of the earlier one, and one of them is a share.
+fn follows_in_slot(later: &Claim, earlier: &Claim) -> bool {
+    let has_share = later.share.is_some() || earlier.share.is_some();
+    let were_valid = later.was_valid && earlier.was_valid;
+    has_share && were_valid && earlier.acquired < later.acquired && later.conflicts_with(earlier)
 }

@@ -8,7 +8,7 @@ pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
         let until = claim.proved?;
         let was_between = claims.all.iter().find(|other| {
             let is_between = claim.acquired < other.acquired && other.acquired < until;
-            other.key == claim.key && other.was_valid && is_between
+            other.conflicts_with(claim) && other.was_valid && is_between
         })?;
         Some(format!(
             "client {} has proved that it had job{} throughout, but client {} had it in between",
