@@ -30,7 +30,9 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
-            Some((first, rest)) if first == "failover" => programs::failover(rest),
+            Some((first, rest)) if first == "failover" || first == "family" => {
+                programs::soak(first, rest)
+            }
             _ => soak::run(rest),
         },
         "tidy" => tidy::run(),
@@ -67,6 +69,8 @@ usage: cargo xtask TASK
                                  fuzz the parsers (default: 60 s in total)
   soak failover [--install] [ARGS]
                                  record and check holds while clusters and sentinels fail over
+  soak family [--install] [--seconds N] [ARGS]
+                                 record and check shares, leaders and sets of keys under faults
   soak flakes [--rounds N]       run the tests in rounds on a busy host
   soak [--install] [-- ARGS]     run the tests at their full size, optimized
   sim [--seed N] [--minutes N]   run the engine in simulated worlds; with only a seed, print

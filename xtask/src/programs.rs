@@ -1,5 +1,5 @@
-//! `cargo xtask bench`, `compat`, `interop`, `services`, `sim` and `soak failover`: run programs
-//! from other crates.
+//! `cargo xtask bench`, `compat`, `interop`, `services`, `sim`, `soak failover` and `soak family`:
+//! run programs from other crates.
 
 use crate::command::{self, CommandFailure, cargo};
 use crate::install::{self, InstallOptions};
@@ -18,12 +18,12 @@ pub(crate) fn compat(args: &[String]) -> Result<(), CommandFailure> {
     command::run(cargo(&["run", "--quiet", "--package", "tenure-compat", "--"]).args(args))
 }
 
-/// Runs the soak of failovers with these arguments, except a leading `--install`.
-pub(crate) fn failover(args: &[String]) -> Result<(), CommandFailure> {
+/// Runs the soak of this name with these arguments, except a leading `--install`.
+pub(crate) fn soak(name: &str, args: &[String]) -> Result<(), CommandFailure> {
     let (options, args) = InstallOptions::leading(args);
     install::servers(options)?;
     // Not optimized: its clients mostly wait, and debug assertions may find more.
-    command::run(cargo(&["run", "--quiet", "--package", "tenure-soak", "--"]).args(args))
+    command::run(cargo(&["run", "--quiet", "--package", "tenure-soak", "--", name]).args(args))
 }
 
 /// Runs other lock libraries beside tenure with these arguments, except a leading `--install`.

@@ -1,33 +1,24 @@
-//! `cargo xtask soak failover`: client processes record their holds while primaries fail and slots
-//! move, and a checker reads only that history. `docs/failover.md` describes the method.
+//! Soaks in which client processes record their holds under faults, and a checker reads only that
+//! history: `cargo xtask soak failover` and `cargo xtask soak family`.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command talks to its user")]
 #![expect(clippy::expect_used, reason = "a harness reports trouble by failing the run")]
 
-mod check;
-mod client;
-mod counters;
+mod failover;
+mod family;
 mod history;
-mod setup;
-mod stage;
-mod table;
-mod timeline;
+mod input;
+mod process;
 
-use std::path::Path;
+use std::env;
 use std::process::ExitCode;
-use std::{env, fs, thread};
-
-use tenure_testkit::{ServerKind, workspace_dir};
-
-use crate::setup::Setup;
 
 fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
     let outcome = match args.split_first() {
-        Some((verb, rest)) if verb == "client" => client::run(rest),
-        Some((verb, files)) if verb == "check" && !files.is_empty() => check_files(files),
-        Some((verb, [file])) if verb == "draw" => draw(Path::new(file)),
-        _ => soak(&args),
+        Some((name, rest)) if name == "failover" => failover::run(rest),
+        Some((name, rest)) if name == "family" => family::run(rest),
+        _ => Err("which soak? There are failover and family".to_owned()),
     };
     if let Err(message) = outcome {
         eprintln!("{message}");
@@ -35,80 +26,3 @@ fn main() -> ExitCode {
     }
     ExitCode::SUCCESS
 }
-
-/// Runs the setups side by side, on one kind of server after the other.
-fn soak(filters: &[String]) -> Result<(), String> {
-    let dir = workspace_dir().join("target/soak");
-    fs::create_dir_all(&dir).map_err(|e| format!("{}: {e}", dir.display()))?;
-    let mut histories = Vec::new();
-    let mut failed = 0;
-    for kind in ServerKind::ALL {
-        thread::scope(|scope| {
-            let mut runs = Vec::new();
-            for setup in Setup::all() {
-                let name = format!("{kind}-{setup}");
-                if filters.iter().all(|filter| name.contains(filter)) {
-                    println!("running {name}");
-                    let history = dir.join(format!("{name}.jsonl"));
-                    histories.push(history.clone());
-                    runs.push(scope.spawn(move || stage::run(setup, kind, &history)));
-                }
-            }
-            // A run that panics has printed why, and the others still tell something.
-            failed += runs.into_iter().filter_map(|run| run.join().err()).count();
-        });
-    }
-    if histories.is_empty() {
-        return Err(USAGE.to_owned());
-    }
-    println!("the histories are in {}", dir.display());
-    check_files(&histories)?;
-    if failed > 0 {
-        return Err(format!("{failed} runs did not finish"));
-    }
-    Ok(())
-}
-
-/// Prints the violations of these histories, and the table of their figures.
-fn check_files(files: &[impl AsRef<Path>]) -> Result<(), String> {
-    let mut verdicts = Vec::new();
-    for file in files {
-        let file = file.as_ref();
-        let name = file.display();
-        let verdict = check::judge(&history::read(file)?).map_err(|e| format!("{name}: {e}"))?;
-        for violation in verdict.violations.iter().take(SHOWN) {
-            println!("{name}: {:?}: {}", violation.rule, violation.details);
-        }
-        verdicts.push(verdict);
-    }
-    println!("\n{}\n", table::table(&verdicts));
-    let violations: usize = verdicts.iter().map(|verdict| verdict.violations.len()).sum();
-    if violations > 0 {
-        return Err(format!("{violations} violations"));
-    }
-    println!("no violations");
-    Ok(())
-}
-
-fn draw(file: &Path) -> Result<(), String> {
-    let history = history::read(file)?;
-    for words in &timeline::LANGUAGES {
-        let figure = workspace_dir().join("docs/figures").join(words.file);
-        let drawn = timeline::draw(&history, words)?;
-        fs::write(&figure, drawn).map_err(|e| format!("{}: {e}", figure.display()))?;
-    }
-    Ok(())
-}
-
-/// How many violations of one history are printed. Later ones mostly have the same cause.
-const SHOWN: usize = 10;
-
-const USAGE: &str = "\
-usage: cargo xtask soak failover [WORD...]       the runs whose names contain all these words
-       cargo xtask soak failover check FILE...   check the histories of earlier runs
-       cargo xtask soak failover draw FILE       draw the timeline of docs/failover.md
-
-A run is named SERVER-TOPOLOGY-MODE, such as redis-8.8-cluster-replicas.
-  SERVER    redis-7.0, redis-8.8 or valkey-9.1
-  TOPOLOGY  cluster or sentinel
-  MODE      replicas, default or control";

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use tenure_testkit::{Cluster, Server, ServerKind, Value};
 
 use super::servers::Servers;
-use crate::history::{Event, Recorder};
-use crate::setup::{Fault, RECOVERY, TTL, Topology, Workload};
+use crate::failover::event::Event;
+use crate::failover::setup::{Fault, RECOVERY, TTL, Topology, Workload};
+use crate::history::Recorder;
 
 /// Returns when the locks have a new primary with all its replicas.
 pub(super) fn inflict(fault: Fault, topology: Topology, servers: &Servers, recorder: &Recorder) {

@@ -1,18 +1,18 @@
 //! A client process: it contends for every lock, and records what the library tells it.
 
-use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 use std::time::Duration;
-use std::{process, thread};
 
 use tenure::{Client, Lock, LockGuard, LockOptions, Renewal};
 use tokio::runtime;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use crate::counters::Counters;
-use crate::history::{Event, Micros, Recorder, micros, now};
-use crate::setup::{TTL, Workload};
+use crate::failover::counters::Counters;
+use crate::failover::event::Event;
+use crate::failover::setup::{TTL, Workload};
+use crate::history::{Micros, Recorder, end_of_validity};
+use crate::input;
 
 /// Contends until the standard input ends, and then finishes the waits that have begun.
 ///
@@ -25,7 +25,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), String> {
     let port = port.parse().map_err(|e| format!("{port}: {e}"))?;
     let client = Client::connect(address).map_err(|e| e.to_string())?;
     let recorder = Recorder::open(Path::new(history));
-    thread::spawn(end_with_input);
+    input::follow(LAST_WAITS);
     // A thread for each lock, so that no call to the counters delays the news of another's loss.
     thread::scope(|scope| {
         for workload in Workload::ALL {
@@ -43,15 +43,6 @@ pub(crate) fn run(args: &[String]) -> Result<(), String> {
         }
     });
     Ok(())
-}
-
-/// The input also ends if the soak is killed, so no client outlives it for long.
-fn end_with_input() {
-    drop(io::copy(&mut io::stdin(), &mut io::sink()));
-    IS_OVER.store(true, Ordering::Relaxed);
-    thread::sleep(LAST_WAITS);
-    // The history shows which waits are still open.
-    process::exit(0);
 }
 
 fn options(workload: Workload) -> LockOptions {
@@ -75,7 +66,7 @@ struct Contender<'a> {
 
 impl Contender<'_> {
     async fn contend(mut self) {
-        while !IS_OVER.load(Ordering::Relaxed) {
+        while !input::is_over() {
             self.recorder.record(Event::Wait { client: self.client, lock: self.workload });
             let (guard, valid_until) = self.acquire().await;
             let is_lost = self.hold(&guard, valid_until).await;
@@ -89,7 +80,7 @@ impl Contender<'_> {
     async fn acquire(&self) -> (LockGuard, Micros) {
         loop {
             match self.lock.acquire().await {
-                Ok(guard) => match end_of_validity(&guard) {
+                Ok(guard) => match end_of_validity(&guard.lease()) {
                     Some(valid_until) => return (guard, valid_until),
                     None => self.record_error("the lease was lost before its first use".into()),
                 },
@@ -115,7 +106,7 @@ impl Contender<'_> {
         while loss.is_none() && Instant::now() < done {
             let step = done.min(Instant::now() + STEP);
             loss = timeout_at(step, guard.lost()).await.ok().map(|reason| reason.to_string());
-            valid_until = end_of_validity(guard).unwrap_or(valid_until);
+            valid_until = end_of_validity(&guard.lease()).unwrap_or(valid_until);
         }
         let is_lost = loss.is_some();
         self.recorder.record(Event::End { client, lock, valid_until, loss });
@@ -130,15 +121,6 @@ impl Contender<'_> {
         self.recorder.record(Event::Error { client: self.client, lock: self.workload, text });
     }
 }
-
-/// `None` once the lease is lost. The clock is read first, so a pause makes the result too early
-/// and never too late.
-fn end_of_validity(guard: &LockGuard) -> Option<Micros> {
-    let before = now();
-    guard.valid_for().map(|left| before + micros(left))
-}
-
-static IS_OVER: AtomicBool = AtomicBool::new(false);
 
 /// How often a holder notes its validity: ten times between two renewals.
 const STEP: Duration = Duration::from_millis(100);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, Value};
 
 use super::bus::Bus;
-use crate::setup::{Mode, Setup, Topology, Workload};
+use crate::failover::setup::{Mode, Setup, Topology, Workload};
 
 /// The running servers.
 #[derive(Debug)]

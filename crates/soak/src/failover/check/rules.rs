@@ -1,8 +1,9 @@
 //! The rules that a history must keep, and its figures.
 
 use super::spans::{Hold, OPEN, Spans, Wait};
-use crate::history::{Entry, Event, Micros, micros, seconds};
-use crate::setup::{Fault, Mode, RECOVERY, Setup, Topology, Workload};
+use crate::failover::event::{Entry, Event};
+use crate::failover::setup::{Fault, Mode, RECOVERY, Setup, Topology, Workload};
+use crate::history::{Micros, micros, seconds};
 
 /// What a history shows.
 #[derive(Debug)]

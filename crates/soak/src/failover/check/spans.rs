@@ -1,7 +1,8 @@
 //! Pairs the events of a history into waits, holds and outages.
 
-use crate::history::{Entry, Event, Micros};
-use crate::setup::{Fault, Mode, Setup, Workload};
+use crate::failover::event::{Entry, Event};
+use crate::failover::setup::{Fault, Mode, Setup, Workload};
+use crate::history::Micros;
 
 /// A history as spans of time, each list in the order of their beginnings.
 #[derive(Debug)]

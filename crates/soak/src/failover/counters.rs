@@ -6,7 +6,7 @@
 use tenure::{FENCED_SET, LockGuard};
 use tenure_testkit::Raw;
 
-use crate::setup::Workload;
+use crate::failover::setup::Workload;
 
 /// A connection to the counters of one lock.
 #[derive(Debug)]

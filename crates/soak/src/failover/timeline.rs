@@ -5,9 +5,10 @@ use std::time::Duration;
 use svg::node::element::{Line, Rectangle, Style, Text};
 use svg::{Document, Node};
 
-use crate::check::{Spans, overlaps};
-use crate::history::{Entry, Event, Micros, micros, seconds};
-use crate::setup::{CLIENTS, Workload};
+use crate::failover::check::{Spans, overlaps};
+use crate::failover::event::{Entry, Event};
+use crate::failover::setup::{CLIENTS, Workload};
+use crate::history::{Micros, micros, seconds};
 
 /// The words of a timeline in one language.
 #[derive(Debug)]

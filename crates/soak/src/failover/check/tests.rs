@@ -2,8 +2,8 @@
 
 use super::judge;
 use super::rules::Rule;
-use crate::history::{Entry, Event};
-use crate::setup::{Fault, Mode, Setup, Topology, Workload};
+use crate::failover::event::{Entry, Event};
+use crate::failover::setup::{Fault, Mode, Setup, Topology, Workload};
 
 const LOCK: Workload = Workload::Short;
 

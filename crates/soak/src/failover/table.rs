@@ -1,8 +1,8 @@
 //! The figures of all runs as a table in Markdown.
 
-use crate::check::{Figures, Verdict};
+use crate::failover::check::{Figures, Verdict};
+use crate::failover::setup::Setup;
 use crate::history::seconds;
-use crate::setup::Setup;
 
 /// A column for each setup, which sums up its runs.
 pub(crate) fn table(verdicts: &[Verdict]) -> String {
