@@ -10,7 +10,7 @@ use tenure_core::{Channel, LockKey, Op, Reply, Ticket};
 pub(super) struct Arrivals {
     tokens: BTreeMap<Vec<u8>, usize>,
     tickets: BTreeMap<(LockKey, Ticket), usize>,
-    /// Tokens whose connection has ended, so that the queue took them for dead.
+    /// Tokens whose connection has ended, so that the queue took them for dead or they left it.
     disconnected: BTreeSet<Vec<u8>>,
     requests: usize,
 }
@@ -34,6 +34,10 @@ impl Arrivals {
             self.disconnected.insert(token.as_bytes().to_vec());
         }
         let shown = place.as_ref().and_then(|place| place.ticket);
+        // A waiter that returns with a new token has not been in the queue in between.
+        if shown.is_some() && self.order_of(token.as_bytes()).is_none() {
+            self.disconnected.insert(token.as_bytes().to_vec());
+        }
         let given = if let Reply::Queued { ticket, .. } = reply { Some(*ticket) } else { None };
         let ticket = |ticket| self.tickets.get(&(key.clone(), ticket)).copied();
         // A repeated request of a holder is no arrival, nor that of a waiter that kept its place.

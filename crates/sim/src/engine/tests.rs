@@ -130,7 +130,8 @@ fn callers_that_share_scripts_break_no_rule() {
 #[test]
 fn readers_writers_and_permits_break_no_rule_under_faults() {
     let mut holds = 0;
-    for seed in 0..250 {
+    // The last two have found a fault of a rule, and one of the engine.
+    for seed in (0..250).chain([3_335, 3_552]) {
         let scenario = sharing::shares_under_faults(seed, &mut Draw::new(seed));
         let run = run_engine(&scenario, false);
         if let Some(breach) = run.breach {
@@ -183,10 +184,6 @@ fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
             ClientPlan::once(1, PlannedHold { pause_ms: 100, ..reader }),
         ];
         let run = run_engine(&Scenario::calm(seed, 1, clients, &mut Draw::new(seed)), true);
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
-    }
-    for seed in [3_335, 3_552] {
-        let run = run_engine(&sharing::shares_under_faults(seed, &mut Draw::new(seed)), true);
         assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
     }
 }
