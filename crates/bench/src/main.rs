@@ -3,6 +3,7 @@
 //! ```text
 //! cargo xtask bench cluster [--anywhere] [--quick] [--part NAME]
 //! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [PEER…]
+//! cargo xtask bench peers --rows NAME,NAME,… --merge
 //! cargo xtask bench peers --documents
 //! cargo xtask bench startup [--server URL | [--tcp | --tls] [--anywhere]] [--rounds N]
 //!                           [--tenure PATH]
@@ -17,10 +18,11 @@
 //! Its parts are `free`, `contended`, `leases`, `throughput` and `footprint`. `--quick` only shows
 //! that it works.
 //!
-//! `peers` compares tenure with the lock libraries of `interop/`, for up to 12 minutes. A run of
+//! `peers` compares tenure with the lock libraries of `interop/`, for up to 14 minutes. A run of
 //! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
 //! it; `--documents` writes only these. A run with `--quick`, `--rows` or the names of some peers
-//! writes nothing, and compares ratios with that file. Rows have the names of their charts.
+//! writes nothing, and compares ratios with that file. Rows have the names of their charts. With
+//! `--merge`, the figures of the rows replace those in the file, if it is of the same machine.
 //!
 //! The exit code is 0 if all targets are met, 1 if one is missed, 2 for an error, and 3 if the
 //! machine was too busy for a result.

@@ -48,10 +48,14 @@ impl Measured {
     pub(crate) fn scripts(&self) -> Result<(u64, u64), Trouble> {
         let mut connection = connect(&self.url)?;
         let stats: String = redis::cmd("INFO").arg("commandstats").query(&mut connection)?;
-        let of = |command, field| command_stat(&stats, command, field);
-        let both = |field| of("evalsha", field) + of("eval", field);
-        Ok((both("calls"), both("usec")))
+        Ok((script_stat(&stats, "calls"), script_stat(&stats, "usec")))
     }
+}
+
+/// A field in `INFO commandstats`, for all scripts together.
+pub(crate) fn script_stat(stats: &str, field: &str) -> u64 {
+    let commands = ["eval", "evalsha", "eval_ro", "evalsha_ro"];
+    commands.into_iter().map(|command| command_stat(stats, command, field)).sum()
 }
 
 /// A field of one command in `INFO commandstats`; zero if the command was never called.

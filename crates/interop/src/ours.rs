@@ -45,22 +45,55 @@ async fn obey_all(servers: &str, mut options: LockOptions, ttl: Duration) -> Res
         client.open_new(ttl).await?;
     }
     let mut held = HashMap::new();
+    let mut usage = Usage::Exclusive;
     for line in io::stdin().lines() {
         let line = line?;
         let words: Vec<&str> = line.split(' ').collect();
         let lock = |key: &str| client.lock(key).with_options(options.clone());
+        let locks = |key: &str| usage.locks(&client, key, &options);
         let answer = match words.as_slice() {
             ["others", "present"] => {
                 options = options.other_libraries(OtherLibraries::Present);
                 Ok("set".into())
             }
-            ["loop", rest @ ..] => take_turns(lock, servers, rest).await,
+            ["use", "semaphore", limit] => {
+                usage = Usage::Semaphore { limit: limit.parse()? };
+                Ok("set".into())
+            }
+            ["use", "read-write", reads] => {
+                usage = Usage::ReadWrite { reads: reads.parse()? };
+                Ok("set".into())
+            }
+            ["loop", rest @ ..] => take_turns(locks, servers, rest).await,
             [order, key] => obey(order, &lock(key), key, ttl, &mut held).await,
             _ => return Err(format!("unknown order {line}").into()),
         };
         println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));
     }
     Ok(())
+}
+
+/// What the workers of a `loop` take.
+#[derive(Clone, Copy, Debug)]
+enum Usage {
+    Exclusive,
+    Semaphore { limit: u32 },
+    ReadWrite { reads: usize },
+}
+
+impl Usage {
+    /// The locks that a worker takes one after the other, again and again.
+    fn locks(self, client: &Client, key: &str, options: &LockOptions) -> Vec<Lock> {
+        let locks = match self {
+            Self::Exclusive => vec![client.lock(key)],
+            Self::Semaphore { limit } => vec![client.semaphore(key, limit).permit()],
+            Self::ReadWrite { reads } => {
+                let both = client.rw_lock(key);
+                [vec![both.read(); reads], vec![both.write()]].concat()
+            }
+        };
+        locks.iter().map(|lock| lock.with_options(options.clone())).collect()
+    }
 }
 
 async fn obey(
@@ -96,7 +129,7 @@ async fn obey(
 
 /// Workers acquire and release, beside those of other programs, until the time is over.
 async fn take_turns(
-    lock: impl Fn(&str) -> Lock,
+    locks: impl Fn(&str) -> Vec<Lock>,
     servers: &str,
     words: &[&str],
 ) -> Result<String, Trouble> {
@@ -107,10 +140,13 @@ async fn take_turns(
     let end = start + Duration::from_millis(time.parse()?);
     let mut all = JoinSet::new();
     for worker in 0..workers.parse()? {
-        let worker: u32 = worker;
-        let lock = lock(&keys.replace('#', &worker.to_string()));
+        let worker: usize = worker;
+        let mut locks = locks(&keys.replace('#', &worker.to_string()));
+        // So the workers do not all write at the same time.
+        let first = worker % locks.len();
+        locks.rotate_left(first);
         let counter = (*counter != "-").then(|| (Raw::tcp(port), (*counter).to_owned()));
-        all.spawn(work(lock, counter, hold, start, end));
+        all.spawn(work(locks, counter, hold, start, end));
     }
     let mut figures = "figures".to_owned();
     while let Some(one) = all.join_next().await {
@@ -126,7 +162,7 @@ fn first_port(servers: &str) -> Option<u16> {
 
 /// Returns three times for each hold. The last acquisition ended after the time.
 async fn work(
-    lock: Lock,
+    locks: Vec<Lock>,
     mut counter: Option<(Raw, String)>,
     hold: Duration,
     start: Instant,
@@ -134,7 +170,7 @@ async fn work(
 ) -> Result<String, Trouble> {
     let mut times = Vec::new();
     let mut asked = start;
-    loop {
+    for lock in locks.iter().cycle() {
         let guard = lock.acquire().await?;
         let acquired = Instant::now();
         match &mut counter {
@@ -147,12 +183,12 @@ async fn work(
         guard.release().await?;
         times.push([acquired - asked, used - acquired, used.elapsed()]);
         if acquired >= end {
-            let hold =
-                |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
-            return Ok(times.iter().map(hold).collect::<Vec<_>>().join(","));
+            break;
         }
         asked = Instant::now();
     }
+    let hold = |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
+    Ok(times.iter().map(hold).collect::<Vec<_>>().join(","))
 }
 
 /// Adds one to a number in three steps, which would lose updates of another holder.

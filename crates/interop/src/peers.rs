@@ -21,6 +21,8 @@ pub struct Peer {
     pub kind: PeerKind,
     /// Whether it renews a held lock by itself.
     pub renews: bool,
+    /// Whether its program offers a semaphore and a read-write lock.
+    pub has_shares: bool,
     /// The name of its package.
     package: &'static str,
 }
@@ -50,6 +52,10 @@ impl Peer {
 
     const fn renewing(self) -> Self {
         Self { renews: true, ..self }
+    }
+
+    const fn with_shares(self) -> Self {
+        Self { has_shares: true, ..self }
     }
 }
 
@@ -81,7 +87,7 @@ const PEERS: [Peer; 13] = [
     peer("redis-rs", Toolchain::Rust, PeerKind::Single, "redis"),
     peer("rlock", Toolchain::Rust, PeerKind::Single, "rlock").renewing(),
     peer("rslock", Toolchain::Rust, PeerKind::Quorum, "rslock"),
-    peer("redisson", Toolchain::Java, PeerKind::Hash, "redisson").renewing(),
+    peer("redisson", Toolchain::Java, PeerKind::Hash, "redisson").renewing().with_shares(),
 ];
 
 const fn peer(
@@ -90,7 +96,7 @@ const fn peer(
     kind: PeerKind,
     package: &'static str,
 ) -> Peer {
-    Peer { name, toolchain, kind, renews: false, package }
+    Peer { name, toolchain, kind, renews: false, has_shares: false, package }
 }
 
 /// The peers with these names; all without names.

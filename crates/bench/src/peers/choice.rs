@@ -6,6 +6,8 @@ use crate::Trouble;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Choice {
     pub(super) is_quick: bool,
+    /// Whether the figures of the rows replace those in the file, beside the other rows.
+    pub(super) is_merged: bool,
     /// `None` without `--rows`.
     pub(super) rows: Option<Vec<BenchRow>>,
     /// The names of peers; none for all.
@@ -13,19 +15,24 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Reads `[--quick] [--rows NAME,NAME] [PEER…]`, in any order.
+    /// Reads `[--quick] [--rows NAME,NAME] [--merge] [PEER…]`, in any order.
     pub(super) fn read(words: &[String]) -> Result<Self, Trouble> {
-        let mut choice = Self { is_quick: false, rows: None, peers: Vec::new() };
+        let mut choice = Self { is_quick: false, is_merged: false, rows: None, peers: Vec::new() };
         let mut words = words.iter();
         while let Some(word) = words.next() {
             match word.as_str() {
                 "--quick" => choice.is_quick = true,
+                "--merge" => choice.is_merged = true,
                 "--rows" => {
                     let names = words.next().ok_or("--rows needs a value")?.split(',');
                     choice.rows = Some(names.map(BenchRow::named).collect::<Result<_, _>>()?);
                 }
                 _ => choice.peers.push(word.clone()),
             }
+        }
+        let is_whole_rows = choice.rows.is_some() && !choice.is_quick && choice.peers.is_empty();
+        if choice.is_merged && !is_whole_rows {
+            return Err("--merge needs --rows, and neither --quick nor the names of peers".into());
         }
         Ok(choice)
     }
@@ -42,9 +49,18 @@ mod tests {
     #[test]
     fn rows_and_peers_are_chosen_by_name() {
         let rows = Some(vec![BenchRow::Burst, BenchRow::Pairs]);
-        let expected = Choice { is_quick: true, rows, peers: vec!["rslock".to_owned()] };
+        let peers = vec!["rslock".to_owned()];
+        let expected = Choice { is_quick: true, is_merged: false, rows, peers };
         assert_eq!(read("--rows burst,pairs rslock --quick").unwrap(), expected);
         assert!(read("--rows").is_err());
         assert!(read("--rows pairs,bust").unwrap_err().to_string().contains("\"bust\""));
+    }
+
+    #[test]
+    fn only_whole_rows_are_merged() {
+        assert!(read("--merge --rows readers").unwrap().is_merged);
+        for line in ["--merge", "--merge --rows readers --quick", "--merge --rows pairs rslock"] {
+            assert!(read(line).unwrap_err().to_string().starts_with("--merge needs"), "{line}");
+        }
     }
 }

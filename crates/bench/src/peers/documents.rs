@@ -38,7 +38,7 @@ pub(super) fn recorded() -> Result<Record, Trouble> {
 fn generated(record: &Record) -> Result<Vec<(String, String)>, Trouble> {
     let mut files = Vec::new();
     for language in Language::ALL {
-        for row in BenchRow::ALL {
+        for row in BenchRow::ALL.into_iter().filter(|row| row.has_chart()) {
             let Some(figures) = record.row(row) else { continue };
             files.push((chart_path("docs/", row, language), chart(row, figures, language)));
         }
@@ -76,6 +76,9 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
     }
     let row = BenchRow::named(name)?;
     let figures = record.row(row).ok_or_else(|| format!("no figures of {name}"))?;
+    if !row.has_chart() {
+        return Ok(table(row, figures, language));
+    }
     let titles = row.measures().iter().filter(|measure| measure.is_in_chart);
     let titles: Vec<&str> = titles.map(|measure| language.of(measure.title)).collect();
     let titles = titles.join(language.of(Bilingual("; ", "；")));

@@ -15,10 +15,12 @@ pub(super) struct Extent {
     pub(super) jit_warm_up: Duration,
     /// The number of leases that are held.
     pub(super) leases: u32,
+    /// The number of readers that hold one lock.
+    pub(super) readers: u32,
 }
 
 impl Extent {
-    /// All rows together take up to 12 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take up to 14 minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
@@ -28,9 +30,19 @@ impl Extent {
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (1, 6_000),
             BenchRow::Burst | BenchRow::Crash => (3, 0),
+            BenchRow::Semaphore | BenchRow::ReadWrite => (7, 1_500),
+            // Every reader is renewed once in that time.
+            BenchRow::Readers => (5, 4_000),
         };
         let time = Duration::from_millis(millis);
-        Self { rounds, time, warm_up: WARM_UP, jit_warm_up: Duration::from_secs(2), leases: 10_000 }
+        Self {
+            rounds,
+            time,
+            warm_up: WARM_UP,
+            jit_warm_up: Duration::from_secs(2),
+            leases: 10_000,
+            readers: 5_000,
+        }
     }
 
     /// All rows together take a few minutes.
@@ -39,6 +51,8 @@ impl Extent {
             BenchRow::Pairs | BenchRow::FiveServersPairs => (7, 300),
             BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKey | BenchRow::Crowd => (1, 1_000),
+            BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
+            BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),
             BenchRow::Burst | BenchRow::Crash => (1, 0),
         };
@@ -49,6 +63,7 @@ impl Extent {
             warm_up: WARM_UP,
             jit_warm_up: Duration::from_millis(300),
             leases: 1_000,
+            readers: 500,
         }
     }
 }

@@ -17,7 +17,7 @@ impl Load {
             BenchRow::Pairs => Self::with_own_locks(256),
             BenchRow::FiveServersPairs => Self::with_own_locks(64),
             BenchRow::HotKey => Self::at_one_lock(16),
-            BenchRow::Crowd => Self::at_one_lock(50),
+            BenchRow::Crowd | BenchRow::Semaphore | BenchRow::ReadWrite => Self::at_one_lock(50),
             BenchRow::Burst => Self::at_one_lock(100),
             _ => Self::with_own_locks(1),
         }
@@ -29,6 +29,15 @@ impl Load {
 
     fn at_one_lock(workers: usize) -> Self {
         Self { workers, is_shared: true, hold_ms: HOLD_MS }
+    }
+}
+
+/// The order that makes the workers of a row take shares instead of exclusive locks.
+pub(super) fn order_to_share(row: BenchRow) -> Option<&'static str> {
+    match row {
+        BenchRow::Semaphore => Some("use semaphore 4"),
+        BenchRow::ReadWrite => Some("use read-write 9"),
+        _ => None,
     }
 }
 

@@ -7,7 +7,8 @@ use tenure_interop::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Server, ServerKind};
 
 use super::extent::Extent;
-use super::load::Load;
+use super::load::{Load, order_to_share};
+use super::readers;
 use super::record::RowRecord;
 use super::row::BenchRow;
 use super::side::Side;
@@ -15,13 +16,16 @@ use crate::Trouble;
 use crate::figures::{median, quantile};
 use crate::placement::start_apart;
 use crate::process::scheduled_time;
+use crate::server::script_stat;
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally. A side
 /// that fails leaves the row.
 pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
     let count = row.servers();
     let start = || (0..count).map(|_| Server::builder(ServerKind::Redis70).tcp().start()).collect();
-    let servers: Vec<Server> = start_apart(row != BenchRow::CycleApart, start)?;
+    // The slow log would count the time in which a client has the server's processor.
+    let is_apart = matches!(row, BenchRow::CycleApart | BenchRow::Readers);
+    let servers: Vec<Server> = start_apart(!is_apart, start)?;
     let mut record = RowRecord::default();
     let mut entrants = Vec::new();
     for side in sides.iter().filter(|side| side.takes_part_in(row)) {
@@ -63,12 +67,18 @@ impl Entrant {
     ) -> Result<Self, Trouble> {
         let count = match row {
             BenchRow::HotKey | BenchRow::Crowd => HOT_PROCESSES,
+            BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
+            // Its client is in this process.
+            BenchRow::Readers => 0,
             // Their programs hold locks or crash, so each round starts others.
             BenchRow::Leases | BenchRow::Crash => 0,
             _ => 1,
         };
         let programs = (0..count).map(|_| side.start(servers, TTL)).collect::<Result<_, _>>()?;
         let mut entrant = Self { side, programs };
+        if let Some(order) = order_to_share(row) {
+            entrant.programs.iter_mut().try_for_each(|program| program.expect(order, "set"))?;
+        }
         // The circuit breaker of go-zero opens if a new client begins with many workers at once.
         let one_each = Load::with_own_locks(entrant.programs.len());
         entrant.turn(one_each, SLOW_START)?;
@@ -103,6 +113,8 @@ impl Entrant {
             }
             BenchRow::Burst => self.burst(),
             BenchRow::HotKey | BenchRow::Crowd => self.hot_key(row, servers, extent),
+            BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, servers, extent),
+            BenchRow::Readers => readers::measure(only(servers)?, extent),
             BenchRow::Leases => self.leases(servers, extent),
             BenchRow::Crash => {
                 let [mut holder, mut waiter] =
@@ -166,6 +178,28 @@ impl Entrant {
         Ok(vec![all / extent.time.as_secs_f64(), p50, p99, longest, fewest, most, server_ms])
     }
 
+    fn shares(
+        &mut self,
+        row: BenchRow,
+        servers: &[Server],
+        extent: Extent,
+    ) -> Result<Vec<f64>, Trouble> {
+        let server = only(servers)?;
+        server.cmd(&["CONFIG", "RESETSTAT"]);
+        let before = server_time(servers)?;
+        let workers = self.turn(Load::of(row), extent.time)?;
+        let used = server_time(servers)? - before;
+        let stats = server.cmd(&["INFO", "commandstats"]);
+        let scripts = script_stat(stats.text().ok_or("no statistics")?, "calls");
+        let mut waits: Vec<f64> =
+            workers.iter().flatten().map(|hold| millis(hold.acquire)).collect();
+        let [p50, p99] = [0.5, 0.99].map(|share| quantile(&mut waits, share));
+        let per_second = counts(&workers)?.iter().sum::<f64>() / extent.time.as_secs_f64();
+        // The server has also worked for the holds that began after the time.
+        let holds = number(waits.len())?;
+        Ok(vec![per_second, p50, p99, number(scripts.try_into()?)? / holds, millis(used) / holds])
+    }
+
     /// Lets each caller hold the lock once. All are in one process, so that their times are on one
     /// clock and count from the same moment.
     fn burst(&mut self) -> Result<Vec<f64>, Trouble> {
@@ -176,7 +210,7 @@ impl Entrant {
 
     /// Holds many locks, and looks at what their renewals cost the server.
     fn leases(&self, servers: &[Server], extent: Extent) -> Result<Vec<f64>, Trouble> {
-        let [server] = servers else { return Err("one server expected".into()) };
+        let server = only(servers)?;
         let mut program = self.side.start(servers, LEASE_TTL)?;
         let key = new_key();
         let keys: Vec<String> = (0..extent.leases).map(|nth| format!("{key}-{nth}")).collect();
@@ -205,6 +239,11 @@ impl Entrant {
         let percent = used.as_secs_f64() / extent.time.as_secs_f64() * 100.0;
         Ok(vec![percent, number(sent)? / LEASE_TTL.as_secs_f64()])
     }
+}
+
+fn only(servers: &[Server]) -> Result<&Server, Trouble> {
+    let [server] = servers else { return Err("one server expected".into()) };
+    Ok(server)
 }
 
 /// The holds of each worker, without the last: it began after the time.

@@ -50,6 +50,32 @@ impl Record {
         })
     }
 
+    /// Fails unless the figures of `run` may stand under this record's description of the machine.
+    pub(super) fn ensure_comparable(&self, run: &Self) -> Result<(), Trouble> {
+        let setting = |of: &Self| {
+            let Self { processors, processor, system, server, .. } = of;
+            let versions = run.versions.keys().map(|name| {
+                format!(", {name} {}", of.versions.get(name).map_or("missing", String::as_str))
+            });
+            let versions: String = versions.collect();
+            format!("{processors} processors ({processor}), {system}, {server}{versions}")
+        };
+        let recorded = setting(self);
+        let present = setting(run);
+        if recorded == present {
+            return Ok(());
+        }
+        Err(format!("the file is of {recorded}, and this is {present}; measure all rows").into())
+    }
+
+    /// Takes over the rows of a later run, and keeps the others.
+    pub(super) fn merge(&mut self, run: &Self) {
+        if !self.date.contains(&run.date) {
+            self.date = format!("{}, {}", self.date, run.date);
+        }
+        self.rows.extend(run.rows.clone());
+    }
+
     pub(super) fn row(&self, row: BenchRow) -> Option<&RowRecord> {
         self.rows.get(row.name())
     }
@@ -70,7 +96,7 @@ fn output(program: &str, argument: &str) -> Result<String, Trouble> {
 }
 
 /// The figures of one row.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct RowRecord {
     /// By the names of measure and side: the figure of each round.
     samples: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
@@ -177,6 +203,24 @@ mod tests {
         assert_eq!(figures.ranking(first), [BASELINE, TENURE, "slow"]);
         assert_eq!(figures.ratio(first, TENURE), Some(0.5));
         assert_eq!(figures.ratio(first, "broken"), None);
+    }
+
+    #[test]
+    fn a_merge_keeps_the_other_rows_and_needs_the_same_machine_and_versions() {
+        let record = |row: BenchRow, date: &str, version: &str| Record {
+            date: date.to_owned(),
+            versions: [(TENURE.to_owned(), version.to_owned())].into(),
+            rows: [(row.name().to_owned(), RowRecord::default())].into(),
+            ..Record::default()
+        };
+        let mut file = record(BenchRow::Pairs, "Monday", "1");
+        let run = record(BenchRow::Readers, "Friday", "1");
+        file.ensure_comparable(&run).unwrap();
+        file.merge(&run);
+        assert_eq!(file.rows.keys().collect::<Vec<_>>(), ["pairs", "readers"]);
+        assert_eq!(file.date, "Monday, Friday");
+        assert!(file.ensure_comparable(&record(BenchRow::Readers, "Friday", "2")).is_err());
+        assert!(file.ensure_comparable(&Record { processors: 64, ..run }).is_err());
     }
 
     #[test]

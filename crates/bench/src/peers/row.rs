@@ -26,10 +26,16 @@ pub(super) enum BenchRow {
     FiveServersPairs,
     /// A worker waits for a lock whose holder has crashed.
     Crash,
+    /// Fifty workers in four processes at a semaphore.
+    Semaphore,
+    /// The same at a read-write lock.
+    ReadWrite,
+    /// Tenure alone, with thousands of readers that hold one lock.
+    Readers,
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 13] = [
         Self::Pairs,
         Self::CycleApart,
         Self::CycleAnywhere,
@@ -40,6 +46,9 @@ impl BenchRow {
         Self::FiveServers,
         Self::FiveServersPairs,
         Self::Crash,
+        Self::Semaphore,
+        Self::ReadWrite,
+        Self::Readers,
     ];
 
     pub(super) fn named(name: &str) -> Result<Self, Trouble> {
@@ -61,6 +70,9 @@ impl BenchRow {
             Self::FiveServers => "five-servers",
             Self::FiveServersPairs => "five-servers-pairs",
             Self::Crash => "crash",
+            Self::Semaphore => "semaphore",
+            Self::ReadWrite => "read-write",
+            Self::Readers => "readers",
         }
     }
 
@@ -74,11 +86,19 @@ impl BenchRow {
             Self::Burst => &BURST,
             Self::Leases => &LEASES,
             Self::Crash => &[CRASH],
+            Self::Semaphore | Self::ReadWrite => {
+                &[HOLDS, WAIT_P50, WAIT_P99, SCRIPTS, SERVER_PER_HOLD]
+            }
+            Self::Readers => &READERS,
         }
     }
 
     pub(super) fn servers(self) -> usize {
         if matches!(self, Self::FiveServers | Self::FiveServersPairs) { 5 } else { 1 }
+    }
+
+    pub(super) fn has_chart(self) -> bool {
+        self.measures().iter().any(|measure| measure.is_in_chart)
     }
 
     /// Whether two equal sides must have equal figures. Where libraries poll, luck decides, too.
@@ -123,18 +143,47 @@ const SERVER_PER_PAIR: Measure = measure(
 
 const CYCLE: Measure = measure("p50_us", Better::Low, Bilingual("median, µs", "中位数，µs"));
 
+pub(super) const HOLDS: Measure =
+    measure("holds_per_s", Better::High, Bilingual("holds per second", "每秒持锁次数"));
+
+const WAIT_P50: Measure =
+    only_in_table("wait_p50_ms", Better::Low, Bilingual("wait p50, ms", "等待 p50，ms"));
+
+pub(super) const WAIT_P99: Measure =
+    measure("wait_p99_ms", Better::Low, Bilingual("wait p99, ms", "等待 p99，ms"));
+
+const SERVER_PER_HOLD: Measure = measure(
+    "server_ms",
+    Better::Low,
+    Bilingual("server CPU per hold, ms", "每次持锁的服务器 CPU，ms"),
+);
+
+pub(super) const SCRIPTS: Measure =
+    only_in_table("scripts", Better::Low, Bilingual("scripts per hold", "每次持锁的脚本数"));
+
 const HOT_KEY: [Measure; 7] = [
-    measure("holds_per_s", Better::High, Bilingual("holds per second", "每秒持锁次数")),
-    only_in_table("wait_p50_ms", Better::Low, Bilingual("wait p50, ms", "等待 p50，ms")),
-    measure("wait_p99_ms", Better::Low, Bilingual("wait p99, ms", "等待 p99，ms")),
+    HOLDS,
+    WAIT_P50,
+    WAIT_P99,
     only_in_table("wait_max_ms", Better::Low, Bilingual("longest wait, ms", "最长等待，ms")),
     only_in_table("share_min_percent", Better::High, Bilingual("smallest share, %", "最小份额，%")),
     only_in_table("share_max_percent", Better::Low, Bilingual("largest share, %", "最大份额，%")),
-    measure(
-        "server_ms",
-        Better::Low,
-        Bilingual("server CPU per hold, ms", "每次持锁的服务器 CPU，ms"),
-    ),
+    SERVER_PER_HOLD,
+];
+
+pub(super) const LONGEST_SCRIPT: Measure =
+    only_in_table("script_max_us", Better::Low, Bilingual("longest script, µs", "最长的脚本，µs"));
+
+pub(super) const BYTES_PER_READER: Measure =
+    only_in_table("bytes", Better::Low, Bilingual("bytes per reader", "每个读者的字节数"));
+
+const READERS: [Measure; 6] = [
+    LONGEST_SCRIPT,
+    only_in_table("acquire_us", Better::Low, Bilingual("acquisition, µs", "加锁，µs")),
+    only_in_table("renew_us", Better::Low, Bilingual("batch of renewals, µs", "一批续期，µs")),
+    only_in_table("inspect_us", Better::Low, Bilingual("inspection, µs", "查看，µs")),
+    only_in_table("release_us", Better::Low, Bilingual("release, µs", "释放，µs")),
+    BYTES_PER_READER,
 ];
 
 const BURST: [Measure; 2] = [

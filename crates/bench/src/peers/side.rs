@@ -30,6 +30,8 @@ impl Side {
             (Self::Tenure, _) => true,
             (Self::Peer(peer), _) if row.servers() > 1 => peer.kind == PeerKind::Quorum,
             (Self::Peer(peer), BenchRow::Leases) => peer.renews,
+            (Self::Peer(peer), BenchRow::Semaphore | BenchRow::ReadWrite) => peer.has_shares,
+            (Self::Peer(_), BenchRow::Readers) => false,
             (Self::Peer(_), _) => true,
             (Self::Control(_), row) => row.has_control(),
         }

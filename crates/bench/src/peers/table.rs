@@ -30,8 +30,10 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     lines.push(String::new());
     lines.extend(failures(record, language));
     lines.extend(control(record, first, language));
-    lines.push(ahead(record, measures, language));
-    lines.join("\n")
+    if row != BenchRow::Readers {
+        lines.push(ahead(record, measures, language));
+    }
+    lines.join("\n").trim_end().to_owned()
 }
 
 const RATIO_TO: Bilingual = Bilingual("ratio to ", "相对 ");

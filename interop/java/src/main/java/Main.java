@@ -1,14 +1,19 @@
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Scanner;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.redisson.Redisson;
 import org.redisson.api.RBucket;
 import org.redisson.api.RLock;
+import org.redisson.api.RPermitExpirableSemaphore;
+import org.redisson.api.RReadWriteLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
@@ -16,10 +21,21 @@ import org.redisson.config.Config;
 /** Holds locks with Redisson. ../README.md describes the orders. */
 public final class Main {
     private static RedissonClient client;
+    private static long ttl;
+    private static final Set<String> KEYS_WITH_PERMITS = new HashSet<>();
+    /** What the workers of a loop take, and the number in the order that chose it. */
+    private static String usage = "exclusive";
+    private static int usageNumber;
+
+    /** Takes a worker's nth hold, and returns what releases it. */
+    private interface Taker {
+        Runnable take(int nth) throws InterruptedException;
+    }
 
     public static void main(String[] args) {
         Config config = new Config();
-        config.setLockWatchdogTimeout(Long.parseLong(args[2]));
+        ttl = Long.parseLong(args[2]);
+        config.setLockWatchdogTimeout(ttl);
         config.useSingleServer().setAddress("redis://" + args[1].split(",")[0]);
         client = Redisson.create(config);
         Scanner orders = new Scanner(System.in);
@@ -48,6 +64,10 @@ public final class Main {
                 return lock.isHeldByCurrentThread() ? "extended" : "refused";
             case "release":
                 return release(lock) ? "released" : "refused";
+            case "use":
+                usage = words[1];
+                usageNumber = Integer.parseInt(words[2]);
+                return "set";
             case "loop":
                 return loop(words);
             default:
@@ -80,8 +100,8 @@ public final class Main {
         };
         var pool = Executors.newFixedThreadPool(workers);
         List<Future<String>> all = IntStream.range(0, workers)
-                .mapToObj(worker -> client.getLock(words[1].replace("#", String.valueOf(worker))))
-                .map(lock -> pool.submit(() -> work(lock, use, start, end)))
+                .mapToObj(worker -> taker(words[1].replace("#", String.valueOf(worker)), worker))
+                .map(taker -> pool.submit(() -> work(taker, use, start, end)))
                 .collect(Collectors.toList());
         pool.shutdown();
         StringBuilder figures = new StringBuilder("figures");
@@ -89,6 +109,36 @@ public final class Main {
             figures.append(' ').append(one.get());
         }
         return figures.toString();
+    }
+
+    private static Taker taker(String key, int worker) {
+        switch (usage) {
+            case "exclusive":
+                RLock lock = client.getLock(key);
+                return nth -> take(lock);
+            case "semaphore":
+                RPermitExpirableSemaphore semaphore = client.getPermitExpirableSemaphore(key);
+                // Once in each program, so that setting up does not count as the holds' work.
+                if (KEYS_WITH_PERMITS.add(key)) {
+                    semaphore.trySetPermits(usageNumber);
+                }
+                return nth -> {
+                    String permit = semaphore.acquire(ttl, TimeUnit.MILLISECONDS);
+                    return () -> semaphore.release(permit);
+                };
+            case "read-write":
+                RReadWriteLock both = client.getReadWriteLock(key);
+                RLock read = both.readLock();
+                RLock write = both.writeLock();
+                return nth -> take((worker + nth) % (usageNumber + 1) < usageNumber ? read : write);
+            default:
+                throw new IllegalArgumentException("unknown usage " + usage);
+        }
+    }
+
+    private static Runnable take(RLock lock) {
+        lock.lock();
+        return lock::unlock;
     }
 
     /** Adds one to a number in three steps, which would lose updates of another holder. */
@@ -99,15 +149,15 @@ public final class Main {
     }
 
     /** Returns three times for each hold. The last acquisition ended after the time. */
-    private static String work(RLock lock, Callable<Void> use, long start, long end)
+    private static String work(Taker taker, Callable<Void> use, long start, long end)
             throws Exception {
         List<long[]> times = new ArrayList<>();
         for (long asked = start; ; asked = System.nanoTime()) {
-            lock.lock();
+            Runnable release = taker.take(times.size());
             long acquired = System.nanoTime();
             use.call();
             long used = System.nanoTime();
-            lock.unlock();
+            release.run();
             times.add(new long[] {acquired - asked, used - acquired, System.nanoTime() - used});
             if (acquired >= end) {
                 return times.stream()
