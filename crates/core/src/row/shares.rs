@@ -55,7 +55,8 @@ impl Row {
         let suspect = place.and_then(|place| place.suspect.as_ref());
         let holder = Caller { me: None, own, suspect };
         if self.is_entitled(at, token) {
-            return self.hold_share(at, token, ttl, holder, outbox);
+            // The queue has reached the caller by itself, so nobody before it was stopped.
+            return self.hold_share(at, token, ttl, Caller { suspect: None, ..holder }, outbox);
         }
         if let Some(refusal) = self.given_up(token) {
             return refusal;

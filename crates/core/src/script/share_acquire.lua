@@ -23,7 +23,11 @@ end
 
 local function acquire_share(caller)
   local value, other_type = read(LOCK)
-  if is_entitled(caller.token, value) then return hold_share(caller, value) end
+  if is_entitled(caller.token, value) then
+    -- The queue has reached the caller by itself, so nobody before it was stopped.
+    caller.suspect = nil
+    return hold_share(caller, value)
+  end
   local late = refuse_if_late(caller.request, caller.token)
   if late then return late end
   if other_type then return {caller.request, 'type', other_type, ms_left()} end

@@ -62,6 +62,8 @@ pub struct Waiting {
     was_refused: bool,
     ticket: Option<Ticket>,
     suspect: Option<Channel>,
+    /// When the first provisional grant of the suspect has ended.
+    suspect_due: Timestamp,
     jitter: JitterWindow,
     /// How often in a row the first waiter found the lock in the hands of another library. Wraps
     /// around.
@@ -79,8 +81,17 @@ impl Waiting {
         let split_until = (wait == Wait::Within(Duration::ZERO)).then(|| now + MAX_SPLIT);
         let backoff = Backoff::new(MIN_POLL_PAUSE, MAX_POLL_PAUSE);
         let jitter = JitterWindow::new();
-        let (was_refused, ticket, suspect, lost_races) = (false, None, None, 0);
-        Self { until, split_until, backoff, was_refused, ticket, suspect, jitter, lost_races }
+        Self {
+            until,
+            split_until,
+            backoff,
+            was_refused: false,
+            ticket: None,
+            suspect: None,
+            suspect_due: now,
+            jitter,
+            lost_races: 0,
+        }
     }
 
     /// The ticket to send with the next try, if there is one.
@@ -99,6 +110,12 @@ impl Waiting {
     #[must_use]
     pub const fn suspect(&self) -> Option<&Channel> {
         self.suspect.as_ref()
+    }
+
+    /// Whether the suspect's first provisional grant has ended by this time.
+    #[must_use]
+    pub fn is_suspect_due(&self, now: Timestamp) -> bool {
+        now >= self.suspect_due
     }
 
     /// Ends the suspicion, and returns the channel. A suspect counts for one try, and for the
@@ -240,8 +257,12 @@ impl Waiting {
         grant_ttl_ms: u64,
         granted: Channel,
     ) -> Option<Timestamp> {
+        let end = now + Duration::from_millis(grant_ttl_ms);
+        if self.suspect.as_ref() != Some(&granted) {
+            self.suspect_due = end;
+        }
         self.suspect = Some(granted);
-        self.clip(now, now + Duration::from_millis(grant_ttl_ms) + AFTER_END)
+        self.clip(now, end + AFTER_END)
     }
 
     /// The state of the lock is unknown. Returns when to try again, or `None` to give up.

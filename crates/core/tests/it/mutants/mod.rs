@@ -15,26 +15,39 @@ mod shares;
 
 use std::{sync::Mutex, thread};
 
+use proptest::strategy::Strategy;
 use proptest::test_runner::Config;
 use tenure_core::script;
 use tenure_testkit::ServerKind;
 
 use crate::node::Node;
 use crate::property::{config, seeded, try_sequences};
-use crate::steps;
+use crate::steps::{self, Step};
 
 /// A mutant: its effect, and the text that replaces another in each of these scripts.
 struct Mutant(&'static str, &'static [&'static str], &'static str, &'static str);
 
 #[test]
 fn every_broken_script_is_caught() {
-    let untried = Mutex::new(mutants());
+    assert_caught(without_shares(), steps::sequences);
+}
+
+#[test]
+fn every_broken_script_of_shares_is_caught() {
+    assert_caught(shares::MUTANTS.iter(), steps::shares::sequences);
+}
+
+fn assert_caught<S: Strategy<Value = Vec<Step>>>(
+    mutants: impl Iterator<Item = &'static Mutant> + Send,
+    sequences: fn() -> S,
+) {
+    let untried = Mutex::new(mutants);
     let next = || untried.lock().unwrap().next();
     let survivors = || {
         let mut node = Node::start(ServerKind::Valkey91);
         let mut survivors = Vec::new();
         while let Some(mutant @ Mutant(fault, ..)) = next() {
-            match caught_by(mutant, &mut node) {
+            match caught_by(mutant, &sequences(), &mut node) {
                 Some(sequence) => println!("caught by sequence {sequence:4}: {fault}"),
                 None => survivors.push(fault),
             }
@@ -49,7 +62,11 @@ fn every_broken_script_is_caught() {
 }
 
 /// The number of the first sequence that shows a difference.
-fn caught_by(Mutant(fault, scripts, sound, broken): &Mutant, node: &mut Node) -> Option<usize> {
+fn caught_by(
+    Mutant(_, scripts, sound, broken): &Mutant,
+    sequences: &impl Strategy<Value = Vec<Step>>,
+    node: &mut Node,
+) -> Option<usize> {
     node.load(|script| {
         if !scripts.contains(&script.name) {
             return script.text.to_owned();
@@ -58,12 +75,7 @@ fn caught_by(Mutant(fault, scripts, sound, broken): &Mutant, node: &mut Node) ->
     });
     // The size of a counterexample does not matter here.
     let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
-    let runner = seeded(SEED, config);
-    let tried = if shares::MUTANTS.iter().any(|mutant| mutant.0 == *fault) {
-        try_sequences(node, &steps::shares::sequences(), runner)
-    } else {
-        try_sequences(node, &steps::sequences(), runner)
-    };
+    let tried = try_sequences(node, sequences, seeded(SEED, config));
     tried.difference.map(|_| tried.sequences)
 }
 
@@ -98,6 +110,10 @@ fn every_script_has_mutants() {
 }
 
 fn mutants() -> impl Iterator<Item = &'static Mutant> {
+    without_shares().chain(shares::MUTANTS)
+}
+
+fn without_shares() -> impl Iterator<Item = &'static Mutant> {
     let libraries = library::MUTANTS.iter().chain(serving::MUTANTS).chain(others::MUTANTS);
     let bodies =
         bodies::MUTANTS.iter().chain(places::MUTANTS).chain(polling::MUTANTS).chain(force::MUTANTS);
@@ -107,7 +123,6 @@ fn mutants() -> impl Iterator<Item = &'static Mutant> {
         .chain(batches::MUTANTS)
         .chain(bodies)
         .chain(marker::MUTANTS)
-        .chain(shares::MUTANTS)
 }
 
 /// Each has its own server, and spends much of its time waiting for it.

@@ -108,4 +108,5 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if ttl and ARGV[2] ~= '' then",
         "if false then",
     ),
+    Mutant("a confirmation skips the suspect's waiters", ACQUIRE, "caller.suspect = nil", ""),
 ];

@@ -125,9 +125,15 @@ impl AtPrimary<'_> {
         if !matches!(op, Op::Acquire { .. }) || self.request.wait == ONE_ATTEMPT {
             return node.call(op, limit);
         }
-        let context =
-            RetryContext { ticket: waiting.ticket(), suspect: waiting.suspect().cloned() };
+        let suspect = if self.names_suspect(waiting) { waiting.suspect().cloned() } else { None };
+        let context = RetryContext { ticket: waiting.ticket(), suspect };
         node.call_waiting(op, &self.waiter, context, limit)
+    }
+
+    /// A share may ask before the suspect's grant has ended, for example to confirm its own. The
+    /// node would then skip the waiters of a client that runs.
+    fn names_suspect(&self, waiting: &Waiting) -> bool {
+        self.waiter.token().share().is_none() || waiting.is_suspect_due(self.sent)
     }
 
     /// Evaluates the answer to an attempt.
@@ -137,9 +143,8 @@ impl AtPrimary<'_> {
         waiting: &mut Waiting,
         limit: Limit,
     ) -> AttemptResult {
-        // A share may ask before the suspect's grant has ended, and names it until it has its own.
         let is_share = self.waiter.token().share().is_some();
-        if !is_share && !matches!(answer, Ok(Reply::More)) {
+        if self.names_suspect(waiting) && !matches!(answer, Ok(Reply::More)) {
             drop(waiting.take_suspect());
         }
         let spare = if self.request.wait == ONE_ATTEMPT { MAX_LIMIT } else { Duration::ZERO };
