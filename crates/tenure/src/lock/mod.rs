@@ -83,7 +83,8 @@ impl Lock {
         prefix: &[u8],
         key: &[u8],
     ) -> Self {
-        let key = if prefix.is_empty() {
+        // An empty key is usually a variable that was not set, and must not lock the prefix itself.
+        let key = if prefix.is_empty() || key.is_empty() {
             LockKey::new(key)
         } else {
             LockKey::new([prefix, key].concat())

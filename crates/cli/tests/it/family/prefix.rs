@@ -52,6 +52,7 @@ fn an_inner_command_has_the_prefix_of_the_outer_one_and_adds_it_once() {
 fn a_key_is_checked_with_its_prefix() {
     let [servers, ..] = everywhere();
     at(servers, "run --prefix a:tenure: fence true").run().code(64).mentions(&["a:tenure:fence"]);
+    at(servers, "status --prefix a:").args([""]).run().code(64).mentions(&["empty"]);
     let long = "k".repeat(64 * 1024);
     at(servers, "status --prefix a:").args([long]).run().code(64).mentions(&["65538"]);
 }
