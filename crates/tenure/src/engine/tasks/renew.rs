@@ -313,7 +313,7 @@ impl Batch for RoundOnNode {
 const MAX_IN_A_BATCH: usize = 128;
 
 /// A share takes several times as long.
-const MAX_SHARES: usize = 32;
+const MAX_SHARES: usize = 16;
 
 const MAX_OPEN_ROUNDS: usize = 16;
 
