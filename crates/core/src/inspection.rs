@@ -2,7 +2,37 @@
 
 use std::time::Duration;
 
-use crate::{FenceFault, FencingToken, Held, Holder, Share, Shares, Ticket};
+use crate::{FenceFault, FencingToken, Held, Holder, Share, Ticket};
+
+/// The shares that hold a lock together.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shares {
+    /// The first [`Shares::MAX_LISTED`] of them, in the order in which they end.
+    pub holders: Vec<ShareHolder>,
+    /// The number of shares.
+    pub count: u64,
+    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that have
+    /// ended and are not removed yet, this may be too high.
+    pub permits_in_use: u64,
+}
+
+impl Shares {
+    /// The most holders that are listed, so that an inspection does not block the server.
+    pub const MAX_LISTED: usize = 100;
+}
+
+/// The holder of a share.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShareHolder {
+    /// Its label.
+    pub holder: Holder,
+    /// Its terms.
+    pub share: Share,
+    /// When it ends unless it is renewed.
+    pub ttl_left: Duration,
+}
 
 /// A waiter in the queue.
 #[non_exhaustive]

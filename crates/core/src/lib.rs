@@ -57,7 +57,7 @@ pub use fence::{
     next_number, proposal,
 };
 pub use holder::{Held, Holder, HolderLabel, LabelError, TtlLeft};
-pub use inspection::{Inspection, Source, Waiter};
+pub use inspection::{Inspection, ShareHolder, Shares, Source, Waiter};
 pub use job_record::{JobRecord, JobState, JobTurn, RecordName, Recorded};
 pub use key::{KeyError, LockKey, RESERVED_SUFFIXES};
 pub use lease::{LeaseSettings, LeaseState};
@@ -72,7 +72,7 @@ pub use queue::{Channel, Entry, Notification, Place, Ticket};
 pub use quorum::{NodeId, Quorum};
 pub use reply::{Confirmation, Next, PollAnswer, Release, RenewalAnswer, Reply};
 pub use row::{NodeTime, Row, Stored, StoredValue};
-pub use share::{Share, ShareHolder, Shares};
+pub use share::Share;
 pub use shown::Shown;
 pub use table::Table;
 pub use timestamp::Timestamp;

@@ -3,10 +3,6 @@
 //! A group of shares holds the ordinary lock, so it excludes writers, earlier releases and other
 //! libraries. A share's terms are the end of its token, which tells every node what the token is.
 
-use std::time::Duration;
-
-use crate::Holder;
-
 /// The terms of a share: how many permits it takes, and how many may be in use beside it in total.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Share {
@@ -57,36 +53,6 @@ impl Share {
         });
         split.unwrap_or((token, None))
     }
-}
-
-/// The shares that hold a lock together.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Shares {
-    /// The first [`Shares::MAX_LISTED`] of them, in the order in which they end.
-    pub holders: Vec<ShareHolder>,
-    /// The number of shares.
-    pub count: u64,
-    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that have
-    /// ended and are not removed yet, this may be too high.
-    pub permits_in_use: u64,
-}
-
-impl Shares {
-    /// The most holders that are listed, so that an inspection does not block the server.
-    pub const MAX_LISTED: usize = 100;
-}
-
-/// The holder of a share.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ShareHolder {
-    /// Its label.
-    pub holder: Holder,
-    /// Its terms.
-    pub share: Share,
-    /// When it ends unless it is renewed.
-    pub ttl_left: Duration,
 }
 
 /// The value at the key of a lock that a group of shares holds. It looks like a token, so that

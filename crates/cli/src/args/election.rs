@@ -7,17 +7,10 @@ use tenure::Wait;
 
 use super::{
     options,
-    run::{self, RunArgs},
+    run::{self, CandidateArgs, RunArgs},
     script::{self, LockArgs},
 };
 use crate::{exit, failure::Failure};
-
-/// What `tenure elect` adds to the arguments of `tenure run`.
-#[derive(Debug)]
-pub(crate) struct CandidateArgs {
-    /// What observers see during its terms; the label if not given.
-    pub(crate) value: Option<String>,
-}
 
 /// The arguments of `tenure leader`.
 #[derive(Debug)]

@@ -11,13 +11,19 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use tenure::{Period, Wait};
 
 use super::{
-    election::CandidateArgs,
     options::{self, ServerArgs},
     prefix::{self, Prefix},
     settings::AcquireSettings,
     share,
 };
 use crate::{duration, exit, failure::Failure};
+
+/// What `tenure elect` adds to the arguments of `tenure run`.
+#[derive(Debug)]
+pub(crate) struct CandidateArgs {
+    /// What observers see during its terms; the label if not given.
+    pub(crate) value: Option<String>,
+}
 
 /// The arguments of `tenure run`.
 #[derive(Debug)]

@@ -6,13 +6,11 @@
 use super::{
     Answer, Misread, Script,
     arguments::{self, WordSink},
-    reply,
+    reply::{self, MemberReply},
     texts::{ACQUIRE_BATCH, CHECKED_ACQUIRE_BATCH, RELEASE_BATCH},
     word::CallWord::{Bytes, EntryEnd, Fence, Number, Queue},
 };
-use crate::{
-    Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Reply, Token, Ttl,
-};
+use crate::{Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token, Ttl};
 
 /// Ops that share one script.
 #[derive(Debug)]
@@ -43,9 +41,6 @@ struct Member<'a> {
     /// The proposal of an acquisition, or the number of a released lease.
     number: Option<FencingToken>,
 }
-
-/// The answer to one op of a batch: its reply, or the words with which the server refused it.
-pub type MemberReply = Result<Reply, String>;
 
 impl<'a> Batch<'a> {
     /// Such a script blocks a server for about 0.3 ms, or 2 ms if all its locks are contended.

@@ -10,7 +10,8 @@ mod reply;
 mod texts;
 mod word;
 
-pub use batch::{Batch, MemberReply};
+pub use batch::Batch;
+pub use reply::MemberReply;
 pub use reply::{Answer, Misread, read};
 pub use texts::{ALL, Script};
 

@@ -1,10 +1,10 @@
 //! The reply to a batch, which lists only the ops that did not end in the usual way.
 
 use super::{Answer, Misread, eligibility, fields::Fields, read, released};
-use crate::{
-    FencingToken, Op, Reply,
-    script::{MemberReply, Script},
-};
+use crate::{FencingToken, Op, Reply, script::Script};
+
+/// The answer to one op of a batch: its reply, or the words with which the server refused it.
+pub type MemberReply = Result<Reply, String>;
 
 /// Parses the reply to a batch of these ops.
 pub(in crate::script) fn read_batch<'a>(

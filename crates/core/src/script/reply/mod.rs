@@ -9,6 +9,7 @@ mod fields;
 #[cfg(test)]
 mod tests;
 
+pub use self::batch::MemberReply;
 pub(super) use self::batch::read_batch;
 use self::fields::Fields;
 use crate::{FencingToken, Holder, Next, Op, Release, Reply, Token};

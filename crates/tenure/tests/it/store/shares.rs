@@ -186,6 +186,6 @@ fn a_renewal_admits_and_notifies_the_reader_behind_a_killed_writer() {
             holders.len() == 2 && holders.iter().all(|holder| holder.ttl_left > HOUR / 2)
         };
         eventually(secs(20), "it confirms", is_confirmed);
-        second.join().unwrap().unwrap();
+        drop(second.join().unwrap().unwrap());
     });
 }

@@ -15,7 +15,6 @@ use tenure_core::{
 use super::{
     super::{fault, greeting::Mode, resp::Incoming},
     Connection, Expected, NodeError, NodeErrorKind, Request,
-    outgoing::Form,
 };
 use crate::{clock, report::Level};
 
@@ -107,9 +106,8 @@ impl Connection {
         let shared = &self.shared;
         let Some(permitted) = &self.permitted else { return false };
         let are_several = queue.iter().filter(|it| it.may_share_script()).nth(1).is_some();
-        let can_load = self.refused.as_ref().is_none_or(|refused| refused.form != Form::Text);
         if !are_several
-            || !can_load
+            || !self.can_load_scripts()
             || !shared.address.batches
             || self.batches.are_refused
             || shared.features.refuses_messages()
@@ -184,7 +182,10 @@ impl Connection {
         for (request, reply) in requests.into_iter().zip(replies) {
             match reply {
                 Ok(reply) => self.deliver(request, reply),
-                Err(words) => result = result.and(self.refused(request, &words)),
+                Err(words) => {
+                    let handled = self.refused(request, &words);
+                    result = result.and(handled);
+                }
             }
         }
         result

@@ -40,6 +40,11 @@ impl Form {
 }
 
 impl Connection {
+    /// Whether the server accepts the text of a script.
+    pub(super) fn can_load_scripts(&self) -> bool {
+        self.refused.as_ref().is_none_or(|refused| refused.form != Form::Text)
+    }
+
     /// Writes the queued requests, and what else the connection has to ask.
     pub(super) fn take_requests(&mut self) {
         if !self.greeting.lets_ops_through() {
