@@ -21,6 +21,7 @@ mod arrivals;
 mod crossings;
 mod host;
 mod invariants;
+mod meeting;
 mod network;
 mod ops;
 mod process;

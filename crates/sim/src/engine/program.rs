@@ -6,10 +6,11 @@ use tenure::{
     Client, Lease, Lock, LockGuard, LockOptions, LossReason, Once, Period, Renewal, Token, Wait,
 };
 use tenure_core::Share;
-use tokio::{sync::Barrier, task::JoinSet};
+use tokio::task::JoinSet;
 
 use super::{
     agenda::Happening,
+    meeting::Meeting,
     network::Wires,
     ops::PERIOD,
     scenario::{ClientPlan, HoldEnd, PlannedHold, Scenario},
@@ -103,7 +104,7 @@ impl ClientProgram {
     /// Holds all planned locks, and closes the client.
     pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
         let mut others = JoinSet::new();
-        let meeting = Rc::new(Barrier::new(plan.tasks));
+        let meeting = Rc::new(Meeting::new(plan.tasks));
         for task in 1..plan.tasks as u64 {
             let holds = Rc::clone(&self).hold_all(task, plan.holds.clone(), Rc::clone(&meeting));
             others.spawn_local(holds);
@@ -116,7 +117,7 @@ impl ClientProgram {
         }
     }
 
-    async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>, meeting: Rc<Barrier>) {
+    async fn hold_all(self: Rc<Self>, task: u64, holds: Vec<PlannedHold>, meeting: Rc<Meeting>) {
         for hold in &holds {
             self.sleep(hold.pause_ms + task * hold.stagger_ms).await;
             if hold.is_burst {
