@@ -52,7 +52,8 @@ fn the_name_of_a_foreign_type_cannot_control_a_terminal() {
     let odd = "\u{1b}[2J\u{202e}\r\nfree";
     let server = FakeServer::unix(move |_| {
         move |command| {
-            let number = command.get(6).map(|number| String::from_utf8_lossy(number).into_owned());
+            // The request's number follows the four keys of an inspection.
+            let number = command.get(7).map(|number| String::from_utf8_lossy(number).into_owned());
             let (Some(number), true) = (number, command[0].starts_with(b"EVAL")) else {
                 return FakeAnswer::to_handshake(&command).unwrap_or_else(|| "-ERR no\r\n".into());
             };
