@@ -12,8 +12,8 @@ pub struct Shares {
     pub holders: Vec<ShareHolder>,
     /// The number of shares.
     pub count: u64,
-    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that have
-    /// ended and are not removed yet, this may be too high.
+    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that
+    /// have ended and are not removed yet, this may be too high.
     pub permits_in_use: u64,
 }
 
@@ -99,8 +99,8 @@ impl Inspection {
     pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
     /// How long the holder has held the lock, by the server's clock, which its fencing number came
-    /// from. `None` if the lock is free, or held by shares or by another library, or if the number is
-    /// not a plausible time.
+    /// from. `None` if the lock is free, or held by shares or by another library, or if the number
+    /// is not a plausible time.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
         if self.held.as_ref()?.holder.is_foreign() || self.shares.is_some() {

@@ -11,8 +11,8 @@ use crate::{
 /// matched to another request.
 ///
 /// If the token of an acquisition, a resumption, a renewal or a release has the terms of a
-/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, number or cool-down.
-/// A renewal with a share has only shares, all of one lock.
+/// [`Share`](crate::Share), the op concerns that share. It then has no proposal, number or
+/// cool-down. A renewal with a share has only shares, all of one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "every node must carry out every op")]
 pub enum Op {

@@ -18,7 +18,8 @@ pub struct Policy {
 /// Whether clients of other lock libraries use the same key.
 ///
 /// They poll, and take the lock only when they find it free. While waiters of tenure queue for it,
-/// it is never free. So the queue gives them *turns*, in which the lock stays free for up to 300 ms.
+/// it is never free. So the queue gives them *turns*, in which the lock stays free for up to
+/// 300 ms.
 ///
 /// The setting matters only for a single server, a cluster, or a primary with sentinels. Other
 /// libraries are excluded while the lock is held, whatever it says.

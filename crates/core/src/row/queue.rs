@@ -40,8 +40,8 @@ impl Served {
     }
 }
 
-/// What one op works with: the limit of entries to examine, its caller's settings, the channels with
-/// subscribers, and the notifications sent so far.
+/// What one op works with: the limit of entries to examine, its caller's settings, the channels
+/// with subscribers, and the notifications sent so far.
 pub(super) struct Outbox<'a> {
     pub(super) most: usize,
     pub(super) policy: Policy,

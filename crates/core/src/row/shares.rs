@@ -213,8 +213,8 @@ impl Row {
         Some(Reply::Released { release, next })
     }
 
-    /// Whether the token already has its share, or has the whole lock: as a waiter that an exclusive
-    /// release has served, or as a writer that becomes a reader.
+    /// Whether the token already has its share, or has the whole lock: as a waiter that an
+    /// exclusive release has served, or as a writer that becomes a reader.
     fn is_entitled(&self, at: NodeTime, token: &Token) -> bool {
         if self.is_shared() {
             return self.has_share(at, token.as_str());

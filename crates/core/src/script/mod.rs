@@ -1,8 +1,8 @@
 //! The same ops as scripts for a server: their text, their arguments, and their replies.
 //!
-//! One op, or one [`Batch`] of ops, is one script and one round trip. Every script is given a request number and begins its
-//! reply with it. The property test of this crate drives the scripts and [`Row`](crate::Row) with
-//! the same sequences and demands equal replies.
+//! One op, or one [`Batch`] of ops, is one script and one round trip. Every script is given a
+//! request number and begins its reply with it. The property test of this crate drives the scripts
+//! and [`Row`](crate::Row) with the same sequences and demands equal replies.
 
 mod arguments;
 mod batch;

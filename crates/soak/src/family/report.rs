@@ -100,7 +100,8 @@ fn words(cause: Cause) -> &'static str {
     }
 }
 
-/// How many errors and violations of one history are printed. Later ones mostly have the same cause.
+/// How many errors and violations of one history are printed. Later ones mostly have the same
+/// cause.
 const SHOWN: usize = 10;
 /// Shorter holds and hand-overs only count in the totals.
 const NOTABLE: Micros = 100_000;

@@ -55,9 +55,9 @@ impl Election {
         block_on(self.0.campaign(value)).map(LockGuard)
     }
 
-    /// Runs the work in each term of this candidate. Unlike [`crate::Election::lead`], it cannot stop
-    /// the work: the work must return once [`Lease::ensure_held`] fails. Its output is then dropped,
-    /// and the candidate campaigns again.
+    /// Runs the work in each term of this candidate. Unlike [`crate::Election::lead`], it cannot
+    /// stop the work: the work must return once [`Lease::ensure_held`] fails. Its output is then
+    /// dropped, and the candidate campaigns again.
     ///
     /// # Errors
     ///

@@ -30,8 +30,8 @@ impl Owner {
 
     /// The owner of the calling thread, so that nested calls need not pass one on.
     ///
-    /// Do not use it in async tasks, which share threads. A guard that moves to another thread still
-    /// belongs to this owner.
+    /// Do not use it in async tasks, which share threads. A guard that moves to another thread
+    /// still belongs to this owner.
     ///
     /// # Panics
     ///

@@ -81,7 +81,8 @@ impl LockSet {
         finish(output, guard.release())
     }
 
-    /// See [`crate::LockSet::try_run`]. As with [`Lock::run`], the work is not stopped after a loss.
+    /// See [`crate::LockSet::try_run`]. As with [`Lock::run`], the work is not stopped after a
+    /// loss.
     ///
     /// # Errors
     ///

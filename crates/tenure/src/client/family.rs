@@ -5,8 +5,8 @@ use crate::lock::{Election, LockSet, RwLock, Semaphore};
 
 /// Other kinds of locks. Their keys follow the rules of [`Client::lock`].
 impl Client {
-    /// Creates a handle on the [`Semaphore`] at this key, of which at most `limit` permits are in use
-    /// at a time. The first operation on a permit refuses a limit of zero.
+    /// Creates a handle on the [`Semaphore`] at this key, of which at most `limit` permits are in
+    /// use at a time. The first operation on a permit refuses a limit of zero.
     #[doc(alias("getSemaphore", "getPermitExpirableSemaphore"))]
     #[must_use]
     pub fn semaphore(&self, key: impl AsRef<[u8]>, limit: u32) -> Semaphore {

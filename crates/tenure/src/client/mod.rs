@@ -154,8 +154,8 @@ impl Client {
     /// A client that puts this prefix before each key. It shares the thread and the connections of
     /// this one, so closing either closes both. Prefixes add up.
     ///
-    /// The rules for keys apply to the whole key, which guards and errors show. On a cluster, a hash
-    /// tag in the prefix puts all its locks in one slot.
+    /// The rules for keys apply to the whole key, which guards and errors show. On a cluster, a
+    /// hash tag in the prefix puts all its locks in one slot.
     ///
     /// ```
     /// let client = tenure::Client::connect("memory://")?;

@@ -54,8 +54,8 @@ impl Election {
         Self { lock: self.lock.with_options(options) }
     }
 
-    /// The lock whose holder is the leader, with this value: for [`Lock::try_acquire`] and the other
-    /// ways to acquire it.
+    /// The lock whose holder is the leader, with this value: for [`Lock::try_acquire`] and the
+    /// other ways to acquire it.
     ///
     /// The value has at most 192 bytes, where a space, a `%` and each byte that is not printable
     /// ASCII count as three. The first operation refuses a longer one.

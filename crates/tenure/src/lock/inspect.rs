@@ -41,7 +41,8 @@ impl Lock {
         self.inspected(true).await
     }
 
-    /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an error.
+    /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an
+    /// error.
     pub(super) async fn inspect_lock(&self) -> Result<Inspection, InspectError> {
         let inspection = self.inspect().await?;
         match inspection.held {

@@ -185,8 +185,8 @@ impl Lock {
     /// number may be larger, if some of those that agreed on it do not answer.) `None` if the token
     /// no longer holds the lock: a lease that has ended is never acquired again.
     ///
-    /// The token of a permit or a reader is resumed as what it was, whichever handle of its key this
-    /// is, and gets a new, larger number.
+    /// The token of a permit or a reader is resumed as what it was, whichever handle of its key
+    /// this is, and gets a new, larger number.
     ///
     /// # Errors
     ///

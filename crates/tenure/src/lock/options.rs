@@ -168,8 +168,9 @@ impl LockOptions {
     /// minutes unless set, from 1 s to 3 650 days. Each of several servers remembers it for an hour
     /// longer.
     ///
-    /// Until then, each name that was locked takes about 150 bytes there. Tokens follow the server's
-    /// clock, so they keep growing afterwards, unless that clock steps back by more than this time.
+    /// Until then, each name that was locked takes about 150 bytes there. Tokens follow the
+    /// server's clock, so they keep growing afterwards, unless that clock steps back by more than
+    /// this time.
     ///
     /// ```
     /// use std::time::Duration;

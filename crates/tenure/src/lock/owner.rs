@@ -190,8 +190,8 @@ impl fmt::Debug for Owner {
     }
 }
 
-/// One entry of an [`Owner`] into a lock; see there for an example. The guards may end in any order,
-/// and the last one releases the lock: in the background, if it is dropped.
+/// One entry of an [`Owner`] into a lock; see there for an example. The guards may end in any
+/// order, and the last one releases the lock: in the background, if it is dropped.
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is left at once"]
 pub struct ReentrantGuard {

@@ -52,8 +52,8 @@ impl Patience {
     }
 }
 
-/// Sleeps on the engine's timers, since the caller's executor may have none. It returns early if the
-/// engine stops, which the next request reports.
+/// Sleeps on the engine's timers, since the caller's executor may have none. It returns early if
+/// the engine stops, which the next request reports.
 pub(super) async fn sleep_until(engine: &Engine, until: Timestamp) {
     if clock::now() < until {
         engine.ask(|reply| Command::Sleep { until, reply }).await;

@@ -121,8 +121,8 @@ impl RwLock {
     }
 }
 
-/// A hold between two guards. Dropping it releases the hold, whether or not the server has turned it
-/// into a share yet.
+/// A hold between two guards. Dropping it releases the hold, whether or not the server has turned
+/// it into a share yet.
 struct Unowned<'a> {
     engine: &'a Engine,
     release: Option<Op>,

@@ -104,8 +104,8 @@ impl LockSetGuard {
         self.members.into_iter().map(|member| member.guard).collect()
     }
 
-    /// Resolves when the first lease is lost, with its key and the reason. The other locks stay held
-    /// until the guard ends. See [`LockGuard::lost`].
+    /// Resolves when the first lease is lost, with its key and the reason. The other locks stay
+    /// held until the guard ends. See [`LockGuard::lost`].
     ///
     /// # Cancel safety
     ///

@@ -135,7 +135,8 @@ impl Fields {
         let waiting = self.count()?;
         let Answer::Array(entries) = self.0.next()? else { return None };
         let waiters: Vec<_> = entries.chunks(2).map(waiter).collect::<Option<_>>()?;
-        let is_shared = matches!(self.0.as_slice().get(1), Some(Answer::Bytes(value)) if value == SHARED.as_bytes());
+        let value = self.0.as_slice().get(1);
+        let is_shared = matches!(value, Some(Answer::Bytes(value)) if value == SHARED.as_bytes());
         let held = match self.text()?.as_str() {
             "free" => None,
             form => Some(self.held_by_any(form)?),

@@ -13,7 +13,8 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
     prop_oneof![acquisitions().boxed(), releases().boxed()].prop_map(Step::Batch)
 }
 
-/// Mostly the same token and number at each lock, so that releases find what acquisitions have left.
+/// Mostly the same token and number at each lock, so that releases find what acquisitions have
+/// left.
 fn callers() -> impl Strategy<Value = Vec<(LockKey, Token, FencingToken)>> {
     let usual = |index: usize| {
         let number = FencingToken::new(START_US + index as u64).unwrap();

@@ -56,7 +56,8 @@ impl Story {
         self.add(ms, Event::Observed { leader: Some(Leader { value: client.to_string(), number }) })
     }
 
-    /// Adds a wait, and a hold whose number is the time of its beginning. Only its validity ends it.
+    /// Adds a wait, and a hold whose number is the time of its beginning. Only its validity ends
+    /// it.
     fn begin(self, client: usize, claim: Claim, slots: &[u32], times: [u64; 3]) -> Self {
         let [wait, begin, end] = times;
         let worker = worker(client);

@@ -401,8 +401,8 @@ impl Leases {
 /// renewal interval. So batching adds at most 9 % more renewals.
 const GO_ALONG: u32 = 36;
 
-/// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock by
-/// at least nine tenths of its retention.
+/// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock
+/// by at least nine tenths of its retention.
 fn keep_number_every(policy: Policy) -> Duration {
     policy.retention.get() / 10
 }

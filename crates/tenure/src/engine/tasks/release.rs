@@ -141,8 +141,8 @@ impl Reaper {
         }
     }
 
-    /// Admits the shares that waited behind a writer which has given up. The release of a share does
-    /// that, even if its token has none.
+    /// Admits the shares that waited behind a writer which has given up. The release of a share
+    /// does that, even if its token has none.
     async fn admit_shares(&self, writer: &PendingRelease) {
         let Ok(random) = random::token() else { return };
         let unused =

@@ -1,7 +1,7 @@
 //! The link to one server: a connection that is reopened when it ends.
 //!
-//! The ops of each lock are written in the order of the calls, and those queued together leave in one write. The
-//! connection is opened by the first op, not before.
+//! The ops of each lock are written in the order of the calls, and those queued together leave in
+//! one write. The connection is opened by the first op, not before.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 

@@ -288,7 +288,8 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
         let others = Reply::Released { release: Release::Other(bob()), next: Next::Nobody };
         Case(name, keys(queue(before, 70_000)), leave(), others, keys(after), vec![])
     };
-    let (begun, alice_) = (others(NOW / 1_000 + 10), waits(NOW - 2, &ours(), live(0)));
+    let begun = others(NOW / 1_000 + 10);
+    let alice_ = waits(NOW - 2, &ours(), live(0));
     let (carol_, daves) = (waits(NOW - 1, &carol(), live(1)), tombstone(&dave(), 9));
     let stays = queue(&[begun.clone(), carol_.clone()], 70_000);
     check([

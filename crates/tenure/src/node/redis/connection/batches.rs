@@ -98,10 +98,10 @@ impl Forming {
 impl Connection {
     /// Whether requests may share a script on this connection now.
     ///
-    /// A proxy that divides the keys among servers would run a batch on the server of its first key,
-    /// which would grant locks that another server holds. Such proxies offer less than a server
-    /// does. So outside of a cluster, this begins to try the server's level, and is true once that
-    /// is known to be A.
+    /// A proxy that divides the keys among servers would run a batch on the server of its first
+    /// key, which would grant locks that another server holds. Such proxies offer less than a
+    /// server does. So outside of a cluster, this begins to try the server's level, and is true
+    /// once that is known to be A.
     pub(super) fn may_batch(&self, queue: &VecDeque<Request>) -> bool {
         let shared = &self.shared;
         let Some(permitted) = &self.permitted else { return false };

@@ -262,8 +262,8 @@ impl Connection {
         commands.into_iter().for_each(|command| self.in_flight.push(Expected::Tracking(command)));
     }
 
-    /// Sends an op in a script of its own. The first one that begins a lease on this connection also
-    /// checks the user's permissions.
+    /// Sends an op in a script of its own. The first one that begins a lease on this connection
+    /// also checks the user's permissions.
     pub(super) fn send(&mut self, request: Request) {
         let mut call = Call::new(&request.op, request.number);
         let proves_rights = self.permitted.is_none() && call.prove_rights();
