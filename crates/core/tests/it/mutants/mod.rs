@@ -37,6 +37,7 @@ fn every_broken_script_of_shares_is_caught() {
     assert_caught(shares::MUTANTS.iter(), steps::shares::sequences);
 }
 
+#[expect(clippy::print_stdout, reason = "shows which mutants take many sequences")]
 fn assert_caught<S: Strategy<Value = Vec<Step>>>(
     mutants: impl Iterator<Item = &'static Mutant> + Send,
     sequences: fn() -> S,
