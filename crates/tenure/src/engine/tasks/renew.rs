@@ -312,8 +312,9 @@ impl Batch for RoundOnNode {
 /// One such script blocks a server for about 0.4 ms.
 const MAX_IN_A_BATCH: usize = 128;
 
-/// A share takes several times as long.
-const MAX_SHARES: usize = 16;
+/// A share takes several times as long. Every fiftieth script also collects garbage for about
+/// 0.6 ms, and should still end within 1 ms.
+const MAX_SHARES: usize = 8;
 
 const MAX_OPEN_ROUNDS: usize = 16;
 
