@@ -204,7 +204,7 @@ impl LockGuard {
         self.send_release().await
     }
 
-    /// Sends the release now, so that several can be on their way before the first is awaited.
+    /// Sends the release now, so that a caller can send several before it waits for the replies.
     pub(crate) fn send_release(mut self) -> impl Future<Output = Result<(), ReleaseError>> {
         let lease = self.holding.disarm();
         let open = self.holding.cell().open_release();

@@ -20,7 +20,7 @@ pub struct Leader {
 
 /// Follows the leader of an election. Created by [`Election::observe`](crate::Election::observe).
 ///
-/// It asks the servers every 250 ms while [`next`](Self::next) is awaited, so it may miss a short
+/// It asks the servers every 250 ms during a call of [`next`](Self::next), so it may miss a short
 /// term.
 ///
 /// ```

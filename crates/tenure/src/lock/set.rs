@@ -65,7 +65,7 @@ impl LockSet {
 
     /// Acquires all locks or none, waiting as set by [`LockOptions::wait`].
     ///
-    /// Each lock is renewed while the next is awaited. If one is lost meanwhile, all are released
+    /// The client renews each lock while it waits for the next. If one is lost, all are released
     /// and the set is acquired again, under the same deadline.
     ///
     /// # Errors
