@@ -61,11 +61,11 @@ fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences
 }
 
 /// The result of a number of sequences.
-pub(crate) struct Tries {
+struct Tries {
     /// The first difference, shrunk.
-    pub(crate) difference: Option<String>,
+    difference: Option<String>,
     /// The number of sequences until then, or all of them.
-    pub(crate) sequences: usize,
+    sequences: usize,
     /// How often each form of reply and of message occurred.
     forms: Forms,
 }
@@ -83,7 +83,7 @@ pub(crate) fn seeded(seed: u8, config: Config) -> TestRunner {
 }
 
 /// Tries random sequences until there is a difference.
-pub(crate) fn try_sequences(
+fn try_sequences(
     node: &mut Node,
     sequences: &impl Strategy<Value = Vec<Step>>,
     mut runner: TestRunner,
@@ -112,7 +112,7 @@ pub(crate) fn try_sequences(
 }
 
 /// A node with its listeners, and the model that it must match.
-struct Pair<'a> {
+pub(crate) struct Pair<'a> {
     node: &'a mut Node,
     listeners: Listeners,
     locks: Vec<LockKey>,
@@ -122,7 +122,7 @@ struct Pair<'a> {
 }
 
 impl<'a> Pair<'a> {
-    fn new(node: &'a mut Node) -> Self {
+    pub(crate) fn new(node: &'a mut Node) -> Self {
         let listeners = Listeners::start(&node.server);
         let locks = locks();
         let identity = node.identity();
@@ -131,7 +131,7 @@ impl<'a> Pair<'a> {
     }
 
     /// Runs the steps on a new node and on a new model.
-    fn run(&mut self, steps: &[Step]) -> Result<(), String> {
+    pub(crate) fn run(&mut self, steps: &[Step]) -> Result<(), String> {
         self.node.reset();
         self.model = Model::new(&self.locks, self.identity.clone());
         self.listeners.restore();

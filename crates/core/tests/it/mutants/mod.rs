@@ -13,15 +13,14 @@ mod polling;
 mod serving;
 mod shares;
 
-use std::{sync::Mutex, thread};
+use std::{cell::RefCell, sync::Mutex, thread};
 
 use proptest::strategy::Strategy;
-use proptest::test_runner::Config;
 use tenure_core::script;
 use tenure_testkit::ServerKind;
 
 use crate::node::Node;
-use crate::property::{config, seeded, try_sequences};
+use crate::property::{Pair, config, seeded};
 use crate::steps::{self, Step};
 
 /// A mutant: its effect, and the text that replaces another in each of these scripts.
@@ -29,27 +28,29 @@ struct Mutant(&'static str, &'static [&'static str], &'static str, &'static str)
 
 #[test]
 fn every_broken_script_is_caught() {
-    assert_caught(without_shares(), steps::sequences);
+    assert_caught(without_shares(), &steps::sequences());
 }
 
 #[test]
 fn every_broken_script_of_shares_is_caught() {
-    assert_caught(shares::MUTANTS.iter(), steps::shares::sequences);
+    assert_caught(shares::MUTANTS.iter(), &steps::shares::sequences());
 }
 
-#[expect(clippy::print_stdout, reason = "shows which mutants take many sequences")]
-fn assert_caught<S: Strategy<Value = Vec<Step>>>(
+#[expect(clippy::print_stdout, reason = "prints the lines that `witnesses.txt` lacks")]
+fn assert_caught(
     mutants: impl Iterator<Item = &'static Mutant> + Send,
-    sequences: fn() -> S,
+    strategy: &impl Strategy<Value = Vec<Step>>,
 ) {
+    let sequences = generate(strategy);
     let untried = Mutex::new(mutants);
     let next = || untried.lock().unwrap().next();
     let survivors = || {
         let mut node = Node::start(ServerKind::Valkey91);
         let mut survivors = Vec::new();
         while let Some(mutant @ Mutant(fault, ..)) = next() {
-            match caught_by(mutant, &sequences(), &mut node) {
-                Some(sequence) => println!("caught by sequence {sequence:4}: {fault}"),
+            match caught_by(mutant, &sequences, &mut node) {
+                Some(number) if number <= EARLY || witnesses(fault).any(|it| it == number) => {}
+                Some(number) => println!("{number}: {fault}"),
                 None => survivors.push(fault),
             }
         }
@@ -62,10 +63,29 @@ fn assert_caught<S: Strategy<Value = Vec<Step>>>(
     assert!(survivors.is_empty(), "not caught by {SEQUENCES} sequences: {survivors:#?}");
 }
 
-/// The number of the first sequence that shows a difference.
+/// The same sequences on every run.
+fn generate(strategy: &impl Strategy<Value = Vec<Step>>) -> Vec<Vec<Step>> {
+    let sequences = RefCell::new(Vec::new());
+    let keep = |steps| {
+        sequences.borrow_mut().push(steps);
+        Ok(())
+    };
+    seeded(SEED, config(SEQUENCES)).run(strategy, keep).unwrap();
+    sequences.into_inner()
+}
+
+/// The numbers, from 1, of the sequences that are known to catch a mutant. They only save the
+/// search, which takes minutes: if they no longer catch it, all sequences are tried. Run the test
+/// with `--nocapture` to see the lines to add.
+fn witnesses(fault: &str) -> impl Iterator<Item = usize> {
+    let lines = include_str!("witnesses.txt").lines().filter_map(|line| line.split_once(": "));
+    lines.filter(move |(_, caught)| *caught == fault).map(|(number, _)| number.parse().unwrap())
+}
+
+/// The number of a sequence that shows a difference.
 fn caught_by(
-    Mutant(_, scripts, sound, broken): &Mutant,
-    sequences: &impl Strategy<Value = Vec<Step>>,
+    Mutant(fault, scripts, sound, broken): &Mutant,
+    sequences: &[Vec<Step>],
     node: &mut Node,
 ) -> Option<usize> {
     node.load(|script| {
@@ -74,10 +94,9 @@ fn caught_by(
         }
         one_line(script.text).replace(&one_line(sound), broken)
     });
-    // The size of a counterexample does not matter here.
-    let config = Config { max_shrink_iters: 0, ..config(SEQUENCES) };
-    let tried = try_sequences(node, sequences, seeded(SEED, config));
-    tried.difference.map(|_| tried.sequences)
+    let mut pair = Pair::new(node);
+    let mut numbers = witnesses(fault).chain(1..=SEQUENCES);
+    numbers.find(|number| pair.run(&sequences[number - 1]).is_err())
 }
 
 /// The words with single spaces between them, so that no mutant depends on where lines break.
@@ -132,3 +151,6 @@ const WORKERS: usize = 4;
 /// Uses other sequences than the property itself, and as many as that tries on all kinds.
 const SEED: u8 = 77;
 const SEQUENCES: usize = 10_000;
+
+/// The search reaches these sequences so soon that they need no line in `witnesses.txt`.
+const EARLY: usize = 15;
