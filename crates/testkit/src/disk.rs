@@ -63,6 +63,7 @@ while
         elif [ -L "$entry" ]; then cp -P "$entry" "/sys$entry"
         # Other tests remove their directories at any time.
         elif [ -d "$entry" ]; then mkdir "/sys$entry" && mount --rbind "$entry" "/sys$entry"
+        elif [ -c "$entry" ]; then touch "/sys$entry" && mount --bind "$entry" "/sys$entry"
         fi 2> /dev/null
     done
     [ -n "$directory" ]

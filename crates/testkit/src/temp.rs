@@ -9,7 +9,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, flock, statvfs};
 
 /// A private directory, which is removed on drop.
 ///
@@ -22,16 +22,26 @@ pub struct TempDir {
 }
 
 impl TempDir {
-    /// Creates an empty directory.
+    /// Creates an empty directory, in memory if possible.
     #[must_use]
     pub fn new() -> Self {
+        Self::within(&base())
+    }
+
+    /// Creates an empty directory in the system's temporary one, to measure what a disk costs.
+    #[must_use]
+    pub fn on_disk() -> Self {
+        Self::within(&env::temp_dir())
+    }
+
+    fn within(base: &Path) -> Self {
         static SWEPT: Once = Once::new();
-        SWEPT.call_once(|| sweep(&base()));
+        SWEPT.call_once(|| sweep(base));
 
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         loop {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
-            let path = base().join(format!("{PREFIX}{}-{number}", process::id()));
+            let path = base.join(format!("{PREFIX}{}-{number}", process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
                 Ok(()) => {
                     let lock = File::create(path.join(LOCK)).expect("make a lock file");
@@ -66,10 +76,23 @@ impl Drop for TempDir {
     }
 }
 
-/// The system's temporary directory, unless its path is too long for Unix sockets.
+/// A directory in memory, unless `TMPDIR` names one or there is none.
+///
+/// The embedded store syncs, and servers write logs. After a build, a disk can take many seconds
+/// for that, which is longer than a request may take.
 pub(crate) fn base() -> PathBuf {
+    if env::var_os("TMPDIR").is_none() && is_roomy_and_executable(IN_MEMORY) {
+        return PathBuf::from(IN_MEMORY);
+    }
     let dir = env::temp_dir();
     if dir.as_os_str().len() <= MAX_BASE { dir } else { PathBuf::from("/tmp") }
+}
+
+/// Tests copy programs into their directories. A container's `/dev/shm` is often unfit for that.
+fn is_roomy_and_executable(dir: &str) -> bool {
+    let Ok(disk) = statvfs(dir) else { return false };
+    let size = disk.f_blocks.saturating_mul(disk.f_frsize);
+    size >= MIN_SIZE && disk.f_flag.bits() & NO_EXEC == 0
 }
 
 fn sweep(base: &Path) {
@@ -91,6 +114,10 @@ fn is_locked(dir: &Path) -> bool {
         .is_ok_and(|file| flock(&file, FlockOperation::NonBlockingLockExclusive).is_err())
 }
 
+const IN_MEMORY: &str = "/dev/shm";
+const MIN_SIZE: u64 = 2 << 30;
+/// `ST_NOEXEC`, which only Linux has.
+const NO_EXEC: u64 = 8;
 const PREFIX: &str = "tenure-test-";
 const LOCK: &str = "owner.lock";
 /// Far longer than it takes to lock a new directory.

@@ -20,7 +20,7 @@ pub(super) fn measure(
     seconds: u64,
 ) -> Result<bool, Trouble> {
     let tenure = tenure.map_or_else(startup::build, |path| Ok(PathBuf::from(path)))?;
-    let directory = TempDir::new();
+    let directory = TempDir::on_disk();
     let url = format!("file://{}/locks.db", directory.path().display());
     let client = Client::connect(&url)?;
     let lock = client.lock(KEY);

@@ -13,7 +13,7 @@ use crate::{
 /// Prints the time from the call of a release to the return of the other process's acquisition.
 /// Returns whether the target is met.
 pub(super) fn measure(hand_overs: u32) -> Result<bool, Trouble> {
-    let directory = TempDir::new();
+    let directory = TempDir::on_disk();
     let url = format!("file://{}/locks.db", directory.path().display());
     let mut sides =
         [Other::start(&["turns", "--server", &url])?, Other::start(&["turns", "--server", &url])?];
