@@ -2,7 +2,9 @@
 
 use super::{
     random::Draw,
-    scenario::{ClientPlan, HoldEnd, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, fault},
+    scenario::{
+        ClientPlan, FREE_MS, HoldEnd, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, fault,
+    },
     sharing,
 };
 
@@ -41,7 +43,6 @@ pub(super) fn detached_after_hand_over(seed: u64, draw: &mut Draw) -> Scenario {
 /// A process with more waiters than a script examines at once is stopped or killed. The waiter
 /// behind them, or among them, must not wait for each of them.
 pub(super) fn long_queue(seed: u64, draw: &mut Draw) -> Scenario {
-    const FREE_MS: u64 = 1_500;
     let waiters = draw.one_of(&[15, 16, 17, 18, 63, 64, 65, 66, 130, 200]);
     let end = [HoldEnd::Release, HoldEnd::ReleaseByToken, HoldEnd::Detach][draw.below(3)];
     let holder = match end {
@@ -49,25 +50,7 @@ pub(super) fn long_queue(seed: u64, draw: &mut Draw) -> Scenario {
         HoldEnd::Detach => PlannedHold { ttl_ms: FREE_MS, end, ..PlannedHold::BRIEF },
         _ => PlannedHold { hold_ms: FREE_MS, end, ..PlannedHold::BRIEF },
     };
-    let crowd = PlannedHold { pause_ms: 50, stagger_ms: 2, ..PlannedHold::BRIEF };
-    let is_killed = draw.chance(40);
-    let kind = match is_killed {
-        true => PlannedFaultKind::Crash { client: 1 },
-        false => PlannedFaultKind::Pause { client: 1, ms: 8_000 },
-    };
-    let allowed_ms = if is_killed { 1_000 } else { 2_000 };
-    let waiter = PlannedHold {
-        pause_ms: draw.between_ms(80, 500),
-        due_ms: Some(FREE_MS + allowed_ms),
-        ..PlannedHold::BRIEF
-    };
-    let clients = vec![
-        ClientPlan::once(1, holder),
-        ClientPlan::once(waiters, crowd),
-        ClientPlan::once(1, waiter),
-    ];
-    let faults = vec![PlannedFault { at_ms: 700, kind }];
-    Scenario { faults, ..Scenario::calm(seed, 1, clients, draw) }
+    Scenario::stopped_crowd(seed, draw, holder, PlannedHold::BRIEF, waiters, 1_000)
 }
 
 /// The tasks of each client ask at the same moments, so that they share scripts. Some give up.

@@ -149,6 +149,9 @@ pub(super) enum PlannedFaultKind {
     },
 }
 
+/// When the holder of [`Scenario::stopped_crowd`] leaves the lock.
+pub(super) const FREE_MS: u64 = 1_500;
+
 impl Scenario {
     /// Draws holds and faults at random, or now and then a stopped process.
     pub(super) fn random(seed: u64) -> Self {
@@ -194,6 +197,35 @@ impl Scenario {
             faults: Vec::new(),
             end_ms: Self::LATEST_END_MS,
         }
+    }
+
+    /// A process with a crowd of waiters is stopped or killed before the holder is done, at
+    /// [`FREE_MS`]. One more waiter must be served within 2 s of that after a stop, and within
+    /// `after_kill_ms` after a kill.
+    pub(super) fn stopped_crowd(
+        seed: u64,
+        draw: &mut Draw,
+        holder: PlannedHold,
+        waiter: PlannedHold,
+        waiters: usize,
+        after_kill_ms: u64,
+    ) -> Self {
+        let crowd = PlannedHold { pause_ms: 50, stagger_ms: 2, ..waiter };
+        let is_killed = draw.chance(40);
+        let kind = match is_killed {
+            true => PlannedFaultKind::Crash { client: 1 },
+            false => PlannedFaultKind::Pause { client: 1, ms: 8_000 },
+        };
+        let allowed_ms = if is_killed { after_kill_ms } else { 2_000 };
+        let due_ms = Some(FREE_MS + allowed_ms);
+        let last = PlannedHold { pause_ms: draw.between_ms(80, 500), due_ms, ..waiter };
+        let clients = vec![
+            ClientPlan::once(1, holder),
+            ClientPlan::once(waiters, crowd),
+            ClientPlan::once(1, last),
+        ];
+        let faults = vec![PlannedFault { at_ms: 700, kind }];
+        Self { faults, ..Self::calm(seed, 1, clients, draw) }
     }
 
     /// The longest TTL that any client uses.

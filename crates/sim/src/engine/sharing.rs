@@ -4,9 +4,7 @@ use tenure_core::Share;
 
 use super::{
     random::Draw,
-    scenario::{
-        ClientPlan, HoldEnd, PlannedFault, PlannedFaultKind, PlannedHold, Scenario, fault, hold,
-    },
+    scenario::{ClientPlan, FREE_MS, HoldEnd, PlannedHold, Scenario, fault, hold},
 };
 
 /// Readers, writers and permits of mixed limits use one lock, under faults at random.
@@ -34,27 +32,13 @@ pub(super) fn shares_under_faults(seed: u64, draw: &mut Draw) -> Scenario {
 /// A process with many waiting shares is stopped or killed. The share behind them, or among them,
 /// must not wait for each of them.
 pub(super) fn stopped_shares(seed: u64, draw: &mut Draw) -> Scenario {
-    const FREE_MS: u64 = 1_500;
     let limit = u32::try_from(draw.between(1, 2)).expect("small");
     let permit = PlannedHold { share: Share::new(1, limit), ..PlannedHold::BRIEF };
     // A writer, or a share of all permits.
     let share = if draw.chance(50) { None } else { Share::new(limit, limit) };
     let holder = PlannedHold { share, hold_ms: FREE_MS, ..permit };
-    let crowd = PlannedHold { pause_ms: 50, stagger_ms: 2, ..permit };
-    let waiter =
-        PlannedHold { pause_ms: draw.between_ms(80, 500), due_ms: Some(FREE_MS + 2_000), ..permit };
-    let kind = match draw.chance(40) {
-        true => PlannedFaultKind::Crash { client: 1 },
-        false => PlannedFaultKind::Pause { client: 1, ms: 8_000 },
-    };
     let waiters = draw.one_of(&[1, 2, 3, 15, 16, 17, 18, 40, 70]);
-    let clients = vec![
-        ClientPlan::once(1, holder),
-        ClientPlan::once(waiters, crowd),
-        ClientPlan::once(1, waiter),
-    ];
-    let faults = vec![PlannedFault { at_ms: 700, kind }];
-    Scenario { faults, ..Scenario::calm(seed, 1, clients, draw) }
+    Scenario::stopped_crowd(seed, draw, holder, permit, waiters, 2_000)
 }
 
 /// A writer's, a reader's, or those of up to three permits.
