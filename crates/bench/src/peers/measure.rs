@@ -142,15 +142,26 @@ impl Entrant {
         Ok(all)
     }
 
+    /// The holds of each worker, and the time for which the servers worked meanwhile.
+    fn timed_turn(
+        &mut self,
+        row: BenchRow,
+        servers: &[Server],
+        extent: Extent,
+    ) -> Result<(Vec<Vec<Hold>>, Duration), Trouble> {
+        let before = server_time(servers)?;
+        let workers = self.turn(Load::of(row), extent.time)?;
+        let used = server_time(servers)? - before;
+        Ok((workers, used))
+    }
+
     fn pairs(
         &mut self,
         row: BenchRow,
         servers: &[Server],
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
-        let before = server_time(servers)?;
-        let workers = self.turn(Load::of(row), extent.time)?;
-        let used = server_time(servers)? - before;
+        let (workers, used) = self.timed_turn(row, servers, extent)?;
         let per_second = counts(&workers)?.iter().sum::<f64>() / extent.time.as_secs_f64();
         // The server has also worked for the holds that began after the time.
         let locks = number(workers.iter().map(Vec::len).sum())?;
@@ -163,9 +174,7 @@ impl Entrant {
         servers: &[Server],
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
-        let before = server_time(servers)?;
-        let workers = self.turn(Load::of(row), extent.time)?;
-        let used = server_time(servers)? - before;
+        let (workers, used) = self.timed_turn(row, servers, extent)?;
         // A wait that ended after the time counts, too: others may have starved the worker.
         let mut waits: Vec<f64> =
             workers.iter().flatten().map(|hold| millis(hold.acquire)).collect();
@@ -186,9 +195,7 @@ impl Entrant {
     ) -> Result<Vec<f64>, Trouble> {
         let server = only(servers)?;
         server.cmd(&["CONFIG", "RESETSTAT"]);
-        let before = server_time(servers)?;
-        let workers = self.turn(Load::of(row), extent.time)?;
-        let used = server_time(servers)? - before;
+        let (workers, used) = self.timed_turn(row, servers, extent)?;
         let stats = server.cmd(&["INFO", "commandstats"]);
         let scripts = script_stat(stats.text().ok_or("no statistics")?, "calls");
         let mut waits: Vec<f64> =
