@@ -1,0 +1,181 @@
+// Asks the dashboard for its last sample. No request reaches the servers that hold the locks.
+
+/** @import { Route } from "./route.js" */
+
+/**
+ * @typedef {object} Envelope What every answer has.
+ * @property {"starting" | "live" | "down"} status
+ * @property {string | null} error
+ * @property {number | null} down_ms
+ * @property {number} interval_ms
+ * @property {boolean} scanning
+ * @property {number | null} scan_interval_ms
+ * @property {number} uptime_ms
+ * @property {string | null} pattern
+ * @property {string} prefix
+ */
+
+/** @typedef {"renewing" | "expiring" | "no_expiry" | "undecided" | "cooling_down" | "free"} State */
+
+/**
+ * @typedef {object} Holding Who holds a lock.
+ * @property {string | null} holder
+ * @property {boolean} foreign
+ * @property {number | null} share_count
+ */
+
+/**
+ * @typedef {object} Run The last run of a job.
+ * @property {"started" | "succeeded" | "failed" | "unknown"} state
+ * @property {string} holder
+ * @property {number | null} began_ms_ago
+ * @property {number | null} took_ms
+ * @property {number | null} exit_code
+ * @property {number} attempt
+ */
+
+/**
+ * @typedef {Holding & {
+ *   id: string,
+ *   shown: string,
+ *   kind: string,
+ *   state: State,
+ *   held_ms: number | null,
+ *   ttl_ms: number | null,
+ *   waiting: number | null,
+ *   longest_wait_ms: number | null,
+ *   last_run: Run | null,
+ * }} Lock A row of the table. `id` is the key in hex, and `shown` the key as printable text.
+ */
+
+/**
+ * @typedef {Envelope & {
+ *   counts: Record<State | "total" | "waited", number> | null,
+ *   truncated: boolean,
+ *   matched: number,
+ *   locks: Lock[],
+ * }} Locks
+ */
+
+/**
+ * @typedef {object} Claim A waiter or a share.
+ * @property {string | null} holder `null` if it has no label
+ * @property {number} [permits]
+ * @property {number | null} [limit] `null` for a reader
+ */
+
+/**
+ * @typedef {Lock & {
+ *   argument: string,
+ *   fence: number | null,
+ *   waiters: (Claim & { waiting_ms: number | null })[],
+ *   shares: (Claim & { ttl_ms: number })[],
+ * }} WholeLock `argument` names the key in a command line, quoted for a shell.
+ */
+
+/**
+ * @typedef {Holding & {
+ *   from_ms_ago: number,
+ *   to_ms_ago: number | null,
+ *   state: "held" | "free" | "unknown",
+ *   fence: number | null,
+ *   waiting: number | null,
+ *   waiters: Claim[],
+ * }} Span A time in which neither the holder nor the queue changed.
+ */
+
+/**
+ * @typedef {Envelope & {
+ *   lock: WholeLock | null,
+ *   timeline: Span[],
+ *   timeline_truncated: boolean,
+ * }} Detail
+ */
+
+/**
+ * @typedef {object} Finding
+ * @property {string} id
+ * @property {"critical" | "warning" | "unknown"} severity
+ * @property {string | null} node
+ * @property {string} meaning
+ * @property {string} remedy
+ * @property {Record<string, string | number>} figures
+ */
+
+/**
+ * @typedef {object} Server
+ * @property {string} node
+ * @property {boolean} votes
+ * @property {string | null} version
+ * @property {string | null} level
+ * @property {number | null} replicas
+ * @property {number | null} clock_offset_ms
+ * @property {number | null} used_memory
+ * @property {number | null} fence_keys
+ */
+
+/** @typedef {{ id: string, exclusion: string, numbers: string }} Guarantee */
+
+/**
+ * @typedef {object} Report What `tenure doctor --json` prints.
+ * @property {"sound" | "incomplete" | "threatened" | "unavailable"} verdict
+ * @property {string} setup
+ * @property {number} ttl_ms
+ * @property {Guarantee} guarantee
+ * @property {Server[]} servers
+ * @property {Finding[]} findings
+ * @property {Finding[]} unknowns
+ */
+
+/**
+ * @typedef {Envelope & {
+ *   doctor: Report | null,
+ *   doctor_age_ms: number | null,
+ *   doctor_error: string | null,
+ * }} Servers
+ */
+
+/** @typedef {{ locks: Locks, servers: Servers, detail: Detail | null }} Sample */
+
+/** The rows on a page of the table. The dashboard filters and sorts, so no more are sent. */
+export const PAGE_SIZE = 100;
+
+/** A dashboard that takes longer counts as gone, since what the page shows is getting old. */
+const TIME_LIMIT_MS = 5000;
+
+/**
+ * Fetches all that a route shows. Rejects if the dashboard does not answer.
+ * @param {Route} route
+ * @returns {Promise<Sample>}
+ */
+export async function fetchSample(route) {
+  const rows = {
+    filter: route.filter,
+    state: route.state,
+    sort: route.sort,
+    order: route.order,
+    offset: String((Number(route.page) - 1) * PAGE_SIZE),
+    limit: String(PAGE_SIZE),
+  };
+  const [locks, servers, detail] = await Promise.all([
+    get("api/locks", rows),
+    get("api/servers", {}),
+    route.lock ? get("api/lock", { id: route.lock }) : null,
+  ]);
+  return { locks, servers, detail };
+}
+
+/**
+ * @param {string} path
+ * @param {Record<string, string>} parameters
+ */
+async function get(path, parameters) {
+  // Unlike the base of the document, `location` has no user and password, which `fetch` refuses.
+  const url = new URL(path, location.href);
+  url.search = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)));
+  const response = await fetch(url, { signal: AbortSignal.timeout(TIME_LIMIT_MS) });
+  if (!response.ok) {
+    throw new Error(`HTTP ${response.status} ${response.statusText}`);
+  }
+  return response.json();
+}

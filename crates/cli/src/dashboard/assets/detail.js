@@ -1,0 +1,123 @@
+// Everything about one lock.
+
+import { commands } from "./commands.js";
+import { facts, html } from "./dom.js";
+import { NONE, badge, count, duration, holder, kind, name, ttl } from "./format.js";
+import { texts } from "./preferences.js";
+import { link } from "./route.js";
+import { timeline } from "./timeline.js";
+
+/** @import { Claim, Detail, Run, WholeLock } from "./api.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { Route } from "./route.js" */
+
+/**
+ * @param {Route} route
+ * @param {Detail} answer
+ */
+export function detail(route, answer) {
+  const { lock } = answer;
+  const absence = answer.status === "live" ? texts.forgotten : texts.stateUnknown;
+  return html(
+    "aside",
+    { id: "detail", class: "card", tabindex: -1, "aria-labelledby": "detail-key" },
+    html(
+      "div",
+      { class: "title" },
+      html("h2", { id: "detail-key" }, name(lock?.shown ?? decoded(route.lock))),
+      html("a", { id: "close", href: link(route, { lock: "" }), "aria-label": texts.close }, "×"),
+    ),
+    ...(lock ? present(lock) : [html("p", {}, absence)]),
+    section("timeline", texts.timeline, timeline(answer)),
+    lock && section("commands", texts.commandsTitle, commands(lock, answer.prefix)),
+  );
+}
+
+/** @param {WholeLock} lock */
+function present(lock) {
+  const shares = lock.shares.map((share) => claim(share, texts.left(duration(share.ttl_ms))));
+  const waiters = lock.waiters.map((waiter) => claim(waiter, duration(waiter.waiting_ms)));
+  return [
+    html(
+      "p",
+      { id: "state", "data-tone": lock.state },
+      badge(lock.state, texts.states[lock.state]),
+      texts.stateMeanings[lock.state],
+    ),
+    facts([
+      [texts.columns.holder, holder(lock)],
+      [texts.columns.held, lock.held_ms !== null && duration(lock.held_ms)],
+      [texts.columns.ttl, lock.state !== "free" && ttl(lock)],
+      [texts.columns.kind, kind(lock)],
+      [texts.fence, lock.fence !== null && name(String(lock.fence))],
+    ]),
+    section("shares", texts.sharesTitle, claims(shares, lock.share_count)),
+    section("queue", texts.queue, claims(waiters, lock.waiting)),
+    lock.last_run && section("last-run", texts.lastRun, [lastRun(lock.last_run)]),
+  ];
+}
+
+/**
+ * A section, unless it would be empty.
+ * @param {string} id
+ * @param {string} title
+ * @param {Child[]} content
+ */
+function section(id, title, content) {
+  return content.length > 0 && html("section", { id }, html("h3", {}, title), ...content);
+}
+
+/**
+ * The first waiters or shares, and how many more there are.
+ * @param {Element[]} items
+ * @param {number | null} total
+ */
+function claims(items, total) {
+  if (items.length === 0) {
+    return [];
+  }
+  const more = (total ?? 0) - items.length;
+  return [
+    html("ol", { class: "claims", tabindex: 0 }, ...items),
+    more > 0 && html("p", { class: "note" }, texts.more(count(more))),
+  ];
+}
+
+/**
+ * @param {Claim} who
+ * @param {string} time
+ */
+function claim({ holder: label, permits, limit }, time) {
+  let share = "";
+  if (permits !== undefined) {
+    share = limit ? texts.permits(permits, limit) : texts.reader;
+  }
+  return html(
+    "li",
+    {},
+    name(label ?? NONE),
+    html("span", { class: "note" }, share),
+    html("span", {}, time),
+  );
+}
+
+/** @param {Run} run */
+function lastRun(run) {
+  return facts([
+    [texts.outcome, badge(run.state, texts.runs[run.state])],
+    [texts.began, run.began_ms_ago !== null && texts.ago(duration(run.began_ms_ago))],
+    [texts.took, run.took_ms !== null && duration(run.took_ms)],
+    [texts.exitCode, run.exit_code !== null && String(run.exit_code)],
+    [texts.attempt, String(run.attempt)],
+    [texts.ranBy, name(run.holder)],
+  ]);
+}
+
+/**
+ * The key of a lock that the dashboard says nothing about.
+ * @param {string} hex
+ */
+function decoded(hex) {
+  const bytes = Uint8Array.from(hex.match(/../g) ?? [], (digits) => parseInt(digits, 16));
+  return new TextDecoder().decode(bytes);
+}

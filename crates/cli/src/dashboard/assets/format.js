@@ -1,0 +1,93 @@
+// Durations, numbers and names, as the page shows them.
+
+import { html } from "./dom.js";
+import { texts } from "./preferences.js";
+
+/** @import { Holding, Lock } from "./api.js" */
+
+/** Stands for a value that is unknown or does not apply. */
+export const NONE = "–";
+
+/**
+ * A duration in its two largest units, such as "3m 07s".
+ * @param {number | null} ms
+ */
+export function duration(ms) {
+  if (ms === null) {
+    return NONE;
+  }
+  const { units } = texts;
+  if (ms < 1000) {
+    return `${ms}${units.ms}`;
+  }
+  const seconds = Math.floor(ms / 1000);
+  const minutes = Math.floor(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  const padded = (/** @type {number} */ value) => String(value).padStart(2, "0");
+  if (seconds < 60) {
+    return `${seconds}${units.s}`;
+  }
+  if (minutes < 60) {
+    return `${minutes}${units.m} ${padded(seconds % 60)}${units.s}`;
+  }
+  if (hours < 24) {
+    return `${hours}${units.h} ${padded(minutes % 60)}${units.m}`;
+  }
+  return `${Math.floor(hours / 24)}${units.d} ${hours % 24}${units.h}`;
+}
+
+/** @param {number | null} value */
+export function count(value) {
+  return value === null ? NONE : value.toLocaleString(texts.language);
+}
+
+/** @param {number | null} bytes */
+export function mebibytes(bytes) {
+  return bytes === null ? NONE : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+}
+
+/**
+ * Text that others have chosen. Its invisible characters are escaped, and its direction does not
+ * change that of its neighbours.
+ * @param {string} text
+ */
+export function name(text) {
+  const visible = text.replace(
+    /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+    (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`,
+  );
+  return html("bdi", { class: "name", title: visible }, visible);
+}
+
+/**
+ * Who holds a lock, if anybody does.
+ * @param {Holding} holding
+ */
+export function holder(holding) {
+  if (holding.holder !== null) {
+    return name(holding.holder);
+  }
+  if (holding.share_count) {
+    return texts.shares(holding.share_count);
+  }
+  return holding.foreign ? texts.foreignHolder : null;
+}
+
+/** @param {Lock} lock */
+export function kind(lock) {
+  return texts.kinds[lock.kind] ?? lock.kind;
+}
+
+/** @param {Lock} lock */
+export function ttl(lock) {
+  return lock.state === "no_expiry" ? "∞" : duration(lock.ttl_ms);
+}
+
+/**
+ * A word with a colour and a shape, both of which the style sheet gives to `tone`.
+ * @param {string} tone
+ * @param {string} word
+ */
+export function badge(tone, word) {
+  return html("span", { class: "badge", "data-tone": tone }, word);
+}

@@ -1,0 +1,155 @@
+// Asks for a sample twice a second, and draws the page from it and from the route.
+
+import { PAGE_SIZE, fetchSample } from "./api.js";
+import { copy } from "./commands.js";
+import { detail } from "./detail.js";
+import { html, update } from "./dom.js";
+import { onKey } from "./keyboard.js";
+import * as preferences from "./preferences.js";
+import { current, link } from "./route.js";
+import { servers } from "./servers.js";
+import { header, outage, statusOf } from "./status.js";
+import { filters, footer, table } from "./table.js";
+
+/** @import { Route } from "./route.js" */
+/** @import { Knowledge } from "./status.js" */
+
+const POLL_MS = 500;
+
+/** The route of the last answer. */
+let answered = current();
+
+/** @type {Knowledge} */
+let knowledge = { sample: null, failure: null };
+
+/** Counts the requests, so that a late answer does not replace a newer one. */
+let requests = 0;
+
+let timer = 0;
+
+async function refresh() {
+  clearTimeout(timer);
+  const request = ++requests;
+  // A hidden page does not ask, so what it shows is old until the next answer.
+  if (document.hidden) {
+    document.body.classList.add("stale");
+    return;
+  }
+  const route = current();
+  const answer = await fetchSample(route).then(
+    (sample) => ({ sample, failure: null }),
+    (error) => ({ sample: null, failure: String(error.message) }),
+  );
+  if (request !== requests) {
+    return;
+  }
+  timer = setTimeout(refresh, POLL_MS);
+  const matched = answer.sample?.locks.matched;
+  if (matched && answer.sample?.locks.locks.length === 0) {
+    // The table has become shorter than this page.
+    location.replace(link(route, { page: String(Math.ceil(matched / PAGE_SIZE)) }));
+    return;
+  }
+  knowledge = answer;
+  draw();
+  document.body.classList.remove("stale");
+  moveFocus(answered, route);
+  answered = route;
+}
+
+function draw() {
+  const route = current();
+  const focused = document.activeElement;
+  const status = statusOf(knowledge);
+  const { texts } = preferences;
+  const title = status === "live" ? texts.views[route.view] : texts.statuses[status];
+  document.title = `${title} · tenure`;
+  const main = html("main", {}, ...(route.view === "servers" ? serversView() : locksView(route)));
+  const page = document.getElementById("page");
+  if (page) {
+    update(page, html("div", { id: "page" }, header(route, knowledge), main));
+  }
+  // A row loses the focus when the sorting moves it.
+  if (focused instanceof HTMLElement && focused !== document.activeElement) {
+    focused.focus({ preventScroll: true });
+  }
+  const filter = document.getElementById("filter");
+  if (filter instanceof HTMLInputElement && filter.value !== route.filter) {
+    filter.value = route.filter;
+  }
+}
+
+/** @param {Route} route */
+function locksView(route) {
+  const { sample } = knowledge;
+  const live = sample?.locks.status === "live" ? sample.locks : null;
+  return [
+    filters(route, live?.counts ?? null),
+    html(
+      "div",
+      { id: "panes" },
+      live ? table(route, live) : outage(knowledge),
+      sample?.detail ? detail(route, sample.detail) : null,
+    ),
+    live && footer(live),
+  ];
+}
+
+function serversView() {
+  const answer = knowledge.sample?.servers;
+  return [answer?.status === "live" ? servers(answer) : outage(knowledge)];
+}
+
+/**
+ * The focus goes to a detail that has opened, and back to its row when it has closed.
+ * @param {Route} before
+ * @param {Route} route
+ */
+function moveFocus(before, route) {
+  if (route.page !== before.page) {
+    document.querySelector("#locks table")?.scrollIntoView();
+  }
+  if (route.lock !== before.lock) {
+    const target = route.lock ? "#detail" : `#lock-${before.lock} a`;
+    /** @type {HTMLElement | null} */ (document.querySelector(target))?.focus();
+  }
+}
+
+/** @param {MouseEvent} event */
+async function onClick({ target }) {
+  if (!(target instanceof Element)) {
+    return;
+  }
+  if (target.id === "language") {
+    preferences.switchLanguage();
+    draw();
+  } else if (target.id === "theme") {
+    preferences.switchTheme();
+    draw();
+  } else if (target.matches(".command button")) {
+    await copy(target);
+    draw();
+  } else if (!target.closest("a") && getSelection()?.isCollapsed) {
+    // A whole row is a link, unless one selects text in it.
+    target.closest("#locks tbody tr")?.querySelector("a")?.click();
+  }
+}
+
+/** @param {Event} event */
+function onInput({ target }) {
+  if (target instanceof HTMLInputElement) {
+    // Each letter would otherwise be a step in the history.
+    location.replace(link(current(), { filter: target.value, page: "1" }));
+    // The links must have the new filter before the answer comes.
+    draw();
+  }
+}
+
+addEventListener("click", onClick);
+addEventListener("input", onInput);
+addEventListener("keydown", onKey);
+addEventListener("hashchange", refresh);
+document.addEventListener("visibilitychange", refresh);
+preferences.apply();
+draw();
+refresh();

@@ -1,0 +1,90 @@
+// The servers, with what `tenure doctor` finds.
+
+import { facts, html } from "./dom.js";
+import { NONE, badge, count, duration, mebibytes, name } from "./format.js";
+import { texts } from "./preferences.js";
+
+/** @import { Finding, Report, Server, Servers } from "./api.js" */
+
+/** @param {Servers} answer */
+export function servers({ doctor: report, doctor_age_ms: ageMs, doctor_error: error }) {
+  if (report === null) {
+    const words = error === null ? [texts.examining] : [texts.notExamined, name(error)];
+    return html("p", { class: "empty" }, ...words);
+  }
+  const findings = [...report.findings, ...report.unknowns];
+  return html(
+    "div",
+    { id: "servers" },
+    summary(report, ageMs),
+    findings.length > 0 && html("ul", { id: "findings", class: "card" }, ...findings.map(finding)),
+    report.servers.length > 0 && table(report.servers),
+  );
+}
+
+/**
+ * @param {Report} report
+ * @param {number | null} ageMs
+ */
+function summary(report, ageMs) {
+  const guarantee = texts.guarantee(report.guarantee);
+  return html(
+    "section",
+    { id: "verdict", class: "card" },
+    html("h2", {}, badge(report.verdict, texts.verdicts[report.verdict])),
+    facts([
+      [texts.setup, texts.setups[report.setup] ?? report.setup],
+      [texts.exclusion, guarantee.exclusion],
+      [texts.numbers, guarantee.numbers],
+    ]),
+    html("p", { class: "note" }, texts.examined(duration(ageMs), duration(report.ttl_ms))),
+  );
+}
+
+/** @param {Finding} found */
+function finding(found) {
+  const { meaning, remedy } = texts.finding(found);
+  return html(
+    "li",
+    {},
+    badge(found.severity, texts.severities[found.severity]),
+    html(
+      "div",
+      {},
+      html("p", { class: "note" }, name(found.id), found.node !== null && name(found.node)),
+      html("p", { class: "sentence" }, meaning),
+      html("p", {}, html("b", {}, texts.remedy), remedy),
+    ),
+  );
+}
+
+/** @param {Server[]} all */
+function table(all) {
+  const headings = texts.serverColumns.map((heading) => html("th", { scope: "col" }, heading));
+  return html(
+    "section",
+    { id: "nodes", class: "card" },
+    html(
+      "table",
+      { "aria-label": texts.views.servers },
+      html("thead", {}, html("tr", {}, ...headings)),
+      html("tbody", {}, ...all.map(row)),
+    ),
+  );
+}
+
+/** @param {Server} server */
+function row(server) {
+  const offsetMs = server.clock_offset_ms;
+  const cells = [
+    name(server.node),
+    server.votes ? badge("sound", texts.yes) : badge("critical", texts.no),
+    server.version ?? NONE,
+    server.level ?? NONE,
+    count(server.replicas),
+    offsetMs === null ? NONE : `${offsetMs < 0 ? "−" : "+"}${duration(Math.abs(offsetMs))}`,
+    mebibytes(server.used_memory),
+    count(server.fence_keys),
+  ];
+  return html("tr", {}, ...cells.map((cell) => html("td", {}, cell)));
+}

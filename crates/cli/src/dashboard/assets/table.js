@@ -1,0 +1,197 @@
+// The table of locks, with its filter and its pages.
+
+import { PAGE_SIZE } from "./api.js";
+import { html } from "./dom.js";
+import { NONE, badge, count, duration, holder, kind, name, ttl } from "./format.js";
+import { texts } from "./preferences.js";
+import { COLUMNS, STATES, link } from "./route.js";
+
+/** @import { Lock, Locks } from "./api.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { Route } from "./route.js" */
+
+/** @typedef {(typeof COLUMNS)[number]} Column */
+
+/** Of these columns, the largest values are the interesting ones. */
+const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
+
+/**
+ * The filter by text and by state.
+ * @param {Route} route
+ * @param {Locks["counts"]} counts
+ */
+export function filters(route, counts) {
+  /** @type {(state: string, word: Child, number: number) => Element} */
+  const chip = (state, word, number) =>
+    html(
+      "a",
+      {
+        id: `only-${state || "all"}`,
+        href: link(route, { state, page: "1" }),
+        class: number === 0 && "unused",
+        "aria-current": route.state === state && "true",
+      },
+      word,
+      html("b", {}, count(number)),
+    );
+  const chips = counts
+    ? [
+        chip("", texts.all, counts.total),
+        ...STATES.map((state) => chip(state, badge(state, texts.states[state]), counts[state])),
+      ]
+    : [];
+  const input = html("input", {
+    id: "filter",
+    type: "search",
+    placeholder: texts.filter,
+    "aria-label": texts.filter,
+    "aria-keyshortcuts": "/",
+    autocomplete: "off",
+    spellcheck: "false",
+    maxlength: 256,
+  });
+  return html("div", { id: "filters", role: "search" }, input, ...chips);
+}
+
+/**
+ * @param {Route} route
+ * @param {Locks} answer
+ */
+export function table(route, answer) {
+  const head = html("tr", {}, ...COLUMNS.map((column) => heading(route, column)));
+  const rows = answer.locks.map((lock, index) => row(route, lock, index === 0));
+  return html(
+    "section",
+    { id: "locks", class: "card" },
+    answer.scanning && html("p", { class: "notice" }, texts.scanning),
+    answer.truncated && html("p", { class: "notice" }, texts.truncated),
+    html(
+      "table",
+      { "aria-label": texts.views.locks },
+      html("thead", {}, head),
+      html("tbody", {}, ...rows),
+    ),
+    rows.length > 0 ? pages(route, answer) : empty(route, answer),
+  );
+}
+
+/**
+ * Says how the table comes about, and which keys work.
+ * @param {Locks} answer
+ */
+export function footer(answer) {
+  const scan = answer.scan_interval_ms;
+  const shortcuts = Object.entries(texts.shortcuts).map(([key, effect]) =>
+    html("span", {}, html("kbd", {}, key), effect),
+  );
+  return html(
+    "footer",
+    { class: "note" },
+    html(
+      "p",
+      {},
+      html("span", {}, texts.sampling(duration(answer.interval_ms))),
+      scan !== null && html("span", {}, texts.newKeys(duration(scan))),
+      answer.prefix !== "" && html("span", {}, texts.prefix, name(answer.prefix)),
+      answer.pattern !== null && html("span", {}, texts.pattern, name(answer.pattern)),
+    ),
+    html("p", {}, ...shortcuts),
+  );
+}
+
+/**
+ * @param {Route} route
+ * @param {Column} column
+ */
+function heading(route, column) {
+  const isSorted = route.sort === column;
+  const wasAscending = route.order === "asc";
+  const descends = isSorted ? wasAscending : LARGEST_FIRST.includes(column);
+  const href = link(route, { sort: column, order: descends ? "desc" : "asc", page: "1" });
+  return html(
+    "th",
+    {
+      scope: "col",
+      "data-column": column,
+      "aria-sort": isSorted && (wasAscending ? "ascending" : "descending"),
+    },
+    html("a", { href }, texts.columns[column]),
+  );
+}
+
+/**
+ * @param {Route} route
+ * @param {Lock} lock
+ * @param {boolean} isFirst Tab stops at one row only. The arrow keys lead to the others.
+ */
+function row(route, lock, isFirst) {
+  const href = link(route, { lock: lock.id });
+  /** @type {Record<Column, Child>} */
+  const cells = {
+    key: html("a", { href, tabindex: isFirst ? 0 : -1 }, name(lock.shown)),
+    kind: kind(lock),
+    state: badge(lock.state, texts.states[lock.state]),
+    holder: holder(lock) ?? lastRun(lock),
+    held: duration(lock.held_ms),
+    ttl: ttl(lock),
+    waiting: lock.waiting ? html("b", {}, count(lock.waiting)) : count(lock.waiting),
+    longest_wait: duration(lock.longest_wait_ms),
+  };
+  return html(
+    "tr",
+    { id: `lock-${lock.id}`, "aria-current": lock.id === route.lock && "true" },
+    ...COLUMNS.map((column) => html("td", { "data-column": column }, cells[column])),
+  );
+}
+
+/**
+ * A job that nobody holds has its last run in place of a holder.
+ * @param {Lock} lock
+ */
+function lastRun({ last_run: run }) {
+  if (run === null) {
+    return NONE;
+  }
+  const when = run.began_ms_ago === null ? "" : ` · ${texts.ago(duration(run.began_ms_ago))}`;
+  return html("span", { class: "run", "data-tone": run.state }, texts.runs[run.state], when);
+}
+
+/**
+ * @param {Route} route
+ * @param {Locks} answer
+ */
+function pages(route, { matched, locks }) {
+  if (matched <= PAGE_SIZE) {
+    return null;
+  }
+  const page = Number(route.page);
+  const before = (page - 1) * PAGE_SIZE;
+  const last = before + locks.length;
+  /** @type {(id: "previous" | "next", to: number, exists: boolean) => Element} */
+  const turn = (id, to, exists) =>
+    html("a", { id, href: exists && link(route, { page: String(to) }) }, texts[id]);
+  return html(
+    "nav",
+    { id: "pages" },
+    html("span", {}, texts.rows(count(before + 1), count(last), count(matched))),
+    turn("previous", page - 1, page > 1),
+    turn("next", page + 1, last < matched),
+  );
+}
+
+/**
+ * @param {Route} route
+ * @param {Locks} answer
+ */
+function empty(route, answer) {
+  if (answer.counts?.total) {
+    const everything = link(route, { filter: "", state: "", page: "1" });
+    return html(
+      "p",
+      { class: "empty" },
+      texts.noMatch,
+      html("a", { href: everything }, texts.showAll),
+    );
+  }
+  return answer.scanning ? null : html("p", { class: "empty" }, texts.noLocks);
+}
