@@ -1,6 +1,6 @@
 //! Tasks on the engine's thread.
 
-use std::{future::Future, rc::Rc};
+use std::{future::poll_fn, rc::Rc, task::Poll};
 
 use tokio::sync::Notify;
 
@@ -19,6 +19,22 @@ pub(crate) fn spawn(future: impl Future<Output = ()> + 'static) {
         future.await;
         std::mem::forget(alarm);
     }));
+}
+
+/// Awaits all futures at the same time, and returns their results in the same order.
+pub(crate) async fn all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F::Output> {
+    let mut pending: Vec<_> = futures.into_iter().map(|it| (Box::pin(it), None)).collect();
+    poll_fn(|cx| {
+        for (future, result) in pending.iter_mut().filter(|(_, result)| result.is_none()) {
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                *result = Some(output);
+            }
+        }
+        let is_over = pending.iter().all(|(_, result)| result.is_some());
+        if is_over { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+    pending.into_iter().filter_map(|(_, result)| result).collect()
 }
 
 /// Ends the engine, from a task that cannot continue.

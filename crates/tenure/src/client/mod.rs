@@ -1,6 +1,7 @@
 //! The client: an engine, and handles on locks.
 
 mod builder;
+mod doctor;
 mod family;
 #[cfg(feature = "redis-1")]
 mod redis_1;
@@ -117,7 +118,6 @@ impl Client {
         }
     }
 
-    #[cfg(feature = "testing")]
     pub(crate) fn engine(&self) -> &Engine {
         &self.engine
     }

@@ -10,6 +10,7 @@ use super::{
     lease::{LeaseCell, LeaseId, Leased},
     request::AcquireRequest,
     status::OpenRelease,
+    survey::SurveyWork,
     voters::MarkerUse,
 };
 use crate::{
@@ -51,6 +52,8 @@ pub(crate) enum Command {
         trial: Option<Token>,
         reply: oneshot::Sender<Vec<NodeReport>>,
     },
+    /// Run work that looks at the servers as a whole.
+    Survey(SurveyWork),
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
     Close { reply: oneshot::Sender<usize> },
     /// Reply at this time. Handles have no timers, since they run on any executor.

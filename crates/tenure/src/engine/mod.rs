@@ -17,6 +17,7 @@ mod records;
 mod request;
 mod run_loop;
 mod status;
+mod survey;
 mod tasks;
 mod voters;
 mod wait;
@@ -34,6 +35,7 @@ pub(crate) use self::{
     command::{Acquired, Command, Holding, RecordRead},
     lease::{LeaseCell, Leased},
     request::{AcquireRequest, How, ONE_ATTEMPT},
+    survey::{Survey, SurveyWork},
     voters::MarkerUse,
 };
 use self::{
@@ -142,6 +144,23 @@ impl Engine {
         let (reply, answer) = oneshot::channel();
         self.send(command(reply));
         tokio::task::unconstrained(answer).await.ok()
+    }
+
+    /// Runs work on the engine's thread until it ends, or the caller stops waiting. `None` if the
+    /// engine has stopped.
+    pub(crate) async fn survey<T: Send + 'static, F: Future<Output = T> + 'static>(
+        &self,
+        work: impl FnOnce(Survey) -> F + Send + 'static,
+    ) -> Option<T> {
+        let command = |mut reply: oneshot::Sender<T>| {
+            Command::Survey(SurveyWork::new(|survey| async move {
+                tokio::select! {
+                    result = work(survey) => drop(reply.send(result)),
+                    () = reply.closed() => {}
+                }
+            }))
+        };
+        self.ask(command).await
     }
 
     /// Checks whether each server would vote, on this lock if one is named, or opens those without

@@ -12,6 +12,7 @@ use super::{
     lease::LeaseId,
     parts::Parts,
     status::OpenRelease,
+    survey::Survey,
 };
 use crate::{busy_poll, clock, task};
 
@@ -87,6 +88,10 @@ impl Parts {
             }
             Command::Nodes { key, max_ttl, mode, trial, reply } => {
                 answer(reply, self.report(key, max_ttl, mode, trial.as_ref()));
+            }
+            Command::Survey(work) => {
+                let nodes = self.nodes.iter().map(|(_, node)| Rc::clone(node)).collect();
+                task::spawn(work.begin(Survey { nodes, timers: Rc::clone(&self.timers) }));
             }
             #[cfg(feature = "testing")]
             Command::SetFault(fault) => crate::node::set_fault(fault),

@@ -4,8 +4,11 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op};
 
-use super::{Link, Node, OnMove, PendingReply, QueueWaiter, RetryContext, Sharding};
+use super::{
+    Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Sharding,
+};
 use crate::{
+    address::ServerAddress,
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind},
 };
@@ -90,6 +93,23 @@ impl Node for FaultyNode {
 
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {
         Rc::clone(&self.node).link(key)
+    }
+
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        self.node.address()
+    }
+
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        match self.failure(Duration::ZERO) {
+            Some(failure) if self.is_server() => {
+                Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
+            }
+            _ => Rc::clone(&self.node).primaries(),
+        }
+    }
+
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Rc::clone(&self.node).sentinels()
     }
 
     fn sharding(&self) -> Option<&Sharding> {

@@ -16,18 +16,19 @@ mod watch;
 pub(crate) use batch::Sharding;
 #[cfg(feature = "testing")]
 pub(crate) use faulty::{Fault, set_fault};
-pub(crate) use instance::ServerInstance;
+pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Link, PendingLevel, Reach};
+pub(crate) use redis::{Inquiry, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
-use std::{fmt, future::Future, pin::Pin, rc::Rc, sync::Arc, time::Duration};
+use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op, Reply};
 
 use crate::{
-    address::Address,
+    address::{Address, ServerAddress},
     clock::Timers,
     error::{NodeError, NodeErrorKind},
     quiet::Work,
@@ -35,6 +36,9 @@ use crate::{
 
 /// The pending answer of a node.
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
+
+/// New connections to servers, or the reason why each is missing.
+pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
 
 /// Called after locks have come to another server, with a test for their keys.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
@@ -77,6 +81,21 @@ pub(crate) trait Node: fmt::Debug {
 
     /// The link to the server that has this lock now, or without a lock to any of its servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
+
+    /// Its address, unless it is a table on this host.
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        None
+    }
+
+    /// Opens a connection for plain commands to each of its primaries. A table has none.
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// The same for each sentinel in its address.
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
 
     /// `None` if all locks are certainly in one place.
     fn sharding(&self) -> Option<&Sharding> {

@@ -403,7 +403,7 @@ fn field<'a>(fields: &'a [(String, Answer)], name: &str) -> Option<&'a Answer> {
 }
 
 /// Whether the server may have refused only `HELLO`, not this client.
-fn is_of_hello(error: &NodeError) -> bool {
+pub(super) fn is_of_hello(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(
         error.kind(),

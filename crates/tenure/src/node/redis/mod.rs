@@ -26,4 +26,5 @@ mod subscriptions;
 mod tracking;
 
 pub(super) use self::routed::RedisNode;
+pub(crate) use self::routed::{Inquiry, Pipeline};
 use self::{features::Feature, old_connections::OldConnections, request::Request, shared::Shared};

@@ -72,7 +72,7 @@ impl MapReader {
     }
 
     /// Asks one node after the other, without waiting long for any. The first map counts.
-    async fn read(&self) -> Result<Finding, NodeError> {
+    pub(super) async fn read(&self) -> Result<Finding, NodeError> {
         let began = clock::now();
         let read_in_turn = |(address, turn): (Arc<ServerAddress>, u32)| {
             Box::pin(async move {

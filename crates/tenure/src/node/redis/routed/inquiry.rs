@@ -1,4 +1,7 @@
-//! A connection that asks a cluster node or a sentinel where the locks are, one command at a time.
+//! A connection for plain commands, apart from the links that carry ops.
+//!
+//! It asks a cluster node or a sentinel where the locks are, and a primary about its keys and its
+//! settings.
 
 use std::{future::poll_fn, io, rc::Rc, sync::Arc};
 
@@ -8,6 +11,8 @@ use tenure_core::{
     topology::{HostPort, SlotMap},
 };
 use tokio::io::ReadBuf;
+#[cfg(feature = "tls")]
+use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use crate::{
     address::ServerAddress,
@@ -39,7 +44,7 @@ pub(super) enum Finding {
 /// Gets each finding, or the reason why there is none.
 pub(super) type Report = Box<dyn Fn(Result<Finding, NodeError>)>;
 
-pub(super) struct Inquiry {
+pub(crate) struct Inquiry {
     server: Rc<Shared>,
     stream: Stream,
     input: BytesMut,
@@ -47,6 +52,10 @@ pub(super) struct Inquiry {
     pub(super) mode: Mode,
     /// A message has arrived while a reply was expected.
     has_message: bool,
+    /// `None` if the server has not said so.
+    is_replica: Option<bool>,
+    /// Why the connection is out of step, or closed.
+    failure: Option<NodeError>,
 }
 
 impl Inquiry {
@@ -55,26 +64,94 @@ impl Inquiry {
         address: Arc<ServerAddress>,
         surroundings: &Rc<Surroundings>,
     ) -> Result<Self, NodeError> {
-        let server = Shared::new(&address, surroundings, false);
-        let mut inquiry = Self {
+        let mut inquiry = Self::connect(&address, surroundings, Decoder::for_directory()).await?;
+        inquiry.hello().await?;
+        Ok(inquiry)
+    }
+
+    /// Connects to a server that has locks, logs in, and selects their database. Like a link, it
+    /// does without `HELLO` if the server refuses that, or closes the connection on it.
+    pub(super) async fn at_server(
+        address: Arc<ServerAddress>,
+        surroundings: &Rc<Surroundings>,
+    ) -> Result<Self, NodeError> {
+        let connect = || Self::connect(&address, surroundings, Decoder::for_keys());
+        let mut inquiry = connect().await?;
+        if let Err(error) = inquiry.hello().await {
+            if !greeting::is_of_hello(&error) && error.kind() != NodeErrorKind::Disconnected {
+                return Err(error);
+            }
+            inquiry = connect().await?;
+            let mut login = BytesMut::new();
+            if greeting::log_in(&address, &mut login) {
+                inquiry.exchange(login, false).await?;
+            }
+        }
+        if address.database != 0 {
+            inquiry.ask(&[b"SELECT", address.database.to_string().as_bytes()]).await?;
+        }
+        Ok(inquiry)
+    }
+
+    async fn connect(
+        address: &Arc<ServerAddress>,
+        surroundings: &Rc<Surroundings>,
+        decoder: Decoder,
+    ) -> Result<Self, NodeError> {
+        let server = Shared::new(address, surroundings, false);
+        Ok(Self {
             stream: stream::open(&server).await?,
             server,
             input: BytesMut::new(),
-            decoder: Decoder::for_directory(),
-            mode: Mode::Standalone,
+            decoder,
+            mode: Mode::Other,
             has_message: false,
-        };
-        let mut hello = BytesMut::new();
-        greeting::hello(&address, &mut hello);
-        if let Incoming::Map(fields) = inquiry.exchange(hello, false).await? {
-            inquiry.mode = Mode::of(&fields);
-            return Ok(inquiry);
-        }
-        Err(inquiry.server.error(NodeErrorKind::Protocol))
+            is_replica: None,
+            failure: None,
+        })
     }
 
-    pub(super) fn name(&self) -> &Arc<str> {
+    async fn hello(&mut self) -> Result<(), NodeError> {
+        let mut hello = BytesMut::new();
+        greeting::hello(&self.server.address, &mut hello);
+        let Incoming::Map(fields) = self.exchange(hello, false).await? else {
+            return Err(self.server.error(NodeErrorKind::Protocol));
+        };
+        self.mode = Mode::of(&fields);
+        self.is_replica = Some(greeting::is_replica(&fields));
+        Ok(())
+    }
+
+    pub(crate) fn name(&self) -> &Arc<str> {
         &self.server.name
+    }
+
+    pub(crate) fn address(&self) -> &Arc<ServerAddress> {
+        &self.server.address
+    }
+
+    /// The certificates that the server has shown, its own first.
+    #[cfg(feature = "tls")]
+    pub(crate) fn certificates(&self) -> &[CertificateDer<'static>] {
+        match &self.stream {
+            Stream::Tls(stream) => stream.get_ref().1.peer_certificates().unwrap_or_default(),
+            _ => &[],
+        }
+    }
+
+    /// Whether the server is a node of a cluster.
+    pub(crate) fn is_cluster(&self) -> bool {
+        self.server.surroundings.is_cluster()
+    }
+
+    /// Whether the server has called itself a replica.
+    pub(crate) fn is_replica(&self) -> bool {
+        self.is_replica == Some(true)
+    }
+
+    /// Whether the server has called itself a primary.
+    pub(crate) fn is_primary(&self) -> bool {
+        self.is_replica == Some(false)
     }
 
     /// The error for a server of another kind than the address says.
@@ -82,18 +159,30 @@ impl Inquiry {
         self.mode.wrong_address(&self.server.name, &self.server.address)
     }
 
-    /// Sends a command, and returns its reply, with each map as a list of names and values.
-    pub(super) async fn ask(&mut self, command: &[&[u8]]) -> Result<Answer, NodeError> {
+    /// Sends a command, and returns its reply, with each map as a list of names and values. After
+    /// an error reply, the connection can still be used.
+    pub(crate) async fn ask(&mut self, command: &[&[u8]]) -> Result<Answer, NodeError> {
         let mut out = BytesMut::new();
         resp::encode(&mut out, command);
-        Ok(match self.exchange(out, false).await? {
-            Incoming::Reply(answer) => answer,
-            Incoming::Map(fields) => {
-                let pairs = fields.into_iter().map(|(name, it)| [Answer::Bytes(name.into()), it]);
-                Answer::Array(pairs.flatten().collect())
-            }
-            Incoming::Error(_) | Incoming::Push(_) => Answer::Other,
-        })
+        self.exchange(out, false).await.map(answer_of)
+    }
+
+    /// Sends the commands in one write, and returns the reply or the error reply to each.
+    pub(crate) async fn ask_all(
+        &mut self,
+        commands: Pipeline,
+    ) -> Result<Vec<Result<Answer, String>>, NodeError> {
+        let replies = self.converse(commands.out, commands.count, false).await?;
+        let read = |reply| match reply {
+            Incoming::Error(words) => Err(words),
+            reply => Ok(answer_of(reply)),
+        };
+        Ok(replies.into_iter().map(read).collect())
+    }
+
+    /// Converts an error reply.
+    pub(crate) fn refusal(&self, words: &str) -> NodeError {
+        self.server.refusal(words)
     }
 
     pub(super) async fn subscribe(&mut self, channel: &[u8]) -> Result<(), NodeError> {
@@ -113,9 +202,26 @@ impl Inquiry {
     /// Writes a command, and waits for its answer. An error reply is an error.
     async fn exchange(
         &mut self,
-        mut out: BytesMut,
+        out: BytesMut,
         is_answered_by_push: bool,
     ) -> Result<Incoming, NodeError> {
+        match self.converse(out, 1, is_answered_by_push).await?.pop() {
+            Some(Incoming::Error(words)) => Err(self.refusal(&words)),
+            answer => answer.ok_or_else(|| self.server.error(NodeErrorKind::Protocol)),
+        }
+    }
+
+    /// Writes `count` commands, and waits for their answers.
+    async fn converse(
+        &mut self,
+        mut out: BytesMut,
+        count: usize,
+        is_answered_by_push: bool,
+    ) -> Result<Vec<Incoming>, NodeError> {
+        // A late answer would be taken for that of the next command.
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
         let server = Rc::clone(&self.server);
         let exchange = async {
             while !out.is_empty() {
@@ -124,16 +230,19 @@ impl Inquiry {
             }
             let flushed = poll_fn(|cx| self.stream.poll_flush(cx)).await;
             flushed.map_err(|error| self.disconnected(error))?;
-            loop {
+            let mut answers = Vec::with_capacity(count);
+            while answers.len() < count {
                 match self.receive().await? {
                     Incoming::Push(_) if !is_answered_by_push => self.has_message = true,
-                    Incoming::Error(words) => return Err(self.server.refusal(&words)),
-                    answer => return Ok(answer),
+                    answer => answers.push(answer),
                 }
             }
+            Ok(answers)
         };
-        let answer = server.timers.timeout_at(clock::now() + CONNECT_LIMIT, exchange).await;
-        answer.unwrap_or_else(|| Err(server.error(NodeErrorKind::TimedOut)))
+        let answers = server.timers.timeout_at(clock::now() + CONNECT_LIMIT, exchange).await;
+        let answers = answers.unwrap_or_else(|| Err(server.error(NodeErrorKind::TimedOut)));
+        self.failure = answers.as_ref().err().cloned();
+        answers
     }
 
     async fn receive(&mut self) -> Result<Incoming, NodeError> {
@@ -165,6 +274,31 @@ impl Inquiry {
 
     fn disconnected(&self, error: io::Error) -> NodeError {
         stream::failure(&self.server, error, NodeErrorKind::Disconnected)
+    }
+}
+
+/// Commands that leave in one write.
+#[derive(Default)]
+pub(crate) struct Pipeline {
+    out: BytesMut,
+    count: usize,
+}
+
+impl Pipeline {
+    pub(crate) fn push(&mut self, command: &[&[u8]]) {
+        resp::encode(&mut self.out, command);
+        self.count += 1;
+    }
+}
+
+fn answer_of(reply: Incoming) -> Answer {
+    match reply {
+        Incoming::Reply(answer) => answer,
+        Incoming::Map(fields) => {
+            let pairs = fields.into_iter().map(|(name, it)| [Answer::Bytes(name.into()), it]);
+            Answer::Array(pairs.flatten().collect())
+        }
+        Incoming::Error(_) | Incoming::Push(_) => Answer::Other,
     }
 }
 

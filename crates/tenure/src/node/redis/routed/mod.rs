@@ -7,6 +7,7 @@ mod cluster;
 mod inquiry;
 mod links;
 mod owners;
+mod primaries;
 mod redirect;
 mod sentinel;
 
@@ -22,8 +23,9 @@ use tenure_core::{
     Channel, LockKey, MARKER_KEY, Op,
     topology::{Redirection, Slot},
 };
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
+pub(crate) use self::inquiry::{Inquiry, Pipeline};
 use self::{
     cluster::MapReader,
     inquiry::Finding,
@@ -43,7 +45,9 @@ use crate::{
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind},
     event,
-    node::{Link, Node, OnMove, PendingReply, QueueWaiter, RetryContext, Sharding},
+    node::{
+        Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Sharding,
+    },
     task,
 };
 
@@ -66,6 +70,8 @@ pub(in crate::node) struct RedisNode {
     /// Why no owner is known.
     trouble: RefCell<Option<NodeError>>,
     directory: OnceCell<Directory>,
+    /// Notified of each finding of the directory.
+    learned: Notify,
     on_move: OnceCell<OnMove>,
 }
 
@@ -105,6 +111,7 @@ impl RedisNode {
                 paused: Cell::new(0),
                 trouble: RefCell::default(),
                 directory: OnceCell::new(),
+                learned: Notify::new(),
                 on_move: OnceCell::new(),
             }
         })
@@ -197,6 +204,15 @@ impl RedisNode {
 
     /// Asks where the locks are, if there is anybody to ask.
     fn ask_directory(&self) {
+        match self.directory() {
+            Some(Directory::Cluster(reader)) => reader.ask(),
+            Some(Directory::Sentinel(group)) => group.ask(),
+            None => {}
+        }
+    }
+
+    /// Who says where the locks are. It begins its work at the first call.
+    fn directory(&self) -> Option<&Directory> {
         let node = Weak::clone(&self.me);
         let report = Box::new(move |finding| {
             if let Some(node) = node.upgrade() {
@@ -210,12 +226,9 @@ impl RedisNode {
             _ if self.surroundings.is_cluster() => self.directory.get_or_init(|| {
                 Directory::Cluster(MapReader::begin(&self.address, &self.surroundings, report))
             }),
-            _ => return,
+            _ => return None,
         };
-        match directory {
-            Directory::Cluster(reader) => reader.ask(),
-            Directory::Sentinel(group) => group.ask(),
-        }
+        Some(directory)
     }
 
     /// Handles what the directory has found out.
@@ -239,6 +252,7 @@ impl RedisNode {
                 self.trouble.replace(Some(error));
             }
         }
+        self.learned.notify_waiters();
         self.announce_moves();
     }
 
@@ -321,6 +335,18 @@ impl Node for RedisNode {
             Some(link) => link,
             None => Rc::new(NoLink),
         }
+    }
+
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        Some(&self.address)
+    }
+
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(self.inquire_at_primaries())
+    }
+
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(self.inquire_at_sentinels())
     }
 
     fn sharding(&self) -> Option<&Sharding> {

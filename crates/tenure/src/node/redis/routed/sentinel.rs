@@ -148,7 +148,7 @@ impl SentinelGroup {
     }
 
     /// Without a login of their own, sentinels get that of the servers only if they demand one.
-    async fn connect(&self, sentinel: &HostPort) -> Result<Inquiry, NodeError> {
+    pub(super) async fn connect(&self, sentinel: &HostPort) -> Result<Inquiry, NodeError> {
         let open = |login: Option<Arc<Login>>| {
             let address = ServerAddress { login, database: 0, ..self.address.at(sentinel, None) };
             Inquiry::open(Arc::new(address), &self.surroundings)

@@ -27,6 +27,8 @@ pub(in crate::node::redis) struct Decoder {
     kept: usize,
     /// It reads the map of a cluster, or the answers of a sentinel.
     is_for_directory: bool,
+    /// It reads the keys that `SCAN` returns, which are needed in full.
+    is_for_keys: bool,
 }
 
 /// An incomplete array, map, set, push or attribute.
@@ -66,6 +68,11 @@ impl Decoder {
     /// values.
     pub(in crate::node::redis) fn for_directory() -> Self {
         Self { is_for_directory: true, ..Self::default() }
+    }
+
+    /// Like [`Decoder::for_directory`], and keeps a page of the longest keys whole.
+    pub(in crate::node::redis) fn for_keys() -> Self {
+        Self { is_for_keys: true, ..Self::for_directory() }
     }
 
     /// Removes the next complete reply from `input` and returns it. For an incomplete reply, it
@@ -219,7 +226,8 @@ impl Decoder {
 
     /// The number of bytes to keep of the next string.
     fn wanted(&self) -> usize {
-        KEPT_OF_ALL.saturating_sub(self.kept).clamp(KEPT_OF_EACH, KEPT_OF_ONE)
+        let of_all = if self.is_for_keys { KEPT_OF_KEYS } else { KEPT_OF_ALL };
+        of_all.saturating_sub(self.kept).clamp(KEPT_OF_EACH, KEPT_OF_ONE)
     }
 }
 
@@ -326,3 +334,6 @@ const KEPT_OF_ONE: usize = LockKey::MAX_BYTES + 64;
 /// are kept. Our own values are shorter: a token has at most 225 bytes, and a waiter's entry 280.
 const KEPT_OF_ALL: usize = 512 * 1024;
 const KEPT_OF_EACH: usize = 512;
+
+/// Twice the keys that one `SCAN` is asked for, each of the greatest length.
+const KEPT_OF_KEYS: usize = 2_000 * KEPT_OF_ONE;

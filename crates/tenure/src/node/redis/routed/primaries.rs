@@ -1,0 +1,102 @@
+//! Opens an inquiry at each primary of a node, or at each of its sentinels.
+
+use std::{rc::Rc, sync::Arc};
+
+use tenure_core::topology::{HostPort, SlotMap};
+
+use super::{
+    Directory, RedisNode,
+    inquiry::{Finding, Inquiry},
+    owners::Owners,
+};
+use crate::{
+    address::Topology,
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::redis::{greeting::Mode, stream::CONNECT_LIMIT},
+    task,
+};
+
+type Inquiries = Vec<Result<Inquiry, NodeError>>;
+
+impl RedisNode {
+    pub(super) async fn inquire_at_primaries(self: Rc<Self>) -> Inquiries {
+        let inquiries = match self.address.topology {
+            Topology::Single => self.inquire_at_address().await,
+            Topology::Cluster(_) => self.inquire_in_cluster(None).await,
+            Topology::Sentinel(_) => match self.named_primary().await {
+                Ok(primary) => Ok(vec![self.inquire_at(&primary).await]),
+                Err(error) => Err(error),
+            },
+        };
+        inquiries.unwrap_or_else(|error| vec![Err(error)])
+    }
+
+    pub(super) async fn inquire_at_sentinels(self: Rc<Self>) -> Inquiries {
+        let Topology::Sentinel(sentinels) = &self.address.topology else { return Vec::new() };
+        let Some(Directory::Sentinel(group)) = self.directory() else { return Vec::new() };
+        task::all(sentinels.listed.iter().map(|sentinel| group.connect(sentinel))).await
+    }
+
+    /// The user's address may be that of one node of a cluster.
+    async fn inquire_at_address(&self) -> Result<Inquiries, NodeError> {
+        let inquiry = Inquiry::at_server(Arc::clone(&self.address), &self.surroundings).await?;
+        match inquiry.mode {
+            Mode::Sentinel => return Err(inquiry.wrong_address()),
+            Mode::Cluster if self.surroundings.is_vote => return Err(inquiry.wrong_address()),
+            Mode::Cluster => self.surroundings.learn_cluster(),
+            Mode::Standalone | Mode::Other => {}
+        }
+        if self.surroundings.is_cluster() {
+            return self.inquire_in_cluster(Some(inquiry)).await;
+        }
+        Ok(vec![Ok(inquiry)])
+    }
+
+    /// Reads the map anew, since the known one may lack a shard that this client has never used.
+    async fn inquire_in_cluster(
+        &self,
+        at_address: Option<Inquiry>,
+    ) -> Result<Inquiries, NodeError> {
+        let map = self.fresh_map().await?;
+        let primaries: Vec<_> = map.nodes().iter().filter(|node| map.is_primary(node)).collect();
+        let mut inquiries = match at_address {
+            // As long as the address itself serves, its announced one need not be reachable.
+            Some(only) if primaries.len() == 1 && !only.is_replica() => vec![Ok(only)],
+            _ => task::all(primaries.into_iter().map(|primary| self.inquire_at(primary))).await,
+        };
+        if !map.is_complete() {
+            let error = NodeError::new(&self.name, NodeErrorKind::Down);
+            inquiries.push(Err(error.with_source("some slots have no primary")));
+        }
+        Ok(inquiries)
+    }
+
+    async fn fresh_map(&self) -> Result<SlotMap, NodeError> {
+        if let Some(Directory::Cluster(reader)) = self.directory()
+            && let Finding::Slots { map, .. } = reader.read().await?
+        {
+            return Ok(map);
+        }
+        Err(NodeError::new(&self.name, NodeErrorKind::Protocol))
+    }
+
+    /// The primary that the sentinels name. Once they have named one, the node follows them.
+    async fn named_primary(&self) -> Result<HostPort, NodeError> {
+        if *self.owners.borrow() == Owners::Unknown {
+            let learned = self.learned.notified();
+            self.ask_directory();
+            self.surroundings.timers.timeout_at(clock::now() + 2 * CONNECT_LIMIT, learned).await;
+        }
+        if let Owners::Primary(primary) = &*self.owners.borrow() {
+            return Ok(primary.clone());
+        }
+        let trouble = self.trouble.borrow().clone();
+        Err(trouble.unwrap_or_else(|| NodeError::new(&self.name, NodeErrorKind::TimedOut)))
+    }
+
+    async fn inquire_at(&self, server: &HostPort) -> Result<Inquiry, NodeError> {
+        let address = self.address.at(server, None);
+        Inquiry::at_server(Arc::new(address), &self.surroundings).await
+    }
+}
