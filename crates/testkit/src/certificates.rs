@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -41,6 +42,8 @@ pub enum Oddity {
     SelfSigned,
     /// It expired in 2001.
     Expired,
+    /// It expires in ten days and a half.
+    ExpiresSoon,
     /// It has X.509 version 1, and so no extensions, as from `openssl x509 -req` before 3.2.
     Version1,
     /// Its only purpose is `clientAuth`.
@@ -59,8 +62,17 @@ impl Authority {
     /// Creates an authority with this name. [`Authority::new`] always uses the same name.
     #[must_use]
     pub fn named(name: &str) -> Self {
+        Self::of(name, CertificateParams::default())
+    }
+
+    /// Creates an authority whose own certificate has [`Oddity::ExpiresSoon`].
+    #[must_use]
+    pub fn expiring_soon() -> Self {
+        Self::of("an authority that expires", params(&[], &[Oddity::ExpiresSoon]))
+    }
+
+    fn of(name: &str, mut params: CertificateParams) -> Self {
         let dir = TempDir::new();
-        let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, name);
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("make a key");
@@ -129,6 +141,11 @@ fn params(names: &[&str], oddities: &[Oddity]) -> CertificateParams {
             Oddity::Expired => {
                 params.not_before = date_time_ymd(2000, 1, 1);
                 params.not_after = date_time_ymd(2001, 1, 1);
+            }
+            Oddity::ExpiresSoon => {
+                let now = UNIX_EPOCH.elapsed().expect("a clock after 1970");
+                let left = Duration::from_secs(252 * 60 * 60);
+                params.not_after = date_time_ymd(1970, 1, 1) + now + left;
             }
             Oddity::ForClients => {
                 params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);

@@ -4,6 +4,7 @@
 //! again for each connection.
 
 mod authorities;
+mod expiry;
 mod identity;
 mod pem;
 mod renewal;

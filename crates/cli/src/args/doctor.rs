@@ -1,0 +1,60 @@
+//! The command line of `tenure doctor`.
+
+use std::{ffi::OsString, time::Duration};
+
+use clap::{Arg, ArgMatches, Command, value_parser};
+
+use super::{
+    options::{self, ServerArgs},
+    prefix::{self, Prefix},
+    script::json,
+};
+use crate::{exit, failure::Failure};
+
+/// The arguments of `tenure doctor`.
+#[derive(Debug)]
+pub(crate) struct DoctorArgs {
+    /// The addresses of the servers.
+    pub(crate) server: ServerArgs,
+    /// The TTL of the user's locks, if not the default.
+    pub(crate) ttl: Option<Duration>,
+    /// The key to try, if not the command's own.
+    pub(crate) key: Option<OsString>,
+    /// Applies only to a given key.
+    pub(crate) prefix: Prefix,
+    pub(crate) json: bool,
+}
+
+impl DoctorArgs {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
+        Ok(Self {
+            server: options::server(matches)?,
+            ttl: matches.get_one("ttl").copied(),
+            key: matches.get_one("key").cloned(),
+            prefix: Prefix::read(matches),
+            json: matches.get_flag("json"),
+        })
+    }
+}
+
+pub(super) fn command() -> Command {
+    let key = Arg::new("key").value_name("KEY").value_parser(value_parser!(OsString));
+    Command::new("doctor")
+        .about("Say what this setup guarantees, and what threatens that")
+        .after_long_help(format!(
+            "Acquires a lock for a moment at each server, and checks eviction, persistence,\n\
+             replicas, failover times, clocks, permissions, certificates and memory. Each\n\
+             finding says what to do. What a server hides is reported as unknown.\n\n\
+             Name a KEY to check this user's permissions for keys like it. It must be one that\n\
+             nobody locks. A prefix is put only before such a KEY.\n\n\
+             {}",
+            exit::table_of("doctor")
+        ))
+        .disable_help_flag(true)
+        .args(options::servers())
+        .arg(prefix::option())
+        .arg(options::span("ttl").help("TTL that must outlast a failover (default: 30s)"))
+        .arg(key.help("Key of the lock to try (default: tenure:{doctor})"))
+        .arg(json("Print one line of JSON"))
+        .arg(options::help())
+}

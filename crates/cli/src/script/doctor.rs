@@ -1,0 +1,93 @@
+//! `tenure doctor`.
+
+use tenure::{
+    InspectError, LockOptions, NodeError, NodeErrorKind,
+    blocking::Client,
+    doctor::{Figure, Finding, Report, Server, Verdict},
+};
+
+use crate::{
+    args::DoctorArgs,
+    client::connect_silently,
+    exit,
+    failure::{Failure, indeterminate, of_config},
+    json::Object,
+    output::show,
+};
+
+/// Examines the setup, and prints the report.
+///
+/// # Errors
+///
+/// A [`Failure`] for bad input, and if no lock can be acquired.
+pub(crate) fn doctor(wanted: &DoctorArgs) -> Result<u8, Failure> {
+    // Warnings about the addresses are among the findings.
+    let client = Client::from(connect_silently(&wanted.server)?);
+    let lock = match &wanted.key {
+        Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
+        None => client.lock(tenure::doctor::KEY),
+    };
+    let options = wanted.ttl.map_or_else(LockOptions::new, |ttl| LockOptions::new().ttl(ttl));
+    let report = lock.with_options(options).doctor().map_err(|error| match error {
+        InspectError::Config { error, .. } => of_config(&error),
+        error => indeterminate("cannot examine the servers", &error),
+    })?;
+    show(&if wanted.json { json(&report).line() } else { format!("{report}\n") })?;
+    match report.verdict() {
+        Verdict::Unavailable => Err(unavailable(&report, wanted)),
+        _ if report.findings.is_empty() => Ok(0),
+        _ => Ok(exit::NO),
+    }
+}
+
+fn unavailable(report: &Report, wanted: &DoctorArgs) -> Failure {
+    let troubles = || report.servers.iter().filter_map(|server| server.trouble.as_ref());
+    let code = if troubles().any(NodeError::is_bad_input) { exit::USAGE } else { exit::UNKNOWN };
+    let failure = Failure::new(code, "no lock can be acquired");
+    if wanted.key.is_none() && troubles().any(|it| it.kind() == NodeErrorKind::NoPermission) {
+        return failure.hint("if this user has other keys, name one: `tenure doctor KEY`");
+    }
+    failure
+}
+
+/// The report, as `--json` prints it.
+pub(crate) fn json(report: &Report) -> Object {
+    let guarantee = Object::new()
+        .text("id", Some(report.guarantee.id()))
+        .text("exclusion", Some(report.guarantee.exclusion()))
+        .text("numbers", Some(report.guarantee.numbers()));
+    Object::new()
+        .text("verdict", Some(report.verdict().id()))
+        .text("setup", Some(report.setup.id()))
+        .number("ttl_ms", u64::try_from(report.ttl.as_millis()).ok())
+        .object("guarantee", Some(guarantee))
+        .objects("servers", report.servers.iter().map(server))
+        .objects("findings", report.findings.iter().map(finding))
+        .objects("unknowns", report.unknowns.iter().map(finding))
+}
+
+fn server(server: &Server) -> Object {
+    Object::new()
+        .text("node", Some(&server.name))
+        .flag("votes", server.votes)
+        .text("version", server.version.as_deref())
+        .text("level", server.level.map(|level| level.to_string()).as_deref())
+        .number("replicas", server.replicas)
+        .signed("clock_offset_ms", server.clock_offset_ms)
+        .number("used_memory", server.used_memory)
+        .number("fence_keys", server.fence_keys)
+}
+
+fn finding(finding: &Finding) -> Object {
+    let figures = finding.figures.iter().fold(Object::new(), |all, (name, figure)| match figure {
+        Figure::Number(number) => all.signed(name, Some(*number)),
+        figure => all.text(name, Some(&figure.to_string())),
+    });
+    Object::new()
+        .text("id", Some(finding.id))
+        .text("severity", Some(finding.severity.id()))
+        .text("node", finding.server.as_deref())
+        .text("meaning", Some(&finding.meaning))
+        .text("remedy", Some(&finding.remedy))
+        .object("figures", Some(figures))
+}

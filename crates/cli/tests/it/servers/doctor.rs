@@ -1,0 +1,52 @@
+//! `doctor` prints its report, and tells by its exit code whether it has findings.
+
+use serde_json::{Value, json};
+use tenure_testkit::{Server, ServerKind};
+
+use crate::tool::Tenure;
+
+fn doctor(server: &Server) -> Tenure {
+    Tenure::to("doctor").server(server)
+}
+
+fn report(server: &Server, code: i32) -> Value {
+    serde_json::from_str(&doctor(server).args(["--json"]).run().code(code).stdout).unwrap()
+}
+
+#[test]
+fn doctor_tells_no_findings_from_findings_and_from_a_server_that_is_gone() {
+    let server = Server::builder(ServerKind::Redis70).durable().start();
+    let text = doctor(&server).run().code(0).silent().stdout;
+    assert!(text.contains("one holder at a time") && text.ends_with("no findings\n"), "{text}");
+    assert_eq!(report(&server, 0)["guarantee"]["id"], "durable_server");
+
+    let evict = ["CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru"];
+    assert!(server.cmd(&evict).is_ok());
+    let text = doctor(&server).run().code(1).silent().stdout;
+    assert!(text.contains("(allkeys-lru)") && text.contains("noeviction"), "{text}");
+    let finding = &report(&server, 1)["findings"][0];
+    assert_eq!((&finding["id"], &finding["severity"]), (&json!("eviction"), &json!("critical")));
+    assert_eq!(finding["figures"], json!({"policy": "allkeys-lru"}));
+
+    assert!(server.cmd(&["ACL", "SETUSER", "default", "-info"]).is_ok());
+    let hidden = report(&server, 0);
+    assert_eq!(hidden["verdict"], "incomplete");
+    assert_eq!(hidden["unknowns"][0]["id"], "eviction");
+
+    server.kill();
+    doctor(&server).run().code(69).mentions(&["no lock can be acquired"]);
+    assert_eq!(report(&server, 69)["findings"][0]["id"], "unreachable");
+}
+
+#[test]
+fn doctor_tries_the_key_and_the_ttl_that_it_is_given() {
+    let server = Server::builder(ServerKind::Redis70).durable().start();
+    let keys = ["ACL", "SETUSER", "default", "resetkeys", "~order:*", "~{order:*"];
+    assert!(server.cmd(&keys).is_ok());
+    doctor(&server).run().code(69).mentions(&["`tenure doctor KEY`"]);
+    let named = doctor(&server).args(["--json", "--ttl", "2m", "--prefix", "order:", "doctor"]);
+    let printed = named.run().code(0).stdout;
+    assert!(printed.contains("\"ttl_ms\":120000"), "{printed}");
+    doctor(&server).args(["--ttl", "1ms"]).run().code(64).stdout("");
+    doctor(&server).args([""]).run().code(64).stdout("");
+}

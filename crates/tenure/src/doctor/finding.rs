@@ -1,0 +1,117 @@
+//! One threat, or one check without an answer.
+
+use std::fmt;
+
+/// A threat to a setup's guarantee, or a check that could not be made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The name of the check, such as `eviction`. Programs may rely on it; later versions may add
+    /// others. `docs/operating.md` lists them with their figures.
+    pub id: &'static str,
+    /// How grave it is.
+    pub severity: Severity,
+    /// The server's address, without user and password; `None` if it concerns the whole setup.
+    pub server: Option<String>,
+    /// What it means, for people.
+    pub meaning: String,
+    /// What to do, for people.
+    pub remedy: String,
+    /// The values that it rests on, by their names.
+    pub figures: Vec<(&'static str, Figure)>,
+}
+
+/// How grave a [`Finding`] is. A graver one is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Severity {
+    /// The check could not be made.
+    Unknown,
+    /// Locks work, but are weaker than they could be, or will stop working.
+    Warning,
+    /// Locks cannot be acquired, or the setup breaks what its guarantee assumes.
+    Critical,
+}
+
+/// A value in a [`Finding`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Figure {
+    /// Its name has the unit.
+    Number(i64),
+    /// One plain line, which may come from a server.
+    Text(String),
+}
+
+impl Finding {
+    /// The figure of this name.
+    #[must_use]
+    pub fn figure(&self, name: &str) -> Option<&Figure> {
+        self.figures.iter().find(|(given, _)| *given == name).map(|(_, figure)| figure)
+    }
+
+    pub(super) fn warning(
+        id: &'static str,
+        meaning: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Self {
+        Self {
+            id,
+            severity: Severity::Warning,
+            server: None,
+            meaning: meaning.into(),
+            remedy: remedy.into(),
+            figures: Vec::new(),
+        }
+    }
+
+    pub(super) fn critical(
+        id: &'static str,
+        meaning: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Self {
+        Self { severity: Severity::Critical, ..Self::warning(id, meaning, remedy) }
+    }
+
+    /// `question` is what stays open, such as "whether it evicts keys".
+    pub(super) fn unknown(id: &'static str, question: &str, reason: &str, remedy: &str) -> Self {
+        let meaning = format!("it is not known {question}: {reason}");
+        let unknown = Self { severity: Severity::Unknown, ..Self::warning(id, meaning, remedy) };
+        unknown.text("reason", reason)
+    }
+
+    pub(super) fn at(self, server: &str) -> Self {
+        Self { server: Some(server.to_owned()), ..self }
+    }
+
+    pub(super) fn number(mut self, name: &'static str, value: impl TryInto<i64>) -> Self {
+        self.figures.push((name, Figure::Number(value.try_into().unwrap_or(i64::MAX))));
+        self
+    }
+
+    pub(super) fn text(mut self, name: &'static str, value: &str) -> Self {
+        self.figures.push((name, Figure::Text(value.to_owned())));
+        self
+    }
+}
+
+impl Severity {
+    /// Its name for programs: `unknown`, `warning` or `critical`.
+    #[must_use]
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => number.fmt(f),
+            Self::Text(text) => text.fmt(f),
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! What a setup guarantees, and what threatens that.
+//!
+//! [`Client::doctor`](crate::Client::doctor) tries a lock at each server, reads the server's
+//! settings, and returns a [`Report`]. A service can refuse to start because of it:
+//!
+//! ```
+//! use tenure::doctor::Severity;
+//!
+//! let client = tenure::blocking::Client::connect("memory://")?;
+//! let report = client.doctor()?;
+//! if report.findings.iter().any(|finding| finding.severity == Severity::Critical) {
+//!     return Err(format!("the servers are not fit for locks:\n{report}").into());
+//! }
+//! # Ok::<_, Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! What a service hides, or this user may not read, is in [`Report::unknowns`]. It is no finding,
+//! and such a setup is never [`Verdict::Sound`].
+
+mod facts;
+mod finding;
+mod gather;
+mod guarantee;
+mod questions;
+mod report;
+mod rules;
+mod text;
+mod trial_key;
+
+pub use self::{
+    finding::{Figure, Finding, Severity},
+    guarantee::{Guarantee, Setup},
+    report::{Report, Server, Verdict},
+    trial_key::KEY,
+};
+pub(crate) use self::{gather::gather, rules::judge, trial_key::trial_key};

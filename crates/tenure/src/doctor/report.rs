@@ -1,0 +1,97 @@
+//! The result of an examination.
+
+use std::time::Duration;
+
+use super::{Finding, Guarantee, Setup};
+use crate::{error::NodeError, report::Level};
+
+/// What a setup guarantees, and what threatens that. `Display` shows it in a few lines.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Report {
+    /// What the addresses lead to.
+    pub setup: Setup,
+    /// What this setup guarantees to holders that stop when their lease is lost.
+    pub guarantee: Guarantee,
+    /// The TTL that failover times were compared with.
+    pub ttl: Duration,
+    /// Each voter of a quorum, each primary of a cluster, or else the one server or store.
+    pub servers: Vec<Server>,
+    /// The threats, the gravest first.
+    pub findings: Vec<Finding>,
+    /// The checks that could not be made.
+    pub unknowns: Vec<Finding>,
+}
+
+/// One server or store in a [`Report`]. A value is `None` if it is hidden, or does not apply.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Server {
+    /// Its address, without user and password.
+    pub name: String,
+    /// Whether it is known to grant locks now.
+    pub votes: bool,
+    /// Why the trial of a lock failed there.
+    pub trouble: Option<NodeError>,
+    /// Its product and version, such as `Redis 7.0.15`.
+    pub version: Option<String>,
+    /// What it offers to this user.
+    pub level: Option<Level>,
+    /// The number of its connected replicas.
+    pub replicas: Option<u64>,
+    /// How far its clock is ahead of this host's; negative if it is behind.
+    pub clock_offset_ms: Option<i64>,
+    /// The bytes of memory that it uses.
+    pub used_memory: Option<u64>,
+    /// The number of its fence keys, estimated from a sample if it has many keys.
+    pub fence_keys: Option<u64>,
+}
+
+/// The sum of a [`Report`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Every check was made, and none found a threat.
+    Sound,
+    /// No check found a threat, but some could not be made.
+    Incomplete,
+    /// Locks can be acquired, and there are findings.
+    Threatened,
+    /// No lock can be acquired now. The findings say why.
+    Unavailable,
+}
+
+impl Report {
+    /// Sums up the report.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        if !grants_locks(self.setup, &self.servers) {
+            Verdict::Unavailable
+        } else if !self.findings.is_empty() {
+            Verdict::Threatened
+        } else if !self.unknowns.is_empty() {
+            Verdict::Incomplete
+        } else {
+            Verdict::Sound
+        }
+    }
+}
+
+/// A quorum needs a majority. Each primary of a cluster serves its own locks.
+pub(super) fn grants_locks(setup: Setup, servers: &[Server]) -> bool {
+    let votes = servers.iter().filter(|server| server.votes).count();
+    if setup == Setup::Quorum { votes > servers.len() / 2 } else { votes > 0 }
+}
+
+impl Verdict {
+    /// Its name for programs: `sound`, `incomplete`, `threatened` or `unavailable`.
+    #[must_use]
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Sound => "sound",
+            Self::Incomplete => "incomplete",
+            Self::Threatened => "threatened",
+            Self::Unavailable => "unavailable",
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Whether a server keeps its keys, and has room for them.
+
+use crate::doctor::{
+    Finding,
+    facts::{Persistence, Readings},
+};
+
+pub(super) fn eviction(readings: &Readings) -> Option<Finding> {
+    let memory = match &readings.memory {
+        Ok(memory) => memory,
+        Err(reason) => {
+            let remedy = "permit INFO, or check yourself that maxmemory-policy is noeviction";
+            return Some(Finding::unknown("eviction", "whether it evicts keys", reason, remedy));
+        }
+    };
+    if !memory.evicts() {
+        return None;
+    }
+    let meaning = format!(
+        "it evicts keys when its memory is full ({}), so a lock may get a second holder and a job \
+         may run twice",
+        memory.policy
+    );
+    let finding = Finding::critical("eviction", meaning, "set maxmemory-policy to noeviction");
+    Some(finding.text("policy", &memory.policy))
+}
+
+/// A server that evicts keys is always nearly full, and has a graver finding.
+pub(super) fn memory_full(readings: &Readings) -> Option<Finding> {
+    let memory = readings.memory.as_ref().ok()?;
+    let max = memory.max?;
+    if memory.evicts() || memory.used < max - max / 10 {
+        return None;
+    }
+    let meaning = format!(
+        "it uses {} of its {}, and grants no locks once it is full",
+        size(memory.used),
+        size(max)
+    );
+    let finding =
+        Finding::warning("memory_full", meaning, "raise maxmemory, or delete unused keys");
+    Some(finding.number("used_bytes", memory.used).number("max_bytes", max))
+}
+
+pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
+    let fences = match &readings.fences {
+        Ok(fences) => fences,
+        Err(reason) => {
+            let question = "how much memory its fence keys take";
+            return Some(Finding::unknown(
+                "fence_memory",
+                question,
+                reason,
+                "permit SCAN and INFO",
+            ));
+        }
+    };
+    let memory = readings.memory.as_ref().ok();
+    let bound = memory.and_then(|memory| memory.max).map_or(MANY_BYTES, |max| max / 10);
+    if fences.bytes <= bound {
+        return None;
+    }
+    let meaning = format!(
+        "about {} fence keys take about {}: each name that was locked leaves one for its retention",
+        fences.keys,
+        size(fences.bytes)
+    );
+    let remedy = "shorten the retention (fence_retention, --fence-retention), or lock fewer names";
+    let finding = Finding::warning("fence_memory", meaning, remedy)
+        .number("fence_keys", fences.keys)
+        .number("fence_bytes", fences.bytes);
+    Some(match memory {
+        Some(memory) => finding.number("used_bytes", memory.used),
+        None => finding,
+    })
+}
+
+/// For the one server that has a lock.
+pub(super) fn persistence(readings: &Readings) -> Option<Finding> {
+    unsynced(readings, |lack| {
+        let meaning = format!("{lack}, so after a crash it may grant a lock that is still held");
+        Finding::warning("persistence", meaning, format!("{SYNC}, or use a quorum of servers"))
+    })
+}
+
+/// For a voter whose address says `durable=yes`.
+pub(super) fn not_durable(readings: &Readings) -> Option<Finding> {
+    unsynced(readings, |lack| {
+        let meaning = format!(
+            "its address says durable=yes, but {lack}, so after a crash it may vote for a second \
+             holder"
+        );
+        Finding::critical("not_durable", meaning, format!("{SYNC}, or remove durable=yes"))
+    })
+}
+
+/// Makes a finding from the words for what the server lacks, unless it syncs every write.
+fn unsynced(readings: &Readings, finding: impl FnOnce(&str) -> Finding) -> Option<Finding> {
+    Some(match &readings.persistence {
+        Ok(Persistence::Always) => return None,
+        Ok(Persistence::NoLog) => finding("it has no append-only file").text("appendonly", "no"),
+        Ok(Persistence::Delayed(fsync)) => {
+            finding(&format!("it does not sync every write (appendfsync {fsync})"))
+                .text("appendonly", "yes")
+                .text("appendfsync", fsync)
+        }
+        Ok(Persistence::ExceptWhileSaving) => finding("it syncs no writes while it saves its data")
+            .text("appendonly", "yes")
+            .text("appendfsync", "always")
+            .text("no_appendfsync_on_rewrite", "yes"),
+        Err(reason) => Finding::unknown(
+            "persistence",
+            "whether it keeps locks over a crash",
+            reason,
+            "permit CONFIG GET, or check yourself that appendonly is yes and appendfsync is always",
+        ),
+    })
+}
+
+fn size(bytes: u64) -> String {
+    if bytes < 10 * MIB { format!("{} KiB", bytes / 1_024) } else { format!("{} MiB", bytes / MIB) }
+}
+
+const SYNC: &str = "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no";
+
+const MIB: u64 = 1_024 * 1_024;
+
+/// The bound for fence keys on a server without a limit: about two million names.
+const MANY_BYTES: u64 = 256 * MIB;

@@ -1,0 +1,49 @@
+//! The flaws of a quorum.
+
+use tenure::doctor::{Guarantee, Severity, Verdict};
+use tenure_testkit::{Builder, Proxy};
+
+use super::{assert_sound, examine, ids, number, only, set};
+use crate::{
+    nodes::{Nodes, name},
+    servers,
+};
+
+#[test]
+fn voters_must_sync_their_writes_only_if_their_addresses_say_so() {
+    let nodes = Nodes::start_with(3, Builder::durable);
+    let report = examine(&nodes.urls());
+    assert_sound(&report);
+    assert_eq!(report.guarantee, Guarantee::DurableQuorum);
+    set(&nodes.0[1], "appendonly", "no");
+    let report = examine(&nodes.urls());
+    assert_eq!(only(&report, "not_durable", Severity::Critical).server, Some(name(&nodes.0[1])));
+    let report = examine(&nodes.urls().replace("?durable=yes", ""));
+    assert_sound(&report);
+    assert_eq!(report.guarantee, Guarantee::Quorum);
+}
+
+#[test]
+fn two_addresses_of_one_server_and_an_even_quorum_are_found() {
+    let nodes = Nodes::start_with(2, Builder::durable);
+    assert_eq!(
+        number(only(&examine(&nodes.urls()), "quorum_size", Severity::Warning), "servers"),
+        2
+    );
+    let second = Proxy::to(&nodes.0[0]);
+    let report = examine(&format!("{},{}", nodes.urls(), servers::behind([&second])));
+    only(&report, "duplicate_server", Severity::Warning);
+}
+
+#[test]
+fn a_missing_voter_is_a_warning_until_the_majority_is_lost() {
+    let nodes = Nodes::start_with(3, Builder::durable);
+    let client = nodes.client();
+    nodes.0[0].kill();
+    only(&client.doctor().unwrap(), "unreachable", Severity::Warning);
+    nodes.0[1].cmd(&["FLUSHALL"]);
+    let report = client.doctor().unwrap();
+    assert_eq!(ids(&report.findings), ["unreachable", "no_vote"], "{report}");
+    assert!(report.findings.iter().all(|finding| finding.severity == Severity::Critical));
+    assert_eq!(report.verdict(), Verdict::Unavailable);
+}
