@@ -1,0 +1,168 @@
+//! Reads the servers for all pages. No request from a page reaches a server.
+//!
+//! Three loops run at their own pace. Scans find locks, and are rare if there are many keys. Rounds
+//! read the locks that scans have found, so a release shows soon however many other keys there are.
+//! Checkups run `doctor`.
+
+use std::{
+    collections::HashMap,
+    convert::Infallible,
+    pin::pin,
+    time::{Duration, Instant},
+};
+
+use tenure::{Client, ListError, ListOptions, LockKey};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    board::{Checkup, Round, SharedBoard},
+    watched::Sample,
+};
+use crate::{duration::seconds, failure::chain};
+
+/// Fills the board.
+#[derive(Debug)]
+pub(super) struct Sampler {
+    pub(super) client: Client,
+    pub(super) options: ListOptions,
+    pub(super) board: SharedBoard,
+}
+
+impl Sampler {
+    /// Samples until it is dropped.
+    pub(super) async fn run(self) -> Infallible {
+        tokio::select! {
+            never = self.scans() => never,
+            never = self.rounds() => never,
+            never = self.checkups() => never,
+        }
+    }
+
+    async fn scans(&self) -> Infallible {
+        let mut took_before = Duration::MAX;
+        loop {
+            let began = Instant::now();
+            let discover = |key, sample| self.board.lock().discover(key, sample);
+            let scanned = self.list(self.options.clone(), discover).await;
+            let took = began.elapsed();
+            let pause = match scanned {
+                Ok(()) => {
+                    let pause = scan_pause(took, took_before);
+                    took_before = took;
+                    self.board.lock().record_scan(began, took + pause);
+                    pause
+                }
+                Err(error) => {
+                    self.board.lock().record_failed_scan(chain(&error));
+                    // It may have scanned all shards but one, so it pauses too.
+                    took.max(MIN_SCAN_PAUSE)
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    async fn rounds(&self) -> Infallible {
+        let mut usual = Duration::ZERO;
+        loop {
+            let began = Instant::now();
+            let keys = self.board.lock().followed_keys();
+            let samples = self.read_or_report(&keys, usual + PATIENCE).await;
+            let ended = Instant::now();
+            let took = ended - began;
+            let pause = (2 * took).clamp(MIN_ROUND_PAUSE, MAX_ROUND_PAUSE);
+            match samples {
+                Ok(samples) => {
+                    usual = took;
+                    let round = Round { began, ended, interval: took + pause };
+                    self.board.lock().record_round(round, keys, samples);
+                }
+                Err(error) => self.board.lock().record_failed_round(chain(&error)),
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Reads these locks. If that takes longer than `limit`, it reports an outage, but reads on:
+    /// the servers may only have become slower.
+    async fn read_or_report(
+        &self,
+        keys: &[LockKey],
+        limit: Duration,
+    ) -> Result<HashMap<LockKey, Sample>, ListError> {
+        let mut reading = pin!(async {
+            let mut samples = HashMap::with_capacity(keys.len());
+            let options = self.options.clone().only(keys.iter().cloned());
+            self.list(options, |key, sample| drop(samples.insert(key, sample))).await?;
+            Ok(samples)
+        });
+        if let Ok(samples) = timeout(limit, &mut reading).await {
+            return samples;
+        }
+        let error = format!("the servers did not answer within {}", seconds(limit));
+        self.board.lock().record_failed_round(error);
+        reading.await
+    }
+
+    async fn list(
+        &self,
+        options: ListOptions,
+        mut take: impl FnMut(LockKey, Sample),
+    ) -> Result<(), ListError> {
+        let asked = Instant::now();
+        let mut listing = self.client.list(options);
+        while let Some(listed) = listing.next().await {
+            let (key, sample) = Sample::of(listed?, asked);
+            take(key, sample);
+            // Pages share this thread.
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    }
+
+    async fn checkups(&self) -> Infallible {
+        loop {
+            let is_due = self.board.lock().current().is_some_and(|current| {
+                current.checkup().is_none_or(|last| last.began.elapsed() >= CHECKUP_INTERVAL)
+            });
+            if is_due {
+                let began = Instant::now();
+                let report = self.client.doctor().await.map_err(|error| chain(&error));
+                self.board.lock().record_checkup(Checkup { began, report });
+            }
+            sleep(MIN_ROUND_PAUSE).await;
+        }
+    }
+}
+
+/// Scans take a tenth of the time at most. The quicker of two counts, so that one stall of a server
+/// does not hide new locks for long.
+fn scan_pause(took: Duration, took_before: Duration) -> Duration {
+    (9 * took.min(took_before)).max(MIN_SCAN_PAUSE)
+}
+
+const MIN_SCAN_PAUSE: Duration = Duration::from_secs(1);
+
+/// Within these bounds, rounds take a third of the time. The longer pause still lets a page show a
+/// release within 2 s.
+const MIN_ROUND_PAUSE: Duration = Duration::from_millis(500);
+const MAX_ROUND_PAUSE: Duration = Duration::from_secs(1);
+
+/// How much longer than the last one a round may take before the samples count as old.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// A checkup acquires a trial lock, and what it checks seldom changes.
+const CHECKUP_INTERVAL: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_scan_is_followed_by_a_long_pause() {
+        let ms = Duration::from_millis;
+        assert_eq!(scan_pause(ms(2), Duration::MAX), ms(1_000));
+        assert_eq!(scan_pause(ms(3_000), Duration::MAX), ms(27_000));
+        assert_eq!(scan_pause(ms(3_000), ms(2)), ms(1_000), "one stall");
+    }
+}

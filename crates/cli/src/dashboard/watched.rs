@@ -1,0 +1,129 @@
+//! What the dashboard knows about one lock.
+
+use std::time::{Duration, Instant};
+
+use tenure::{Holder, HolderLabel, Inspection, ListedLock, LockKey, LockKind, PastRun, TtlLeft};
+
+use super::{
+    hold::{Hold, LockState, TtlSample},
+    timeline::{Occupancy, Span, Timeline},
+};
+use crate::holder::is_cooling_down;
+
+/// A lock, as the servers read it at some moment between `asked` and `answered`.
+#[derive(Debug)]
+pub(super) struct Sample {
+    pub(super) kind: LockKind,
+    pub(super) inspection: Inspection,
+    pub(super) last_run: Option<PastRun>,
+    pub(super) asked: Instant,
+    pub(super) answered: Instant,
+}
+
+impl Sample {
+    /// The sample of an entry that has just arrived.
+    pub(super) fn of(listed: ListedLock, asked: Instant) -> (LockKey, Self) {
+        let ListedLock { key, kind, inspection, last_run, .. } = listed;
+        (key, Self { kind, inspection, last_run, asked, answered: Instant::now() })
+    }
+
+    /// The sample that follows this one if a listing no longer has the lock.
+    pub(super) fn vacated(&self, asked: Instant, answered: Instant) -> Self {
+        let mut inspection = self.inspection.clone();
+        inspection.held = None;
+        inspection.shares = None;
+        inspection.waiters.clear();
+        inspection.waiting = inspection.waiting.and(Some(0));
+        Self { kind: self.kind, inspection, last_run: None, asked, answered }
+    }
+
+    /// Whether `tenure list` would show the lock.
+    fn is_in_use(&self) -> bool {
+        self.inspection.held.is_some()
+            || !self.inspection.waiters.is_empty()
+            || self.last_run.is_some()
+    }
+}
+
+/// The latest sample of a lock, and what the earlier ones have revealed.
+#[derive(Debug)]
+pub(super) struct Watched {
+    pub(super) sample: Sample,
+    pub(super) state: LockState,
+    pub(super) timeline: Timeline,
+    hold: Option<Hold>,
+    last_used: Instant,
+}
+
+impl Watched {
+    /// The lock after another sample, or after its first. It keeps at most `spans` spans.
+    pub(super) fn after(before: Option<Self>, sample: Sample, spans: usize) -> Self {
+        let Sample { asked, answered, .. } = sample;
+        let (mut timeline, hold, last_used) = match before {
+            Some(before) => (before.timeline, before.hold, before.last_used),
+            None => (Timeline::default(), None, answered),
+        };
+        let occupancy = Some(Occupancy::of(&sample.inspection));
+        timeline.record(Span { from: answered, occupancy }, spans);
+        let (state, hold) = match &sample.inspection.held {
+            None => (LockState::Free, None),
+            Some(held) if is_cooling_down(&held.holder) => (LockState::CoolingDown, None),
+            Some(held) => match held.ttl_left {
+                TtlLeft::Never => (LockState::NoExpiry, None),
+                TtlLeft::Ends(left) => {
+                    let grant = (held.holder.clone(), sample.inspection.last_number);
+                    let hold = Hold::after(hold, grant, TtlSample { left, asked, answered });
+                    (hold.state(), Some(hold))
+                }
+            },
+        };
+        let last_used = if sample.is_in_use() { answered } else { last_used };
+        Self { sample, state, timeline, hold, last_used }
+    }
+
+    /// Whether the lock is in the table, and so in each round of samples.
+    pub(super) fn is_followed(&self) -> bool {
+        self.sample.answered.saturating_duration_since(self.last_used) < LINGER
+    }
+
+    /// How long ago a sample last found the lock in use.
+    pub(super) fn unused_for(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.last_used)
+    }
+
+    /// The label of the one holder, if it is a client of tenure.
+    pub(super) fn label(&self) -> Option<&HolderLabel> {
+        let inspection = &self.sample.inspection;
+        match &inspection.held.as_ref()?.holder {
+            Holder::Tenure(label) if inspection.shares.is_none() => Some(label),
+            _ => None,
+        }
+    }
+
+    /// The time since the sample. It moves the sample's durations forward, so that those of
+    /// different locks can be compared.
+    pub(super) fn age(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.sample.answered)
+    }
+
+    pub(super) fn held_for(&self, now: Instant) -> Option<Duration> {
+        Some(self.sample.inspection.held_for()? + self.age(now))
+    }
+
+    pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {
+        let left = self.sample.inspection.held.as_ref()?.ttl_left.get()?;
+        Some(left.saturating_sub(self.age(now)))
+    }
+
+    pub(super) fn waiting(&self) -> u64 {
+        self.sample.inspection.waiting.unwrap_or_default()
+    }
+
+    pub(super) fn longest_wait(&self, now: Instant) -> Option<Duration> {
+        let inspection = &self.sample.inspection;
+        Some(inspection.waiting_for(inspection.waiters.first()?)? + self.age(now))
+    }
+}
+
+/// How long a free lock stays in the table. Its next holder shows without a scan in that time.
+const LINGER: Duration = Duration::from_secs(60);

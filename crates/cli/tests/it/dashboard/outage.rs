@@ -1,0 +1,78 @@
+//! What the dashboard says when servers are gone.
+
+use serde_json::json;
+use tenure_testkit::{Server, ServerKind};
+
+use super::{Dashboard, acquire, column, details};
+use crate::tool::{Tenure, opened};
+
+/// Waits until the outage shows, and expects that no answer has anything from before it.
+fn expect_down(dashboard: &Dashboard) {
+    let table = dashboard.until("api/locks", "the outage shows", |table| table["status"] == "down");
+    assert!(table["error"].is_string() && table["counts"].is_null(), "{table}");
+    assert_eq!(table["locks"], json!([]));
+    assert!(dashboard.json(&details("k"))["lock"].is_null());
+    assert!(dashboard.json("api/servers")["doctor"].is_null());
+    let metrics = dashboard.text("metrics");
+    let values: Vec<_> = metrics.lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(values, ["tenure_dashboard_up 0"]);
+}
+
+#[test]
+fn nothing_old_is_served_while_the_server_is_gone() {
+    let server = Server::start(ServerKind::Redis70);
+    acquire(&server, "k", "me", "60s");
+    let dashboard = Dashboard::start(&server);
+    assert_eq!(dashboard.until_complete()["matched"], 1);
+    dashboard.until("api/servers", "doctor has run", |servers| servers["doctor"].is_object());
+
+    server.kill();
+    expect_down(&dashboard);
+
+    server.start_again();
+    let lock = dashboard.until(&details("k"), "it is live again", |lock| lock["status"] == "live");
+    assert_eq!(lock["lock"]["state"], "free");
+    assert_eq!(column(&lock["timeline"], "state"), json!(["held", "unknown", "free"]));
+    dashboard.until("api/servers", "doctor runs again", |servers| servers["doctor"].is_object());
+    dashboard.running.until_it_says("the servers answer again");
+}
+
+#[test]
+fn a_server_that_hangs_is_an_outage() {
+    let server = Server::start(ServerKind::Redis70);
+    acquire(&server, "k", "me", "60s");
+    let dashboard = Dashboard::start(&server);
+    dashboard.until_complete();
+    let frozen = server.freeze_process();
+    expect_down(&dashboard);
+    drop(frozen);
+    dashboard.until("api/locks", "the lock is back", |table| table["counts"]["held"] == 1);
+}
+
+#[test]
+fn it_starts_without_its_server() {
+    let server = Server::start(ServerKind::Redis70);
+    server.kill();
+    let dashboard = Dashboard::start(&server);
+    expect_down(&dashboard);
+    server.start_again();
+    assert_eq!(dashboard.until_complete()["matched"], 0);
+}
+
+#[test]
+fn a_quorum_is_shown_as_long_as_a_majority_answers() {
+    let servers = [(); 3].map(|()| Server::builder(ServerKind::Redis70).tcp().start());
+    opened(&servers);
+    let urls = servers.each_ref().map(|server| format!("{}?durable=yes", server.url())).join(",");
+    Tenure::to("acquire").url(&urls).args(["--ttl", "30s", "k"]).run().code(0);
+    servers[0].kill();
+    let dashboard = Dashboard::with(&urls, &[]);
+    let table = dashboard.until_complete();
+    assert_eq!(column(&table["locks"], "key"), json!(["k"]));
+    dashboard.until("api/servers", "doctor has run", |servers| servers["doctor"].is_object());
+    let metrics = dashboard.text("metrics");
+    assert!(metrics.contains("\ntenure_servers 3\n"), "{metrics}");
+    assert!(metrics.contains("\ntenure_voting_servers 2\n"), "{metrics}");
+    servers[1].kill();
+    expect_down(&dashboard);
+}

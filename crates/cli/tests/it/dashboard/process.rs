@@ -1,0 +1,41 @@
+//! How the dashboard starts and ends.
+
+use std::{io::Write as _, net::TcpStream};
+
+use rustix::process::Signal;
+
+use super::Dashboard;
+use crate::tool::{Tenure, key, shared};
+
+fn address(dashboard: &Dashboard) -> &str {
+    dashboard.url().trim_start_matches("http://").trim_end_matches('/')
+}
+
+#[test]
+fn a_signal_ends_it_even_during_a_request() {
+    for signal in [Signal::TERM, Signal::INT] {
+        let dashboard = Dashboard::with(&shared().url(), &["--prefix", &key()]);
+        let mut unfinished = TcpStream::connect(address(&dashboard)).unwrap();
+        unfinished.write_all(b"GET / HTTP/1.1\r\n").unwrap();
+        dashboard.text("");
+        dashboard.running.signal(signal);
+        dashboard.running.wait().code(0).stdout(&format!("{}\n", dashboard.url));
+    }
+}
+
+#[test]
+fn a_port_in_use_is_reported() {
+    let first = Dashboard::with(&shared().url(), &["--prefix", &key()]);
+    let second = Tenure::to("dashboard").server(shared()).args(["--listen", address(&first)]);
+    second.run().code(71).stdout("").mentions(&["cannot listen at", address(&first), "--listen"]);
+}
+
+#[test]
+fn bad_arguments_are_refused_before_it_listens() {
+    let start = |arguments: &[&str]| {
+        Tenure::to("dashboard").server(shared()).args(arguments).run().code(64).stdout("")
+    };
+    start(&["--listen", "7600"]).mentions(&["127.0.0.1:7600"]);
+    start(&["--listen", "127.0.0.1:0", "--allow-host", "a.example:80"]).mentions(&["a port"]);
+    start(&["--listen", "127.0.0.1:0", "a["]).mentions(&["pattern"]);
+}
