@@ -35,7 +35,9 @@ export function detail(route, answer) {
 
 /** @param {WholeLock} lock */
 function present(lock) {
-  const shares = lock.shares.map((share) => claim(share, texts.left(duration(share.ttl_ms))));
+  // They come in the order of their ends, which each renewal changes.
+  const byLabel = [...lock.shares].sort((a, b) => (a.holder ?? "").localeCompare(b.holder ?? ""));
+  const shares = byLabel.map((share) => claim(share, texts.left(duration(share.ttl_ms))));
   const waiters = lock.waiters.map((waiter) => claim(waiter, duration(waiter.waiting_ms)));
   return [
     html(

@@ -14,12 +14,12 @@ export const en = {
   statuses: {
     starting: "Connecting…",
     live: "Live",
-    down: "Server unreachable",
+    down: "Server unavailable",
     gone: "Dashboard unreachable",
   },
   outages: {
     down: {
-      title: "The server does not answer",
+      title: "The server is unavailable",
       meaning:
         "The state of the locks is unknown: they may still be held. " +
         "Run “tenure doctor” to see what is wrong.",
@@ -31,7 +31,7 @@ export const en = {
         "Check that “tenure dashboard” still runs, and that you can reach it.",
     },
   },
-  downFor: (/** @type {string} */ time) => `No answer for ${time}. `,
+  downFor: (/** @type {string} */ time) => `No sample for ${time}. `,
   retrying: "This page keeps trying.",
 
   filter: "Filter by key or holder",
@@ -128,7 +128,7 @@ export const en = {
   examining: "Examining the servers…",
   notExamined: "The servers could not be examined: ",
   /** @type {(age: string, ttl: string) => string} */
-  examined: (age, ttl) => `As “tenure doctor” found it ${age} ago, for a TTL of ${ttl}.`,
+  examined: (age, ttl) => `“tenure doctor” checked this ${age} ago, for a TTL of ${ttl}.`,
   verdicts: {
     sound: "Nothing was found that threatens the locks",
     incomplete: "Nothing was found, but not everything could be checked",

@@ -36,6 +36,14 @@ export function duration(ms) {
   return `${Math.floor(hours / 24)}${units.d} ${hours % 24}${units.h}`;
 }
 
+/**
+ * A time between samples. It is rounded, since it differs a little each time.
+ * @param {number} ms
+ */
+export function interval(ms) {
+  return ms < 10_000 ? `${Math.max(Math.round(ms / 500), 1) / 2}${texts.units.s}` : duration(ms);
+}
+
 /** @param {number | null} value */
 export function count(value) {
   return value === null ? NONE : value.toLocaleString(texts.language);

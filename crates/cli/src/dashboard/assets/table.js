@@ -2,7 +2,7 @@
 
 import { PAGE_SIZE } from "./api.js";
 import { html } from "./dom.js";
-import { NONE, badge, count, duration, holder, kind, name, ttl } from "./format.js";
+import { NONE, badge, count, duration, holder, interval, kind, name, ttl } from "./format.js";
 import { texts } from "./preferences.js";
 import { COLUMNS, STATES, link } from "./route.js";
 
@@ -90,8 +90,8 @@ export function footer(answer) {
     html(
       "p",
       {},
-      html("span", {}, texts.sampling(duration(answer.interval_ms))),
-      scan !== null && html("span", {}, texts.newKeys(duration(scan))),
+      html("span", {}, texts.sampling(interval(answer.interval_ms))),
+      scan !== null && html("span", {}, texts.newKeys(interval(scan))),
       answer.prefix !== "" && html("span", {}, texts.prefix, name(answer.prefix)),
       answer.pattern !== null && html("span", {}, texts.pattern, name(answer.pattern)),
     ),

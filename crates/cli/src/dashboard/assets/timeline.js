@@ -1,7 +1,7 @@
 // Who held a lock and who waited for it, as a chart and as a list.
 
 import { html, svg } from "./dom.js";
-import { NONE, count, duration, holder, name } from "./format.js";
+import { NONE, count, duration, holder, interval, name } from "./format.js";
 import { texts } from "./preferences.js";
 
 /** @import { Detail, Span } from "./api.js" */
@@ -46,7 +46,7 @@ export function timeline(detail) {
       "p",
       { class: "note" },
       detail.timeline_truncated && texts.olderChanges,
-      texts.sampling(duration(detail.interval_ms)),
+      texts.sampling(interval(detail.interval_ms)),
     ),
   ];
 }

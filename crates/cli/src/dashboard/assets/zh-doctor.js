@@ -12,46 +12,45 @@ export function guarantee(english) {
 export function finding(english) {
   const { id, figures } = english;
   if (english.severity === "unknown") {
-    const meaning = `无法检查${QUESTIONS[id]}：${figures.reason}`;
-    return id in QUESTIONS ? { meaning, remedy: "请手动确认，或向服务提供方咨询。" } : english;
+    const [question, remedy] = UNKNOWNS[id] ?? [];
+    return remedy ? { meaning: `无法确认${question}：${figures.reason}`, remedy } : english;
   }
   const [meaning, remedy] = FINDINGS[id]?.(figures) ?? [english.meaning, english.remedy];
   return { meaning, remedy };
 }
 
+const SYNC = "设置 appendonly yes、appendfsync always 和 no-appendfsync-on-rewrite no";
+
 const ALWAYS = "始终唯一且递增。";
 
 /** @type {Record<string, [exclusion: string, numbers: string]>} */
 const GUARANTEES = {
-  durable_server: [
-    "只要服务器的时钟不向前跳变，且持有者在失去锁后停止工作，就能保证互斥。",
-    ALWAYS,
-  ],
+  durable_server: ["只要服务器的时钟不向前跳变，即使重启，同一时刻也只有一个持有者。", ALWAYS],
   server: [
-    "服务器一旦丢失已确认的写入，就无法保证互斥。",
-    "唯一且递增，除非服务器时钟落后的幅度超过前后两次持有的间隔。",
+    "同一时刻只有一个持有者，除非服务器丢失了已确认的写入。",
+    "唯一且递增，除非服务器丢失了写入，同时时钟又落后。",
   ],
   failover: [
-    "故障转移丢失写入时，会出现第二个持有者，直到原持有者联系上新的主节点或租约到期。",
-    "唯一且递增，除非新主节点的时钟落后于上一个编号。",
+    "同一时刻只有一个持有者，除非故障转移或重启丢失了写入。",
+    "唯一且递增，除非新主节点的时钟落后于上一个 token。",
   ],
   acknowledged: [
-    "只要被提升的副本确认过写入，就能保证互斥；只有要求全部副本确认，才能确保这一点。",
+    "同一时刻只有一个持有者；只要被提升的副本确认过这次加锁，故障转移后依然如此。",
     "只要互斥成立，就唯一且递增。",
   ],
-  memory: ["在同一进程的客户端之间互斥。", "唯一且递增，除非系统时钟回拨到上一个编号之前。"],
+  memory: ["仅在本进程的客户端之间互斥。", "唯一且递增，除非时钟回拨到上一个 token 之前。"],
   store: [
-    "在同一主机上同一用户的进程之间互斥。",
-    "唯一且递增，除非存储丢失，且系统时钟回拨到上一个编号之前。",
+    "在本机当前用户的进程之间互斥。",
+    "唯一且递增，除非存储丢失，同时时钟又回拨到上一个 token 之前。",
   ],
   durable_quorum: [
-    "只要多数派有响应、时钟不向前跳变且漂移不超过 0.5%、持有者在失去锁后停止工作，就能保证互斥。",
+    "只要各服务器的时钟不向前跳变、漂移不超过 0.5%，即使重启，同一时刻也只有一个持有者。",
     ALWAYS,
   ],
   quorum: [
-    "只要多数派有响应、时钟不向前跳变且漂移不超过 0.5%、持有者在失去锁后停止工作、" +
-      "所有客户端的 max_ttl 设置正确，且没有手动启用丢失过锁的服务器，就能保证互斥。",
-    "只要每个多数派中都有服务器保存着上一个编号，就唯一且递增；否则取决于时钟是否准确。",
+    "同一时刻只有一个持有者，前提是：各服务器的时钟不向前跳变、漂移不超过 0.5%，" +
+      "所有客户端的 max_ttl 设置正确，并且没有人手动启用丢失过锁的服务器。",
+    "唯一且递增，除非多数派都没有上一个 token，同时时钟又落后。",
   ],
 };
 
@@ -81,7 +80,7 @@ const FINDINGS = {
     "使用奇数台服务器，例如 3 台或 5 台。",
   ],
   eviction: ({ policy }) => [
-    `内存不足时，服务器会淘汰 key（${policy}）。锁被淘汰后，会出现第二个持有者。`,
+    `内存不足时，服务器会淘汰 key（${policy}）。锁可能出现第二个持有者，任务也可能重复执行。`,
     "设置 maxmemory-policy noeviction。",
   ],
   memory_full: ({ used_bytes: used, max_bytes: max }) => [
@@ -89,17 +88,17 @@ const FINDINGS = {
     "调高 maxmemory，或清理数据。",
   ],
   persistence: () => [
-    "写入不会立即落盘。服务器崩溃重启后会丢失仍被持有的锁，从而出现第二个持有者。",
-    "设置 appendonly yes 和 appendfsync always，或改用多台服务器组成多数派。",
+    "写入不会立即落盘。服务器崩溃重启后可能丢失仍被持有的锁，从而出现第二个持有者。",
+    `${SYNC}，或改用多台服务器组成多数派。`,
   ],
   not_durable: () => [
     "地址中声明了 durable=yes，但服务器并不会把每次写入立即落盘。",
-    "设置 appendonly yes 和 appendfsync always，或从地址中去掉 durable=yes。",
+    `${SYNC}，或从地址中去掉 durable=yes。`,
   ],
   replica_loss: ({ replicas, acknowledged }) => [
     `共有 ${replicas} 个副本，加锁时只等待 ${acknowledged} 个确认。` +
       "故障转移可能提升一个还没有这把锁的副本，从而出现第二个持有者。",
-    `在地址中加上 ?replicas=${replicas}。`,
+    `在地址中设置 replicas=${replicas}（副本缺失期间将无法加锁），或让资源校验 fencing token。`,
   ],
   replicas_missing: ({ replicas, acknowledged }) => [
     `地址要求 ${acknowledged} 个副本确认，但只有 ${replicas} 个在线，因此无法加锁。`,
@@ -114,20 +113,22 @@ const FINDINGS = {
     "至少部署 1 个副本和 3 个哨兵。",
   ],
   failover_time: ({ failover_ms: failover, ttl_ms: ttl, needed_ttl_ms: needed }) => [
-    `故障转移约需 ${seconds(failover)}，TTL 为 ${seconds(ttl)}的租约撑不到那时，持有者会失去锁。`,
+    `主节点宕机 ${seconds(failover)}后才会开始故障转移，TTL 为 ${seconds(ttl)}的持有者可能失去锁。`,
     `把 TTL 调到至少 ${seconds(needed)}，或缩短故障判定的超时时间。`,
   ],
   clock_offset: ({ offset_ms: offset }) => [
     `服务器的时钟比本机${Number(offset) > 0 ? "快" : "慢"} ${seconds(offset)}。` +
-      "校时造成的跳变可能让锁提前过期。",
+      "时钟向前跳变会让锁提前过期；时钟落后时，丢失数据后可能出现重复的 fencing token。",
     "用 NTP 平滑校时，避免时钟跳变。",
   ],
   level: ({ level }) => [
     `功能级别为 ${level}：锁被删除后不能及时发现，等待者也可能需要轮询。`,
-    "允许使用 RESP3、频道和 CLIENT TRACKING。",
+    "按照 docs/acl.zh-CN.md 允许使用频道和 CLIENT TRACKING，或不经代理直接连接。",
   ],
   certificate_expiry: ({ certificate, days_left: days }) => [
-    `${CERTIFICATES[String(certificate)] ?? "证书"}将在 ${days} 天后过期，届时将无法建立连接。`,
+    (CERTIFICATES[String(certificate)] ?? "证书") +
+      (days ? `将在 ${days} 天后过期。` : "已经过期，或将在一天内过期。") +
+      "过期后无法建立新连接，持有者会失去锁。",
     "尽快更换证书。",
   ],
   fence_memory: ({ fence_keys: keys, fence_bytes: bytes }) => [
@@ -137,16 +138,22 @@ const FINDINGS = {
   address: ({ reason }) => [`地址配置存在隐患：${reason}`, "根据上述原因修改地址或文件权限。"],
 };
 
-/** @type {Record<string, string>} */
-const QUESTIONS = {
-  eviction: "服务器是否会淘汰 key",
-  persistence: "写入是否会立即落盘",
-  replica_loss: "故障转移是否会丢失锁",
-  writable_replica: "副本是否可写",
-  failover_time: "故障转移需要多久",
-  clock_offset: "时钟偏差",
-  level: "功能级别",
-  certificate_expiry: "证书的有效期",
-  fence_memory: " fence key 占用的内存",
-  permissions: "当前用户的权限",
+/** @type {Record<string, [question: string, remedy: string]>} */
+const UNKNOWNS = {
+  eviction: ["服务器是否会淘汰 key", "允许 INFO，或自行确认 maxmemory-policy 为 noeviction。"],
+  persistence: [
+    "崩溃后锁是否还在",
+    "允许 CONFIG GET，或自行确认 appendonly 为 yes、appendfsync 为 always。",
+  ],
+  replica_loss: ["故障转移是否会丢失锁", "允许 INFO，或自行确认 ?replicas=N 等于副本总数。"],
+  writable_replica: [
+    "降级为副本后是否仍能加锁",
+    "允许 CONFIG GET，或自行确认 replica-read-only 为 yes。",
+  ],
+  failover_time: ["租约能否撑过故障转移", "自行确认 TTL 不小于故障判定超时的两倍加 10 秒。"],
+  clock_offset: ["时钟是否准确", "允许 TIME，或自行确认服务器已用 NTP 平滑校时。"],
+  level: ["服务器是否会通知持有者和等待者", "稍后重试。"],
+  certificate_expiry: ["证书何时过期", "自行确认证书的有效期。"],
+  fence_memory: [" fence key 占用了多少内存", "允许 SCAN 和 INFO。"],
+  permissions: ["当前用户能否在这台服务器上加锁", "换一个不含 hash tag 的 key 再试。"],
 };

@@ -12,10 +12,10 @@ export const zh = {
   units: { ms: " 毫秒", s: " 秒", m: " 分", h: " 小时", d: " 天" },
   ago: (time) => `${time}前`,
 
-  statuses: { starting: "正在连接…", live: "实时", down: "服务器无法访问", gone: "仪表盘无法访问" },
+  statuses: { starting: "正在连接…", live: "实时", down: "服务器不可用", gone: "仪表盘无法访问" },
   outages: {
     down: {
-      title: "服务器没有响应",
+      title: "服务器不可用",
       meaning: "锁的状态未知，它们可能仍被持有。可以运行 tenure doctor 排查原因。",
     },
     gone: {
@@ -23,7 +23,7 @@ export const zh = {
       meaning: "这不代表锁或服务器出了问题。请检查 tenure dashboard 是否仍在运行、网络是否通畅。",
     },
   },
-  downFor: (time) => `已有 ${time}没有响应。`,
+  downFor: (time) => `已有 ${time}无法采样。`,
   retrying: "页面会自动重试。",
 
   filter: "按 key 或持有者筛选",
@@ -67,7 +67,7 @@ export const zh = {
   previous: "上一页",
   next: "下一页",
   sampling: (time) => `每 ${time}采样一次，更短的持有可能不会被记录。`,
-  newKeys: (time) => `新的 key 最多需要 ${time}才会出现。`,
+  newKeys: (time) => `新的 key 可能需要 ${time}才会出现。`,
   prefix: "前缀：",
   pattern: "匹配模式：",
   shortcuts: { "/": "筛选", "↑ ↓": "移动", Enter: "打开", Esc: "关闭" },
