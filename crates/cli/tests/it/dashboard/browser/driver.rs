@@ -1,0 +1,193 @@
+//! A headless Chromium, controlled over the `WebDriver` protocol.
+
+use std::{
+    fs::{self, File},
+    process::Child,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rustix::process::{Pid, geteuid};
+use serde_json::{Value, json};
+use tenure_testkit::{TempDir, eventually};
+use ureq::Agent;
+
+use crate::tool::{PATIENCE, end_session, in_a_session};
+
+// Keys, as `WebDriver` encodes them.
+pub(super) const CONTROL: char = '\u{e009}';
+pub(super) const DOWN: char = '\u{e015}';
+pub(super) const ENTER: char = '\u{e007}';
+pub(super) const ESCAPE: char = '\u{e00c}';
+
+/// A browser with one page. Dropping it ends the browser.
+pub(super) struct Browser {
+    driver: Child,
+    agent: Agent,
+    /// The URL below which the driver takes commands.
+    session: String,
+    _home: TempDir,
+}
+
+impl Browser {
+    pub(super) fn start() -> Self {
+        let home = TempDir::new();
+        let log = home.path().join("log");
+        let output = File::create(&log).unwrap();
+        let mut command = in_a_session();
+        command.args(["chromedriver", "--port=0"]);
+        command.stdout(output.try_clone().unwrap()).stderr(output);
+        // The driver makes a new profile there.
+        command.env("HOME", home.path()).env("TMPDIR", home.path());
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .proxy(None)
+            .timeout_global(Some(4 * PATIENCE));
+        let mut browser = Self {
+            driver: command.spawn().unwrap(),
+            agent: config.build().into(),
+            session: String::new(),
+            _home: home,
+        };
+        let mut port = None;
+        eventually(PATIENCE, "chromedriver listens", || {
+            let said = fs::read_to_string(&log).unwrap();
+            let has_ended = browser.driver.try_wait().unwrap().is_some();
+            assert!(!has_ended, "{said}\n`cargo xtask test --install` installs chromedriver");
+            port = port_in(&said);
+            port.is_some()
+        });
+        browser.session = format!("http://127.0.0.1:{}/session", port.unwrap());
+        let session = browser.post("", &capabilities());
+        browser.session += &format!("/{}", session["sessionId"].as_str().unwrap());
+        browser
+    }
+
+    pub(super) fn open(&self, url: &str) {
+        self.post("/url", &json!({ "url": url }));
+    }
+
+    pub(super) fn reload(&self) {
+        self.post("/refresh", &json!({}));
+    }
+
+    /// The value of an expression of JavaScript.
+    pub(super) fn evaluate(&self, expression: &str) -> Value {
+        self.post("/execute/sync", &json!({ "script": format!("return {expression}"), "args": [] }))
+    }
+
+    /// The visible text of each element that a selector of CSS matches.
+    pub(super) fn texts(&self, selector: &str) -> Vec<String> {
+        let all = format!("[...document.querySelectorAll({})]", json!(selector));
+        serde_json::from_value(self.evaluate(&format!("{all}.map((e) => e.innerText)"))).unwrap()
+    }
+
+    /// Waits until the matching elements have exactly these texts.
+    #[track_caller]
+    pub(super) fn shows(&self, selector: &str, expected: &[&str]) {
+        self.until(selector, |texts| texts == expected);
+    }
+
+    /// Waits until a matching element contains these words.
+    #[track_caller]
+    pub(super) fn mentions(&self, selector: &str, words: &str) {
+        self.until(selector, |texts| texts.iter().any(|text| text.contains(words)));
+    }
+
+    /// Waits for an element, and clicks on it.
+    #[track_caller]
+    pub(super) fn click(&self, selector: &str) {
+        self.until(selector, |texts| !texts.is_empty());
+        let found = self.post("/element", &json!({ "using": "css selector", "value": selector }));
+        let id = found["element-6066-11e4-a52e-4f735466cecf"].as_str().unwrap();
+        self.post(&format!("/element/{id}/click"), &json!({}));
+    }
+
+    /// Presses one key after the other.
+    pub(super) fn press(&self, keys: impl IntoIterator<Item = char>) {
+        self.strike(keys.into_iter().flat_map(|key| [("keyDown", key), ("keyUp", key)]));
+    }
+
+    /// Presses a key while another is down.
+    pub(super) fn press_with(&self, modifier: char, key: char) {
+        self.strike([("keyDown", modifier), ("keyDown", key), ("keyUp", key), ("keyUp", modifier)]);
+    }
+
+    /// The errors in the console since the last call, such as exceptions and violations of the
+    /// Content-Security-Policy.
+    pub(super) fn errors(&self) -> Value {
+        self.post("/se/log", &json!({ "type": "browser" }))
+    }
+
+    fn strike(&self, strokes: impl IntoIterator<Item = (&'static str, char)>) {
+        let actions = strokes.into_iter().map(|(what, key)| json!({ "type": what, "value": key }));
+        let actions: Vec<_> = actions.collect();
+        let keyboard = json!({ "type": "key", "id": "keyboard", "actions": actions });
+        self.post("/actions", &json!({ "actions": [keyboard] }));
+    }
+
+    /// Unlike `eventually`, it fails with what the page shows instead.
+    #[track_caller]
+    fn until(&self, selector: &str, is_right: impl Fn(&[String]) -> bool) {
+        let started = Instant::now();
+        loop {
+            let texts = self.texts(selector);
+            if is_right(&texts) {
+                return;
+            }
+            assert!(started.elapsed() < PATIENCE, "{selector}: {texts:?}\n{}", self.errors());
+            // Leaves the processor to the browser.
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Value {
+        let request = self.agent.post(format!("{}{path}", self.session));
+        let mut response = request.content_type("application/json").send(body.to_string()).unwrap();
+        let text = response.body_mut().read_to_string().unwrap();
+        assert!(response.status().is_success(), "{path} {body}: {text}");
+        serde_json::from_str::<Value>(&text).unwrap()["value"].take()
+    }
+}
+
+impl Drop for Browser {
+    fn drop(&mut self) {
+        end_session(Pid::from_child(&self.driver));
+        // It has ended, or ends now.
+        _ = self.driver.wait();
+    }
+}
+
+/// The port that the driver has chosen, once it says so.
+fn port_in(log: &str) -> Option<u16> {
+    let (_, rest) = log.split_once("started successfully on port ")?;
+    rest.split_once('.')?.0.parse().ok()
+}
+
+fn capabilities() -> Value {
+    let mut flags = vec![
+        "--headless",
+        "--disable-gpu",
+        "--disable-dev-shm-usage",
+        "--window-size=1500,1000",
+        "--accept-lang=en",
+        // Otherwise half of its start goes to an address bar that nobody sees.
+        "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
+        // It connects to nothing but the dashboard.
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--disable-quic",
+        "--disable-sync",
+        "--no-first-run",
+        "--no-proxy-server",
+        "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    ];
+    if geteuid().is_root() {
+        // Chromium does not start as root with its sandbox.
+        flags.push("--no-sandbox");
+    }
+    json!({ "capabilities": { "alwaysMatch": {
+        "goog:chromeOptions": { "args": flags },
+        "goog:loggingPrefs": { "browser": "SEVERE" },
+    } } })
+}

@@ -1,0 +1,163 @@
+//! The page in Chromium. A browser is slow to start, so each test takes it through several steps.
+
+mod driver;
+
+use std::{env, path::Path, process::Command};
+
+use serde_json::{Value, json};
+use tenure_testkit::{Server, ServerKind};
+
+use self::driver::{Browser, CONTROL, DOWN, ENTER, ESCAPE};
+use super::{Dashboard, acquire, release};
+use crate::tool::{TENURE, Tenure};
+
+const KEYS: &str = "#locks td[data-column=key]";
+const HOLDERS: &str = "#locks td[data-column=holder]";
+
+#[test]
+fn the_page_shows_the_locks_as_they_change_and_nothing_old_when_the_server_is_gone() {
+    let server = Server::start(ServerKind::Redis70);
+    let token = acquire(&server, "invoice", "web-2", "10m");
+    acquire(&server, "backup", "web-3", "10m");
+    let job = Tenure::to("once").server(&server);
+    job.args(["--every", "1d", "--label", "cron-1", "report"]).sh("exit 3").run().code(3);
+    let dashboard = Dashboard::start(&server);
+    let browser = Browser::start();
+    browser.open(dashboard.url());
+    browser.shows(KEYS, &["backup", "invoice", "report"]);
+
+    sort_and_filter(&browser);
+    follow_a_queue(&browser, &server, &token);
+    see_the_last_run(&browser);
+    read_the_findings_in_both_languages(&browser);
+    assert_eq!(browser.errors(), json!([]));
+
+    browser.click("#to-locks");
+    browser.shows("#detail-key", &["report"]);
+    server.kill();
+    browser.shows("#outage h2", &["The server is unavailable"]);
+    browser.shows("#locks, #filters a, #state, #last-run", &[]);
+    server.start_again();
+    acquire(&server, "invoice", "web-9", "10m");
+    browser.mentions(HOLDERS, "web-9");
+    dashboard.stop();
+    browser.shows("#outage h2", &["The dashboard does not answer"]);
+    browser.shows("#locks, #filters a, #detail", &[]);
+}
+
+fn sort_and_filter(browser: &Browser) {
+    browser.click("th[data-column=key] a");
+    browser.shows(KEYS, &["report", "invoice", "backup"]);
+    browser.click("#only-free");
+    browser.shows(KEYS, &["report"]);
+    browser.click("#filter");
+    browser.press("web-2".chars());
+    browser.mentions(".empty", "No lock matches");
+    browser.click("#only-all");
+    browser.shows(KEYS, &["invoice"]);
+    // The URL has all of it.
+    browser.reload();
+    browser.shows(KEYS, &["invoice"]);
+    assert_eq!(browser.evaluate("document.getElementById('filter').value"), "web-2");
+    browser.press(['/', ESCAPE]);
+    browser.shows(KEYS, &["report", "invoice", "backup"]);
+}
+
+/// Only by the keyboard.
+fn follow_a_queue(browser: &Browser, server: &Server, token: &str) {
+    browser.press([DOWN, DOWN, ENTER]);
+    browser.shows("#detail:focus #detail-key", &["invoice"]);
+    let wait = |label| {
+        let run = Tenure::new().server(server).args(["--label", label, "invoice", "sleep", "300"]);
+        run.start()
+    };
+    let first = wait("web-7");
+    browser.shows("#queue .name", &["web-7"]);
+    let second = wait("web-5");
+    browser.shows("#queue .name", &["web-7", "web-5"]);
+    drop(second);
+    release(server, "invoice", token);
+    browser.shows("#detail dd .name[title^=web]", &["web-7"]);
+    browser.mentions("#changes li:first-child", "web-7");
+    browser.mentions("#changes li:last-child", "web-2");
+    drop(first);
+    browser.press([ESCAPE]);
+    browser.shows("#detail", &[]);
+    browser.shows("#locks a:focus", &["invoice"]);
+}
+
+fn see_the_last_run(browser: &Browser) {
+    browser.click("#locks td[data-column=state]");
+    browser.shows("#last-run .badge, #last-run .name", &["Failed", "cron-1"]);
+    browser.mentions("#last-run dl div", "Exit code\n3");
+}
+
+/// The server of a test has no append-only file.
+fn read_the_findings_in_both_languages(browser: &Browser) {
+    let background = || browser.evaluate("getComputedStyle(document.body).backgroundColor");
+    let before = background();
+    browser.click("#theme");
+    let chosen = background();
+    assert_ne!(chosen, before);
+    browser.click("#to-servers");
+    browser.mentions("#findings li", "appendfsync always");
+    browser.mentions("#nodes td", "Redis");
+    browser.click("#language");
+    browser.mentions("#findings li", "写入不会立即落盘");
+    browser.reload();
+    browser.shows("#verdict h2", &["当前部署存在风险"]);
+    assert_eq!(browser.evaluate("document.documentElement.lang"), "zh-CN");
+    assert_eq!(background(), chosen);
+    browser.click("#language");
+    browser.shows("#to-locks", &["Locks"]);
+}
+
+#[test]
+fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
+    const MARKUP: &str = "<img src=x onerror=alert(1)>";
+    const LABEL: &str = "</td><script>alert(2)</script>";
+    let server = Server::start(ServerKind::Redis70);
+    let prefix = "it's:";
+    // In the order of the table.
+    let keys = ["$(exit 9) `x` 'a' \"b\" *", "-n", MARKUP, "a\nb\u{202e}c", "b\\'; exit 9 #"];
+    let tokens = keys.map(|key| acquire(&server, &format!("{prefix}{key}"), LABEL, "10m"));
+    let dashboard = Dashboard::with(&server.url(), &["--prefix", prefix]);
+    let browser = Browser::start();
+    browser.open(dashboard.url());
+    browser.shows(HOLDERS, &[LABEL; 5]);
+    let shown = browser.texts(KEYS);
+    assert_eq!(shown[2], MARKUP);
+    assert!(shown[3].is_ascii() && !shown[3].contains('\n'), "{shown:?}");
+
+    for (index, key) in keys.into_iter().enumerate() {
+        browser.click(&format!("#locks tbody tr:nth-child({}) a", index + 1));
+        browser.shows("#detail-key", &[&shown[index]]);
+        browser.shows("#changes .name", &[LABEL]);
+        browser.shows("main img, main script", &[]);
+        let status = json_of(&browser.texts(".command code")[0], &server);
+        assert_eq!(status["key"], key);
+        assert_eq!(status["holder"], LABEL);
+    }
+
+    release(&server, &format!("{prefix}{MARKUP}"), &tokens[2]);
+    browser.shows("#locks tr:has([data-tone=free]) a", &[MARKUP]);
+
+    let command = browser.texts(".command code").remove(0);
+    browser.click("#copy-status");
+    browser.shows("#copy-status", &["Copied"]);
+    browser.press(['/']);
+    browser.press_with(CONTROL, 'v');
+    assert_eq!(browser.evaluate("document.getElementById('filter').value"), command.as_str());
+    assert_eq!(browser.errors(), json!([]));
+}
+
+/// Gives a shell the command `tenure status` of the page, with `--json`.
+fn json_of(command: &str, server: &Server) -> Value {
+    let programs = Path::new(TENURE).parent().unwrap();
+    let mut shell = Command::new("bash");
+    shell.arg("-c").arg(command.replacen("status", "status --json", 1));
+    shell.env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap()));
+    let output = shell.env("TENURE_SERVERS", server.url()).output().unwrap();
+    assert!(output.status.success(), "{command}: {output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
