@@ -6,7 +6,7 @@ use std::{env, fs, io};
 
 use tenure_testkit::TempDir;
 
-use super::debian;
+use super::{debian, has};
 use crate::command::{CommandFailure, run_quietly};
 
 /// A package of conda-forge, pinned by its hash.
@@ -47,11 +47,6 @@ pub(crate) fn install(
         drop(fs::remove_dir_all(&beside));
     }
     installed
-}
-
-fn has(program: &str) -> bool {
-    let paths = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&paths).any(|dir| dir.join(program).is_file())
 }
 
 /// Downloads a package, verifies it, and places its files in a directory.

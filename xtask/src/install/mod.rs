@@ -1,14 +1,16 @@
-//! Finds the servers for the tests, and installs missing ones.
+//! Finds the servers and tools for the tests and checks, and installs missing ones.
 
 pub(crate) mod conda;
 mod debian;
 
 use std::env;
+use std::path::Path;
+use std::process::Command;
 
 use tenure_testkit::{ServerKind, Twemproxy};
 
 use self::conda::CondaPackage;
-use crate::command::CommandFailure;
+use crate::command::{CommandFailure, run_quietly};
 
 /// Whether to install missing servers and tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +70,37 @@ pub(crate) fn servers(options: InstallOptions) -> Result<(), CommandFailure> {
         ),
     }
     if missing.is_empty() { Ok(()) } else { Err(CommandFailure::new(missing.join("\n"))) }
+}
+
+/// Checks that the browser for the tests of the dashboard is installed.
+pub(crate) fn browser(options: InstallOptions) -> Result<(), CommandFailure> {
+    if has("chromedriver") {
+        return Ok(());
+    }
+    if options.install {
+        return debian::install(&["chromium", "chromium-driver"]);
+    }
+    Err(CommandFailure::new(
+        "the tests need Chromium and its driver (the Debian packages chromium and \
+         chromium-driver): run `cargo xtask test --install`, or put the program chromedriver \
+         into PATH",
+    ))
+}
+
+/// Installs the packages that the `package-lock.json` in a directory pins.
+pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
+    if !has("npm") {
+        debian::install(&["npm"])?;
+    }
+    let mut npm = Command::new("npm");
+    npm.args(["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"]);
+    run_quietly(npm.current_dir(dir)).map(drop)
+}
+
+/// Whether a program is in `PATH`.
+fn has(program: &str) -> bool {
+    let paths = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&paths).any(|dir| dir.join(program).is_file())
 }
 
 /// Installs one server. Returns its package.
