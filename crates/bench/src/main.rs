@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cargo xtask bench cluster [--anywhere] [--quick] [--part NAME]
+//! cargo xtask bench list [--keys N] [--locks N]
 //! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [PEER…]
 //! cargo xtask bench peers --rows NAME,NAME,… --merge
 //! cargo xtask bench peers --documents
@@ -18,6 +19,8 @@
 //! Its parts are `free`, `contended`, `leases`, `throughput` and `footprint`. `--quick` only shows
 //! that it works.
 //!
+//! `list` lists locks among many other keys and among none, on its own server and its own cluster.
+//!
 //! `peers` compares tenure with the lock libraries of `interop/`, for up to 14 minutes. A run of
 //! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
 //! it; `--documents` writes only these. A run with `--quick`, `--rows` or the names of some peers
@@ -31,6 +34,7 @@
 mod bench_result;
 mod cluster;
 mod figures;
+mod list;
 mod options;
 mod peers;
 mod placement;
@@ -75,6 +79,7 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let mut options = options::BenchOptions::read(words)?;
     match name.as_str() {
         "cluster" => cluster::run(&mut options),
+        "list" => list::run(&mut options),
         "startup" => startup::run(&mut options),
         "store" => store::run(&mut options),
         "waiters" => waiters::run(&mut options),
@@ -84,10 +89,11 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
         "holder" => cluster::holder(&mut options).map(|()| BenchResult::Pass),
         "tasks" => cluster::tasks(&mut options).map(|()| BenchResult::Pass),
         "clients" => cluster::clients(&mut options).map(|()| BenchResult::Pass),
+        "lister" => list::lister(&mut options).map(|()| BenchResult::Pass),
         "turns" => store::turns(&mut options).map(|()| BenchResult::Pass),
         "parked" => waiters::parked(&mut options).map(|()| BenchResult::Pass),
         other => Err(format!("no benchmark {other:?}; there are {NAMES}").into()),
     }
 }
 
-const NAMES: &str = "cluster, peers, startup, store and waiters";
+const NAMES: &str = "cluster, list, peers, startup, store and waiters";

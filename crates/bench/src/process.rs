@@ -108,9 +108,18 @@ pub(crate) fn monotonic() -> u64 {
 
 /// The resident memory of a process, in MiB.
 pub(crate) fn resident_mib(pid: u32) -> Result<f64, Trouble> {
+    memory_mib(pid, "VmRSS:")
+}
+
+/// The most resident memory that a process has had, in MiB.
+pub(crate) fn peak_mib(pid: u32) -> Result<f64, Trouble> {
+    memory_mib(pid, "VmHWM:")
+}
+
+fn memory_mib(pid: u32, field: &str) -> Result<f64, Trouble> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()).ok_or("no VmRSS")?;
+    let line = status.lines().find_map(|line| line.strip_prefix(field));
+    let kib = line.and_then(|line| line.split_whitespace().next()).ok_or(field)?;
     Ok(kib.parse::<f64>()? / 1_024.0)
 }
 

@@ -68,6 +68,16 @@ impl LockKey {
         reserved_part(key).map_or_else(|| Self::new(key), |_| Ok(Self(key.into())))
     }
 
+    /// The lock that has this key as its fence key, its queue, its shares or its last run.
+    pub(crate) fn of_derived(key: &[u8]) -> Option<Self> {
+        [Self::FENCE, Self::QUEUE, Self::SHARES, "run.last"].into_iter().find_map(|part| {
+            let rest = key.strip_suffix(part.as_bytes())?;
+            let wrapped = || rest.strip_suffix(b"}:tenure.")?.strip_prefix(b"{");
+            let lock = Self::new(rest.strip_suffix(b":tenure:").or_else(wrapped)?).ok()?;
+            (lock.derived(part).concat() == key).then_some(lock)
+        })
+    }
+
     /// The key's bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
@@ -194,6 +204,20 @@ mod tests {
         assert_eq!(fence("{bar"), "{{bar}:tenure.fence");
         assert_eq!(fence("a}b"), "{a}b}:tenure.fence");
         assert_eq!(fence("foo{}{bar}"), "{foo{}{bar}}:tenure.fence");
+    }
+
+    #[test]
+    fn a_derived_key_leads_back_to_its_lock() {
+        for key in ["foo", "{foo}", "{bar", "a}b", "foo{}{bar}", "fence"] {
+            let lock = LockKey::new(key).unwrap();
+            let last_run = lock.record(&RecordName::last()).as_bytes().to_vec();
+            for derived in [lock.fence(), lock.queue(), last_run] {
+                assert_eq!(LockKey::of_derived(&derived).as_ref(), Some(&lock));
+            }
+        }
+        for key in ["foo", "foo:tenure:fence", "{{a}}:tenure.fence", "{a}:tenure.run.every.5"] {
+            assert_eq!(LockKey::of_derived(key.as_bytes()), None, "{key}");
+        }
     }
 
     /// The part of a key that Cluster hashes, by its specification.

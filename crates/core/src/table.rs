@@ -1,6 +1,6 @@
 //! A whole node in plain Rust: a map from locks to rows.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Bound};
 
 use crate::{
     Channel, Eligibility, LockKey, NodeTime, Notification, Op, Poll, Recorded, RenewRequest, Reply,
@@ -84,6 +84,11 @@ impl Table {
     /// All rows, with their keys.
     pub fn rows(&self) -> impl Iterator<Item = (&LockKey, &Row)> {
         self.rows.iter()
+    }
+
+    /// The rows in the order of their keys: all of them, or those from a key on.
+    pub fn rows_from(&self, first: Option<LockKey>) -> impl Iterator<Item = (&LockKey, &Row)> {
+        self.rows.range((first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded))
     }
 
     /// The number of locks with anything stored, including those with only a fence key.

@@ -77,6 +77,12 @@ pub fn row_key(key: &[u8]) -> Result<LockKey, KeyError> {
     LockKey::of_row(key)
 }
 
+/// The lock that has this key as its fence key, its queue, its shares or its last run.
+#[must_use]
+pub fn lock_of_derived(key: &[u8]) -> Option<LockKey> {
+    LockKey::of_derived(key)
+}
+
 /// The token of a new attempt, from 128 random bits.
 #[must_use]
 pub fn token(random: u128, label: &HolderLabel) -> Token {

@@ -19,6 +19,8 @@ compile! {
     from_python_in_chinese: "docs/from-python.zh-CN.md",
     leader: "docs/leader.md",
     leader_in_chinese: "docs/leader.zh-CN.md",
+    operating: "docs/operating.md",
+    operating_in_chinese: "docs/operating.zh-CN.md",
     periods: "docs/periods.md",
     periods_in_chinese: "docs/periods.zh-CN.md",
     prefixes: "docs/prefixes.md",

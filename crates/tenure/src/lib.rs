@@ -37,6 +37,8 @@
 //!
 //! Several servers that vote have no permits and no readers, and offer the rest.
 //!
+//! [`Client::list`] shows which locks there are, who holds them and who waits.
+//!
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
@@ -77,7 +79,8 @@
 //!   is one. The error of work that fails under [`Lock::try_run`] comes first.
 //! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
 //!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
-//! * [`InspectError`], [`CloseError`], and [`ConfigError`] for bad addresses and settings.
+//! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
+//!   settings.
 //! * [`NodeError`]: the failure of one server, with its [`NodeErrorKind`] and a hint.
 //!
 //! # Several servers
@@ -174,6 +177,7 @@ pub mod blocking;
 mod busy_poll;
 mod client;
 mod clock;
+pub mod doctor;
 #[cfg(doctest)]
 mod documents;
 mod engine;
@@ -183,6 +187,7 @@ mod fence_gate;
 mod guard;
 #[cfg(feature = "simulation")]
 mod host;
+mod list;
 mod lock;
 mod node;
 mod platform;
@@ -199,12 +204,14 @@ pub mod testing;
 
 pub use address::Credentials;
 pub use client::{Client, ClientBuilder};
+pub use engine::ListProgress;
 pub use error::{
-    AcquireError, CloseError, ConfigError, ExtendError, InspectError, Loss, NoQuorum, NodeError,
-    NodeErrorKind, NodeErrors, ReleaseError, RenewalFailure, RevalidateError, RunError,
+    AcquireError, CloseError, ConfigError, ExtendError, InspectError, ListError, Loss, NoQuorum,
+    NodeError, NodeErrorKind, NodeErrors, ReleaseError, RenewalFailure, RevalidateError, RunError,
 };
 pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
 pub use guard::{Lease, LockGuard};
+pub use list::{ListOptions, ListedLock, Listing, LockKind};
 pub use lock::{
     Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Once, Owner, PastRun,
     Period, PeriodRun, ReentrantGuard, Renewal, RwLock, Semaphore,

@@ -6,10 +6,10 @@ use super::{NodeTime, Row, Stored, StoredValue, queue::Members};
 use crate::{Holder, Share, ShareHolder, Shares};
 
 /// Scores below this are slots.
-const LIMITS: u64 = 10_000_000_000;
+pub(super) const LIMITS: u64 = 10_000_000_000;
 
 /// Scores from here on are ends.
-const ENDS: u64 = 20_000_000_000;
+pub(super) const ENDS: u64 = 20_000_000_000;
 
 /// The longest TTL of a share, so that scripts can compute its end exactly.
 const MAX_SHARE_MS: u64 = 4_000_000_000_000_000;
@@ -112,18 +112,21 @@ impl Row {
     }
 
     pub(super) fn inspect_shares(&self, at: NodeTime) -> Shares {
-        let terms = |token: &[u8]| Share::split(std::str::from_utf8(token).ok()?).1;
         let holder = |(score, token): &(u64, Vec<u8>)| {
             let ttl_left = Duration::from_millis(score - end_score(at, 0));
             Some(ShareHolder { holder: Holder::from_value(token), share: terms(token)?, ttl_left })
         };
-        let ended = self.scored(ENDS, end_score(at, 0)).take(Shares::MAX_LISTED);
-        let unused: u32 = ended.filter_map(|(_, token)| terms(token)).map(Share::permits).sum();
         Shares {
             holders: self.live_shares(at).take(Shares::MAX_LISTED).filter_map(holder).collect(),
             count: self.live_shares(at).count() as u64,
-            permits_in_use: self.permits_in_use().saturating_sub(unused.into()),
+            permits_in_use: self.permits_in_use().saturating_sub(self.permits_of_ended_shares(at)),
         }
+    }
+
+    /// The permits of the first shares that have ended, but are not removed yet.
+    pub(super) fn permits_of_ended_shares(&self, at: NodeTime) -> u64 {
+        let ended = self.scored(ENDS, end_score(at, 0)).take(Shares::MAX_LISTED);
+        ended.filter_map(|(_, token)| terms(token)).map(|share| u64::from(share.permits())).sum()
     }
 
     fn permits_in_use(&self) -> u64 {
@@ -158,8 +161,12 @@ impl Row {
     }
 }
 
-fn end_score(at: NodeTime, ttl_ms: u64) -> u64 {
+pub(super) fn end_score(at: NodeTime, ttl_ms: u64) -> u64 {
     ENDS + at.ttl_ms + ttl_ms.min(MAX_SHARE_MS)
+}
+
+fn terms(token: &[u8]) -> Option<Share> {
+    Share::split(std::str::from_utf8(token).ok()?).1
 }
 
 fn slot_member(permit: u32, token: &str) -> Vec<u8> {

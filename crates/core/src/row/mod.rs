@@ -1,5 +1,6 @@
 //! What each op does to the keys of one lock, in plain Rust.
 
+mod glance;
 mod group;
 mod numbers;
 mod others;
@@ -10,6 +11,7 @@ mod shares;
 
 use std::{collections::BTreeSet, time::Duration};
 
+pub use self::glance::{Glance, GlanceError, Sighting};
 use self::{
     others::{held_by_others, is_of_others},
     queue::{Outbox, Served},

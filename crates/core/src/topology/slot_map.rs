@@ -62,6 +62,15 @@ impl SlotMap {
         self.position(node).is_some_and(|index| self.owners.contains(&index))
     }
 
+    /// Whether a node has the same slots in both maps.
+    #[must_use]
+    pub fn agrees_on(&self, node: &HostPort, other: &Self) -> bool {
+        let here = self.position(node);
+        let there = other.position(node);
+        let mut owners = self.owners.iter().zip(&other.owners);
+        owners.all(|(own, other)| (Some(*own) == here) == (Some(*other) == there))
+    }
+
     /// Whether each slot has an owner.
     #[must_use]
     pub fn is_complete(&self) -> bool {

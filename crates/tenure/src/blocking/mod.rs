@@ -3,7 +3,9 @@
 //! Each call blocks the calling thread until the reply arrives. The calls work anywhere, even
 //! inside an async runtime, where they block one of its threads.
 
+mod doctor;
 mod election;
+mod list;
 mod once;
 mod owner;
 mod park;
@@ -24,6 +26,7 @@ use crate::{
     guard, lock,
 };
 pub use election::{Election, Observer};
+pub use list::Listing;
 pub use once::PeriodRun;
 pub use owner::{Owner, ReentrantGuard};
 pub(crate) use park::block_on;

@@ -14,6 +14,7 @@ pub use self::builder::ClientBuilder;
 use crate::{
     engine::{Command, Engine, MarkerUse},
     error::{CloseError, ConfigError, InspectError},
+    list::{ListOptions, Listing},
     lock::{Lock, LockOptions},
     report::NodeReport,
 };
@@ -168,6 +169,35 @@ impl Client {
     pub fn with_prefix(&self, prefix: impl AsRef<[u8]>) -> Self {
         let prefix = [&*self.prefix, prefix.as_ref()].concat();
         Self { prefix: prefix.into(), ..self.clone() }
+    }
+
+    /// Lists the locks that are held, have waiters, or belong to a job.
+    ///
+    /// A lock that exists throughout the listing appears exactly once; one that comes or goes may
+    /// be missing. With several servers that vote, each lock appears as a majority has it.
+    ///
+    /// This searches each primary with `SCAN` over a connection of its own, and pauses between the
+    /// steps. It writes nothing, so a user with `+@read +time` can list (in a cluster also
+    /// `+cluster|slots`). Without `TIME`, ages are computed by this host's clock. The time grows
+    /// with the number of all keys, and the memory with the number of listed locks.
+    ///
+    /// Unlike [`Lock::inspect`], it does not read a lock atomically: one that is just changing hands
+    /// may show its holder with the TTL or the age of the next one. While a cluster migrates a
+    /// slot, the listing usually ends with an error, but may also just miss a lock of that slot.
+    ///
+    /// ```
+    /// # async fn example(client: tenure::Client) -> Result<(), tenure::ListError> {
+    /// let mut locks = client.list(tenure::ListOptions::new().pattern("order:*"));
+    /// while let Some(lock) = locks.next().await {
+    ///     let lock = lock?;
+    ///     println!("{} {} {:?}", lock.key, lock.kind, lock.inspection.held_for());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("scan", "keys"))]
+    pub fn list(&self, options: ListOptions) -> Listing {
+        Listing::new(self.engine.clone(), &self.prefix, options)
     }
 
     /// Checks whether each server would vote now, in the order of the addresses.

@@ -234,7 +234,7 @@ const fn released(release: Release) -> Reply {
 
 /// The state of the lock on a majority of all nodes. It is reported as free if no holder can have a
 /// majority: a client with fewer nodes is about to release them, or to lose them.
-fn inspected(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
+pub(super) fn inspected(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
     let inspections = answers.iter().filter_map(|answer| match answer {
         Ok(Reply::Inspected(inspection)) => Some(inspection.clone()),
         _ => None,

@@ -12,6 +12,7 @@ mod inbox;
 mod inspect;
 mod lease;
 mod limits;
+mod list;
 mod parts;
 mod records;
 mod request;
@@ -31,9 +32,11 @@ use std::{
 use tenure_core::{LockKey, Quorum, Token, Ttl};
 use tokio::sync::oneshot;
 
+pub use self::list::ListProgress;
 pub(crate) use self::{
     command::{Acquired, Command, Holding, RecordRead},
     lease::{LeaseCell, Leased},
+    list::{ListMessage, ListRequest, list},
     request::{AcquireRequest, How, ONE_ATTEMPT},
     survey::{Survey, SurveyWork},
     voters::MarkerUse,

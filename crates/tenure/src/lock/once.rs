@@ -48,7 +48,7 @@ pub struct PastRun {
 }
 
 impl PastRun {
-    fn new(record: JobRecord, wall_us: u64) -> Self {
+    pub(crate) fn new(record: JobRecord, wall_us: u64) -> Self {
         let JobRecord { number, attempt, state, holder, .. } = record;
         let began_ago = wire::age(number, wall_us);
         Self { number, attempt, state, holder, began_ago, due_again_in: None, period_ends_in: None }

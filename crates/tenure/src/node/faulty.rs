@@ -5,7 +5,7 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{LockKey, Op};
 
 use super::{
-    Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Sharding,
+    Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Rows, Sharding,
 };
 use crate::{
     address::ServerAddress,
@@ -101,15 +101,19 @@ impl Node for FaultyNode {
 
     fn primaries(self: Rc<Self>) -> PendingInquiries {
         match self.failure(Duration::ZERO) {
-            Some(failure) if self.is_server() => {
+            Some(failure) => {
                 Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
             }
-            _ => Rc::clone(&self.node).primaries(),
+            None => Rc::clone(&self.node).primaries(),
         }
     }
 
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
         Rc::clone(&self.node).sentinels()
+    }
+
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        if FAULT.get().is_some() { None } else { Rc::clone(&self.node).rows() }
     }
 
     fn sharding(&self) -> Option<&Sharding> {

@@ -8,11 +8,12 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Channel, LockKey, Notification, Op, Reply, Table};
+use tenure_core::{Channel, LockKey, Notification, Op, RecordName, Reply, Sighting, Table, wire};
 use tokio::sync::mpsc;
 
 use super::{
-    Link, Node, PendingReply, QueueWaiter, ReleaseListener, RetryContext, waiter::Waiters,
+    KeyPage, Link, Node, PendingRead, PendingReply, QueueWaiter, ReleaseListener, RetryContext,
+    Rows, waiter::Waiters,
 };
 use crate::{clock, quiet::Work, random, task};
 
@@ -145,8 +146,33 @@ impl Node for MemoryNode {
         self
     }
 
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        Some(self)
+    }
+
     fn is_drained(&self) -> bool {
         true
+    }
+}
+
+impl Rows for MemoryNode {
+    fn keys_from(&self, first: Vec<u8>) -> PendingRead<KeyPage> {
+        let shared = lock(&self.shared);
+        let mut rows = shared.table.rows_from(wire::row_key(&first).ok());
+        let page = rows.by_ref().take(KeyPage::ROWS);
+        let in_use = page.filter(|(_, row)| row.lock.is_some() || row.queue.is_some());
+        let keys = in_use.map(|(key, _)| key.as_bytes().to_vec()).collect();
+        let next = rows.next().map(|(key, _)| key.as_bytes().to_vec());
+        Box::pin(ready(Ok(KeyPage { keys, next })))
+    }
+
+    fn look_at(&self, keys: Vec<LockKey>) -> PendingRead<Vec<Sighting>> {
+        let shared = lock(&self.shared);
+        let at = clock::node_time();
+        let row = |key: &LockKey| shared.table.row(key).cloned().unwrap_or_default();
+        let last_run = |key| row(&wire::record_key(key, &RecordName::last()));
+        let sightings = keys.iter().map(|key| Sighting::of_rows(at, row(key), last_run(key)));
+        Box::pin(ready(Ok(sightings.collect())))
     }
 }
 
@@ -185,7 +211,7 @@ mod tests {
         task::{Context, Waker},
     };
 
-    use tenure_core::{FencingToken, HolderLabel, Ttl, wire};
+    use tenure_core::{FencingToken, HolderLabel, Ttl};
 
     use super::*;
 

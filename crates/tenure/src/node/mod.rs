@@ -10,6 +10,7 @@ mod link;
 mod memory;
 mod redis;
 mod release_listener;
+mod rows;
 mod waiter;
 mod watch;
 
@@ -20,6 +21,7 @@ pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
+pub(crate) use rows::{KeyPage, PendingRead, Rows};
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
@@ -95,6 +97,11 @@ pub(crate) trait Node: fmt::Debug {
     /// The same for each sentinel in its address.
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
         Box::pin(ready(Vec::new()))
+    }
+
+    /// Its rows, if it is a table on this host.
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        None
     }
 
     /// `None` if all locks are certainly in one place.

@@ -11,6 +11,8 @@
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
 //! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
 //! - [`topology`]: clusters, sentinels, failovers and acknowledged grants.
+//! - [`doctor`]: setups with one flaw each.
+//! - [`list`]: the list of locks, beyond its contract.
 //! - [`levels`]: servers and proxies that refuse some commands.
 //! - [`wire`], [`errors`], [`client`]: connections, what is reported, and the program around it.
 //! - `store`: the embedded store's own: other processes, its file and its disk.
@@ -33,6 +35,7 @@ mod batches;
 mod by_hand;
 mod client;
 mod contract;
+mod doctor;
 mod documents;
 mod eligibility;
 mod errors;
@@ -42,6 +45,7 @@ mod family;
 mod fencing;
 mod jobs;
 mod levels;
+mod list;
 mod loss;
 mod nodes;
 mod periods;

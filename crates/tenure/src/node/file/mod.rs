@@ -5,6 +5,7 @@ mod listener;
 mod old_waiter;
 mod opened;
 mod place;
+mod rows;
 mod sockets;
 mod stopped;
 mod store;
@@ -29,9 +30,9 @@ use tokio::sync::{mpsc, oneshot};
 use self::{
     stopped::Obstacle,
     store::{Store, patience},
-    worker::{StoreRequest, Worker},
+    worker::{StoreRequest, StoreWork, Worker},
 };
-use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, waiter::Waiters};
+use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, Rows, waiter::Waiters};
 use crate::{
     address::Location,
     clock::{self, Timers},
@@ -45,7 +46,7 @@ use crate::{
 pub(super) struct FileNode {
     name: Arc<str>,
     timers: Rc<Timers>,
-    requests: std_mpsc::Sender<StoreRequest>,
+    requests: std_mpsc::Sender<StoreWork>,
     /// The number of unfinished ops.
     pending: Arc<AtomicUsize>,
     channel: Channel,
@@ -87,7 +88,7 @@ impl FileNode {
         let limit = self.timers.sleep_until(deadline + patience(&op));
         self.pending.fetch_add(1, Ordering::AcqRel);
         let request = StoreRequest { op, deadline, started: Arc::clone(&started), answer };
-        if self.requests.send(request).is_err() {
+        if self.requests.send(StoreWork::Op(Box::new(request))).is_err() {
             self.pending.fetch_sub(1, Ordering::AcqRel);
         }
         let error = |kind| NodeError::of_store(&self.name, kind);
@@ -140,6 +141,10 @@ impl Node for FileNode {
 
     fn link(self: Rc<Self>, _key: Option<&LockKey>) -> Rc<dyn Link> {
         self
+    }
+
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        Some(self)
     }
 
     fn is_drained(&self) -> bool {

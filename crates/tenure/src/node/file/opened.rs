@@ -122,6 +122,25 @@ impl Opened {
         Ok(reply)
     }
 
+    /// Reads the table in a transaction that writes nothing.
+    pub(super) fn read<T>(
+        &mut self,
+        read: &dyn Fn(&StoredTable<'_>) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let _turn = self.turns.take()?;
+        let probe = self.sockets.probe();
+        let transaction = self.connection.transaction()?;
+        read(&StoredTable {
+            transaction: &transaction,
+            boot: self.boot.id(),
+            at: self.boot.time(),
+            present: &|channel| probe.is_there(channel),
+            wrote: Cell::new(false),
+            floor: 0,
+            granted: Cell::new(0),
+        })
+    }
+
     /// Syncs a record that the op has written, or completes one that it has read.
     fn sync_records(&self, op: &Op, reply: &mut Reply) -> Result<(), Fault> {
         match (op, reply) {

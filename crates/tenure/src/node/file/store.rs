@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use super::{
     opened::{Opened, Unopened},
     stopped::{Obstacle, StoppedHolder},
-    table::Fault,
+    table::{Fault, StoredTable},
     turn::pauses,
 };
 use crate::{
@@ -102,6 +102,28 @@ impl Store {
                 });
             }
             thread::sleep(pauses.next_delay(random::jitter()).min(last.since(now)));
+        }
+    }
+
+    /// Reads the table in a transaction that writes nothing. While others are busy, it retries
+    /// until the deadline.
+    pub(super) fn read<T>(
+        &mut self,
+        read: &dyn Fn(&StoredTable<'_>) -> Result<T, Fault>,
+        deadline: Timestamp,
+    ) -> Result<T, NodeError> {
+        loop {
+            // An op waits for its turn, and checks the file if it is new to this client.
+            self.apply(Op::Clock, deadline)?;
+            let opened = opened(&mut self.opened, &self.name, &self.location)?;
+            match opened.read(read) {
+                Ok(value) => return Ok(value),
+                Err(fault) if fault.is_busy() && clock::now() < deadline => {}
+                Err(fault) => {
+                    let file = opened.file().clone();
+                    return Err(self.error(fault, &file));
+                }
+            }
         }
     }
 

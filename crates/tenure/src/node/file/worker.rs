@@ -12,7 +12,14 @@ use tokio::sync::oneshot;
 use super::store::Store;
 use crate::error::NodeError;
 
-/// A request to the store's thread.
+/// What the store's thread is asked to do.
+pub(super) enum StoreWork {
+    Op(Box<StoreRequest>),
+    /// Reads the store, and answers by itself.
+    Read(Box<dyn FnOnce(&mut Store) + Send>),
+}
+
+/// The request to carry out an op.
 pub(super) struct StoreRequest {
     pub(super) op: Op,
     pub(super) deadline: Timestamp,
@@ -23,22 +30,29 @@ pub(super) struct StoreRequest {
 /// The state of the thread.
 pub(super) struct Worker {
     pub(super) store: Store,
-    pub(super) requests: std_mpsc::Receiver<StoreRequest>,
+    pub(super) requests: std_mpsc::Receiver<StoreWork>,
     pub(super) pending: Arc<AtomicUsize>,
 }
 
 impl Worker {
     /// Runs until the node is dropped.
     pub(super) fn run(mut self) {
-        while let Ok(request) = self.requests.recv() {
-            let StoreRequest { op, deadline, started, answer } = request;
-            // As on a server, an op that nobody waits for is not started, except a release.
-            if !answer.is_closed() || matches!(op, Op::Release { .. }) {
-                started.store(true, Ordering::Release);
-                // Sending fails if the caller has stopped waiting.
-                _ = answer.send(self.store.apply(op, deadline));
+        while let Ok(work) = self.requests.recv() {
+            match work {
+                StoreWork::Op(request) => self.carry_out(*request),
+                StoreWork::Read(read) => read(&mut self.store),
             }
-            self.pending.fetch_sub(1, Ordering::AcqRel);
         }
+    }
+
+    fn carry_out(&mut self, request: StoreRequest) {
+        let StoreRequest { op, deadline, started, answer } = request;
+        // As on a server, an op that nobody waits for is not started, except a release.
+        if !answer.is_closed() || matches!(op, Op::Release { .. }) {
+            started.store(true, Ordering::Release);
+            // Sending fails if the caller has stopped waiting.
+            _ = answer.send(self.store.apply(op, deadline));
+        }
+        self.pending.fetch_sub(1, Ordering::AcqRel);
     }
 }

@@ -7,6 +7,7 @@
 
 mod acquire;
 mod crowds;
+mod doctor;
 mod elections;
 mod extend;
 mod force;
@@ -14,6 +15,7 @@ mod grants;
 mod handover;
 mod keys;
 mod labels;
+mod list;
 mod loss;
 mod members;
 mod nodes;
@@ -63,6 +65,8 @@ macro_rules! contract {
                 crowds:
                     callers_at_the_same_moment_each_get_their_own_answer,
                     a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
+                doctor:
+                    doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock;
                 elections:
                     leaders_follow_each_other_and_an_observer_follows_them;
                 extend:
@@ -92,6 +96,9 @@ macro_rules! contract {
                 labels:
                     the_label_is_host_and_process_unless_set,
                     labels_of_all_kinds_are_shown_as_written;
+                list:
+                    each_kind_of_lock_is_listed_once_and_a_free_one_is_not,
+                    a_prefix_a_pattern_and_given_keys_select_locks;
                 loss:
                     max_hold_ends_the_lease_and_its_renewal,
                     a_lease_is_renewed_for_as_long_as_it_is_held,

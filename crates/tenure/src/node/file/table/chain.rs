@@ -50,6 +50,31 @@ impl Chain<'_> {
         expected.map_or(Ok(()), |missing| Err(damaged(&missing)))
     }
 
+    /// At most `most` rows from this key on, of which none is missing.
+    pub(super) fn rows_from(
+        self,
+        first: &[u8],
+        most: usize,
+    ) -> Result<Vec<(Vec<u8>, StoredLock)>, Fault> {
+        let mut expected = match self.find(first)? {
+            Found::Here(_) => Some(first.to_vec()),
+            Found::After(_, before) => before.next,
+        };
+        let sql = format!("SELECT {COLUMNS} FROM locks WHERE key >= ?1 ORDER BY key");
+        let mut select = self.0.prepare(&sql)?;
+        let mut found = select.query_map([first], StoredLock::read)?;
+        let mut rows = Vec::new();
+        while let Some(next) = expected.take()
+            && rows.len() < most
+        {
+            let row = found.next().transpose()?.flatten().filter(|(key, _)| *key == next);
+            let (key, record) = row.ok_or_else(|| damaged(&next))?;
+            expected.clone_from(&record.next);
+            rows.push((key, record));
+        }
+        Ok(rows)
+    }
+
     pub(super) fn find(self, key: &[u8]) -> Result<Found, Fault> {
         if let Some((of, record)) = self.read("key = ?1", key)? {
             return if of == key { Ok(Found::Here(record)) } else { Err(damaged(key)) };

@@ -19,6 +19,7 @@ use self::{
     record::StoredLock,
 };
 pub(super) use self::{fault::Fault, record::sum, recovery::recover, schema::begin};
+use crate::node::KeyPage;
 
 /// The tables, during one transaction.
 pub(super) struct StoredTable<'a> {
@@ -71,6 +72,24 @@ impl StoredTable<'_> {
             self.save(key, found, &stored, &row)?;
         }
         Ok(answer)
+    }
+
+    /// Loads a row that will not be stored again.
+    pub(super) fn peek(&self, key: &LockKey) -> Result<Row, Fault> {
+        let found = Chain(self.transaction).find(key.as_bytes())?;
+        let mut row = self.stored(key, &found)?;
+        self.adopt(&found, &mut row);
+        self.load_group(key, &mut row)?;
+        Ok(row)
+    }
+
+    /// See [`Rows::keys_from`](crate::node::Rows::keys_from).
+    pub(super) fn keys_from(&self, first: &[u8]) -> Result<KeyPage, Fault> {
+        let rows = Chain(self.transaction).rows_from(first, KeyPage::ROWS)?;
+        let next = rows.last().and_then(|(_, record)| record.next.clone());
+        let is_in_use = |record: &StoredLock| record.token.is_some() || record.queue_ends > 0;
+        let in_use = rows.into_iter().filter(|(_, record)| is_in_use(record));
+        Ok(KeyPage { keys: in_use.map(|(key, _)| key).collect(), next })
     }
 
     /// Like [`StoredTable::with`], for a step that may grant the lock. Its number is above the

@@ -7,8 +7,9 @@ use std::{future::poll_fn, io, rc::Rc, sync::Arc};
 
 use bytes::{Buf as _, BytesMut};
 use tenure_core::{
+    LockKey,
     script::Answer,
-    topology::{HostPort, SlotMap},
+    topology::{HostPort, Slot, SlotMap},
 };
 use tokio::io::ReadBuf;
 #[cfg(feature = "tls")]
@@ -54,6 +55,8 @@ pub(crate) struct Inquiry {
     has_message: bool,
     /// `None` if the server has not said so.
     is_replica: Option<bool>,
+    /// For one of several shards: its name in the cluster's map, and that map.
+    pub(super) shard: Option<(HostPort, Rc<SlotMap>)>,
     /// Why the connection is out of step, or closed.
     failure: Option<NodeError>,
 }
@@ -107,6 +110,7 @@ impl Inquiry {
             mode: Mode::Other,
             has_message: false,
             is_replica: None,
+            shard: None,
             failure: None,
         })
     }
@@ -152,6 +156,26 @@ impl Inquiry {
     /// Whether the server has called itself a primary.
     pub(crate) fn is_primary(&self) -> bool {
         self.is_replica == Some(false)
+    }
+
+    /// Whether the key belonged on this server when the inquiry was opened.
+    pub(crate) fn has_slot_of(&self, key: &LockKey) -> bool {
+        let Some((shard, map)) = &self.shard else { return true };
+        map.owner(Slot::of(key.as_bytes())) == Some(shard)
+    }
+
+    /// Checks that the server has neither gained nor lost a slot since the inquiry was opened.
+    pub(crate) async fn check_slots(&mut self) -> Result<(), NodeError> {
+        let Some((shard, before)) = self.shard.clone() else { return Ok(()) };
+        let reply = self.ask(&[b"CLUSTER", b"SLOTS"]).await?;
+        match SlotMap::read(&reply, self.address().host()) {
+            Some(now) if now.agrees_on(&shard, &before) => Ok(()),
+            Some(_) => {
+                let error = self.server.error(NodeErrorKind::Migrating);
+                Err(error.reworded(Some("has gained or lost slots meanwhile"), "try again"))
+            }
+            None => Err(self.server.error(NodeErrorKind::Protocol)),
+        }
     }
 
     /// The error for a server of another kind than the address says.

@@ -58,12 +58,17 @@ impl RedisNode {
         &self,
         at_address: Option<Inquiry>,
     ) -> Result<Inquiries, NodeError> {
-        let map = self.fresh_map().await?;
+        let map = Rc::new(self.fresh_map().await?);
         let primaries: Vec<_> = map.nodes().iter().filter(|node| map.is_primary(node)).collect();
+        let at_shard = async |primary: &HostPort| {
+            let mut inquiry = self.inquire_at(primary).await?;
+            inquiry.shard = Some((primary.clone(), Rc::clone(&map)));
+            Ok(inquiry)
+        };
         let mut inquiries = match at_address {
             // As long as the address itself serves, its announced one need not be reachable.
             Some(only) if primaries.len() == 1 && !only.is_replica() => vec![Ok(only)],
-            _ => task::all(primaries.into_iter().map(|primary| self.inquire_at(primary))).await,
+            _ => task::all(primaries.into_iter().map(at_shard)).await,
         };
         if !map.is_complete() {
             let error = NodeError::new(&self.name, NodeErrorKind::Down);

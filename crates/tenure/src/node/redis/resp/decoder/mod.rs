@@ -27,7 +27,7 @@ pub(in crate::node::redis) struct Decoder {
     kept: usize,
     /// It reads the map of a cluster, or the answers of a sentinel.
     is_for_directory: bool,
-    /// It reads the keys that `SCAN` returns, which are needed in full.
+    /// It reads the keys that `SCAN` returns, which are needed in full, and scores.
     is_for_keys: bool,
 }
 
@@ -70,7 +70,8 @@ impl Decoder {
         Self { is_for_directory: true, ..Self::default() }
     }
 
-    /// Like [`Decoder::for_directory`], and keeps a page of the longest keys whole.
+    /// Like [`Decoder::for_directory`], but keeps a page of the longest keys whole, and the text of
+    /// a score.
     pub(in crate::node::redis) fn for_keys() -> Self {
         Self { is_for_keys: true, ..Self::for_directory() }
     }
@@ -143,6 +144,9 @@ impl Decoder {
             (b'-', _) => return Ok(Some(Item::Error(lossy(text)))),
             (b':', _) => Answer::Int(integer(text)?),
             (b'$' | b'=' | b'*', b"-1") | (b'_', b"") | (b'#', b"t" | b"f") => Answer::Other,
+            (b',', [_, ..]) if self.is_for_keys && text.len() < KEPT_OF_EACH => {
+                Answer::Bytes(text.to_vec())
+            }
             (b',' | b'(', [_, ..]) => Answer::Other,
             (b'$' | b'=' | b'!', _) => {
                 let left = length(text)?;

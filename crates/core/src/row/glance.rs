@@ -1,0 +1,313 @@
+//! Reads a lock on a server by plain commands.
+//!
+//! They write nothing, need no permission for scripts, and cost a server a fraction of what
+//! `inspect.lua` does. But they are not atomic: if the lock changes hands between two of them, the
+//! holder may appear with the TTL or the number of the next one. The replies fill a [`Row`], so the
+//! model says what they mean.
+
+use super::{
+    NodeTime, Row, Stored, StoredValue,
+    group::{ENDS, LIMITS, end_score},
+    queue::Members,
+};
+use crate::{
+    Holder, Inspection, JobRecord, LockKey, RecordName, Reply, Shares, Source,
+    queue::{OTHERS, TOMBSTONES},
+    script::Answer,
+    share::SHARED,
+    wire,
+};
+
+/// What a listing shows of a lock.
+#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sighting {
+    /// Its state.
+    pub inspection: Inspection,
+    /// The record of the last run of its job.
+    pub record: Option<JobRecord>,
+}
+
+impl Sighting {
+    /// Combines the state of a lock and the record of its job.
+    #[must_use]
+    pub const fn new(inspection: Inspection, record: Option<JobRecord>) -> Self {
+        Self { inspection, record }
+    }
+
+    /// Reads the row of a lock, and the row of its last run.
+    #[must_use]
+    pub fn of_rows(at: NodeTime, mut lock: Row, mut last_run: Row) -> Self {
+        lock.expire(at);
+        let record = match last_run.read_record(at) {
+            Reply::Record { record, .. } => record,
+            _ => None,
+        };
+        Self { inspection: lock.inspect(at), record }
+    }
+}
+
+/// One command about a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Question {
+    Value,
+    Ttl,
+    Fence,
+    HasQueueOrRecord,
+    Type,
+    Record,
+    Waiters,
+    Waiting,
+    TurnOfOthers,
+    EndedShares,
+    LiveShares,
+    ShareCount,
+    Permits,
+}
+
+/// The reading of one lock. Most locks need one round of commands, and the others two.
+#[derive(Debug)]
+pub struct Glance {
+    key: LockKey,
+    /// The questions of the next round.
+    open: Vec<Question>,
+    value: Option<StoredValue>,
+    /// As `PTTL` returns it.
+    ttl_ms: i64,
+    fence: Option<StoredValue>,
+    record: Option<StoredValue>,
+    /// The first entries.
+    queue: Option<StoredValue>,
+    /// The number of all entries, and whether one of them is the turn of other libraries.
+    entries: u64,
+    has_turn_of_others: bool,
+    /// The first shares that have ended, and the first that have not.
+    shares: Members,
+    share_count: u64,
+    permits: u64,
+}
+
+/// Why the replies to a [`Glance`] cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "a reply is an error or not")]
+pub enum GlanceError {
+    /// The server has refused a command with these words.
+    Refused(String),
+    /// No such command has this reply.
+    Malformed,
+}
+
+impl Glance {
+    /// In a cluster, a key whose derived keys would be in another slot has none.
+    #[must_use]
+    pub fn new(key: LockKey, is_cluster: bool) -> Self {
+        let mut open = vec![Question::Value, Question::Ttl];
+        if !is_cluster || key.has_slot_mates() {
+            open.extend([Question::Fence, Question::HasQueueOrRecord]);
+        }
+        Self {
+            key,
+            open,
+            value: None,
+            ttl_ms: NO_KEY,
+            fence: None,
+            record: None,
+            queue: None,
+            entries: 0,
+            has_turn_of_others: false,
+            shares: Members::new(),
+            share_count: 0,
+            permits: 0,
+        }
+    }
+
+    /// Whether it needs no further round.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// Calls `send` for each command of the next round. `wall_us` is the server's clock at the end
+    /// of the round before; the first one does not use it.
+    pub fn ask(&self, wall_us: u64, send: &mut dyn FnMut(&[&[u8]])) {
+        for question in &self.open {
+            self.command(*question, server_time(wall_us), send);
+        }
+    }
+
+    fn command(&self, question: Question, at: NodeTime, send: &mut dyn FnMut(&[&[u8]])) {
+        let lock = self.key.as_bytes();
+        let queue = || self.key.queue();
+        let shares = || wire::shares_key(&self.key);
+        let record = || self.key.record(&RecordName::last());
+        let from = |score: u64| score.to_string().into_bytes();
+        let below = |score: u64| format!("({score}").into_bytes();
+        let now = end_score(at, 0);
+        let mut beginning = |key: &[u8], bytes: usize| {
+            send(&[b"GETRANGE", key, b"0", itoa::Buffer::new().format(bytes - 1).as_bytes()]);
+        };
+        match question {
+            Question::Value => beginning(lock, Holder::MAX_FOREIGN_BYTES),
+            Question::Fence => beginning(&self.key.fence(), Holder::MAX_FOREIGN_BYTES),
+            Question::Record => beginning(record().as_bytes(), JobRecord::MAX_BYTES + 1),
+            Question::Ttl => send(&[b"PTTL", lock]),
+            Question::Type => send(&[b"TYPE", lock]),
+            Question::HasQueueOrRecord => send(&[b"EXISTS", &queue(), record().as_bytes()]),
+            Question::Waiters => {
+                // One of the entries may be the turn of other libraries.
+                let most = Inspection::MAX_WAITERS + 1;
+                first_members(&queue(), [b"-inf", &below(TOMBSTONES)], most, send);
+            }
+            Question::Waiting => send(&[b"ZCOUNT", &queue(), b"-inf", &below(TOMBSTONES)]),
+            Question::TurnOfOthers => send(&[b"ZSCORE", &queue(), OTHERS.as_bytes()]),
+            Question::EndedShares => {
+                first_members(&shares(), [&from(ENDS), &below(now)], Shares::MAX_LISTED, send);
+            }
+            Question::LiveShares => {
+                first_members(&shares(), [&from(now), b"+inf"], Shares::MAX_LISTED, send);
+            }
+            Question::ShareCount => send(&[b"ZCOUNT", &shares(), &from(now), b"+inf"]),
+            Question::Permits => send(&[b"ZCOUNT", &shares(), b"0", &below(LIMITS)]),
+        }
+    }
+
+    /// Takes the replies to this round: one for each command, even after an error.
+    ///
+    /// # Errors
+    ///
+    /// [`GlanceError`] for the first reply that cannot be used. The glance is then complete, but
+    /// says nothing about the lock.
+    pub fn read(
+        &mut self,
+        replies: &mut dyn Iterator<Item = Result<Answer, String>>,
+    ) -> Result<(), GlanceError> {
+        let mut result = Ok(());
+        for question in std::mem::take(&mut self.open) {
+            let read = match replies.next() {
+                Some(Ok(answer)) => self.take(question, answer).ok_or(GlanceError::Malformed),
+                Some(Err(words)) if words.starts_with("WRONGTYPE") => {
+                    self.take_other_type(question);
+                    Ok(())
+                }
+                Some(Err(words)) => Err(GlanceError::Refused(words)),
+                None => Err(GlanceError::Malformed),
+            };
+            result = result.and(read);
+        }
+        if result.is_err() {
+            self.open.clear();
+        }
+        result
+    }
+
+    fn take(&mut self, question: Question, answer: Answer) -> Option<()> {
+        use Question as Q;
+        match (question, answer) {
+            (Q::Value, Answer::Bytes(value)) => {
+                if value == SHARED.as_bytes() {
+                    self.open.extend([Q::EndedShares, Q::LiveShares, Q::ShareCount, Q::Permits]);
+                }
+                self.value = Some(StoredValue::Bytes(value));
+            }
+            // A missing key reads as the empty string, or at Kvrocks as nil.
+            (Q::Fence | Q::Record, Answer::Bytes(value)) if value.is_empty() => {}
+            (Q::Value | Q::Fence | Q::Record | Q::TurnOfOthers, Answer::Other) => {}
+            (Q::Fence, Answer::Bytes(value)) => self.fence = Some(StoredValue::Bytes(value)),
+            (Q::Record, Answer::Bytes(value)) => self.record = Some(StoredValue::Bytes(value)),
+            (Q::Ttl, Answer::Int(ms)) => self.ttl_ms = ms,
+            (Q::Type, Answer::Bytes(name)) => {
+                self.value = Some(StoredValue::OtherType(String::from_utf8(name).ok()?));
+            }
+            (Q::HasQueueOrRecord, Answer::Int(0)) => {}
+            (Q::HasQueueOrRecord, Answer::Int(_)) => {
+                self.open.extend([Q::Record, Q::Waiters, Q::Waiting, Q::TurnOfOthers]);
+            }
+            (Q::Waiters, Answer::Array(scored)) => {
+                self.queue = Some(StoredValue::Sorted(members(scored)?));
+            }
+            (Q::Waiting, Answer::Int(count)) => self.entries = count.try_into().ok()?,
+            (Q::TurnOfOthers, Answer::Bytes(text)) => {
+                self.has_turn_of_others = score(&text)? < TOMBSTONES;
+            }
+            (Q::EndedShares | Q::LiveShares, Answer::Array(scored)) => {
+                self.shares.extend(members(scored)?);
+            }
+            (Q::ShareCount, Answer::Int(count)) => self.share_count = count.try_into().ok()?,
+            (Q::Permits, Answer::Int(count)) => self.permits = count.try_into().ok()?,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn take_other_type(&mut self, question: Question) {
+        let other = Some(StoredValue::OtherType(String::new()));
+        match question {
+            Question::Value => self.open.push(Question::Type),
+            Question::Fence => self.fence = other,
+            Question::Waiters => self.queue = other,
+            _ => {}
+        }
+    }
+
+    /// The result. `wall_us` is the server's clock at the end of the last round.
+    #[must_use]
+    pub fn finish(self, wall_us: u64, source: Source) -> Sighting {
+        let at = server_time(wall_us);
+        let lasting = |value| Stored { value, ends_ms: None };
+        let ends_ms = u64::try_from(self.ttl_ms).ok().map(|ms| at.ttl_ms.saturating_add(ms));
+        let mut row = Row {
+            lock: self.value.map(|value| Stored { value, ends_ms }),
+            fence: self.fence.map(lasting),
+            queue: self.queue.map(lasting),
+            shares: Some(lasting(StoredValue::Sorted(self.shares))),
+        };
+        if self.ttl_ms == NO_KEY {
+            row.lock = None;
+        }
+        let unused = row.permits_of_ended_shares(at);
+        let last_run = Row { lock: self.record.map(lasting), ..Row::default() };
+        let mut sighting = Sighting::of_rows(at, row, last_run);
+        // The row has only the first waiters and shares.
+        let inspection = &mut sighting.inspection;
+        let waiting = self.entries.saturating_sub(self.has_turn_of_others.into());
+        inspection.waiting = Some(waiting.max(inspection.waiters.len() as u64));
+        inspection.source = source;
+        if let Some(shares) = &mut inspection.shares {
+            shares.count = shares.count.max(self.share_count);
+            shares.permits_in_use = self.permits.saturating_sub(unused);
+        }
+        sighting
+    }
+}
+
+/// The reply of `PTTL` for a missing key.
+const NO_KEY: i64 = -2;
+
+const fn server_time(wall_us: u64) -> NodeTime {
+    NodeTime { ttl_ms: wall_us / 1_000, wall_us }
+}
+
+fn first_members(key: &[u8], [min, max]: [&[u8]; 2], most: usize, send: &mut dyn FnMut(&[&[u8]])) {
+    let most = most.to_string();
+    send(&[b"ZRANGEBYSCORE", key, min, max, b"WITHSCORES", b"LIMIT", b"0", most.as_bytes()]);
+}
+
+/// Reads members with their scores, which are pairs in RESP3 and one list in RESP2.
+fn members(scored: Vec<Answer>) -> Option<Members> {
+    let unpack = |answer| match answer {
+        Answer::Array(pair) => pair,
+        single => vec![single],
+    };
+    let words: Vec<_> = scored.into_iter().flat_map(unpack).collect();
+    let member = |pair: &[Answer]| match pair {
+        [Answer::Bytes(member), Answer::Bytes(text)] => Some((score(text)?, member.clone())),
+        _ => None,
+    };
+    words.chunks(2).map(member).collect()
+}
+
+/// Servers may write a score with an exponent, and others may have stored any number.
+fn score(text: &[u8]) -> Option<u64> {
+    let score: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
+    Some(format!("{:.0}", score.max(0.0)).parse().unwrap_or(u64::MAX))
+}

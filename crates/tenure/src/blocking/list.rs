@@ -1,0 +1,42 @@
+//! The list of all locks, as an iterator.
+
+use super::{Client, block_on};
+use crate::{ListError, ListOptions, ListProgress, ListedLock};
+
+impl Client {
+    /// See [`crate::Client::list`].
+    ///
+    /// ```
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let client = tenure::blocking::Client::connect("memory://")?;
+    /// let _guard = client.lock("stock").acquire()?;
+    /// let locks: Vec<_> = client.list(tenure::ListOptions::new()).collect::<Result<_, _>>()?;
+    /// assert_eq!(locks[0].key.as_bytes(), b"stock");
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn list(&self, options: ListOptions) -> Listing {
+        Listing(self.0.list(options))
+    }
+}
+
+/// See [`crate::Listing`]. An error is the last item, and says that the list is incomplete.
+#[derive(Debug)]
+#[must_use = "a listing does nothing until it is read"]
+pub struct Listing(crate::Listing);
+
+impl Listing {
+    /// See [`crate::Listing::progress`].
+    #[must_use]
+    pub fn progress(&self) -> ListProgress {
+        self.0.progress()
+    }
+}
+
+impl Iterator for Listing {
+    type Item = Result<ListedLock, ListError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        block_on(self.0.next())
+    }
+}

@@ -1,0 +1,142 @@
+//! Finds and reads the locks of one server, over a connection of its own.
+
+use tenure_core::{Glance, GlanceError, LockKey, Sighting, Source, script::Answer, wire};
+
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::{Inquiry, KeyPage, Pipeline},
+};
+
+/// The keys that one `SCAN` examines, which takes a server less than a millisecond.
+pub(super) const SCAN_COUNT: usize = 1_000;
+
+pub(super) struct ServerReader {
+    inquiry: Inquiry,
+    /// The pattern for `SCAN`.
+    pattern: Vec<u8>,
+    /// Why a lock could not be read, although the server works: its slot is migrating.
+    pub(super) skipped: Option<NodeError>,
+}
+
+impl ServerReader {
+    /// A replica is refused, since it may lag behind its primary, and so lack locks.
+    pub(super) fn new(inquiry: Inquiry, pattern: Vec<u8>) -> Result<Self, NodeError> {
+        if inquiry.is_replica() {
+            return Err(NodeError::new(inquiry.name(), NodeErrorKind::ReadOnly));
+        }
+        Ok(Self { inquiry, pattern, skipped: None })
+    }
+
+    /// Whether the lock belongs on this server.
+    pub(super) fn has(&self, key: &LockKey) -> bool {
+        self.inquiry.has_slot_of(key)
+    }
+
+    pub(super) async fn count_keys(&mut self) -> Option<u64> {
+        let Ok(Answer::Int(keys)) = self.inquiry.ask(&[b"DBSIZE"]).await else { return None };
+        keys.try_into().ok()
+    }
+
+    /// The page at a cursor. The empty one begins the scan.
+    pub(super) async fn scan(&mut self, cursor: &[u8]) -> Result<KeyPage, NodeError> {
+        let is_first = cursor.is_empty();
+        let cursor = if is_first { b"0" } else { cursor };
+        let count = SCAN_COUNT.to_string();
+        let command = [b"SCAN", cursor, b"MATCH", &self.pattern, b"COUNT", count.as_bytes()];
+        let page = match self.inquiry.ask(&command).await {
+            Ok(answer) => page_of(answer).ok_or_else(|| self.malformed())?,
+            Err(error) if is_first => return Err(of_first_scan(error)),
+            Err(error) => return Err(error),
+        };
+        if page.next.is_none() {
+            self.inquiry.check_slots().await?;
+        }
+        Ok(page)
+    }
+
+    /// The state of these locks, in the same order. One that is skipped appears free.
+    pub(super) async fn look_at(&mut self, keys: &[LockKey]) -> Result<Vec<Sighting>, NodeError> {
+        let is_cluster = self.inquiry.is_cluster();
+        let begin = |key: &LockKey| Some(Glance::new(key.clone(), is_cluster));
+        let mut glances: Vec<_> = keys.iter().map(begin).collect();
+        let mut wall_us = 0;
+        while !glances.iter().flatten().all(Glance::is_complete) {
+            wall_us = self.round(&mut glances, wall_us).await?;
+        }
+        let source = if self.inquiry.is_primary() { Source::Primary } else { Source::Unverified };
+        let finish = |glance: Option<Glance>| match glance {
+            Some(glance) => glance.finish(wall_us, source),
+            None => Sighting::new(wire::inspection(wall_us, source), None),
+        };
+        Ok(glances.into_iter().map(finish).collect())
+    }
+
+    /// Sends the next commands of all glances in one write, and returns the server's clock after
+    /// them. Removes the glances at locks that are moving to another shard.
+    async fn round(
+        &mut self,
+        glances: &mut [Option<Glance>],
+        wall_us: u64,
+    ) -> Result<u64, NodeError> {
+        let mut commands = Pipeline::default();
+        for glance in glances.iter().flatten() {
+            glance.ask(wall_us, &mut |command| commands.push(command));
+        }
+        commands.push(&[b"TIME"]);
+        let mut replies = self.inquiry.ask_all(commands).await?.into_iter();
+        for entry in glances {
+            let Some(glance) = entry else { continue };
+            let error = match glance.read(&mut replies) {
+                Ok(()) => continue,
+                Err(GlanceError::Refused(words)) => self.inquiry.refusal(&words),
+                Err(GlanceError::Malformed) => self.malformed(),
+            };
+            if !matches!(error.kind(), NodeErrorKind::Migrating | NodeErrorKind::WrongNode) {
+                return Err(error);
+            }
+            self.skipped = Some(error);
+            *entry = None;
+        }
+        // `+@read` does not permit `TIME`.
+        let time = replies.next().and_then(|reply| microseconds(&reply.ok()?));
+        Ok(time.unwrap_or_else(|| clock::node_time().wall_us))
+    }
+
+    fn malformed(&self) -> NodeError {
+        NodeError::new(self.inquiry.name(), NodeErrorKind::Protocol)
+    }
+}
+
+fn page_of(answer: Answer) -> Option<KeyPage> {
+    let Answer::Array(fields) = answer else { return None };
+    let [Answer::Bytes(cursor), Answer::Array(keys)] = <[_; 2]>::try_from(fields).ok()? else {
+        return None;
+    };
+    let key = |key| if let Answer::Bytes(key) = key { Some(key) } else { None };
+    let keys = keys.into_iter().map(key).collect::<Option<_>>()?;
+    match cursor.as_slice() {
+        b"" => None,
+        b"0" => Some(KeyPage { keys, next: None }),
+        _ => Some(KeyPage { keys, next: Some(cursor) }),
+    }
+}
+
+/// Reads the reply to `TIME`.
+fn microseconds(answer: &Answer) -> Option<u64> {
+    let Answer::Array(fields) = answer else { return None };
+    let [Answer::Bytes(seconds), Answer::Bytes(micros)] = fields.as_slice() else { return None };
+    let number = |digits| std::str::from_utf8(digits).ok()?.parse::<u64>().ok();
+    number(seconds)?.checked_mul(1_000_000)?.checked_add(number(micros)?)
+}
+
+fn of_first_scan(error: NodeError) -> NodeError {
+    let what = match error.kind() {
+        NodeErrorKind::UnknownCommand | NodeErrorKind::Refused => "does not offer SCAN",
+        NodeErrorKind::Disconnected => "closed the connection instead of answering SCAN",
+        _ => return error,
+    };
+    let advice = "a listing needs SCAN, which many proxies lack: use the address of each server \
+                  behind the proxy, or inspect a lock by its key";
+    error.reworded(Some(what), advice)
+}

@@ -1,0 +1,27 @@
+//! Why locks could not be listed.
+
+use super::{NodeErrors, STOPPED, hint};
+
+/// Why a listing has ended before it was complete.
+#[non_exhaustive]
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ListError {
+    /// The pattern is invalid, or missing although it is needed. Nothing was sent.
+    #[error("listing locks: the pattern is invalid: {reason}")]
+    #[non_exhaustive]
+    InvalidPattern {
+        /// What is wrong with it.
+        reason: &'static str,
+    },
+    /// Locks may be missing: a shard failed, or too many of several servers that vote. The locks
+    /// that were listed before are valid.
+    #[error("the list of locks is incomplete: {}{}", errors.in_one_line(), hint(errors.iter()))]
+    #[non_exhaustive]
+    Incomplete {
+        /// The error of each server that failed.
+        errors: NodeErrors,
+    },
+    /// The client was closed, its engine stopped, or this is a forked child.
+    #[error("listing locks: {STOPPED}")]
+    EngineStopped,
+}

@@ -1,0 +1,86 @@
+//! One lock in a listing.
+
+use std::{fmt, sync::Arc};
+
+use tenure_core::{Holder, Inspection, LockKey, Share, Sighting, wire};
+
+use crate::lock::PastRun;
+
+/// A lock that is held, has waiters, or belongs to a job. It contains no token.
+#[non_exhaustive]
+#[derive(Clone, Debug)]
+pub struct ListedLock {
+    /// The key on the server, including the client's prefix.
+    pub key: LockKey,
+    /// What it is used as.
+    pub kind: LockKind,
+    /// Its state, like that from [`Lock::inspect`](crate::Lock::inspect). The value of a
+    /// [`Holder::Foreign`] is empty here, since it is the other library's token.
+    pub inspection: Inspection,
+    /// The last run of its job, like that from [`Lock::last_run`](crate::Lock::last_run).
+    pub last_run: Option<PastRun>,
+}
+
+/// What a lock is used as, judged by its holders and its records.
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LockKind {
+    /// An exclusive lock. It may belong to a writer, a leader or a set.
+    Lock,
+    /// Readers of an [`RwLock`](crate::RwLock) hold it.
+    Readers,
+    /// Permits of a [`Semaphore`](crate::Semaphore) hold it.
+    Semaphore,
+    /// A client of another library holds it.
+    Foreign,
+    /// The lock of a job that runs [once](crate::Lock::once) per period. It may be free.
+    Job,
+}
+
+impl ListedLock {
+    pub(super) fn new(key: LockKey, sighting: Sighting) -> Self {
+        let kind = LockKind::of(&sighting);
+        let Sighting { mut inspection, record, .. } = sighting;
+        let held = inspection.held.iter_mut().map(|held| &mut held.holder);
+        let waiters = inspection.waiters.iter_mut().map(|waiter| &mut waiter.holder);
+        for holder in held.chain(waiters) {
+            if let Holder::Foreign(value) = holder {
+                *value = Arc::default();
+            }
+        }
+        let last_run = record.map(|record| PastRun::new(record, wire::wall_us(&inspection)));
+        Self { key, kind, inspection, last_run }
+    }
+}
+
+impl LockKind {
+    fn of(sighting: &Sighting) -> Self {
+        match (&sighting.inspection.shares, &sighting.inspection.held) {
+            (Some(shares), _) if shares.holders.iter().all(|it| it.share == Share::READER) => {
+                Self::Readers
+            }
+            (Some(_), _) => Self::Semaphore,
+            (None, Some(held)) if held.holder.is_foreign() => Self::Foreign,
+            _ if sighting.record.is_some() => Self::Job,
+            _ => Self::Lock,
+        }
+    }
+
+    /// Its name in lower case: `lock`, `readers`, `semaphore`, `foreign` or `job`.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Lock => "lock",
+            Self::Readers => "readers",
+            Self::Semaphore => "semaphore",
+            Self::Foreign => "foreign",
+            Self::Job => "job",
+        }
+    }
+}
+
+impl fmt::Display for LockKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}

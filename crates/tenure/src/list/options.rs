@@ -1,0 +1,65 @@
+//! Which locks a listing shows.
+
+use tenure_core::{KeyPattern, LockKey};
+
+use crate::{engine::ListRequest, error::ListError};
+
+/// Which locks [`Client::list`](crate::Client::list) shows. By default, all of tenure's locks whose
+/// keys begin with the client's prefix.
+///
+/// ```
+/// // The locks of hand-written code, too.
+/// let options = tenure::ListOptions::new().pattern("lock:order:*").other_libraries(true);
+/// ```
+#[derive(Clone, Debug, Default)]
+#[must_use = "options do nothing until a client lists with them"]
+pub struct ListOptions {
+    pattern: Option<Vec<u8>>,
+    other_libraries: bool,
+    only: Option<Vec<LockKey>>,
+}
+
+impl ListOptions {
+    /// Creates the default options.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Lists only locks whose keys, after the client's prefix, match this glob.
+    ///
+    /// As in Redis, `*` matches any bytes, `?` one byte, `[a-z]` one of these, `[^a-z]` any other,
+    /// and `\` escapes the next one. The listing reports an invalid pattern.
+    pub fn pattern(self, glob: impl AsRef<[u8]>) -> Self {
+        Self { pattern: Some(glob.as_ref().to_vec()), ..self }
+    }
+
+    /// Also lists the locks of other libraries. Nothing marks their keys, so this needs a
+    /// [pattern](Self::pattern), and takes every matching key for a lock if it has a TTL or holds a
+    /// short string.
+    ///
+    /// Without this, another library's lock appears only at a key that tenure has used recently.
+    pub fn other_libraries(self, other_libraries: bool) -> Self {
+        Self { other_libraries, ..self }
+    }
+
+    /// Reads these locks, and searches for no others. The keys include the client's prefix, like
+    /// those of an earlier listing.
+    ///
+    /// A search examines every key of a server. So a program that watches locks among many other
+    /// keys can search seldom, and use this in between.
+    pub fn only(self, keys: impl IntoIterator<Item = LockKey>) -> Self {
+        Self { only: Some(keys.into_iter().collect()), ..self }
+    }
+
+    pub(super) fn into_request(self, prefix: &[u8]) -> Result<ListRequest, ListError> {
+        let Self { pattern, other_libraries, only } = self;
+        if other_libraries && pattern.is_none() && only.is_none() {
+            let reason =
+                "there is none, but the locks of other libraries need one, such as `lock:*`";
+            return Err(ListError::InvalidPattern { reason });
+        }
+        let pattern = KeyPattern::new(prefix, pattern.as_deref().unwrap_or(b"*"));
+        let pattern = pattern.map_err(|reason| ListError::InvalidPattern { reason })?;
+        Ok(ListRequest { pattern, other_libraries, only })
+    }
+}
