@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// The lock is free, the token does not hold it, or there is no leader.
+/// The lock is free, the token does not hold it, there is no leader, or `doctor` has findings.
 pub(crate) const NO: u8 = 1;
 
 /// Bad usage: no server, a bad duration, a bad key.
@@ -56,13 +56,17 @@ struct Meaning {
 }
 
 /// The table in the help, the manual and `docs/exit-codes.md`.
-const TABLE: [Meaning; 26] = [
+const TABLE: [Meaning; 31] = [
     of(0, &["acquire", "steal", "extend", "release", "init"], "done"),
     of(0, &["once"], "CMD succeeded, now or earlier in this period"),
     of(0, &["status"], "the lock is held"),
     of(0, &["wait"], "the lock is free"),
     of(0, &["ping"], "locks can be acquired"),
     of(0, &["leader"], "there is a leader"),
+    of(0, &["list"], "the list is complete, even if empty, or its reader has closed the pipe"),
+    of(0, &["doctor"], "there are no findings, although some checks may be unknown"),
+    of(0, &["dashboard"], "a signal has ended it"),
+    of(NO, &["doctor"], "there are findings"),
     of(NO, &["leader"], "there is no leader"),
     of(NO, &["status"], "the lock is free"),
     of(NO, &["extend", "release"], "the lock is no longer held"),
@@ -81,9 +85,14 @@ const TABLE: [Meaning; 26] = [
     of(LOST, &["run", "once"], "the lease was lost, or --max-hold was over, whatever CMD returned"),
     of(LOST, &["elect"], "the lease was lost, and a signal has ruled out another term"),
     of(NO_RESOURCES, &[], "the system has run out of file descriptors, threads or memory"),
+    of(NO_RESOURCES, &["dashboard"], "it cannot listen at the address"),
     of(NOT_WRITTEN, &["run", "once", "elect"], "the report cannot be written"),
     of(NOT_WRITTEN, &["acquire", "steal"], "the token cannot be written, and the lock is released"),
-    of(NOT_WRITTEN, &["status", "leader", "ping", "init"], "the output cannot be written"),
+    of(
+        NOT_WRITTEN,
+        &["status", "list", "leader", "ping", "doctor", "dashboard", "init"],
+        "the output cannot be written",
+    ),
     of(BUSY, &["run", "acquire"], "another holds the lock (default of -E)"),
     of(
         BUSY,

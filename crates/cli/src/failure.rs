@@ -3,7 +3,8 @@
 use std::{error::Error, io, process::ExitCode};
 
 use tenure::{
-    AcquireError, ConfigError, Holder, InspectError, NodeError, NodeErrorKind, ReleaseError,
+    AcquireError, ConfigError, Holder, InspectError, ListError, NodeError, NodeErrorKind,
+    ReleaseError,
 };
 use tenure_core::Shown;
 
@@ -149,6 +150,9 @@ pub(crate) fn reasons(error: &(dyn Error + 'static)) -> String {
 fn nodes_errors<'a>(error: &'a (dyn Error + 'static)) -> Vec<&'a NodeError> {
     if let Some(AcquireError::NoQuorum(none)) = error.downcast_ref() {
         return none.failed.iter().collect();
+    }
+    if let Some(ListError::Incomplete { errors, .. }) = error.downcast_ref() {
+        return errors.iter().collect();
     }
     let errors = match (error.downcast_ref(), error.downcast_ref()) {
         (Some(InspectError::Unanswered(errors)), _) => Some(errors),

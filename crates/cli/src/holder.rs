@@ -1,6 +1,8 @@
 //! Describes the holder of a lock, and the last run of a job.
 
-use tenure::{Holder, Inspection, JobState, PastRun, Share, Shares, TtlLeft};
+use tenure::{
+    Holder, HolderLabel, Inspection, JobState, PastRun, Share, ShareHolder, Shares, TtlLeft,
+};
 
 use crate::duration::seconds;
 
@@ -34,6 +36,29 @@ fn of_group(shares: &Shares) -> String {
         return format!("{count} {noun}");
     }
     format!("{count} {noun} with {permits_in_use} permits")
+}
+
+/// How many readers or permit holders hold a lock.
+pub(crate) fn members(shares: &Shares) -> String {
+    let is_reader = |one: &ShareHolder| one.share == Share::READER;
+    let noun = if shares.holders.iter().all(is_reader) {
+        "reader"
+    } else if shares.holders.iter().any(is_reader) {
+        "readers and permit holder"
+    } else {
+        "permit holder"
+    };
+    let plural = if shares.count == 1 { "" } else { "s" };
+    format!("{} {noun}{plural}", shares.count)
+}
+
+/// The holder's label without escapes. If there is none, or another library holds the lock, it is a
+/// description for people.
+pub(crate) fn exact(holder: &Holder) -> String {
+    match holder {
+        Holder::Tenure(label) if *label != HolderLabel::default() => label.decoded(),
+        holder => holder.to_string(),
+    }
 }
 
 /// The way in which a share holds a lock.

@@ -2,10 +2,14 @@
 
 use std::fmt::Write as _;
 
-use tenure::{Holder, HolderLabel};
+use tenure::Holder;
 use tenure_core::Shown;
 
-use crate::{args::Prefix, holder::slot_list};
+use crate::{
+    args::Prefix,
+    holder::{exact, slot_list},
+    key_argument::hex,
+};
 
 /// An object to which members are appended.
 #[derive(Debug)]
@@ -28,8 +32,7 @@ impl Object {
         if let Ok(text) = std::str::from_utf8(key) {
             return self.text("key", Some(text));
         }
-        let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
-        self.text("key", Some(&Shown::new(key).to_string())).text("key_hex", Some(&hex))
+        self.text("key", Some(&Shown::new(key).to_string())).text("key_hex", Some(&hex(key)))
     }
 
     /// The prefix before `key`, if there is one.
@@ -48,19 +51,19 @@ impl Object {
         }
     }
 
-    /// The holder of a lock, or null. The label is exact. If there is none, or another library
-    /// holds the lock, the text is a description for people.
+    /// The holder of a lock, as [`exact`] names it, or null.
     pub(crate) fn holder(self, name: &str, holder: Option<&Holder>) -> Self {
-        let text = holder.map(|holder| match holder {
-            Holder::Tenure(label) if *label != HolderLabel::default() => label.decoded(),
-            holder => holder.to_string(),
-        });
-        self.text(name, text.as_deref())
+        self.text(name, holder.map(exact).as_deref())
     }
 
     /// A number, or null.
     pub(crate) fn number(self, name: &str, value: Option<impl Into<u64>>) -> Self {
         self.member(name, value.map(|value| value.into().to_string()))
+    }
+
+    /// A number that may be negative, or null.
+    pub(crate) fn signed(self, name: &str, value: Option<i64>) -> Self {
+        self.member(name, value.map(|value| value.to_string()))
     }
 
     /// A boolean.

@@ -4,6 +4,8 @@
 mod args;
 mod child;
 mod client;
+#[cfg(feature = "dashboard")]
+mod dashboard;
 mod duration;
 mod events;
 mod exit;
@@ -12,7 +14,10 @@ mod failure;
 mod fuzz;
 mod holder;
 mod json;
+mod key_argument;
 mod level;
+mod list;
+mod lock_json;
 mod messages;
 mod outer;
 mod output;
@@ -34,10 +39,14 @@ fn main() -> ExitCode {
         CommandLine::Extend(wanted) => script::extend(&wanted),
         CommandLine::Release(wanted) => script::release(&wanted),
         CommandLine::Status(wanted) => script::status(&wanted),
+        CommandLine::List(wanted) => list::list(&wanted),
         CommandLine::Wait(wanted) => script::wait(&wanted),
         CommandLine::Steal(wanted) => script::steal(&wanted),
         CommandLine::Leader(wanted) => script::leader(&wanted),
         CommandLine::Ping(wanted) => script::ping(&wanted),
+        CommandLine::Doctor(wanted) => script::doctor(&wanted),
+        #[cfg(feature = "dashboard")]
+        CommandLine::Dashboard(wanted) => dashboard::dashboard(&wanted),
         CommandLine::Init(wanted) => script::init(&wanted),
         CommandLine::Text(text) => output::show(&text).map(|()| 0),
     });

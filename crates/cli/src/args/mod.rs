@@ -2,9 +2,13 @@
 
 mod completions;
 mod config_file;
+#[cfg_attr(not(feature = "dashboard"), expect(dead_code, reason = "only its help is needed"))]
+mod dashboard;
 mod defaults;
+mod doctor;
 mod election;
 mod force;
+mod list;
 #[cfg(test)]
 mod manual;
 mod once;
@@ -14,6 +18,7 @@ mod policy;
 mod prefix;
 mod run;
 mod script;
+mod selection;
 mod settings;
 mod share;
 
@@ -25,9 +30,13 @@ use clap::{
 };
 
 use self::defaults::Defaults;
+#[cfg(feature = "dashboard")]
+pub(crate) use self::{dashboard::DashboardArgs, options::hex_bytes, selection::Selection};
 pub(crate) use self::{
+    doctor::DoctorArgs,
     election::LeaderArgs,
     force::ForceArgs,
+    list::ListArgs,
     options::ServerArgs,
     ping::PingArgs,
     prefix::Prefix,
@@ -53,6 +62,8 @@ pub(crate) enum CommandLine {
     Release(ReleaseArgs),
     /// `tenure status`.
     Status(StatusArgs),
+    /// `tenure list`.
+    List(ListArgs),
     /// `tenure wait`.
     Wait(WaitArgs),
     /// `tenure steal`.
@@ -61,6 +72,11 @@ pub(crate) enum CommandLine {
     Leader(LeaderArgs),
     /// `tenure ping`.
     Ping(PingArgs),
+    /// `tenure doctor`.
+    Doctor(DoctorArgs),
+    /// `tenure dashboard`.
+    #[cfg(feature = "dashboard")]
+    Dashboard(DashboardArgs),
     /// `tenure init`.
     Init(InitArgs),
     /// The help or the version, to be printed.
@@ -115,9 +131,18 @@ fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Fai
         Some(("extend", matches)) => ExtendArgs::read(matches).map(CommandLine::Extend),
         Some(("release", matches)) => ReleaseArgs::read(matches).map(CommandLine::Release),
         Some(("status", matches)) => StatusArgs::read(matches).map(CommandLine::Status),
+        Some(("list", matches)) => ListArgs::read(matches).map(CommandLine::List),
         Some(("wait", matches)) => WaitArgs::read(matches).map(CommandLine::Wait),
         Some(("steal", matches)) => StealArgs::read(matches).map(CommandLine::Steal),
         Some(("ping", matches)) => PingArgs::read(matches).map(CommandLine::Ping),
+        Some(("doctor", matches)) => DoctorArgs::read(matches).map(CommandLine::Doctor),
+        #[cfg(feature = "dashboard")]
+        Some(("dashboard", matches)) => DashboardArgs::read(matches).map(CommandLine::Dashboard),
+        #[cfg(not(feature = "dashboard"))]
+        Some(("dashboard", _)) => {
+            let what = "this tenure was built without the cargo feature `dashboard`";
+            Err(Failure::new(exit::USAGE, what).hint("build it with that, or use `tenure list`"))
+        }
         Some(("completions", matches)) => Ok(CommandLine::Text(completions::script(matches))),
         Some(("init", matches)) => InitArgs::read(matches).map(CommandLine::Init),
         _ => Err(Failure::new(exit::USAGE, "no such command")),
@@ -194,7 +219,7 @@ fn with_one_dash(line: &[OsString]) -> Option<String> {
 /// The name of a subcommand, and the function that defines it.
 type Verb = (&'static str, fn() -> Command);
 
-const VERBS: [Verb; 13] = [
+const VERBS: [Verb; 16] = [
     ("run", run::command),
     ("once", once::command),
     ("elect", election::elect),
@@ -203,9 +228,12 @@ const VERBS: [Verb; 13] = [
     ("extend", script::extend),
     ("release", script::release),
     ("status", script::status),
+    ("list", list::command),
     ("wait", script::wait),
     ("steal", script::steal),
     ("ping", ping::command),
+    ("doctor", doctor::command),
+    ("dashboard", dashboard::command),
     ("init", script::init),
     ("completions", completions::command),
 ];

@@ -158,15 +158,16 @@ pub(super) fn key_hex() -> Arg {
     Arg::new("key-hex")
         .long("key-hex")
         .value_name("HEX")
-        .value_parser(bytes)
+        .value_parser(hex_bytes)
         .help("Bytes of the key in hex, instead of KEY")
         .long_help(
-            "Bytes of the key in hex, instead of KEY; for a key that is not valid UTF-8 (key_hex \
-             in JSON)",
+            "Bytes of the key in hex, instead of KEY; for a key that contains NUL or is not valid \
+             UTF-8 (key_hex or id in JSON)",
         )
 }
 
-fn bytes(text: &str) -> Result<Vec<u8>, String> {
+/// Parses a key in hex.
+pub(crate) fn hex_bytes(text: &str) -> Result<Vec<u8>, String> {
     let digit = |digit: &u8| char::from(*digit).to_digit(16).and_then(|d| u8::try_from(d).ok());
     let byte = |pair: &[u8]| match pair {
         [high, low] => Some(digit(high)? * 16 + digit(low)?),

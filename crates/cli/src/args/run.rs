@@ -259,7 +259,7 @@ fn grace(
 pub(crate) const RESERVE: Duration = Duration::from_millis(100);
 
 /// Enough time to restart the server, and for a command to end.
-const DEFAULT_TTL: Duration = Duration::from_secs(30);
+pub(super) const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
 /// The longest time that a healthy network needs for the answer to a renewal.
 const MIN_ANSWER: Duration = Duration::from_millis(100);

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 
-use tenure::{FencingToken, Holder, InspectError, Inspection, Renewal, blocking::Lock};
+use tenure::{FencingToken, Holder, InspectError, Inspection, Renewal, Shares, blocking::Lock};
 
 use super::{acquire::hand_out, blocking_lock, lock};
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     events::Events,
     exit,
     failure::{Failure, cannot_watch, indeterminate, not_a_lock, of_config},
-    holder::{described, is_cooling_down},
+    holder::{described, is_cooling_down, members},
     messages::{flush, print_message},
     waiting::{self, WaitReporting},
 };
@@ -44,15 +44,21 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
     let options = args.policy.lock_options().overwrite_data(force.any_value);
     let (lock, key) = (blocking_lock(args)?.with_options(options), &args.shown);
     confirm(&lock, key, "release", force)?;
+    // The reply to the release does not say who was in a group of shares.
+    let before = lock.inspect().ok();
     match lock.force_release() {
         Ok(Some(holder)) if is_cooling_down(&holder) => {
             print_message(&format!("ended the minimum hold of the lock {key}: {holder}"));
             Ok(0)
         }
         Ok(Some(holder)) => {
+            let who = match before.and_then(|before| shares_of(&holder, before)) {
+                Some(shares) => format!("{}; each", members(&shares)),
+                None => format!("{holder}; the holder"),
+            };
             print_message(&format!(
-                "released the lock {key}, which was held by {holder}; the holder continues to work \
-                 until its next renewal"
+                "released the lock {key}, which was held by {who} continues to work until its next \
+                 renewal"
             ));
             Ok(0)
         }
@@ -66,6 +72,11 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
             &error,
         )),
     }
+}
+
+/// The shares that the inspection shows, if their group is this holder.
+fn shares_of(holder: &Holder, inspection: Inspection) -> Option<Shares> {
+    if inspection.held?.holder == *holder { inspection.shares } else { None }
 }
 
 fn with_any_value(failure: Failure, force: ForceArgs) -> Failure {

@@ -2,6 +2,7 @@
 //! servers.
 
 mod acquire;
+mod doctor;
 mod force;
 mod free;
 mod held;
@@ -13,8 +14,11 @@ mod status;
 
 use tenure::{Client, Lock, NodeError, Share, blocking};
 
+#[cfg(feature = "dashboard")]
+pub(crate) use self::doctor::json as doctor_json;
 pub(crate) use self::{
     acquire::acquire,
+    doctor::doctor,
     force::steal,
     free::wait,
     held::{extend, release},

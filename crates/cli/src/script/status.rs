@@ -1,10 +1,10 @@
 //! `tenure status`.
 
-use std::{panic::resume_unwind, thread, time::Duration};
+use std::{panic::resume_unwind, thread};
 
 use tenure::{
-    InspectError, Inspection, JobState, LockOptions, NodeReport, PastRun, Renewal, Share, Shares,
-    Source, blocking::Lock,
+    InspectError, Inspection, LockOptions, NodeReport, PastRun, Renewal, Shares, Source,
+    blocking::Lock,
 };
 
 use super::{blocking_lock, node};
@@ -13,9 +13,10 @@ use crate::{
     duration::seconds,
     exit,
     failure::{Failure, chain, indeterminate, of_config},
-    holder::{described, of_run, of_share},
+    holder::{described, exact, of_run, of_share},
     json::Object,
     level::shortcomings,
+    lock_json::{of_past_run, with_inspection},
     output::show,
 };
 
@@ -155,78 +156,7 @@ fn json(
     object.objects("nodes", nodes).line()
 }
 
-fn of_past_run(run: &PastRun) -> Object {
-    let (state, took, code) = match run.state {
-        JobState::Started => ("started", None, None),
-        JobState::Succeeded { took } => ("succeeded", Some(took), Some(0)),
-        JobState::Failed { took, code } => ("failed", Some(took), code),
-        _ => ("unknown", None, None),
-    };
-    Object::new()
-        .text("state", Some(state))
-        .text("holder", Some(&run.holder.decoded()))
-        .number("began_ms_ago", run.began_ago.map(ms))
-        .number("took_ms", took.map(ms))
-        .number("exit_code", code.and_then(|code| u64::try_from(code).ok()))
-        .number("attempt", Some(run.attempt))
-        .number("fence", Some(run.number))
-}
-
-fn ms(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}
-
 fn of_lock(object: Object, inspection: &Inspection) -> Object {
-    let Inspection { held, last_number, fault, waiters, waiting, source, .. } = inspection;
-    let holder = held.as_ref().map(|held| &held.holder);
-    let left = held.as_ref().and_then(|held| held.ttl_left.get());
-    // The last number only says when the latest share began.
-    let since = if inspection.shares.is_some() { None } else { inspection.held_for() };
-    let waiters = waiting.map(|_| {
-        waiters.iter().map(|waiter| {
-            let object = Object::new()
-                .holder("holder", Some(&waiter.holder))
-                .number("waiting_ms", inspection.waiting_for(waiter).map(ms));
-            match waiter.share {
-                Some(share) => with_terms(object, share),
-                None => object,
-            }
-        })
-    });
-    let source = match source {
-        Source::Primary => "primary",
-        Source::Replica => "replica",
-        _ => "unverified",
-    };
-    let object = object
-        .flag("held", held.is_some())
-        .holder("holder", holder)
-        .flag("foreign", holder.is_some_and(tenure::Holder::is_foreign))
-        .number("ttl_ms", left.map(ms))
-        .number("held_ms", since.map(ms))
-        .number("last_fence", last_number.map(tenure::FencingToken::get))
-        .text("fault", fault.map(|fault| fault.to_string()).as_deref())
-        .text("source", Some(source))
-        .number("waiting", *waiting)
-        .objects_or_null("waiters", waiters);
-    match &inspection.shares {
-        Some(shares) => with_shares(object, shares),
-        None => object,
-    }
-}
-
-fn with_shares(object: Object, shares: &Shares) -> Object {
-    let holders = shares.holders.iter().map(|one| {
-        let object = Object::new().holder("holder", Some(&one.holder));
-        with_terms(object, one.share).number("ttl_ms", Some(ms(one.ttl_left)))
-    });
-    object
-        .number("share_count", Some(shares.count))
-        .number("permits_in_use", Some(shares.permits_in_use))
-        .objects("shares", holders)
-}
-
-fn with_terms(object: Object, share: Share) -> Object {
-    let limit = if share == Share::READER { None } else { Some(share.limit()) };
-    object.number("permits", Some(share.permits())).number("limit", limit)
+    let holder = inspection.held.as_ref().map(|held| exact(&held.holder));
+    with_inspection(object, inspection, holder.as_deref())
 }

@@ -6,6 +6,7 @@
 //! - [`usage`], [`output`]: what is typed, and what is printed.
 //! - [`run`]: the command under the lock. [`signals`]: who gets them. [`loss`]: how it ends then.
 //! - [`script`]: `acquire`, `extend`, `release` and `status`.
+//! - [`list`]: all locks at once.
 //! - [`family`]: shares, several keys, re-entry, prefixes and leaders.
 //! - [`servers`]: one server, several, and the store of this host.
 //!
@@ -18,9 +19,12 @@
     reason = "a test reports trouble by failing"
 )]
 
+#[cfg(feature = "dashboard")]
+mod dashboard;
 mod family;
 mod force;
 mod free;
+mod list;
 mod loss;
 mod once;
 mod output;

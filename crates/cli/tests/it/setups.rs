@@ -1,11 +1,12 @@
-//! The setups that the command supports, and the faults that tests inject.
+//! The setups that the command supports, short ways to call it there, and the faults
+//! that tests inject.
 
-use std::fs;
+use std::{fs, sync::LazyLock};
 
 use rustix::{fs::OFlags, io::Errno};
-use tenure_testkit::{Server, ServerKind, TempDir, eventually};
+use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, TempDir, eventually};
 
-use crate::tool::{PATIENCE, Tenure, opened, shared};
+use crate::tool::{PATIENCE, TENURE, Tenure, opened, shared};
 
 /// One server, three, and a store.
 pub(crate) struct Setups {
@@ -23,6 +24,51 @@ impl Setups {
         let dir = TempDir::new();
         let store = format!("file://{}", dir.path().join("locks.db").display());
         Self { urls: [shared().url(), three.join(","), store], _servers: servers, dir }
+    }
+}
+
+/// One server, a quorum and a store, which tests share.
+pub(crate) fn everywhere() -> [&'static str; 3] {
+    static SETUPS: LazyLock<Setups> = LazyLock::new(Setups::start);
+    SETUPS.urls.each_ref().map(String::as_str)
+}
+
+/// A cluster and a group of sentinels, which tests share.
+pub(crate) fn routed() -> [&'static str; 2] {
+    static CLUSTER: LazyLock<Cluster> =
+        LazyLock::new(|| Cluster::builder(ServerKind::Redis70).replicas(0).start());
+    static GROUP: LazyLock<SentinelGroup> =
+        LazyLock::new(|| SentinelGroup::builder(ServerKind::Redis70).replicas(1).start());
+    static URLS: LazyLock<[String; 2]> = LazyLock::new(|| [CLUSTER.url(), GROUP.url()]);
+    URLS.each_ref().map(String::as_str)
+}
+
+/// A subcommand for these servers, with options that spaces separate. Its scripts call `$T`.
+pub(crate) fn at(servers: &str, line: &str) -> Tenure {
+    let mut words = line.split_whitespace();
+    let tenure = Tenure::to(words.next().expect("a subcommand")).args(words);
+    tenure.env("TENURE_SERVERS", servers).env("T", TENURE)
+}
+
+/// Acquires a lock or a share for a minute, and returns the token.
+pub(crate) fn acquired(servers: &str, options: &str) -> String {
+    at(servers, &format!("acquire -n --ttl 60 {options}")).run().code(0).words()
+}
+
+/// Waits until the status of a lock contains these words, and returns it.
+pub(crate) fn until_status(servers: &str, key: &str, words: &str) -> String {
+    let mut status = String::new();
+    eventually(PATIENCE, words, || {
+        status = at(servers, "status").args([key]).run().stdout;
+        status.contains(words)
+    });
+    status
+}
+
+#[track_caller]
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no {part:?} in {text}");
     }
 }
 

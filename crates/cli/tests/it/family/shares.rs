@@ -84,7 +84,8 @@ fn status_lists_shares_and_waiting_shares() {
             "{\"holder\":\"reader\",\"permits\":1,\"limit\":null,\"ttl_ms\":",
         ];
         assert_has(&json, &members);
-        at(servers, &format!("release --force --yes {key}")).run().code(0);
+        let forced = at(servers, &format!("release --force --yes {key}")).run().code(0);
+        forced.mentions(&["was held by 2 readers and permit holders; each continues"]);
         waiter.wait().code(0).silent();
     }
 }

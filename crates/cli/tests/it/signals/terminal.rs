@@ -1,7 +1,7 @@
 //! The terminal: a shell with job control, a user who types, and `tenure run` between them.
 
 use rustix::process::{Signal, kill_process};
-use tenure_testkit::eventually;
+use tenure_testkit::{Server, ServerKind, eventually};
 
 use super::shell::{CTRL_C, CTRL_Z, Shell};
 use crate::tool::{PATIENCE, Tenure, is_free, key, pid_in, shared};
@@ -100,6 +100,21 @@ fn without_the_holder_there_is_no_confirmation() {
         shell.shows("127.0.0.1:1 cannot be reached");
         shell.shows("code 69");
     }
+}
+
+#[test]
+fn a_slow_list_shows_its_progress_and_erases_it() {
+    let server = Server::start(ServerKind::Redis70);
+    let mut shell = Shell::start();
+    let frozen = server.freeze_process();
+    shell.types(&format!("$T list --server {}; echo code $?\n", server.url()));
+    shell.shows("tenure: searched 0 keys");
+    frozen.thaw();
+    // A message follows: that there are no locks or, on a slow host, that the server is silent.
+    shell.shows("\ncode ");
+    let screen = shell.screen.lock().unwrap();
+    let (_, after) = screen.rsplit_once(" keys\r").expect("the progress is erased");
+    assert!(after.trim_start_matches(' ').starts_with("\rtenure: "), "{screen:?}");
 }
 
 #[test]

@@ -30,6 +30,9 @@ fn help_manual_and_document_have_the_same_exit_codes() {
         ("wait", &[0, 64, 65, 69, 71, 75]),
         ("ping", &[0, 64, 69, 71, 74, 75]),
         ("status", &[0, 1, 64, 69, 71, 74]),
+        ("list", &[0, 64, 69, 71, 74]),
+        ("doctor", &[0, 1, 64, 69, 71, 74]),
+        ("dashboard", &[0, 64, 69, 71, 74]),
         ("init", &[0, 64, 69, 71, 74]),
     ] {
         assert_eq!(of_help(command), expected.iter().copied().collect(), "{command}");
@@ -70,6 +73,8 @@ fn every_member_of_the_json_is_documented() {
         printed += &to("acquire").args(["--json", "--ttl", "60", &key]).run().code(0).stdout;
         printed += &to("status").args(["--json", &key]).run().code(0).stdout;
         printed += &to("ping").args(["--json"]).run().code(0).stdout;
+        printed += &to("list").args(["--json", &key]).run().code(0).stdout;
+        printed += &to("doctor").args(["--json"]).run().code(1).stdout;
         printed += &to("init").args(["--json"]).run().code(0).stdout;
     }
     let key = key();

@@ -1,0 +1,54 @@
+//! The command line of `tenure list`.
+
+use clap::{ArgMatches, Command};
+
+use super::{
+    options::{self, ServerArgs},
+    script::json,
+    selection::{self, Selection},
+};
+use crate::{exit, failure::Failure};
+
+/// The arguments of `tenure list`.
+#[derive(Debug)]
+pub(crate) struct ListArgs {
+    /// The addresses of the servers.
+    pub(crate) server: ServerArgs,
+    pub(crate) selection: Selection,
+    pub(crate) json: bool,
+}
+
+impl ListArgs {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
+        Ok(Self {
+            server: options::server(matches)?,
+            selection: Selection::read(matches),
+            json: matches.get_flag("json"),
+        })
+    }
+}
+
+pub(super) fn command() -> Command {
+    Command::new("list")
+        .about("List the locks with their holders and waiters, and the jobs")
+        .after_long_help(format!("{NOTES}\n{}", exit::table_of("list")))
+        .disable_help_flag(true)
+        .args(options::servers())
+        .args(selection::options())
+        .arg(json("Print one line of JSON for each lock"))
+        .arg(options::help())
+}
+
+/// Additional notes in the long help.
+const NOTES: &str = "\
+Lists each lock that is held or has waiters, and each job of tenure once with its last run. It
+searches all keys with a paced SCAN, and writes nothing. It may miss a lock that is acquired or
+released meanwhile.
+
+The column KEY is quoted for bash and zsh: paste it at the end of a tenure status with the same
+prefix. The rows are sorted by key; a very long list is sorted in parts.
+
+JSON is not sorted. Each line has key, id (the key in hex, for --key-hex), kind (lock, readers,
+semaphore, foreign or job), longest_wait_ms, last_run, and the members of tenure status --json
+that describe the lock.
+";

@@ -1,0 +1,70 @@
+//! Writes a key as a shell's user would type it.
+
+use tenure_core::Shown;
+
+/// The words that give this key to a command, after its options.
+///
+/// The shell removes the quotes, so no key on the command line needs an escape of our own.
+pub(crate) fn of(key: &[u8]) -> String {
+    // No argument can contain NUL.
+    if key.contains(&0) {
+        return format!("--key-hex {}", hex(key));
+    }
+    let word = match std::str::from_utf8(key) {
+        Ok(text) if text.chars().all(needs_no_quotes) => text.to_owned(),
+        // In fish, a backslash could end the quotes, and the rest would run as a command.
+        Ok(text) if text.chars().all(Shown::is_plain) && !text.contains('\\') => {
+            format!("'{}'", text.replace('\'', r"'\''"))
+        }
+        _ => with_escapes(key),
+    };
+    if key.starts_with(b"-") { format!("-- {word}") } else { word }
+}
+
+/// The value of `--key-hex`.
+pub(crate) fn hex(key: &[u8]) -> String {
+    key.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn needs_no_quotes(letter: char) -> bool {
+    Shown::is_plain(letter) && (letter.is_alphanumeric() || "_-.,:/@+".contains(letter))
+}
+
+/// The form `$'a\nb'` of bash, zsh and POSIX.1-2024, which `ls` prints too.
+fn with_escapes(key: &[u8]) -> String {
+    let escaped = |bytes: &[u8]| bytes.iter().map(|byte| format!(r"\x{byte:02x}")).collect();
+    let mut words: Vec<String> = Vec::new();
+    for chunk in key.utf8_chunks() {
+        words.extend(chunk.valid().chars().map(|letter| match letter {
+            '\n' | '\r' | '\t' => Shown::new(&letter.to_string()).to_string(),
+            '\\' => r"\\".to_owned(),
+            // After `\'`, an interactive shell may take a `!` for a reference to its history.
+            letter if letter != '\'' && Shown::is_plain(letter) => letter.to_string(),
+            letter => escaped(letter.to_string().as_bytes()),
+        }));
+        words.push(escaped(chunk.invalid()));
+    }
+    format!("$'{}'", words.concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::of;
+
+    #[test]
+    fn a_key_is_as_readable_as_a_shell_allows() {
+        for (key, words) in [
+            (&b"order:7"[..], "order:7"),
+            ("\u{8ba2}\u{5355}".as_bytes(), "\u{8ba2}\u{5355}"),
+            (b"{a} *", "'{a} *'"),
+            (b"it's", r"'it'\''s'"),
+            (br"a\'; b", r"$'a\\\x27; b'"),
+            (b"-n", "-- -n"),
+            (b"a\n'\\\xff", r"$'a\n\x27\\\xff'"),
+            ("-\u{202e}".as_bytes(), r"-- $'-\xe2\x80\xae'"),
+            (b"-\0", "--key-hex 2d00"),
+        ] {
+            assert_eq!(of(key), words);
+        }
+    }
+}

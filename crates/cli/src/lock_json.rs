@@ -1,0 +1,83 @@
+//! Describes the state of a lock in JSON.
+
+use tenure::{Inspection, JobState, PastRun, Share, Shares, Source};
+
+use crate::{duration::ms, json::Object};
+
+/// The last run of a job.
+pub(crate) fn of_past_run(run: &PastRun) -> Object {
+    let (state, took, code) = match run.state {
+        JobState::Started => ("started", None, None),
+        JobState::Succeeded { took } => ("succeeded", Some(took), Some(0)),
+        JobState::Failed { took, code } => ("failed", Some(took), code),
+        _ => ("unknown", None, None),
+    };
+    Object::new()
+        .text("state", Some(state))
+        .text("holder", Some(&run.holder.decoded()))
+        .number("began_ms_ago", run.began_ago.map(ms))
+        .number("took_ms", took.map(ms))
+        .number("exit_code", code.and_then(|code| u64::try_from(code).ok()))
+        .number("attempt", Some(run.attempt))
+        .number("fence", Some(run.number))
+}
+
+/// Appends the state of a lock. `holder` names its holder, if there is one.
+pub(crate) fn with_inspection(
+    object: Object,
+    inspection: &Inspection,
+    holder: Option<&str>,
+) -> Object {
+    let Inspection { held, last_number, fault, waiters, waiting, source, .. } = inspection;
+    let left = held.as_ref().and_then(|held| held.ttl_left.get());
+    // The last number only says when the latest share began.
+    let since = if inspection.shares.is_some() { None } else { inspection.held_for() };
+    let waiters = waiting.map(|_| {
+        waiters.iter().map(|waiter| {
+            let object = Object::new()
+                .holder("holder", Some(&waiter.holder))
+                .number("waiting_ms", inspection.waiting_for(waiter).map(ms));
+            match waiter.share {
+                Some(share) => with_terms(object, share),
+                None => object,
+            }
+        })
+    });
+    let source = match source {
+        Source::Primary => "primary",
+        Source::Replica => "replica",
+        _ => "unverified",
+    };
+    let object = object
+        .flag("held", held.is_some())
+        .text("holder", holder)
+        .flag("foreign", held.as_ref().is_some_and(|held| held.holder.is_foreign()))
+        .number("ttl_ms", left.map(ms))
+        .number("held_ms", since.map(ms))
+        .number("last_fence", last_number.map(tenure::FencingToken::get))
+        .text("fault", fault.map(|fault| fault.to_string()).as_deref())
+        .text("source", Some(source))
+        .number("waiting", *waiting)
+        .objects_or_null("waiters", waiters);
+    match &inspection.shares {
+        Some(shares) => with_shares(object, shares),
+        None => object,
+    }
+}
+
+fn with_shares(object: Object, shares: &Shares) -> Object {
+    let holders = shares.holders.iter().map(|one| {
+        let object = Object::new().holder("holder", Some(&one.holder));
+        with_terms(object, one.share).number("ttl_ms", Some(ms(one.ttl_left)))
+    });
+    object
+        .number("share_count", Some(shares.count))
+        .number("permits_in_use", Some(shares.permits_in_use))
+        .objects("shares", holders)
+}
+
+/// Appends the permits and the limit of a share.
+pub(crate) fn with_terms(object: Object, share: Share) -> Object {
+    let limit = if share == Share::READER { None } else { Some(share.limit()) };
+    object.number("permits", Some(share.permits())).number("limit", limit)
+}

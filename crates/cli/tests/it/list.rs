@@ -1,0 +1,182 @@
+//! `tenure list`.
+
+use std::{fs::File, process::Stdio};
+
+use serde_json::{Value, json};
+use tenure_testkit::{Server, ServerKind};
+
+use crate::{
+    setups::{acquired, assert_has, at, everywhere, routed, until_status},
+    tool::{TENURE, in_a_session, key, opened, shared},
+};
+
+/// One server, a quorum, a store, a cluster and sentinels.
+fn all_setups() -> impl Iterator<Item = &'static str> {
+    everywhere().into_iter().chain(routed())
+}
+
+/// The rows below the headings, as their cells.
+fn rows(servers: &str, options: &str) -> Vec<Vec<String>> {
+    let table = at(servers, &format!("list {options}")).run().code(0).silent().stdout;
+    let cells = |line: &str| {
+        line.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).map(str::to_owned).collect()
+    };
+    table.lines().skip(1).map(cells).collect()
+}
+
+/// The objects, sorted by their keys.
+fn objects(servers: &str, options: &str) -> Vec<Value> {
+    let lines = at(servers, &format!("list --json {options}")).run().code(0).silent().stdout;
+    let mut objects: Vec<Value> =
+        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    objects.sort_by_key(|object| object["id"].to_string());
+    objects
+}
+
+#[test]
+fn a_lock_and_a_job_are_listed_and_a_released_lock_is_not() {
+    for servers in all_setups() {
+        let prefix = format!("--prefix {}:", key());
+        at(servers, &format!("list {prefix}")).run().code(0).stdout("").silent();
+        acquired(servers, &format!("{prefix} --label web-1 order"));
+        at(servers, &format!("run {prefix} released true")).run().code(0);
+        at(servers, &format!("once {prefix} --period x report")).sh("exit 3").run().code(3);
+        let [order, report] = &rows(servers, &prefix)[..] else { panic!("{servers}") };
+        assert_eq!(order[..3], ["order", "lock", "web-1"], "{servers}");
+        assert_eq!(report[..2], ["report", "job"], "{servers}");
+        assert_has(&report[7], &["failed with code 3, began ", " ago"]);
+        let [order, report] = &objects(servers, &prefix)[..] else { panic!("{servers}") };
+        assert!(order["key"] == "order" && order["holder"] == "web-1", "{order}");
+        assert!(order["held_ms"].is_u64() && order["last_run"].is_null(), "{order}");
+        assert!(matches!(order["ttl_ms"].as_u64(), Some(1..=60_000)), "{order}");
+        assert!(report["kind"] == "job" && report["last_run"]["exit_code"] == 3, "{report}");
+        assert_eq!(rows(servers, &format!("{prefix} o[a-z]d?r*")).len(), 1, "{servers}");
+    }
+}
+
+#[test]
+fn every_printed_name_can_be_given_to_status() {
+    let names: [&[u8]; 10] = [
+        b"--json",
+        b"--",
+        b"{a,b} *[c]",
+        b"it's $HOME `id` !",
+        b"line\r\nbreak\n",
+        br"line\r\nbreak\n",
+        b"-\xff'\\0",
+        b"nul\0",
+        b"=~#",
+        "\u{8ba2}\u{202e}\u{1b}[2J".as_bytes(),
+    ];
+    let hex = |name: &[u8]| name.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    for servers in all_setups() {
+        // A prefix is no glob.
+        let prefix = format!("{}[*]:", key());
+        let option = format!("--prefix {prefix}");
+        for name in names.map(hex) {
+            acquired(servers, &format!("{option} --label {name} --key-hex {name}"));
+        }
+        let rows = rows(servers, &option);
+        assert_eq!(rows.len(), names.len(), "{servers}: {rows:?}");
+        for row in rows {
+            assert!(!row[0].contains(['\r', '\u{1b}', '\u{202e}']), "{row:?}");
+            let mut shell = in_a_session();
+            shell.args(["bash", "-c", &format!("$T status {}", row[0])]).env("T", TENURE);
+            shell.env("TENURE_SERVERS", servers).env("TENURE_PREFIX", &prefix);
+            let status = String::from_utf8(shell.output().unwrap().stdout).unwrap();
+            assert!(status.starts_with(&format!("held by {} ", row[2])), "{row:?}: {status}");
+        }
+        let objects = objects(servers, &option);
+        assert_eq!(objects.len(), names.len(), "{servers}");
+        assert!(objects.iter().all(|object| object["id"] == object["holder"]), "{objects:?}");
+    }
+}
+
+#[test]
+fn shares_and_waiters_are_counted() {
+    let [servers, ..] = everywhere();
+    let key = key();
+    for options in ["-s a", "-s a", "--limit 3 --permits 2 b"] {
+        acquired(servers, &format!("--prefix {key} {options}"));
+    }
+    let _writer = at(servers, &format!("run --label writer {key}a true")).start();
+    until_status(servers, &format!("{key}a"), "writer waits");
+    let [a, b] = &rows(servers, &format!("--prefix {key}"))[..] else { panic!("not two rows") };
+    assert_eq!([&a[1], &a[2], &a[5]], ["readers", "2 readers", "1"]);
+    assert_ne!(a[6], "-");
+    assert_eq!([&b[1], &b[2], &b[5], &b[6]], ["semaphore", "1 permit holder", "0", "-"]);
+    let a = objects(servers, &format!("--prefix {key}")).remove(0);
+    assert_eq!([&a["share_count"], &a["waiting"]], [&json!(2), &json!(1)]);
+    assert!(a["longest_wait_ms"].is_u64() && a["waiters"][0]["holder"] == "writer", "{a}");
+}
+
+#[test]
+fn only_a_pattern_finds_the_lock_of_another_library_and_its_value_is_not_shown() {
+    let servers = shared().url();
+    let prefix = key();
+    assert!(shared().cmd(&["SET", &format!("{prefix}theirs"), "S3CRET"]).is_ok());
+    assert!(rows(&servers, &format!("--prefix {prefix}")).is_empty());
+    assert!(rows(&servers, &format!("--prefix {prefix} --no-foreign th*")).is_empty());
+    let options = format!("--prefix {prefix} th*");
+    let row = rows(&servers, &options).remove(0);
+    assert_eq!(row[..5], ["theirs", "foreign", "another library", "-", "never"]);
+    let object = objects(&servers, &options).remove(0);
+    assert!(object["foreign"] == true && !object.to_string().contains("S3CRET"), "{object}");
+}
+
+#[test]
+fn the_documented_permissions_are_enough_and_needed() {
+    let documented = |page: &'static str| {
+        let (_, block) = page.split_once("```text\nACL SETUSER lister").expect("a block of code");
+        block.split_whitespace().take_while(|word| *word != "```").collect::<Vec<_>>()
+    };
+    let rights = documented(include_str!("../../../../docs/acl.md"));
+    assert_eq!(rights, documented(include_str!("../../../../docs/acl.zh-CN.md")));
+    let server = Server::builder(ServerKind::Redis70).tcp().start();
+    assert!(server.cmd(&[&["ACL", "SETUSER", "lister"][..], &rights].concat()).is_ok());
+    acquired(&server.url(), "--shared read");
+    at(&server.url(), "once --period x job true").run().code(0);
+    let _writer = at(&server.url(), "run --label writer read true").start();
+    until_status(&server.url(), "read", "writer waits");
+    let lister = server.url().replace("://", "://lister:password@");
+    assert_eq!(rows(&lister, "*").len(), 2);
+    assert_eq!(server.cmd(&["ACL", "LOG"]), tenure_testkit::Value::Array(Vec::new()));
+    assert!(server.cmd(&["ACL", "SETUSER", "lister", "-scan"]).is_ok());
+    at(&lister, "list").run().code(69).stdout("").mentions(&["'scan'", "docs/acl.md"]);
+}
+
+#[test]
+fn a_closed_pipe_ends_it_quietly_and_a_full_disk_does_not() {
+    let servers = shared().url();
+    let key = key();
+    acquired(&servers, &key);
+    for options in [&[][..], &["--json"]] {
+        let list_to = |output: Stdio| {
+            let mut command = in_a_session();
+            command.args([TENURE, "list", "--server", &servers, &key]).args(options);
+            let ended = command.stdout(output).output().unwrap();
+            (ended.status.code(), String::from_utf8(ended.stderr).unwrap())
+        };
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        assert_eq!(list_to(writer.into()), (Some(0), String::new()));
+        let (code, message) = list_to(File::create("/dev/full").unwrap().into());
+        assert!(code == Some(74) && message.contains("cannot write"), "{code:?}: {message}");
+    }
+}
+
+#[test]
+fn a_list_needs_a_majority_and_is_unknown_without_one() {
+    let three = [(); 3].map(|()| Server::start(ServerKind::Redis70));
+    opened(&three);
+    let servers = three.each_ref().map(|one| format!("{}?durable=yes", one.url())).join(",");
+    three[0].kill();
+    acquired(&servers, "k");
+    assert_eq!(rows(&servers, "").len(), 1);
+    three[1].kill();
+    for servers in [servers, three[0].url()] {
+        let ran = at(&servers, "list").run().code(69).stdout("");
+        ran.mentions(&["could not list all locks", "cannot be reached"]);
+    }
+    at(&three[0].url(), "list order:[").run().code(64).mentions(&["pattern"]);
+}
