@@ -1,6 +1,7 @@
 //! `tenure dashboard`: a read-only page of the locks, and metrics.
 //!
-//! The [`sampler`] fills the [`board`], and the [`routes`] only read it. Both run on one thread.
+//! The [`sampler`] fills the [`board`], and the [`routes`] only read it. Each has a thread, so
+//! that many requests do not delay the samples.
 
 mod access;
 mod api;
@@ -16,10 +17,13 @@ mod watched;
 
 use std::{io, net::SocketAddr, pin::pin, thread};
 
-use axum::Router;
 use signal_hook::consts::SIGCHLD;
 use tenure::ListError;
-use tokio::{net::TcpListener, runtime, sync::oneshot};
+use tokio::{
+    net::TcpListener,
+    runtime::{self, Runtime},
+    sync::oneshot,
+};
 
 use self::{access::Access, board::SharedBoard, sampler::Sampler};
 use crate::{
@@ -41,47 +45,55 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let access = Access::new(wanted)?;
     let client = connect(&wanted.server)?.with_prefix(wanted.selection.prefix.as_str());
     let options = wanted.selection.list_options();
-    let events = Events::watch().map_err(cannot_watch)?;
+    let mut events = Events::watch().map_err(cannot_watch)?;
     // A listing checks its pattern before it sends anything.
     let first = events.poll(pin!(client.list(options.clone()).next()));
     if let Some(Some(Err(error @ ListError::InvalidPattern { .. }))) = first {
         return Err(Failure::new(exit::USAGE, chain(&error)));
     }
-    let signal = first_signal(events).map_err(cannot_watch)?;
+    let runtime = new_runtime()?;
+    let failed = |error| cannot_listen(wanted.listen, &error);
+    let listener = runtime.block_on(TcpListener::bind(wanted.listen)).map_err(failed)?;
+    let signal = in_thread("tenure-signals", move || {
+        while let None | Some(Event::Woken | Event::Signal(SIGCHLD)) = events.next(None) {}
+    })?;
     let board = SharedBoard::new(wanted.selection.clone());
     let router = routes::router(board.clone(), access);
     let sampler = Sampler { client, options, board };
-    let runtime = runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| cannot_listen(wanted.listen, &error))?;
+    let timers = new_runtime()?;
+    let sampling = in_thread("tenure-sampler", move || timers.block_on(Box::pin(sampler.run())))?;
+    if !wanted.listen.ip().to_canonical().is_loopback() {
+        print_message("the dashboard speaks plain HTTP, so its token is not encrypted on the way");
+    }
+    show(&format!("http://{}/\n", listener.local_addr().map_err(failed)?))?;
     // No request changes anything, so none needs to finish.
     runtime.block_on(async {
         tokio::select! {
-            served = serve(wanted.listen, router) => served.map(|()| 0),
-            never = Box::pin(sampler.run()) => match never {},
             _ = signal => Ok(0),
+            served = axum::serve(listener, router) => served.map(|()| 0).map_err(failed),
+            // Only a panic ends it. Its last samples must not stay on the pages.
+            _ = sampling => Err(Failure::new(exit::UNKNOWN, "the sampler has stopped")),
         }
     })
 }
 
-async fn serve(address: SocketAddr, router: Router) -> Result<(), Failure> {
-    let failed = |error| cannot_listen(address, &error);
-    let listener = TcpListener::bind(address).await.map_err(failed)?;
-    if !address.ip().to_canonical().is_loopback() {
-        print_message("the dashboard speaks plain HTTP, so its token is not encrypted on the way");
-    }
-    show(&format!("http://{}/\n", listener.local_addr().map_err(failed)?))?;
-    axum::serve(listener, router).await.map_err(failed)
+fn new_runtime() -> Result<Runtime, Failure> {
+    runtime::Builder::new_current_thread().enable_all().build().map_err(cannot_start)
 }
 
-/// Completes when a signal tells the tool to end.
-fn first_signal(mut events: Events) -> io::Result<oneshot::Receiver<()>> {
+/// Starts a thread. The receiver completes when it ends.
+fn in_thread<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<oneshot::Receiver<T>, Failure> {
     let (sender, receiver) = oneshot::channel();
-    thread::Builder::new().name("tenure-signals".into()).spawn(move || {
-        while let None | Some(Event::Woken | Event::Signal(SIGCHLD)) = events.next(None) {}
-        // Fails if the dashboard has already failed.
-        _ = sender.send(());
-    })?;
-    Ok(receiver)
+    // Sending fails if the dashboard has already ended.
+    let thread = thread::Builder::new().name(name.into()).spawn(move || _ = sender.send(work()));
+    thread.map(|_| receiver).map_err(cannot_start)
+}
+
+fn cannot_start(error: io::Error) -> Failure {
+    Failure::new(exit::NO_RESOURCES, format!("cannot start the dashboard: {error}"))
 }
 
 fn cannot_listen(address: SocketAddr, error: &io::Error) -> Failure {

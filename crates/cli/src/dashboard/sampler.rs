@@ -70,16 +70,15 @@ impl Sampler {
             let samples = self.read_or_report(&keys, usual + PATIENCE).await;
             let ended = Instant::now();
             let took = ended - began;
-            let pause = (2 * took).clamp(MIN_ROUND_PAUSE, MAX_ROUND_PAUSE);
             match samples {
                 Ok(samples) => {
                     usual = took;
-                    let round = Round { began, ended, interval: took + pause };
+                    let round = Round { began, ended, interval: took + ROUND_PAUSE };
                     self.board.lock().record_round(round, keys, samples);
                 }
                 Err(error) => self.board.lock().record_failed_round(chain(&error)),
             }
-            sleep(pause).await;
+            sleep(ROUND_PAUSE).await;
         }
     }
 
@@ -114,7 +113,7 @@ impl Sampler {
         while let Some(listed) = listing.next().await {
             let (key, sample) = Sample::of(listed?, asked);
             take(key, sample);
-            // Pages share this thread.
+            // A scan must not keep the thread from the rounds.
             tokio::task::coop::consume_budget().await;
         }
         Ok(())
@@ -130,7 +129,7 @@ impl Sampler {
                 let report = self.client.doctor().await.map_err(|error| chain(&error));
                 self.board.lock().record_checkup(Checkup { began, report });
             }
-            sleep(MIN_ROUND_PAUSE).await;
+            sleep(ROUND_PAUSE).await;
         }
     }
 }
@@ -143,10 +142,8 @@ fn scan_pause(took: Duration, took_before: Duration) -> Duration {
 
 const MIN_SCAN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Within these bounds, rounds take a third of the time. The longer pause still lets a page show a
-/// release within 2 s.
-const MIN_ROUND_PAUSE: Duration = Duration::from_millis(500);
-const MAX_ROUND_PAUSE: Duration = Duration::from_secs(1);
+/// Short enough for a page to show a release within 2 s. A listing also paces itself.
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
 /// How much longer than the last one a round may take before the samples count as old.
 const PATIENCE: Duration = Duration::from_secs(2);

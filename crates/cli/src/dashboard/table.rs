@@ -1,6 +1,10 @@
 //! Counts, filters and sorts the locks, so that a page gets only the rows that it shows.
 
-use std::{cmp::Ordering, collections::HashMap, time::Instant};
+use std::{
+    cmp::Reverse,
+    collections::HashMap,
+    time::{Duration, Instant},
+};
 
 use tenure::HolderLabel;
 use tenure_core::Shown;
@@ -17,13 +21,22 @@ pub(super) struct TableQuery {
     filter: String,
     state: Option<LockState>,
     only_waited: bool,
-    order: Order,
+    column: Column,
     is_descending: bool,
     pub(super) offset: usize,
     pub(super) limit: usize,
 }
 
-type Order = fn(Row<'_>, Row<'_>, Instant) -> Ordering;
+/// Gives the value by which a row is sorted.
+type Column = for<'a> fn(Row<'a>, Instant) -> SortKey<'a>;
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum SortKey<'a> {
+    Text(&'a [u8]),
+    State(LockState),
+    Count(u64),
+    Time(Option<Duration>),
+}
 
 impl TableQuery {
     /// Reads the parameters of a request. An empty one counts as missing.
@@ -53,7 +66,7 @@ impl TableQuery {
             filter: value("filter").unwrap_or_default().to_lowercase(),
             state,
             only_waited: value("state") == Some("waited"),
-            order: order(value("sort").unwrap_or("key")).ok_or("sort is not a column")?,
+            column: column(value("sort").unwrap_or("key")).ok_or("sort is not a column")?,
             is_descending,
             offset: offset.map_err(|_| "offset is not a number")?,
             limit,
@@ -67,10 +80,11 @@ impl TableQuery {
         now: Instant,
     ) -> Vec<Row<'a>> {
         let mut rows: Vec<_> = rows.filter(|row| self.matches(*row)).collect();
-        rows.sort_by(|a, b| {
-            let ordering = (self.order)(*a, *b, now);
-            if self.is_descending { ordering.reverse() } else { ordering }
-        });
+        if self.is_descending {
+            rows.sort_by_cached_key(|row| Reverse((self.column)(*row, now)));
+        } else {
+            rows.sort_by_cached_key(|row| (self.column)(*row, now));
+        }
         rows
     }
 
@@ -86,21 +100,20 @@ impl TableQuery {
     }
 }
 
-fn order(column: &str) -> Option<Order> {
-    Some(match column {
-        "key" => |(a, _), (b, _), _| a.cmp(b),
-        "kind" => |(_, a), (_, b), _| a.sample.kind.as_str().cmp(b.sample.kind.as_str()),
-        "state" => |(_, a), (_, b), _| a.state.cmp(&b.state),
-        "holder" => |(_, a), (_, b), _| {
-            a.label().map(HolderLabel::encoded).cmp(&b.label().map(HolderLabel::encoded))
+fn column(name: &str) -> Option<Column> {
+    use SortKey::{Count, State, Text, Time};
+    Some(match name {
+        "key" => |(key, _), _| Text(key),
+        "kind" => |(_, lock), _| Text(lock.sample.kind.as_str().as_bytes()),
+        "state" => |(_, lock), _| State(lock.state),
+        "holder" => |(_, lock), _| Text(lock.label().map_or("", HolderLabel::encoded).as_bytes()),
+        "held" => |(_, lock), now| Time(lock.held_for(now)),
+        "ttl" => |(_, lock), now| match lock.state {
+            LockState::NoExpiry => Time(Some(Duration::MAX)),
+            _ => Time(lock.ttl_left(now)),
         },
-        "held" => |(_, a), (_, b), now| a.held_for(now).cmp(&b.held_for(now)),
-        "ttl" => |(_, a), (_, b), now| {
-            let end = |lock: &Watched| (lock.state == LockState::NoExpiry, lock.ttl_left(now));
-            end(a).cmp(&end(b))
-        },
-        "waiting" => |(_, a), (_, b), _| a.waiting().cmp(&b.waiting()),
-        "longest_wait" => |(_, a), (_, b), now| a.longest_wait(now).cmp(&b.longest_wait(now)),
+        "waiting" => |(_, lock), _| Count(lock.waiting()),
+        "longest_wait" => |(_, lock), now| Time(lock.longest_wait(now)),
         _ => return None,
     })
 }
