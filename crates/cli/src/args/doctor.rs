@@ -7,6 +7,7 @@ use clap::{Arg, ArgMatches, Command, value_parser};
 use super::{
     options::{self, ServerArgs},
     prefix::{self, Prefix},
+    run::DEFAULT_TTL,
     script::json,
 };
 use crate::{exit, failure::Failure};
@@ -16,8 +17,8 @@ use crate::{exit, failure::Failure};
 pub(crate) struct DoctorArgs {
     /// The addresses of the servers.
     pub(crate) server: ServerArgs,
-    /// The TTL of the user's locks, if not the default.
-    pub(crate) ttl: Option<Duration>,
+    /// The TTL of the user's locks.
+    pub(crate) ttl: Duration,
     /// The key to try, if not the command's own.
     pub(crate) key: Option<OsString>,
     /// Applies only to a given key.
@@ -29,7 +30,7 @@ impl DoctorArgs {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
         Ok(Self {
             server: options::server(matches)?,
-            ttl: matches.get_one("ttl").copied(),
+            ttl: matches.get_one("ttl").copied().unwrap_or(DEFAULT_TTL),
             key: matches.get_one("key").cloned(),
             prefix: Prefix::read(matches),
             json: matches.get_flag("json"),

@@ -27,7 +27,7 @@ pub(crate) fn doctor(wanted: &DoctorArgs) -> Result<u8, Failure> {
         Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
         None => client.lock(tenure::doctor::KEY),
     };
-    let options = wanted.ttl.map_or_else(LockOptions::new, |ttl| LockOptions::new().ttl(ttl));
+    let options = LockOptions::new().ttl(wanted.ttl);
     let report = lock.with_options(options).doctor().map_err(|error| match error {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot examine the servers", &error),

@@ -8,11 +8,12 @@ use crate::{
 };
 
 impl Client {
-    /// Finds out what this setup guarantees, and what threatens that: see [`doctor`](crate::doctor).
+    /// Reports what this setup guarantees, and what threatens that. See [`doctor`](crate::doctor).
     ///
     /// It acquires the lock `tenure:{doctor}`, without the client's prefix, for a moment at each
     /// server. Over a connection of its own it reads `INFO`, `TIME`, a few settings, and about
-    /// 4 000 key names. It assumes the default TTL; [`Lock::doctor`] takes another key and TTL.
+    /// 4 000 key names. It assumes the default TTL of 10 s; [`Lock::doctor`] takes another key and
+    /// TTL.
     ///
     /// # Errors
     ///

@@ -118,5 +118,5 @@ async fn of_sentinels(node: Rc<dyn Node>, address: &ServerAddress) -> Vec<Sentin
             SentinelFacts::Silent { name: error.node().to_owned(), reason: error.with_causes() }
         }
     };
-    task::all(node.sentinels().await.into_iter().map(|opened| ask(opened))).await
+    task::all(node.sentinels().await.into_iter().map(ask)).await
 }

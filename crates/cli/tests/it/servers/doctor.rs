@@ -18,7 +18,9 @@ fn doctor_tells_no_findings_from_findings_and_from_a_server_that_is_gone() {
     let server = Server::builder(ServerKind::Redis70).durable().start();
     let text = doctor(&server).run().code(0).silent().stdout;
     assert!(text.contains("one holder at a time") && text.ends_with("no findings\n"), "{text}");
-    assert_eq!(report(&server, 0)["guarantee"]["id"], "durable_server");
+    let sound = report(&server, 0);
+    assert_eq!(sound["guarantee"]["id"], "durable_server");
+    assert_eq!(sound["ttl_ms"], 30_000, "the TTL of `run`");
 
     let evict = ["CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru"];
     assert!(server.cmd(&evict).is_ok());

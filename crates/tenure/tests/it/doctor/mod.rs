@@ -12,6 +12,12 @@ use tenure_testkit::{Builder, Server};
 
 use crate::servers;
 
+#[test]
+fn an_examination_can_be_spawned_on_any_thread() {
+    let client = tenure::Client::connect("memory://").unwrap();
+    assert_sound(&smol::block_on(smol::spawn(async move { client.doctor().await })).unwrap());
+}
+
 /// A server without a flaw.
 fn sound() -> Builder {
     servers::private().durable()

@@ -26,7 +26,8 @@ fn each_flaw_of_a_primary_with_sentinels_is_found() {
     assert_sound(&report);
     assert_eq!(report.guarantee, Guarantee::Acknowledged);
 
-    let report = examine(&acknowledged);
+    let lock = servers::connect(&acknowledged).lock("order:doctor");
+    let report = lock.with_options(LockOptions::new().ttl(secs(69))).doctor().unwrap();
     assert_eq!(number(only(&report, "failover_time", Severity::Warning), "needed_ttl_ms"), 70_000);
     let report = with_long_ttl(&group.url());
     assert_eq!(only(&report, "replica_loss", Severity::Warning).server, Some(name(primary)));
