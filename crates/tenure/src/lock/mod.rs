@@ -1,6 +1,7 @@
 //! A lock that has not been acquired yet, the operations on it, and the handles that are built from
 //! it.
 
+mod doctor;
 mod election;
 mod inspect;
 mod mode;

@@ -112,6 +112,7 @@ operations! {
     inspect() -> Result<Inspection, InspectError>, none;
     nodes() -> Result<Vec<NodeReport>, InspectError>, none;
     try_nodes() -> Result<Vec<NodeReport>, InspectError>, none;
+    doctor() -> Result<tenure::doctor::Report, InspectError>, none;
     last_run() -> Result<Option<PastRun>, InspectError>, none;
 }
 
