@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
-use crate::{fuzz, programs, test, tidy};
+use crate::{fuzz, page, programs, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -48,6 +48,7 @@ type CiStep = fn(&[String]) -> Result<Coverage, CommandFailure>;
 const CHECKS: &[(&str, CiStep)] = &[
     ("fmt", |_| complete(run_command(&mut cargo(&["fmt", "--all", "--", "--check"])))),
     ("tidy", |_| complete(tidy::run())),
+    ("page", |args| page::check(InstallOptions::leading(args).0)),
     ("clippy", |_| complete(clippy(&["--workspace", "--all-features"]))),
     // The library and the command without features.
     ("plain", |_| complete(clippy(&["-p", "tenure", "-p", "tenure-cli", "--no-default-features"]))),

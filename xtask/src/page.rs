@@ -9,7 +9,7 @@ use crate::command::{CommandFailure, root, run};
 use crate::dependencies::Coverage;
 use crate::install::{self, InstallOptions};
 
-/// Runs Prettier, `ESLint` and TypeScript.
+/// Runs the formatter, the linter and the type checker.
 pub(crate) fn check(options: InstallOptions) -> Result<Coverage, CommandFailure> {
     let programs = root().join(TOOLS).join("node_modules/.bin");
     if options.install {

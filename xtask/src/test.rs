@@ -23,6 +23,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
 /// Checks that everything the tests need besides cargo is installed.
 pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {
     install::servers(options)?;
+    install::browser(options)?;
     run_quietly(Command::new("cc").arg("--version")).map(drop).map_err(|failure| {
         CommandFailure::new(format!(
             "the tests need a C compiler named cc (package gcc): {failure}"

@@ -116,7 +116,7 @@ fn is_locked(dir: &Path) -> bool {
 
 const IN_MEMORY: &str = "/dev/shm";
 const MIN_SIZE: u64 = 2 << 30;
-/// `ST_NOEXEC`, which only Linux has.
+/// The flag of a mount without programs, which `rustix` names only on Linux.
 const NO_EXEC: u64 = 8;
 const PREFIX: &str = "tenure-test-";
 const LOCK: &str = "owner.lock";
