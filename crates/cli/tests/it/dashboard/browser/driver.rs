@@ -1,4 +1,4 @@
-//! A headless Chromium, controlled over the `WebDriver` protocol.
+//! A headless Chromium, controlled over HTTP through chromedriver.
 
 use std::{
     fs::{self, File},
@@ -14,7 +14,7 @@ use ureq::Agent;
 
 use crate::tool::{PATIENCE, end_session, in_a_session};
 
-// Keys, as `WebDriver` encodes them.
+// Keys, as the driver encodes them.
 pub(super) const CONTROL: char = '\u{e009}';
 pub(super) const DOWN: char = '\u{e015}';
 pub(super) const ENTER: char = '\u{e007}';
