@@ -34,7 +34,7 @@ fn scenarios_that_found_faults_break_no_rule() {
 /// Few scenarios depend on the order in which the engine visits a collection, so this needs many.
 #[test]
 fn a_seed_gives_the_same_run_each_time() {
-    for seed in 0..scale(300, 3_000) {
+    for seed in (0..).take(scale(300, 3_000)) {
         let scenario = Scenario::of(seed);
         let once = || run_engine(&scenario, true);
         let (one, other) = (once(), once());
