@@ -119,6 +119,7 @@ impl Client {
         }
     }
 
+    #[cfg(feature = "testing")]
     pub(crate) fn engine(&self) -> &Engine {
         &self.engine
     }
