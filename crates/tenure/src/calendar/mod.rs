@@ -1,0 +1,192 @@
+//! The times that a cron expression schedules in a time zone.
+
+mod expression;
+#[cfg(test)]
+mod tests;
+mod zone;
+
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use jiff::Timestamp;
+
+use self::{expression::Expression, zone::Zone};
+use crate::error::ConfigError;
+
+/// A cron expression in a time zone: see [`Period::cron`](crate::Period::cron).
+///
+/// The expression means what it means to Debian's cron. It has five fields: minute, hour, day of
+/// month, month and day of week, where 0 and 7 are Sunday. A field is a list of numbers, names
+/// (`jan`, `mon`), ranges (`1-5`) and steps (`*/15`, `8-18/2`). A day must match one of the two
+/// day fields, or both if one of them starts with `*`. `@hourly`, `@daily`, `@midnight`,
+/// `@weekly`, `@monthly`, `@yearly` and `@annually` stand for all five fields.
+///
+/// A time that summer time skips is scheduled at the moment of the change, and a time that it
+/// repeats is scheduled at its first occurrence. An expression for all 24 hours keeps its pace
+/// instead: it schedules each hour that really passes.
+///
+/// Calendars are equal if they mean the same: `@daily` in `Asia/Calcutta` equals `0 0 * * *` in
+/// `Asia/Kolkata`.
+///
+/// ```
+/// use std::time::{Duration, SystemTime};
+///
+/// let calendar = tenure::Calendar::new("30 7 * * mon-fri", "America/New_York")?;
+/// let saturday = SystemTime::UNIX_EPOCH + Duration::from_secs(1_804_939_200);
+/// let next = calendar.next(saturday).map(|time| calendar.format(time));
+/// assert_eq!(next.as_deref(), Some("2027-03-15T07:30:00-04:00"));
+/// # Ok::<(), tenure::ConfigError>(())
+/// ```
+#[derive(Clone, PartialEq, Eq)]
+pub struct Calendar {
+    expression: Arc<Expression>,
+    zone: Zone,
+}
+
+impl Calendar {
+    /// The expression in this zone: a name such as `Asia/Kolkata` or `UTC`, or an offset such as
+    /// `+05:30`. The rules of a named zone come from the host's `tzdata`.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::Setting`], which names the field, if the expression is invalid, has more than
+    /// 200 bytes or names a date that never comes, or if the host does not know the zone.
+    pub fn new(expression: &str, zone: &str) -> Result<Self, ConfigError> {
+        let expression = Arc::new(Expression::parse(expression)?);
+        Ok(Self { expression, zone: Zone::named(zone)? })
+    }
+
+    /// The expression in the host's zone: that of `TZ`, else that of `/etc/localtime`, else UTC.
+    ///
+    /// # Errors
+    ///
+    /// As [`Calendar::new`]. A zone that has summer time but no name is refused too, since other
+    /// hosts could not compare it with theirs.
+    pub fn local(expression: &str) -> Result<Self, ConfigError> {
+        let expression = Arc::new(Expression::parse(expression)?);
+        Ok(Self { expression, zone: Zone::of_host()? })
+    }
+
+    /// The expression as it was given, with one space between its fields.
+    #[must_use]
+    pub fn expression(&self) -> &str {
+        self.expression.text()
+    }
+
+    /// The zone, in a form that [`Calendar::new`] accepts.
+    #[must_use]
+    pub fn zone(&self) -> &str {
+        self.zone.name()
+    }
+
+    /// The first scheduled time after this one; `None` before 1970 and beyond the year 5000.
+    #[must_use]
+    pub fn next(&self, after: SystemTime) -> Option<SystemTime> {
+        self.next_second(unix_second(after)?).and_then(system_time)
+    }
+
+    /// The latest scheduled time that is not after this one; `None` if there was none since 1970.
+    #[must_use]
+    pub fn latest(&self, at: SystemTime) -> Option<SystemTime> {
+        let at = unix_second(at)?;
+        // A bisection over `next`, so that both directions agree wherever the clocks change.
+        let mut latest = None;
+        let mut low = -1;
+        let mut high = at;
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.next_second(middle) {
+                Some(next) if next <= at => {
+                    latest = Some(next);
+                    low = next;
+                }
+                _ => high = middle,
+            }
+        }
+        latest.and_then(system_time)
+    }
+
+    /// This time by the zone's clocks, as in RFC 3339: `2027-03-15T07:30:00-04:00`.
+    #[must_use]
+    pub fn format(&self, time: SystemTime) -> String {
+        let time = Timestamp::try_from(time).unwrap_or(Timestamp::MAX);
+        format!("{:.0}", time.display_with_offset(self.zone.offset_at(time)))
+    }
+
+    /// The scheduled time that a call at this time belongs to: the latest one, unless the call is
+    /// just early for the next.
+    pub(crate) fn scheduled_for(&self, at: SystemTime, tolerance: Duration) -> Option<SystemTime> {
+        match self.next(at) {
+            Some(next) if self.opens_at(next, tolerance) <= at => Some(next),
+            _ => self.latest(at),
+        }
+    }
+
+    /// The first moment that belongs to this scheduled time. It is early by the tolerance, but by
+    /// no more than half the interval since the time before.
+    pub(crate) fn opens_at(&self, scheduled: SystemTime, tolerance: Duration) -> SystemTime {
+        let previous = scheduled.checked_sub(Duration::from_secs(1)).and_then(|at| self.latest(at));
+        let interval = scheduled.duration_since(previous.unwrap_or(SystemTime::UNIX_EPOCH));
+        scheduled - tolerance.min(interval.unwrap_or_default() / 2)
+    }
+
+    fn next_second(&self, after: i64) -> Option<i64> {
+        let from = Timestamp::from_second(after.checked_add(1)?).ok()?;
+        let next = match self.expression.has_every_hour() {
+            true => self.first_shown_from(from),
+            false => self.first_reached_from(from),
+        };
+        next.map(Timestamp::as_second)
+    }
+
+    /// The first moment from this one on at which the clocks show a time that matches.
+    fn first_shown_from(&self, mut from: Timestamp) -> Option<Timestamp> {
+        loop {
+            let offset = self.zone.offset_at(from);
+            let wall = self.expression.first_from(offset.to_datetime(from))?;
+            let time = offset.to_timestamp(wall).ok()?;
+            match self.zone.next_change(from) {
+                Some(change) if change <= time => from = change,
+                _ => return Some(time),
+            }
+        }
+    }
+
+    /// The first moment from this one on at which the clocks reach or pass a time that matches,
+    /// and have not done so before.
+    fn first_reached_from(&self, from: Timestamp) -> Option<Timestamp> {
+        // If the clocks jump at `from`, the times that they skip are still to come.
+        let just_before = Timestamp::from_second(from.as_second() - 1).ok()?;
+        let mut wall = self.zone.offset_at(just_before).to_datetime(just_before);
+        loop {
+            wall = self.expression.first_after(wall)?;
+            let time = self.zone.first_reaches(wall)?;
+            if time >= from {
+                return Some(time);
+            }
+        }
+    }
+}
+
+impl fmt::Display for Calendar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} in {}", self.expression(), self.zone())
+    }
+}
+
+impl fmt::Debug for Calendar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Calendar").field(&self.expression()).field(&self.zone()).finish()
+    }
+}
+
+fn unix_second(time: SystemTime) -> Option<i64> {
+    time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs().try_into().ok()
+}
+
+fn system_time(second: i64) -> Option<SystemTime> {
+    SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(second.try_into().ok()?))
+}
