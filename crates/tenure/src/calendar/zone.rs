@@ -47,8 +47,7 @@ impl Zone {
         let source = variable.as_deref().unwrap_or_else(|| "/etc/localtime".as_ref());
         match TimeZone::try_system() {
             Ok(rules) => Self::with_name(rules).ok_or_else(|| {
-                let bound = "it has summer time but no name that other hosts could compare; name \
-                             the zone, as in Europe/Berlin";
+                let bound = "it has summer time but no name, and other hosts need a named zone";
                 ConfigError::setting(SETTING, Shown::quoted(source.as_encoded_bytes()), bound)
             }),
             // The C library, and so cron, takes UTC where no zone is set.
