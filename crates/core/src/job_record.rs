@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use crate::{FencingToken, Holder, HolderLabel};
+use crate::{FencingToken, Holder, HolderLabel, Shown};
 
 /// The name of a job record. The lock's key and this name form the record's key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -19,6 +19,13 @@ impl RecordName {
     #[must_use]
     pub fn every(length: Duration) -> Self {
         Self(format!("every.{}", length.as_millis()).into())
+    }
+
+    /// The record of the last run by a calendar. All calendars share it, so that clients that
+    /// disagree find out.
+    #[must_use]
+    pub fn cron() -> Self {
+        Self("cron".into())
     }
 
     /// The record of the run in a named period.
@@ -38,7 +45,8 @@ impl RecordName {
 pub struct JobRecord {
     /// The fencing number of the lease that the job ran under.
     pub number: FencingToken,
-    /// The period, counted from the epoch; zero if a user has named it.
+    /// The period, counted from the epoch; its scheduled time in Unix seconds if it has a calendar;
+    /// zero if a user has named it.
     pub period: u64,
     /// The number of attempts in this period, including this one.
     pub attempt: u32,
@@ -46,6 +54,49 @@ pub struct JobRecord {
     pub state: JobState,
     /// Who ran it.
     pub holder: HolderLabel,
+    /// The calendar, only under [`RecordName::cron`].
+    pub calendar: Option<Arc<RecordedCalendar>>,
+}
+
+/// The calendar by which a job ran.
+#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedCalendar {
+    /// The cron expression.
+    pub expression: String,
+    /// The time zone, without spaces.
+    pub zone: String,
+    /// When the run's period ends, in microseconds since the epoch. A client can respect that even
+    /// if it does not know the zone.
+    pub ends_us: u64,
+}
+
+impl RecordedCalendar {
+    /// Creates the calendar of a run whose period ends at this time.
+    #[must_use]
+    pub fn new(expression: &str, zone: &str, ends_us: u64) -> Self {
+        Self { expression: expression.to_owned(), zone: zone.to_owned(), ends_us }
+    }
+
+    /// Whether the run's period has not ended at this time. A call that began then must not run the
+    /// job by another calendar.
+    #[must_use]
+    pub const fn lasts_at(&self, wall_us: u64) -> bool {
+        wall_us < self.ends_us
+    }
+
+    fn read(text: &str) -> Option<Self> {
+        let (ends_us, rest) = text.split_once(' ')?;
+        let (zone, expression) = rest.split_once(' ')?;
+        Some(Self::new(expression, zone, ends_us.parse().ok()?))
+    }
+}
+
+/// Shows the calendar to people.
+impl fmt::Display for RecordedCalendar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "'{}' in {}", Shown::new(&self.expression), Shown::new(&self.zone))
+    }
 }
 
 /// The state of a run.
@@ -70,7 +121,7 @@ pub enum JobState {
 
 impl JobRecord {
     /// The longest record, in bytes.
-    pub(crate) const MAX_BYTES: usize = 511;
+    pub(crate) const MAX_BYTES: usize = 1_023;
 
     /// Creates the record of a run that begins now.
     #[must_use]
@@ -80,7 +131,14 @@ impl JobRecord {
         attempt: u32,
         holder: HolderLabel,
     ) -> Self {
-        Self { number, period, attempt, state: JobState::Started, holder }
+        Self { number, period, attempt, state: JobState::Started, holder, calendar: None }
+    }
+
+    /// The record as it is kept under [`RecordName::last`]. Clients that know no calendars read it
+    /// there, and refuse a record with more words.
+    #[must_use]
+    pub fn without_calendar(&self) -> Self {
+        Self { calendar: None, ..self.clone() }
     }
 
     /// The record as it is stored. [`JobRecord::read`] is the inverse.
@@ -93,7 +151,7 @@ impl JobRecord {
     #[must_use]
     pub fn read(bytes: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(bytes).ok().filter(|text| text.len() <= Self::MAX_BYTES)?;
-        let mut words = text.split(' ');
+        let mut words = text.splitn(8, ' ');
         let mut word = || words.next();
         let number = FencingToken::new(word()?.parse().ok()?)?;
         let (period, attempt) = (word()?.parse().ok()?, word()?.parse().ok()?);
@@ -107,7 +165,8 @@ impl JobRecord {
             _ => return None,
         };
         let holder = HolderLabel::from_encoded(word()?);
-        let record = Self { number, period, attempt, state, holder };
+        let calendar = word().and_then(RecordedCalendar::read).map(Arc::new);
+        let record = Self { number, period, attempt, state, holder, calendar };
         // Only one spelling of each record is valid.
         (record.to_string() == text).then_some(record)
     }
@@ -169,7 +228,7 @@ impl JobTurn {
 }
 
 /// Formats the record for storage: number, period, attempt, state, milliseconds, exit code and
-/// label, separated by spaces.
+/// label, separated by spaces. A calendar adds the end of the period, the zone and the expression.
 impl fmt::Display for JobRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} {} ", self.number, self.period, self.attempt)?;
@@ -184,7 +243,11 @@ impl fmt::Display for JobRecord {
                 }
             }
         }
-        write!(f, " {}", self.holder.encoded())
+        write!(f, " {}", self.holder.encoded())?;
+        if let Some(RecordedCalendar { expression, zone, ends_us }) = self.calendar.as_deref() {
+            write!(f, " {ends_us} {zone} {expression}")?;
+        }
+        Ok(())
     }
 }
 
@@ -216,6 +279,15 @@ mod tests {
     }
 
     #[test]
+    fn a_calendar_follows_the_words_that_all_clients_know() {
+        let text = "7 1800 1 started - - h 3540000000 Asia/Kolkata 30 7 * * *";
+        let record = JobRecord::read(text.as_bytes()).unwrap();
+        let calendar = RecordedCalendar::new("30 7 * * *", "Asia/Kolkata", 3_540_000_000);
+        assert_eq!(record.calendar.as_deref(), Some(&calendar));
+        assert_eq!(record.without_calendar().to_string(), "7 1800 1 started - - h");
+    }
+
+    #[test]
     fn anything_else_is_no_record() {
         for text in [
             "",
@@ -226,6 +298,8 @@ mod tests {
             "7 1 1 failed 5 x h",
             "07 1 1 started - - h",
             "7 1 1 started - - h h",
+            "7 1 1 started - - h 9 UTC",
+            "7 1 1 started - - h x UTC @daily",
         ] {
             assert_eq!(JobRecord::read(text.as_bytes()), None, "{text}");
         }

@@ -48,8 +48,8 @@ impl Table {
             Op::WriteRecord { key, token, name, record, keep, keep_last } => {
                 let recorded = self.step(key, |row| row.may_record(at, token));
                 if recorded == Recorded::Written {
-                    for (key, keep) in wire::records(key, name, *keep, *keep_last) {
-                        self.step(&key, |row| row.write_record(at, record, keep));
+                    for (key, record, keep) in wire::records(key, name, record, *keep, *keep_last) {
+                        self.step(&key, |row| row.write_record(at, &record, keep));
                     }
                 }
                 (Reply::Recorded(recorded), Vec::new())

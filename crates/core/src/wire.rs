@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::{
-    FencingToken, Held, Holder, HolderLabel, Inspection, KeyError, LockKey, RecordName, Share,
-    Source, Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
+    FencingToken, Held, Holder, HolderLabel, Inspection, JobRecord, KeyError, LockKey, RecordName,
+    Share, Source, Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
 };
 
 /// Stands for the clients of other libraries in the queue of a lock.
@@ -57,15 +57,20 @@ pub fn record_key(lock: &LockKey, name: &RecordName) -> LockKey {
     lock.record(name)
 }
 
-/// The keys under which a run's record is written, each with how long it is kept.
+/// The keys under which a run's record is written, each with its form there and how long it is
+/// kept.
 #[must_use]
 pub fn records(
     lock: &LockKey,
     name: &RecordName,
+    record: &JobRecord,
     keep: Ttl,
     keep_last: Ttl,
-) -> [(LockKey, Ttl); 2] {
-    [(lock.record(name), keep), (lock.record(&RecordName::last()), keep_last)]
+) -> [(LockKey, JobRecord, Ttl); 2] {
+    [
+        (lock.record(name), record.clone(), keep),
+        (lock.record(&RecordName::last()), record.without_calendar(), keep_last),
+    ]
 }
 
 /// The key of any row of a store.

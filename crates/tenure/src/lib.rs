@@ -58,6 +58,8 @@
 //! * `tls`: encrypted connections, `rediss://` and `valkeys://`. An authority that the system
 //!   trusts, or one in the file that `?ca=/path/to/ca.pem` names, must have signed the server's
 //!   certificate.
+//! * `cron`: jobs that run once for each scheduled time of a cron expression in a time zone:
+//!   `Calendar`, `Period::cron` and `Lock::schedule`.
 //! * `metrics`: the metrics below, through the [`metrics`](https://docs.rs/metrics/0.24) facade
 //!   0.24.
 //! * `serde`: `Serialize` and `Deserialize` of [`serde`](https://docs.rs/serde/1) 1. A
@@ -175,6 +177,8 @@ compile_error!(
 mod address;
 pub mod blocking;
 mod busy_poll;
+#[cfg(feature = "cron")]
+mod calendar;
 mod client;
 mod clock;
 pub mod doctor;
@@ -203,6 +207,8 @@ mod task;
 pub mod testing;
 
 pub use address::Credentials;
+#[cfg(feature = "cron")]
+pub use calendar::Calendar;
 pub use client::{Client, ClientBuilder};
 pub use engine::ListProgress;
 pub use error::{
@@ -212,6 +218,8 @@ pub use error::{
 pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
 pub use guard::{Lease, LockGuard};
 pub use list::{ListOptions, ListedLock, Listing, LockKind};
+#[cfg(feature = "cron")]
+pub use lock::Schedule;
 pub use lock::{
     Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Once, Owner, PastRun,
     Period, PeriodRun, ReentrantGuard, Renewal, RwLock, Semaphore,

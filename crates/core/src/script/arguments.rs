@@ -2,8 +2,8 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue, Shares};
 use crate::{
-    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll, RenewRequest, ReplicaHistory,
-    Retention, Ttl, wire,
+    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll, RecordName, RenewRequest,
+    ReplicaHistory, Retention, Ttl,
 };
 
 /// Receives the next words of a request.
@@ -30,9 +30,8 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         | Op::ForceRelease { key, .. }
         | Op::Inspect { key, .. } => add(&[key.into(), Fence(key), Queue(key)]),
         Op::ReadRecord { key, name } => add(&[key.into(), (&key.record(name)).into()]),
-        Op::WriteRecord { key, name, keep, keep_last, .. } => {
-            let [(of_period, _), (of_last, _)] = wire::records(key, name, *keep, *keep_last);
-            add(&[key, &of_period, &of_last].map(CallWord::from));
+        Op::WriteRecord { key, name, .. } => {
+            add(&[key, &key.record(name), &key.record(&RecordName::last())].map(CallWord::from));
         }
         // Some proxies accept no script without a key.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),
@@ -110,6 +109,9 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
         }
         Op::WriteRecord { token, record, keep, keep_last, .. } => {
             add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);
+            if record.calendar.is_some() {
+                add(&[Bytes(&record.without_calendar().to_bytes())]);
+            }
         }
         Op::ReadRecord { .. } | Op::Clock => {}
         Op::Renew(leases) if op.is_of_share() => {

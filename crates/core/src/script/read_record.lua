@@ -8,7 +8,7 @@
 require 'lib/clock'
 require 'lib/primary'
 
-local record = redis.pcall('GETRANGE', KEYS[2], '0', '511') or '' -- nil at Kvrocks
+local record = redis.pcall('GETRANGE', KEYS[2], '0', '1023') or '' -- nil at Kvrocks
 local refusal = not_primary(2)
 if refusal then return refusal end
 if type(record) == 'table' then

@@ -1,7 +1,8 @@
 -- Writes the record of a run, if the token holds the lock.
 --
 -- KEYS    1 lock, 2 record of the run's period, 3 record of the last run
--- ARGV    1 request number, 2 token, 3 record, 4 TTL of the first record (ms), 5 of the second
+-- ARGV    1 request number, 2 token, 3 record, 4 TTL of the first record (ms), 5 of the second,
+--         6 second record if it differs
 -- Replies {request, 'written'}
 --         {request, 'gone'}
 --         {request, 'held', value at the lock}
@@ -17,7 +18,7 @@ if value == token then
   -- After another write, a server that is out of memory accepts the SETs.
   redis.call('PEXPIRE', KEYS[2], ARGV[4])
   redis.call('SET', KEYS[2], record, 'PX', ARGV[4])
-  redis.call('SET', KEYS[3], record, 'PX', ARGV[5])
+  redis.call('SET', KEYS[3], ARGV[6] or record, 'PX', ARGV[5])
   return {request, 'written'}
 end
 local refusal = not_primary(2)

@@ -1,5 +1,7 @@
 //! Jobs that run once per period.
 
+use std::time::{Duration, SystemTime};
+
 use super::{Lock, park::block_on};
 use crate::{
     Lease, Once, PastRun, Period,
@@ -16,6 +18,38 @@ impl Lock {
     /// Those of the async method.
     pub fn once(&self, period: &Period) -> Result<Once<PeriodRun>, AcquireError> {
         Ok(block_on(self.0.once(period))?.map(PeriodRun))
+    }
+
+    /// See [`crate::Lock::once_within`].
+    ///
+    /// # Errors
+    ///
+    /// Those of the async method.
+    pub fn once_within(
+        &self,
+        period: &Period,
+        longest: Duration,
+    ) -> Result<Once<PeriodRun>, AcquireError> {
+        Ok(block_on(self.0.once_within(period, longest))?.map(PeriodRun))
+    }
+
+    /// See [`crate::Lock::next_run`].
+    ///
+    /// # Errors
+    ///
+    /// Those of the async method.
+    pub fn next_run(&self, period: &Period) -> Result<PeriodRun, AcquireError> {
+        block_on(self.0.next_run(period)).map(PeriodRun)
+    }
+
+    /// See [`crate::Lock::schedule`].
+    ///
+    /// # Errors
+    ///
+    /// Those of the async method.
+    #[cfg(feature = "cron")]
+    pub fn schedule(&self) -> Result<Option<crate::Schedule>, InspectError> {
+        block_on(self.0.schedule())
     }
 
     /// See [`crate::Lock::last_run`].
@@ -44,6 +78,18 @@ impl PeriodRun {
     #[must_use]
     pub const fn attempt(&self) -> u32 {
         self.0.attempt()
+    }
+
+    /// See [`crate::PeriodRun::scheduled`].
+    #[must_use]
+    pub fn scheduled(&self) -> Option<SystemTime> {
+        self.0.scheduled()
+    }
+
+    /// See [`crate::PeriodRun::previous_calendar`].
+    #[must_use]
+    pub fn previous_calendar(&self) -> Option<&str> {
+        self.0.previous_calendar()
     }
 
     /// See [`crate::PeriodRun::succeed`].

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt, iter, time::Duration};
 
-use tenure_core::{Holder, LockKey, TtlLeft};
+use tenure_core::{Holder, HolderLabel, LockKey, TtlLeft};
 
 use super::{ConfigError, Loss, NodeError, NodeErrorKind, STOPPED, hint, named};
 
@@ -85,6 +85,29 @@ pub enum AcquireError {
     /// No key of this call remains.
     #[error("acquiring: {0}")]
     Lost(Loss),
+    /// The last run of the job used another calendar, and its period has not ended. The job did not
+    /// begin, and no key of this call remains.
+    #[error(
+        "acquiring {}: this call schedules the job as {ours}, but {} last ran it as {theirs}, and \
+         that period lasts for another {}s; give all hosts the same calendar, or force the run to \
+         change it now",
+        named(Some(key)),
+        Holder::Tenure(holder.clone()),
+        ends_in.as_secs()
+    )]
+    #[non_exhaustive]
+    OtherCalendar {
+        /// The lock's key.
+        key: LockKey,
+        /// The calendar of this call, for people.
+        ours: String,
+        /// The calendar of the last run, for people.
+        theirs: String,
+        /// Who ran it.
+        holder: HolderLabel,
+        /// How long until its period ends. After that, a call with any calendar runs the job.
+        ends_in: Duration,
+    },
 }
 
 /// Too few servers granted the lock, and too few refused it to conclude that another client holds

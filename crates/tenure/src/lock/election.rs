@@ -10,7 +10,7 @@ use super::{
     run::unless,
 };
 use crate::{
-    error::{AcquireError, InspectError, NoQuorum, RunError},
+    error::{AcquireError, InspectError, RunError},
     event,
     guard::{Lease, LockGuard},
 };
@@ -143,7 +143,7 @@ impl Election {
         let mut patience = Patience::begin(candidate.options.wait);
         loop {
             match candidate.acquire_waiting(patience.left()).await {
-                Err(AcquireError::NoQuorum(none)) if is_outage(&none) && !patience.is_over() => {}
+                Err(error) if patience.outlasts(&error) => {}
                 result => return result,
             }
             patience.pause(&candidate.engine).await;
@@ -159,10 +159,4 @@ pub(crate) async fn resign<T>(term: LockGuard, output: T) -> Option<Result<T, Ru
         Err(RunError::Lost { .. }) => None,
         result => Some(result),
     }
-}
-
-/// Whether a majority may be reached later without a change of settings.
-fn is_outage(none: &NoQuorum) -> bool {
-    let lasting = none.failed.iter().filter(|error| !error.is_retryable()).count();
-    lasting == 0 || lasting < none.needed.min(none.failed.len())
 }

@@ -27,6 +27,8 @@ use tenure_core::{
 use tracing::Instrument as _;
 
 use self::mode::Mode;
+#[cfg(feature = "cron")]
+pub use self::once::Schedule;
 pub use self::{
     election::Election,
     observer::{Leader, Observer},

@@ -7,6 +7,7 @@ use tenure_core::{Backoff, Timestamp, Wait};
 use crate::{
     clock,
     engine::{Command, Engine},
+    error::AcquireError,
     random,
 };
 
@@ -38,6 +39,11 @@ impl Patience {
         clock::now() >= self.deadline()
     }
 
+    /// Whether the error is that of an outage, and the wait has time left.
+    pub(super) fn outlasts(&self, error: &AcquireError) -> bool {
+        is_outage(error) && !self.is_over()
+    }
+
     /// Pauses after a failure: longer each time, but not past the deadline.
     pub(super) async fn pause(&mut self, engine: &Engine) {
         let end = clock::now() + self.backoff.next_delay(random::jitter());
@@ -50,6 +56,13 @@ impl Patience {
             Wait::Within(longest) => self.began + longest,
         }
     }
+}
+
+/// Whether no majority was reached, but one may be later without a change of settings.
+pub(super) fn is_outage(error: &AcquireError) -> bool {
+    let AcquireError::NoQuorum(none) = error else { return false };
+    let lasting = none.failed.iter().filter(|error| !error.is_retryable()).count();
+    lasting == 0 || lasting < none.needed.min(none.failed.len())
 }
 
 /// Sleeps on the engine's timers, since the caller's executor may have none. It returns early if

@@ -9,6 +9,7 @@
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
 //! - [`family`]: semaphores, readers, sets, leaders and owners, beyond their contract.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
+//! - `next_run`: services that wait for scheduled times, and times that are missed.
 //! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
 //! - [`topology`]: clusters, sentinels, failovers and acknowledged grants.
 //! - [`doctor`]: setups with one flaw each.
@@ -47,6 +48,8 @@ mod jobs;
 mod levels;
 mod list;
 mod loss;
+#[cfg(feature = "cron")]
+mod next_run;
 mod nodes;
 mod periods;
 mod program;

@@ -1,6 +1,8 @@
 //! The record of a run: only the holder writes it, and anybody reads it.
 
-use tenure_core::{FenceFault, JobRecord, NodeTime, RecordName, Recorded, Table, wire};
+use tenure_core::{
+    FenceFault, JobRecord, NodeTime, RecordName, Recorded, RecordedCalendar, Table, wire,
+};
 
 use super::*;
 
@@ -16,9 +18,20 @@ fn record() -> JobRecord {
     JobRecord::started(number(7), 3, 1, HolderLabel::new("alice/1").unwrap())
 }
 
+/// The record of another run, which is longer than any without a calendar.
+fn by_calendar() -> JobRecord {
+    let mut record = record();
+    record.number = number(6);
+    record.calendar = Some(RecordedCalendar::new(&"1".repeat(512), "Asia/Kolkata", NOW).into());
+    record
+}
+
 fn write(token: Token) -> Op {
-    let (name, record, keep, keep_last) = (name(), record(), ttl(60_000), ttl(90_000));
-    Op::WriteRecord { key: lock(), token, name, record, keep, keep_last }
+    write_as(token, name(), record())
+}
+
+fn write_as(token: Token, name: RecordName, record: JobRecord) -> Op {
+    Op::WriteRecord { key: lock(), token, name, record, keep: ttl(60_000), keep_last: ttl(90_000) }
 }
 
 fn found(record: Option<JobRecord>) -> Reply {
@@ -34,6 +47,9 @@ fn steps() -> Vec<(Op, Reply)> {
         (acquire(500), granted(NOW)),
         (write(theirs()), written(Recorded::Other(alice()))),
         (read(&name()), found(None)),
+        (write_as(ours(), RecordName::cron(), by_calendar()), written(Recorded::Written)),
+        (read(&RecordName::cron()), found(Some(by_calendar()))),
+        (read(&RecordName::last()), found(Some(by_calendar().without_calendar()))),
         (write(ours()), written(Recorded::Written)),
         (read(&name()), found(Some(record()))),
         (read(&RecordName::last()), found(Some(record()))),
@@ -49,7 +65,7 @@ fn difference(node: &mut Node) -> Option<String> {
             return Some(format!("{op:?}: {answer:?}"));
         }
     }
-    for (key, keep) in wire::records(&lock(), &name(), ttl(60_000), ttl(90_000)) {
+    for (key, _, keep) in wire::records(&lock(), &name(), &record(), ttl(60_000), ttl(90_000)) {
         let left = node.cmd(&[b"PTTL", key.as_bytes()]).int();
         if u64::try_from(left) != Ok(keep.as_millis()) {
             return Some(format!("{key} has {left} ms left"));
@@ -88,7 +104,10 @@ fn every_broken_record_script_is_caught() {
     for (script, sound, broken) in [
         ("write_record", "if value == token then", "if value then"),
         ("write_record", "'PX', ARGV[4]", "'PX', ARGV[5]"),
-        ("write_record", "redis.call('SET', KEYS[3], record, 'PX', ARGV[5])", ""),
+        ("write_record", "redis.call('SET', KEYS[3], ARGV[6] or record, 'PX', ARGV[5])", ""),
+        ("write_record", "ARGV[6] or record", "record"),
+        ("write_record", "KEYS[2], record", "KEYS[2], ARGV[6] or record"),
+        ("read_record", "'1023'", "'511'"),
         ("write_record", "return {request, 'gone'}", "return {request, 'written'}"),
         ("read_record", "{ARGV[1], clock_digits(), record}", "{ARGV[1], '0', record}"),
         ("read_record", "record = 'other'", "record = ''"),

@@ -158,8 +158,8 @@ impl Opened {
                 Op::WriteRecord { key, name, record, keep, keep_last, .. },
                 Reply::Recorded(Recorded::Written),
             ) => {
-                let keys = wire::records(key, name, *keep, *keep_last);
-                self.synced.keep_record(&keys, record, self.boot.time().wall_us)?;
+                let records = wire::records(key, name, record, *keep, *keep_last);
+                self.synced.keep_records(&records, self.boot.time().wall_us)?;
             }
             _ => {}
         }
@@ -267,8 +267,8 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         Op::WriteRecord { key, token, name, record, keep, keep_last } => {
             let recorded = table.with(key, |row| row.may_record(at, token))?;
             if recorded == Recorded::Written {
-                for (key, keep) in wire::records(key, name, *keep, *keep_last) {
-                    table.with(&key, |row| row.write_record(at, record, keep))?;
+                for (key, record, keep) in wire::records(key, name, record, *keep, *keep_last) {
+                    table.with(&key, |row| row.write_record(at, &record, keep))?;
                 }
             }
             (Reply::Recorded(recorded), Vec::new())

@@ -94,22 +94,21 @@ impl Synced {
         self.transact(|transaction| read_record(transaction, key, wall_us))
     }
 
-    /// Writes a record at these keys, each with its TTL, and removes expired records.
-    pub(super) fn keep_record(
+    /// Writes these records, each at its key and with its TTL, and removes expired ones.
+    pub(super) fn keep_records(
         &self,
-        keys: &[(LockKey, Ttl)],
-        record: &JobRecord,
+        records: &[(LockKey, JobRecord, Ttl)],
         wall_us: u64,
     ) -> Result<(), Fault> {
-        let bytes = record.to_bytes();
         self.transact(|transaction| {
             transaction.execute("DELETE FROM records WHERE ends_us < ?1", [signed(wall_us)])?;
-            for (key, keep) in keys {
+            for (key, record, keep) in records {
                 // This process may have been stopped since it held the lock.
                 let kept = read_record(transaction, key, wall_us)?;
                 if kept.is_some_and(|kept| kept.is_newer_than(record)) {
                     continue;
                 }
+                let bytes = record.to_bytes();
                 let ends = signed(wall_us.saturating_add(keep.as_millis().saturating_mul(1_000)));
                 let values = params![key.as_bytes(), bytes, ends, record_sum(key, &bytes, ends)];
                 transaction.execute("REPLACE INTO records VALUES (?1, ?2, ?3, ?4)", values)?;
@@ -269,12 +268,12 @@ mod tests {
         let directory = TempDir::new();
         let synced = Synced::beside(&directory.path().join("locks.db"));
         let key = LockKey::new("k").unwrap();
-        let keys = [(key.clone(), Ttl::new(Duration::from_secs(1)).unwrap())];
-        synced.keep_record(&keys, &started(2), 0).unwrap();
-        synced.keep_record(&keys, &started(1), 0).unwrap();
+        let keep = Ttl::new(Duration::from_secs(1)).unwrap();
+        synced.keep_records(&[(key.clone(), started(2), keep)], 0).unwrap();
+        synced.keep_records(&[(key.clone(), started(1), keep)], 0).unwrap();
         assert_eq!(synced.record(&key, 1_000_000).unwrap(), Some(started(2)));
         assert_eq!(synced.record(&key, 1_000_001).unwrap(), None);
-        synced.keep_record(&[], &started(3), 1_000_001).unwrap();
+        synced.keep_records(&[], 1_000_001).unwrap();
         assert_eq!(synced.record(&key, 0).unwrap(), None, "it was removed");
     }
 }

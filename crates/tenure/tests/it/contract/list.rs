@@ -11,7 +11,7 @@ use super::{
 use crate::{LIMIT, LONG, list::collected};
 
 /// The locks in the order of their keys.
-fn list(client: &Client, options: ListOptions) -> Result<Vec<ListedLock>, ListError> {
+pub(super) fn list(client: &Client, options: ListOptions) -> Result<Vec<ListedLock>, ListError> {
     match client {
         Client::Async(client) => {
             let mut listing = client.list(options);
@@ -22,7 +22,7 @@ fn list(client: &Client, options: ListOptions) -> Result<Vec<ListedLock>, ListEr
 }
 
 /// Whether a proxy without `SCAN` is in the way. If so, checks that the listing says that.
-fn lacks_scan(at: &Place) -> bool {
+pub(super) fn lacks_scan(at: &Place) -> bool {
     let is_proxy = matches!(at.store, Store::Twemproxy | Store::Sharded);
     if is_proxy {
         let error = list(&at.client(), ListOptions::new()).unwrap_err();

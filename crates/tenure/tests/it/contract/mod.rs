@@ -6,6 +6,8 @@
 //! belongs here. The other folders test the special features of one place, and faults.
 
 mod acquire;
+#[cfg(feature = "cron")]
+mod calendars;
 mod crowds;
 mod doctor;
 mod elections;
@@ -34,8 +36,8 @@ pub(crate) mod subject;
 
 /// One test per case, in one place.
 macro_rules! cases {
-    (($store:expr, $way:expr) $($group:ident: $($case:ident),+;)+) => {
-        $(mod $group {
+    (($store:expr, $way:expr) $($(#[$when:meta])? $group:ident: $($case:ident),+;)+) => {
+        $($(#[$when])? mod $group {
             $(#[test]
             fn $case() {
                 crate::contract::$group::$case(&crate::contract::place::Place::new($store, $way));
@@ -62,6 +64,10 @@ macro_rules! contract {
                     a_wait_of_zero_is_one_try,
                     an_unlimited_wait_ends_with_the_release,
                     a_wait_that_timed_out_reports_its_length_and_the_holder;
+                #[cfg(feature = "cron")]
+                calendars:
+                    a_scheduled_time_runs_once_and_the_next_is_shown,
+                    another_calendar_is_refused_unless_it_is_forced;
                 crowds:
                     callers_at_the_same_moment_each_get_their_own_answer,
                     a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
@@ -119,6 +125,9 @@ macro_rules! contract {
                     a_client_that_dies_has_failed,
                     a_job_that_cannot_begin_is_left_to_others,
                     a_job_is_not_begun_while_another_runs,
+                    a_forced_job_runs_again_but_only_under_the_lock,
+                    a_wait_ends_with_the_success_of_another_client,
+                    a_waiter_takes_over_only_if_a_retry_is_permitted,
                     each_of_many_jobs_runs_once,
                     a_bad_period_is_refused;
                 owners:

@@ -1,16 +1,18 @@
 //! Jobs that run once per period.
 
+use std::thread;
+
 use tenure::{AcquireError, JobState, LockOptions, Once, Period};
 
 use super::{place::Place, subject::Run};
-use crate::{ms, secs};
+use crate::{LIMIT, ms, secs};
 
 /// A period that ends long after the test.
 fn release_7() -> Period {
     Period::named("release 7")
 }
 
-fn due(once: Once<Run>) -> Run {
+pub(super) fn due(once: Once<Run>) -> Run {
     let Once::Due(run) = once else { panic!("{once:?}") };
     run
 }
@@ -79,6 +81,53 @@ pub(super) fn a_job_is_not_begun_while_another_runs(at: &Place) {
         let Once::Running(Some(_)) = other.once(&period).unwrap() else { panic!("{period:?}") };
     }
     run.succeed().unwrap();
+}
+
+pub(super) fn a_forced_job_runs_again_but_only_under_the_lock(at: &Place) {
+    let lock = at.client().lock(&at.key);
+    let forced = release_7().force();
+    let run = due(lock.once(&release_7()).unwrap());
+    at.all_catch_up(&lock);
+    assert!(matches!(lock.once(&forced).unwrap(), Once::Running(Some(_))));
+    run.succeed().unwrap();
+    // A forced run that cannot begin leaves the success in place.
+    due(lock.once_within(&forced, LIMIT).unwrap()).withdraw().unwrap();
+    assert!(matches!(lock.once(&release_7().retries(9)).unwrap(), Once::Done(_)));
+    due(lock.once_within(&forced, LIMIT).unwrap()).fail(3).unwrap();
+    let Once::Failed(record) = lock.once(&release_7()).unwrap() else { panic!("it may run") };
+    assert_eq!(record.attempt, 2);
+    due(lock.once_within(&forced, LIMIT).unwrap()).succeed().unwrap();
+}
+
+pub(super) fn a_wait_ends_with_the_success_of_another_client(at: &Place) {
+    let lock = at.client().lock(&at.key);
+    let other = at.client().lock(&at.key);
+    let period = release_7().retries(1);
+    let run = due(lock.once(&period).unwrap());
+    at.all_catch_up(&lock);
+    thread::scope(|scope| {
+        let waiter = at.enqueue(scope, &lock, || other.once_within(&period, LIMIT).unwrap());
+        assert!(matches!(lock.once_within(&period, ms(20)).unwrap(), Once::Running(Some(_))));
+        run.succeed().unwrap();
+        let once = waiter.join().unwrap();
+        assert!(matches!(once, Once::Done(_)), "{once:?}");
+    });
+}
+
+pub(super) fn a_waiter_takes_over_only_if_a_retry_is_permitted(at: &Place) {
+    let lock = at.client().lock(&at.key);
+    let other = at.client().lock(&at.key);
+    let period = release_7().retries(1);
+    let after_the_death_of = |run: Run| {
+        thread::scope(|scope| {
+            let waiter = at.enqueue(scope, &lock, || other.once_within(&period, LIMIT).unwrap());
+            drop(run);
+            waiter.join().unwrap()
+        })
+    };
+    let retry = due(after_the_death_of(due(lock.once(&period).unwrap())));
+    let Once::Failed(record) = after_the_death_of(retry) else { panic!("it may run") };
+    assert_eq!((record.attempt, record.state), (2, JobState::Started));
 }
 
 /// Their keys, and those of their records, are spread over all servers behind a proxy.

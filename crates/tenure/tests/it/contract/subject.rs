@@ -128,22 +128,40 @@ fn none<T, G>(value: T, _wrap: impl FnOnce(G) -> Guard) -> T {
     value
 }
 
+fn with_run<R>(once: Once<R>, wrap: impl FnOnce(R) -> Run) -> Once<Run> {
+    match once {
+        Once::Due(run) => Once::Due(wrap(run)),
+        Once::Done(record) => Once::Done(record),
+        Once::Running(holder) => Once::Running(holder),
+        Once::Failed(record) => Once::Failed(record),
+    }
+}
+
 impl Lock {
     pub(crate) fn once(&self, period: &Period) -> Result<Once<Run>, AcquireError> {
         Ok(match self {
-            Self::Async(lock) => match block_on(lock.once(period))? {
-                Once::Due(run) => Once::Due(Run::Async(run)),
-                Once::Done(record) => Once::Done(record),
-                Once::Running(holder) => Once::Running(holder),
-                Once::Failed(record) => Once::Failed(record),
-            },
-            Self::Blocking(lock) => match lock.once(period)? {
-                Once::Due(run) => Once::Due(Run::Blocking(run)),
-                Once::Done(record) => Once::Done(record),
-                Once::Running(holder) => Once::Running(holder),
-                Once::Failed(record) => Once::Failed(record),
-            },
+            Self::Async(lock) => with_run(block_on(lock.once(period))?, Run::Async),
+            Self::Blocking(lock) => with_run(lock.once(period)?, Run::Blocking),
         })
+    }
+
+    pub(crate) fn once_within(
+        &self,
+        period: &Period,
+        longest: Duration,
+    ) -> Result<Once<Run>, AcquireError> {
+        Ok(match self {
+            Self::Async(lock) => with_run(block_on(lock.once_within(period, longest))?, Run::Async),
+            Self::Blocking(lock) => with_run(lock.once_within(period, longest)?, Run::Blocking),
+        })
+    }
+
+    #[cfg(feature = "cron")]
+    pub(crate) fn schedule(&self) -> Result<Option<tenure::Schedule>, InspectError> {
+        match self {
+            Self::Async(lock) => block_on(lock.schedule()),
+            Self::Blocking(lock) => lock.schedule(),
+        }
     }
 
     /// The work blocks on both sides, so that one case serves both.
@@ -179,6 +197,22 @@ impl Run {
         match self {
             Self::Async(run) => run.guard().fencing_token(),
             Self::Blocking(run) => run.lease().fencing_token(),
+        }
+    }
+
+    #[cfg(feature = "cron")]
+    pub(crate) fn scheduled(&self) -> Option<std::time::SystemTime> {
+        match self {
+            Self::Async(run) => run.scheduled(),
+            Self::Blocking(run) => run.scheduled(),
+        }
+    }
+
+    #[cfg(feature = "cron")]
+    pub(crate) fn previous_calendar(&self) -> Option<&str> {
+        match self {
+            Self::Async(run) => run.previous_calendar(),
+            Self::Blocking(run) => run.previous_calendar(),
         }
     }
 

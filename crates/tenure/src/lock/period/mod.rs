@@ -1,8 +1,11 @@
 //! The periods of a job.
 
-use std::time::Duration;
+#[cfg(feature = "cron")]
+mod cron;
 
-use tenure_core::{HolderLabel, JobRecord, JobState, RecordName, Ttl, wire};
+use std::time::{Duration, SystemTime};
+
+use tenure_core::{HolderLabel, JobRecord, JobState, RecordName, RecordedCalendar, Ttl, wire};
 
 #[cfg(doc)]
 use super::Lock;
@@ -15,16 +18,38 @@ use crate::error::ConfigError;
 pub struct Period {
     which: Which,
     pub(super) retries: u32,
+    pub(super) is_forced: bool,
     delay: Duration,
 }
 
 #[derive(Clone, Debug)]
 enum Which {
     Every(Duration),
-    Named { name: String, keep: Duration },
+    Named {
+        name: String,
+        keep: Duration,
+    },
+    #[cfg(feature = "cron")]
+    Cron(cron::Cron),
+}
+
+/// One period. Its times are in microseconds since 1970, by the servers' clocks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Slot {
+    /// Its number in a record.
+    pub(super) number: u64,
+    /// When the job is meant to begin.
+    pub(super) scheduled_us: u64,
+    begins_us: u64,
+    /// When the next period begins.
+    ends_us: u64,
 }
 
 impl Period {
+    const fn new(which: Which) -> Self {
+        Self { which, retries: 0, is_forced: false, delay: Duration::ZERO }
+    }
+
     /// Periods of this length, from 1 s to 366 days.
     ///
     /// Each period is centered on a multiple of this length, counted from 1970-01-01 00:00 UTC by
@@ -34,7 +59,7 @@ impl Period {
     /// least a week.
     #[must_use]
     pub const fn every(length: Duration) -> Self {
-        Self { which: Which::Every(length), retries: 0, delay: Duration::ZERO }
+        Self::new(Which::Every(length))
     }
 
     /// A period with this name, of 1 to 64 bytes, such as a date or a release number.
@@ -42,8 +67,7 @@ impl Period {
     /// It is remembered for 24 hours unless [`Period::keep`] says otherwise.
     #[must_use]
     pub fn named(name: impl Into<String>) -> Self {
-        let (name, keep) = (name.into(), DEFAULT_KEEP);
-        Self { which: Which::Named { name, keep }, retries: 0, delay: Duration::ZERO }
+        Self::new(Which::Named { name: name.into(), keep: DEFAULT_KEEP })
     }
 
     /// How long a named period is remembered, from 1 s to 366 days. This has no effect on other
@@ -62,6 +86,21 @@ impl Period {
     #[must_use]
     pub const fn retries(mut self, more: u32) -> Self {
         self.retries = more;
+        self
+    }
+
+    /// Makes the job due although it has succeeded in this period, has no retries left, or last ran
+    /// by another calendar.
+    ///
+    /// The run still needs the lock. It counts as another attempt, and its result replaces the
+    /// earlier one.
+    ///
+    /// ```
+    /// let again = tenure::Period::named("release 7").force();
+    /// ```
+    #[must_use]
+    pub const fn force(mut self) -> Self {
+        self.is_forced = true;
         self
     }
 
@@ -103,57 +142,132 @@ impl Period {
                     "it must have 1 to 64 bytes",
                 ),
             },
+            #[cfg(feature = "cron")]
+            Which::Cron(_) => Ok(RecordName::cron()),
         }
     }
 
-    /// The number of the period that a call at this time belongs to; zero for a named period.
-    pub(super) fn number_at(&self, wall_us: u64) -> u64 {
-        match self.which {
+    /// Refuses a period whose scheduled times a caller cannot wait for.
+    pub(super) fn require_scheduled(&self) -> Result<(), ConfigError> {
+        if matches!(self.which, Which::Named { .. }) {
+            let bound = "only periods by a calendar or of a length have a next run";
+            return Err(ConfigError::setting("the period", "named", bound));
+        }
+        if self.is_forced {
+            let bound = "each replica would run the job, so force a run with `once`";
+            return Err(ConfigError::setting("the period", "forced", bound));
+        }
+        Ok(())
+    }
+
+    /// When a call began that reached the library at this time.
+    pub(super) fn began_us(&self, called_us: u64) -> u64 {
+        called_us.saturating_sub(micros(self.delay))
+    }
+
+    /// The period of this moment; `None` for a named period.
+    fn slot_at(&self, wall_us: u64) -> Option<Slot> {
+        match &self.which {
             Which::Every(length) => {
-                let length = micros(length);
-                (wall_us.saturating_sub(micros(self.delay)) + length / 2) / length
+                let length = micros(*length);
+                let number = wall_us.saturating_add(length / 2) / length;
+                let scheduled_us = number * length;
+                Some(Slot {
+                    number,
+                    scheduled_us,
+                    begins_us: scheduled_us.saturating_sub(length / 2),
+                    ends_us: scheduled_us.saturating_add(length - length / 2),
+                })
             }
-            Which::Named { .. } => 0,
+            Which::Named { .. } => None,
+            #[cfg(feature = "cron")]
+            Which::Cron(cron) => cron.slot_at(wall_us),
+        }
+    }
+
+    fn slot_of(&self, number: u64) -> Option<Slot> {
+        self.slot_at(self.scheduled_us(number)?)
+    }
+
+    /// The periods of the latest scheduled time up to this moment, and of the next one.
+    pub(super) fn slots_around(&self, wall_us: u64) -> Option<(Slot, Slot)> {
+        let slot = self.slot_at(wall_us)?;
+        if wall_us < slot.scheduled_us {
+            return Some((self.slot_at(slot.begins_us.checked_sub(1)?)?, slot));
+        }
+        Some((slot, self.slot_at(slot.ends_us)?))
+    }
+
+    /// The scheduled time of period `number`; `None` for a named period.
+    pub(super) fn scheduled_us(&self, number: u64) -> Option<u64> {
+        let unit = match self.which {
+            Which::Every(length) => length,
+            Which::Named { .. } => return None,
+            #[cfg(feature = "cron")]
+            Which::Cron(_) => Duration::from_secs(1),
+        };
+        Some(number.saturating_mul(micros(unit)))
+    }
+
+    /// The number of the period of this moment; zero for a named period.
+    pub(super) fn number_at(&self, wall_us: u64) -> u64 {
+        self.slot_at(wall_us).map_or(0, |slot| slot.number)
+    }
+
+    /// The calendar, if there is one, for the record of a run in period `number`.
+    pub(super) fn recorded_calendar(&self, number: u64) -> Option<RecordedCalendar> {
+        match (&self.which, self.slot_of(number)) {
+            #[cfg(feature = "cron")]
+            (Which::Cron(cron), Some(slot)) => Some(cron.recorded(slot)),
+            _ => None,
+        }
+    }
+
+    /// The calendar of a record, unless it means the same as this one.
+    pub(super) fn other_calendar_of<'r>(
+        &self,
+        record: &'r JobRecord,
+    ) -> Option<&'r RecordedCalendar> {
+        match (&self.which, record.calendar.as_deref()) {
+            #[cfg(feature = "cron")]
+            (Which::Cron(cron), Some(recorded)) if !cron.means(recorded) => Some(recorded),
+            _ => None,
         }
     }
 
     /// How long a job that ran in period `number` is not due again, if that is longer than usual:
     /// the clock was set back by more than a period since the run.
     pub(super) fn due_again_in(&self, number: u64, wall_us: u64) -> Option<Duration> {
-        let Which::Every(length) = self.which else { return None };
-        let is_ahead = number > Self::every(length).number_at(wall_us) + 1;
-        is_ahead.then(|| Duration::from_micros(end_us(number, length).saturating_sub(wall_us)))
+        let ran = self.slot_of(number)?;
+        let is_ahead = ran.begins_us > self.slot_at(wall_us)?.ends_us;
+        is_ahead.then(|| Duration::from_micros(ran.ends_us.saturating_sub(wall_us)))
     }
 
-    /// How much of its period was left when the call began; `None` for a named period.
+    /// How much of its period is left at this moment; `None` for a named period.
     pub(super) fn left_at(&self, wall_us: u64) -> Option<Duration> {
-        let Which::Every(length) = self.which else { return None };
-        let began_us = wall_us.saturating_sub(micros(self.delay));
-        Some(Duration::from_micros(end_us(self.number_at(wall_us), length) - began_us))
+        Some(Duration::from_micros(self.slot_at(wall_us)?.ends_us.saturating_sub(wall_us)))
     }
 
-    /// The longest time since a run in this period can have been recorded.
-    pub(super) fn open_for(&self, wall_us: u64) -> Ttl {
-        let span = match self.which {
-            Which::Every(length) => {
-                let began_us =
-                    end_us(self.number_at(wall_us), length).saturating_sub(micros(length));
-                // The clocks of the servers may differ by this much.
-                Duration::from_micros(wall_us.saturating_sub(began_us)) + MIN_PERIOD
-            }
-            Which::Named { keep, .. } => keep,
+    /// The longest time since a run can have been recorded in the period of `began_us`.
+    pub(super) fn open_for(&self, began_us: u64, wall_us: u64) -> Ttl {
+        let span = if let Which::Named { keep, .. } = self.which {
+            keep
+        } else {
+            let begins_us = self.slot_at(began_us).map_or(began_us, |slot| slot.begins_us);
+            // The clocks of the servers may differ by this much.
+            Duration::from_micros(wall_us.saturating_sub(begins_us)) + MIN_PERIOD
         };
         Ttl::new(span).unwrap_or(Ttl::MIN_TTL)
     }
 
     /// How long to keep the record of period `number`, from now on.
     pub(super) fn keep_at(&self, number: u64, wall_us: u64) -> Ttl {
-        let keep = match self.which {
-            Which::Every(length) => {
-                let next = end_us(number + 1, length).saturating_sub(wall_us);
-                Duration::from_micros(next).max(KEEP_RUN)
-            }
-            Which::Named { keep, .. } => keep,
+        let keep = if let Which::Named { keep, .. } = self.which {
+            keep
+        } else {
+            let next = self.slot_of(number).and_then(|slot| self.slot_at(slot.ends_us));
+            let left_us = next.map_or(0, |next| next.ends_us.saturating_sub(wall_us));
+            Duration::from_micros(left_us).max(KEEP_RUN)
         };
         Ttl::new(keep.max(MIN_PERIOD)).unwrap_or(Ttl::MIN_TTL)
     }
@@ -173,10 +287,13 @@ impl Period {
     }
 }
 
-/// When period `number` ends.
-fn end_us(number: u64, length: Duration) -> u64 {
-    let length = micros(length);
-    (number + 1).saturating_mul(length) - length / 2
+pub(super) fn from_unix_us(wall_us: u64) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_micros(wall_us)
+}
+
+#[cfg(feature = "cron")]
+pub(super) fn unix_us(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).map_or(0, micros)
 }
 
 pub(super) fn micros(span: Duration) -> u64 {
@@ -215,9 +332,10 @@ mod tests {
     #[test]
     fn a_delayed_call_belongs_to_the_period_in_which_it_began() {
         let period = Period::every(Duration::from_secs(60)).delayed_by(Duration::from_secs(55));
-        assert_eq!(period.number_at(175 * SECOND), 2);
-        assert_eq!(period.left_at(175 * SECOND), Some(Duration::from_secs(30)));
-        assert_eq!(period.open_for(175 * SECOND).get(), Duration::from_secs(86));
+        let began_us = period.began_us(175 * SECOND);
+        assert_eq!(period.number_at(began_us), 2);
+        assert_eq!(period.left_at(began_us), Some(Duration::from_secs(30)));
+        assert_eq!(period.open_for(began_us, 175 * SECOND).get(), Duration::from_secs(86));
         assert_eq!(period.due_again_in(4, 175 * SECOND), None, "no clock was set back");
     }
 

@@ -1,0 +1,57 @@
+//! A service whose replicas run a job by the calendar, on one of them each time.
+//!
+//! ```text
+//! cargo run -p tenure --features cron --example scheduled                # no server needed
+//! cargo run -p tenure --features cron --example scheduled -- redis://127.0.0.1:6379
+//! ```
+//!
+//! Three replicas wait for each full minute, and one of them sends the report. With a server, start
+//! the program twice, or stop the server over a full minute: the report is sent once it is back.
+#![expect(clippy::print_stdout, reason = "an example talks")]
+
+use std::error::Error;
+
+use tenure::{AcquireError, Calendar, Client, Period};
+use tokio::task::JoinSet;
+
+const REPLICAS: u32 = 3;
+
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let address = std::env::args().nth(1).unwrap_or_else(|| "memory://replicas".into());
+    let calendar = Calendar::new("* * * * *", "UTC")?;
+    println!("waiting for {calendar}");
+    let mut replicas = JoinSet::new();
+    for index in 1..=REPLICAS {
+        let report = move |time| println!("replica {index} sends the report for {time}");
+        replicas.spawn(replica(Client::connect(&address)?, calendar.clone(), report));
+    }
+    replicas.join_next().await.ok_or("there is no replica")??
+}
+
+/// What each replica runs. It returns only for a fault that somebody must repair.
+pub(crate) async fn replica(
+    client: Client,
+    calendar: Calendar,
+    send_report: impl Fn(String),
+) -> Result<()> {
+    let lock = client.lock("example:report");
+    // If a replica dies during the job, another one takes over.
+    let period = Period::cron(calendar.clone()).retries(1);
+    loop {
+        let run = match lock.next_run(&period).await {
+            // While a release changes the calendar, old and new replicas disagree.
+            Err(error @ AcquireError::OtherCalendar { .. }) => {
+                println!("{error}");
+                continue;
+            }
+            run => run?,
+        };
+        send_report(calendar.format(run.scheduled().ok_or("no scheduled time")?));
+        if let Err(error) = run.succeed().await {
+            println!("the report may be sent again: {error}");
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The way to the start of a job: read its record, take its lock, and decide under the lock.
+
+use std::ops::ControlFlow::{self, Break, Continue};
+
+use tenure_core::{Holder, HolderLabel, JobState, RecordName, Recorded, Wait, wire};
+
+use super::{
+    Once, PeriodRun,
+    call::{Call, ServerTime, withdrawn},
+    run::Start,
+};
+use crate::{
+    engine::{How, RecordRead},
+    error::{AcquireError, FailedStep},
+    guard::LockGuard,
+    lock::{Lock, patience::Patience, period::micros},
+};
+
+impl Lock {
+    /// Makes attempts until the job is due or settled, or the wait is over. `first` is a recent
+    /// read of the record.
+    pub(super) async fn settle(
+        &self,
+        mut call: Call<'_>,
+        first: RecordRead,
+        patience: &mut Patience,
+    ) -> Result<Once, AcquireError> {
+        let mut read = first;
+        loop {
+            // An attempt that has waited until the end is followed by one that does not wait. The
+            // job may have ended although the lock is still held, as during a minimum hold.
+            let is_last = patience.is_over();
+            match self.attempt(&mut call, &read, patience.left()).await {
+                Ok(Once::Running(_)) if !is_last => {}
+                Err(error) if patience.outlasts(&error) => {}
+                result => return result,
+            }
+            patience.pause(&self.engine).await;
+            (read, _) = self.read_patiently(call.name, patience).await?;
+        }
+    }
+
+    /// Reads a record through an outage. Also returns the servers' time at which the wait began.
+    pub(super) async fn read_patiently(
+        &self,
+        name: &RecordName,
+        patience: &mut Patience,
+    ) -> Result<(RecordRead, u64), AcquireError> {
+        let mut waited_us = 0;
+        loop {
+            match self.read_for_run(name, None).await {
+                Ok(read) => {
+                    let began_us = read.wall_us.saturating_sub(waited_us);
+                    return Ok((read, began_us));
+                }
+                Err(error) if patience.outlasts(&error) => patience.pause(&self.engine).await,
+                Err(error) => return Err(error),
+            }
+            waited_us = micros(patience.waited());
+        }
+    }
+
+    async fn attempt(
+        &self,
+        call: &mut Call<'_>,
+        first: &RecordRead,
+        wait: Wait,
+    ) -> Result<Once, AcquireError> {
+        let time = ServerTime::of(first);
+        let settled = match call.turn(first)? {
+            // For a run without a result, only the lock shows whether its client is alive.
+            Break(Once::Failed(run)) if run.state == JobState::Started => None,
+            turn => turn.break_value(),
+        };
+        if let Some(settled) = settled {
+            if first.is_missing_somewhere {
+                // The answer stands without this, and a later call tries again.
+                _ = Box::pin(self.restore_record(call, time)).await;
+            }
+            return Ok(settled);
+        }
+        let guard = match self.acquire_as(How::Try, wait).await? {
+            Ok(guard) => guard,
+            Err(missed) => return Ok(Once::Running(missed.held.map(|held| held.holder))),
+        };
+        let not_begun = match self.begin(&guard, call, time).await {
+            Ok(Continue(start)) => return Ok(Once::Due(PeriodRun::new(self, guard, call, start))),
+            Ok(Break(not_due)) => Ok(not_due),
+            Err(error) => Err(error),
+        };
+        self.step_back(guard).await;
+        not_begun
+    }
+
+    /// Decides under the lock whether the job is due, and records its start.
+    async fn begin(
+        &self,
+        guard: &LockGuard,
+        call: &mut Call<'_>,
+        earlier: ServerTime,
+    ) -> Result<ControlFlow<Once, Start>, AcquireError> {
+        // Another client may have run the job since the first read.
+        let read = self.read_for_run(call.name, Some(call.open_for(earlier))).await?;
+        let due = match call.turn(&read)? {
+            Continue(due) => due,
+            Break(settled) => {
+                _ = self.write_again(guard, call, &read).await;
+                return Ok(Break(settled));
+            }
+        };
+        if let Some(errors) = &read.doubt
+            && !call.period.is_forced
+        {
+            return Err(self.no_quorum(FailedStep::RuleOutRun, errors));
+        }
+        let holder = match wire::holder(guard.token().as_bytes()) {
+            Holder::Tenure(label) => label,
+            _ => HolderLabel::default(),
+        };
+        let record = call.start(&due, guard.fencing_token(), holder);
+        let keep = call.period.keep_at(record.period, read.wall_us);
+        let not_begun = match self.insist_on_record(guard, call.name, &record, keep).await {
+            Ok(Recorded::Written) => {
+                return Ok(Continue(Start { due, record, time: ServerTime::of(&read) }));
+            }
+            Ok(Recorded::Gone) => Ok(Break(Once::Running(None))),
+            Ok(Recorded::Other(holder)) => Ok(Break(Once::Running(Some(holder)))),
+            Err(error) => Err(self.not_begun(FailedStep::RecordStart, error)),
+        };
+        // Some servers may have recorded the start, which must not use up the job's attempt.
+        let withdrawal = withdrawn(&record, due.overridden.as_ref());
+        _ = self.write_record(guard, call.name, &withdrawal, keep).await;
+        call.withdraw(withdrawal);
+        not_begun
+    }
+
+    /// Releases the lock of a job that does not begin. Unless a minimum hold would keep it, the
+    /// engine does that in the background, and repeats it after a failure.
+    async fn step_back(&self, guard: LockGuard) {
+        if self.options.min_hold.is_some() {
+            // After a failure, the key ends with its TTL.
+            _ = self.give_back(guard).await;
+        }
+    }
+}

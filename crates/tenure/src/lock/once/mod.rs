@@ -1,0 +1,169 @@
+//! Jobs that run once per period, on one of many hosts.
+
+mod attempt;
+mod call;
+mod next_run;
+mod past_run;
+mod records;
+mod run;
+#[cfg(feature = "cron")]
+mod schedule;
+
+use std::time::Duration;
+
+use tenure_core::{Holder, LockKey, RecordName, Wait};
+
+use self::call::Call;
+#[cfg(feature = "cron")]
+pub use self::schedule::Schedule;
+pub use self::{past_run::PastRun, run::PeriodRun};
+use super::{Lock, patience::Patience, period::Period};
+use crate::{
+    error::{AcquireError, InspectError, ReleaseError},
+    guard::LockGuard,
+};
+
+/// What [`Lock::once`] found.
+#[derive(Debug)]
+#[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
+pub enum Once<R = PeriodRun> {
+    /// The job is due, and this client must run it.
+    Due(R),
+    /// The job succeeded in this period.
+    Done(PastRun),
+    /// Another client holds the lock. It is running the job, possibly still for an earlier period.
+    /// `None` if this client lost the lock before the job could begin.
+    Running(Option<Holder>),
+    /// The job failed in this period, or its client died, and it has no retries left.
+    Failed(PastRun),
+}
+
+impl<R> Once<R> {
+    pub(crate) fn map<T>(self, change: impl FnOnce(R) -> T) -> Once<T> {
+        match self {
+            Self::Due(run) => Once::Due(change(run)),
+            Self::Done(run) => Once::Done(run),
+            Self::Running(holder) => Once::Running(holder),
+            Self::Failed(run) => Once::Failed(run),
+        }
+    }
+}
+
+/// Periodic jobs.
+impl Lock {
+    /// Acquires the lock if the job that it protects is due in this period. Then this client must
+    /// run the job, and no other client runs it until the next period.
+    ///
+    /// This method never waits; [`Lock::once_within`] does. The fencing number of the run is that of
+    /// the lock. The servers remember the period. If a single server loses its data, the job may
+    /// run again. Of several servers, one that has lost data in this period cannot show that the
+    /// job has not run; if too few others answer, the call fails.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Lock::try_acquire`]. Also [`AcquireError::Config`] for an invalid period, and for
+    /// a permit or a reader, and [`AcquireError::OtherCalendar`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future releases the lock. The job may count as failed in this period.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// use std::time::Duration;
+    /// use tenure::{Client, Once, Period};
+    ///
+    /// # async fn send_report() -> bool { true }
+    /// # async fn example(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// let daily = Period::every(Duration::from_secs(86_400));
+    /// if let Once::Due(run) = client.lock("report").once(&daily).await? {
+    ///     match send_report().await {
+    ///         true => run.succeed().await?,
+    ///         false => run.fail(None).await?,
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn once(&self, period: &Period) -> Result<Once, AcquireError> {
+        self.once_within(period, Duration::ZERO).await
+    }
+
+    /// Like [`Lock::once`], but waits up to this long while another client runs the job or the
+    /// servers are unavailable. [`Duration::MAX`] waits without a limit.
+    ///
+    /// If the other run succeeds, the result is [`Once::Done`]. If it fails or its client dies, the
+    /// job is due here if the period permits a [retry](Period::retries), and [`Once::Failed`]
+    /// otherwise. [`Once::Running`] means that the wait is over. However long the call waits, it
+    /// belongs to the period in which it began.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Lock::once`]. An outage is reported only at the end of the wait.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::once`].
+    ///
+    /// # Examples
+    ///
+    /// One replica migrates the database, and the others wait for it:
+    ///
+    /// ```no_run
+    /// use std::time::Duration;
+    /// use tenure::{Client, Once, Period};
+    ///
+    /// # async fn migrate() {}
+    /// # async fn example(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// let release = Period::named("v7").retries(1);
+    /// match client.lock("migrate").once_within(&release, Duration::from_secs(600)).await? {
+    ///     Once::Due(run) => {
+    ///         migrate().await;
+    ///         run.succeed().await?;
+    ///     }
+    ///     Once::Done(_) => {}
+    ///     Once::Running(_) | Once::Failed(_) => return Err("not migrated".into()),
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn once_within(
+        &self,
+        period: &Period,
+        longest: Duration,
+    ) -> Result<Once, AcquireError> {
+        let (key, name) = self.checked_job(period)?;
+        let mut patience = Patience::begin(Wait::Within(longest));
+        let (first, called_us) = self.read_patiently(&name, &mut patience).await?;
+        let call = Call::new(&key, period, &name, period.began_us(called_us));
+        Box::pin(self.settle(call, first, &mut patience)).await
+    }
+
+    /// Returns the last run that [`Lock::once`] began, in any period. Runs are remembered for a
+    /// week, or as long as their period if that is longer.
+    ///
+    /// # Errors
+    ///
+    /// [`InspectError::Unanswered`] if too few servers answered.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it changes nothing.
+    pub async fn last_run(&self) -> Result<Option<PastRun>, InspectError> {
+        let read = self.read_record(&RecordName::last(), None).await?;
+        Ok(read.record.map(|record| PastRun::new(record, read.wall_us)))
+    }
+
+    /// The lock's key and the name of the period's record, unless the input is bad.
+    fn checked_job(&self, period: &Period) -> Result<(LockKey, RecordName), AcquireError> {
+        self.mode.require_exclusive("once").map_err(|error| self.bad_input(error))?;
+        let name = period.record_name().map_err(|error| self.bad_input(error))?;
+        Ok((self.checked_request()?.key, name))
+    }
+
+    /// Releases the lock by its token, since a minimum hold is for work that has begun.
+    pub(super) async fn give_back(&self, guard: LockGuard) -> Result<(), ReleaseError> {
+        self.release(&guard.detach()).await
+    }
+}

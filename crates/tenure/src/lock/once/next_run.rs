@@ -1,0 +1,108 @@
+//! Waiting for the next scheduled time, for a program that schedules its jobs itself.
+
+use std::{ops::ControlFlow::Continue, time::Duration};
+
+use tenure_core::{RecordName, Wait};
+
+use super::{Once, PeriodRun, call::Call};
+use crate::{
+    clock,
+    engine::RecordRead,
+    error::{AcquireError, ConfigError},
+    lock::{
+        Lock,
+        patience::{Patience, is_outage, sleep_until},
+        period::{Period, Slot},
+    },
+};
+
+/// Jobs that a service schedules itself.
+impl Lock {
+    /// Waits for a scheduled time at which this client gets the job. Call it in a loop on each
+    /// replica of a service, and one of them runs the job each time.
+    ///
+    /// The servers' clocks say when the time has come. If the servers or the lock are unavailable
+    /// then, the job begins late, until the following scheduled time. While another replica runs
+    /// the job, this one stands by, and takes over if the period permits a retry.
+    ///
+    /// A scheduled time that had passed before the call is left out, unless its run has failed and
+    /// has a retry left. To catch up on it when the service starts, call [`Lock::once`] first.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Lock::once`], but [`AcquireError::NoQuorum`] only for a fault that does not pass
+    /// by itself, such as a wrong password. After [`AcquireError::OtherCalendar`], the next call
+    /// waits for the next scheduled time. Also [`AcquireError::Config`] for a named or a forced
+    /// period.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::once`]. While it sleeps, dropping the future has no effect.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// use tenure::{Client, Period};
+    ///
+    /// # async fn send_report() {}
+    /// # async fn example(client: &Client, daily: Period) -> Result<(), Box<dyn std::error::Error>> {
+    /// let report = client.lock("report");
+    /// loop {
+    ///     let run = report.next_run(&daily).await?;
+    ///     send_report().await;
+    ///     run.succeed().await?;
+    /// }
+    /// # }
+    /// ```
+    pub async fn next_run(&self, period: &Period) -> Result<PeriodRun, AcquireError> {
+        let (key, name) = self.checked_job(period)?;
+        period.require_scheduled().map_err(|error| self.bad_input(error))?;
+        // A caller's pause does not move the scheduled times.
+        let period = &period.clone().delayed_by(Duration::ZERO);
+        let (mut read, mut seen_us) = self.read_through_outage(&name).await?;
+        loop {
+            let now_us = read.wall_us;
+            let (latest, next) = self.slots_around(period, now_us)?;
+            let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
+            let call = Call::new(&key, period, &name, latest.scheduled_us);
+            if latest.scheduled_us > seen_us || has_retry_left(&call, &read, latest) {
+                let mut patience = Patience::begin(Wait::Within(left));
+                match Box::pin(self.settle(call, read, &mut patience)).await {
+                    Ok(Once::Due(run)) => return Ok(run),
+                    Err(error) if !is_outage(&error) => return Err(error),
+                    _ => {}
+                }
+            } else {
+                sleep_until(&self.engine, clock::now() + left.min(MAX_SLEEP)).await;
+            }
+            seen_us = now_us;
+            (read, _) = self.read_through_outage(&name).await?;
+        }
+    }
+
+    async fn read_through_outage(
+        &self,
+        name: &RecordName,
+    ) -> Result<(RecordRead, u64), AcquireError> {
+        self.read_patiently(name, &mut Patience::begin(Wait::Forever)).await
+    }
+
+    fn slots_around(&self, period: &Period, wall_us: u64) -> Result<(Slot, Slot), AcquireError> {
+        period.slots_around(wall_us).ok_or_else(|| {
+            let value = format_args!("at {:?} since 1970", Duration::from_micros(wall_us));
+            let bound = "no scheduled time is near that, so set the clock";
+            self.bad_input(ConfigError::setting("the server's clock", value, bound))
+        })
+    }
+}
+
+/// Whether a run in this period has begun and may be tried again. A withdrawn run is left to the
+/// replicas that stand by: the one that withdrew it would get it again at once.
+fn has_retry_left(call: &Call<'_>, read: &RecordRead, slot: Slot) -> bool {
+    let has_begun =
+        read.record.as_ref().is_some_and(|last| last.period == slot.number && last.attempt > 0);
+    has_begun && matches!(call.turn(read), Ok(Continue(_)))
+}
+
+/// How soon a sleeper notices that the servers' clocks were changed.
+const MAX_SLEEP: Duration = Duration::from_secs(60);

@@ -1,0 +1,39 @@
+//! An earlier run of a job, as callers see it.
+
+use std::time::Duration;
+
+use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, wire};
+
+#[cfg(doc)]
+use super::{Lock, PeriodRun};
+
+/// An earlier run of a periodic job.
+#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PastRun {
+    /// The fencing number of the lease that the job ran under.
+    pub number: FencingToken,
+    /// The number of the attempt in its period, from 1. Less by one if the job could not begin
+    /// ([`PeriodRun::withdraw`]).
+    pub attempt: u32,
+    /// The state of the run.
+    pub state: JobState,
+    /// Who ran it.
+    pub holder: HolderLabel,
+    /// How long ago it began, by the server's clock; `None` if the number is not a time.
+    pub began_ago: Option<Duration>,
+    /// How long until the job is due again, if the server's clock was set back by more than a
+    /// period since this run. `None` if it was not, and for [`Lock::last_run`].
+    pub due_again_in: Option<Duration>,
+    /// How much of its period was left for the call that found this run. `None` for a named period,
+    /// and for [`Lock::last_run`].
+    pub period_ends_in: Option<Duration>,
+}
+
+impl PastRun {
+    pub(crate) fn new(record: JobRecord, wall_us: u64) -> Self {
+        let JobRecord { number, attempt, state, holder, .. } = record;
+        let began_ago = wire::age(number, wall_us);
+        Self { number, attempt, state, holder, began_ago, due_again_in: None, period_ends_in: None }
+    }
+}

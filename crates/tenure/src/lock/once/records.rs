@@ -1,0 +1,137 @@
+//! Reading and writing the records of a job.
+
+use std::time::Duration;
+
+use tenure_core::{JobRecord, Op, RecordName, Recorded, Reply, Ttl};
+
+use super::call::{Call, ServerTime};
+use crate::{
+    clock,
+    engine::{Command, How, ONE_ATTEMPT, RecordRead},
+    error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
+    guard::LockGuard,
+    lock::{Lock, period::KEEP_RUN, stopped},
+};
+
+impl Lock {
+    pub(super) async fn read_record(
+        &self,
+        name: &RecordName,
+        since: Option<Ttl>,
+    ) -> Result<RecordRead, InspectError> {
+        let key = self.inspected_key()?;
+        let command =
+            |reply| Command::ReadRecord { key: key.clone(), name: name.clone(), since, reply };
+        let read = self.engine.ask(command).await.ok_or_else(|| stopped(&key))?;
+        read.map_err(|errors| InspectError::of_nodes(errors, &key))
+    }
+
+    /// Reads a record for a caller that wants to run the job.
+    pub(super) async fn read_for_run(
+        &self,
+        name: &RecordName,
+        since: Option<Ttl>,
+    ) -> Result<RecordRead, AcquireError> {
+        let read = self.read_record(name, since).await;
+        read.map_err(|error| self.not_begun(FailedStep::Read, error))
+    }
+
+    /// Writes a record, and repeats that through an outage that the lease survives. Without its
+    /// start a job runs nowhere, and without its success it may run again.
+    pub(super) async fn insist_on_record(
+        &self,
+        guard: &LockGuard,
+        name: &RecordName,
+        record: &JobRecord,
+        keep: Ttl,
+    ) -> Result<Recorded, InspectError> {
+        let end = clock::now() + MAX_OUTAGE;
+        loop {
+            // The engine pauses between its own tries, for up to two seconds in total.
+            let written = self.write_record(guard, name, record, keep).await;
+            let may_change = matches!(&written, Err(InspectError::Unanswered(errors))
+                if errors.iter().any(NodeError::is_retryable));
+            if !may_change || guard.valid_for().is_none() || clock::now() >= end {
+                return written;
+            }
+        }
+    }
+
+    /// Writes a record if the guard still holds the lock.
+    pub(super) async fn write_record(
+        &self,
+        guard: &LockGuard,
+        name: &RecordName,
+        record: &JobRecord,
+        keep: Ttl,
+    ) -> Result<Recorded, InspectError> {
+        let op = Op::WriteRecord {
+            key: guard.key().clone(),
+            token: guard.token().clone(),
+            name: name.clone(),
+            record: record.clone(),
+            keep,
+            keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
+        };
+        match self.ask_node(guard.key(), op).await? {
+            Reply::Recorded(recorded) => Ok(recorded),
+            _ => Err(stopped(guard.key())),
+        }
+    }
+
+    /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
+    pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
+        let guard = self.acquire_as(How::Try, ONE_ATTEMPT).await.ok()?.ok()?;
+        if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
+            // The server that lacks it may not be among those that answered this time.
+            let read = RecordRead { is_missing_somewhere: true, ..read };
+            _ = self.write_again(&guard, call, &read).await;
+        }
+        self.give_back(guard).await.ok()
+    }
+
+    /// Writes a record that some servers lack to all of them, so that it survives their next loss.
+    pub(super) async fn write_again(
+        &self,
+        guard: &LockGuard,
+        call: &Call<'_>,
+        read: &RecordRead,
+    ) -> Result<(), InspectError> {
+        let Some(record) = &read.record else { return Ok(()) };
+        if !read.is_missing_somewhere || read.doubt.is_some() {
+            return Ok(());
+        }
+        let last_name = RecordName::last();
+        let last = self.read_record(&last_name, None).await?.record;
+        let keep = call.period.keep_again(record, read.wall_us);
+        self.write_record(guard, call.name, record, keep).await?;
+        // Each write also replaces the record of the last run, which may be of another period.
+        if let Some(last) = last.filter(|last| last.is_newer_than(record)) {
+            self.write_record(guard, &last_name, &last, keep).await?;
+        }
+        Ok(())
+    }
+
+    /// The error of a job whose record could not be read or written.
+    pub(super) fn not_begun(&self, step: FailedStep, error: InspectError) -> AcquireError {
+        match error {
+            InspectError::Config { key, error } => AcquireError::Config { key, error },
+            InspectError::Unanswered(errors) => self.no_quorum(step, &errors),
+            InspectError::NotALock { key, found } => AcquireError::NotALock { key, found },
+            InspectError::EngineStopped { .. } => match self.key() {
+                Ok(key) => AcquireError::EngineStopped { key: key.clone() },
+                Err(error) => AcquireError::Config { key: None, error: ConfigError::Key(error) },
+            },
+        }
+    }
+
+    pub(super) fn no_quorum(&self, step: FailedStep, errors: &NodeErrors) -> AcquireError {
+        let failed = errors.iter().cloned().collect();
+        let mut none = NoQuorum::new(0, self.engine.majority(), failed).of_step(step);
+        none.key = self.key().ok().cloned();
+        AcquireError::NoQuorum(none)
+    }
+}
+
+/// How long a caller waits for the servers to take a record: a restart, or a failover.
+const MAX_OUTAGE: Duration = Duration::from_secs(10);

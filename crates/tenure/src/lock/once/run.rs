@@ -1,0 +1,161 @@
+//! The run of a job, from its recorded start to its result.
+
+use std::time::{Duration, SystemTime};
+
+use tenure_core::{JobRecord, JobState, LockKey, LossReason, RecordName, Recorded};
+
+use super::call::{Call, Due, ServerTime, withdrawn};
+use crate::{
+    error::{InspectError, Loss, ReleaseError},
+    guard::LockGuard,
+    lock::{
+        Lock,
+        period::{Period, from_unix_us},
+    },
+};
+
+/// A start that the servers have recorded.
+#[derive(Debug)]
+pub(super) struct Start {
+    pub(super) due: Due,
+    pub(super) record: JobRecord,
+    pub(super) time: ServerTime,
+}
+
+/// The run of a periodic job. Dropping it without [`PeriodRun::succeed`] marks the job as failed.
+#[clippy::has_significant_drop]
+#[must_use = "if unused, the job counts as failed"]
+#[derive(Debug)]
+pub struct PeriodRun {
+    guard: LockGuard,
+    lock: Lock,
+    period: Period,
+    name: RecordName,
+    record: JobRecord,
+    /// Boxed, since it is rarely used, and each answer of `once` has the size of a run.
+    due: Box<Due>,
+    began: ServerTime,
+}
+
+impl PeriodRun {
+    pub(super) fn new(lock: &Lock, guard: LockGuard, call: &Call<'_>, start: Start) -> Self {
+        Self {
+            guard,
+            lock: lock.clone(),
+            period: call.period.clone(),
+            name: call.name.clone(),
+            record: start.record,
+            due: Box::new(start.due),
+            began: start.time,
+        }
+    }
+
+    /// The lock, which is held and renewed until the run ends.
+    pub const fn guard(&self) -> &LockGuard {
+        &self.guard
+    }
+
+    /// The number of this attempt in the period, from 1.
+    #[must_use]
+    pub const fn attempt(&self) -> u32 {
+        self.record.attempt
+    }
+
+    /// The time that this run is for, however late it began: the scheduled time of a calendar, or
+    /// the middle of a period of [`Period::every`]. `None` for a named period.
+    #[must_use]
+    pub fn scheduled(&self) -> Option<SystemTime> {
+        self.period.scheduled_us(self.record.period).map(from_unix_us)
+    }
+
+    /// The calendar of the last run, for people, if this run uses another one. Report it: unless
+    /// somebody has changed the schedule, the clients of this job disagree.
+    #[must_use]
+    pub fn previous_calendar(&self) -> Option<&str> {
+        self.due.previous_calendar.as_deref()
+    }
+
+    /// Records that the job succeeded, and releases the lock. No client runs it again in this
+    /// period.
+    ///
+    /// # Errors
+    ///
+    /// [`ReleaseError::NotHeld`] if the lock was lost during the job, so nothing was recorded.
+    /// [`ReleaseError::Unconfirmed`] if it is unknown whether the success was recorded. Other
+    /// clients may then see the job as failed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the request, and releases the lock in the background.
+    pub async fn succeed(self) -> Result<(), ReleaseError> {
+        let took = self.took();
+        self.finish(JobState::Succeeded { took }).await
+    }
+
+    /// Records that the job failed, with its exit code if it has one, and releases the lock.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`PeriodRun::succeed`].
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`PeriodRun::succeed`].
+    pub async fn fail(self, code: Option<i32>) -> Result<(), ReleaseError> {
+        let took = self.took();
+        self.finish(JobState::Failed { took, code }).await
+    }
+
+    /// Releases the lock at once and leaves the job to other clients, because it cannot begin here.
+    /// This does not count as an attempt. After a forced run, the earlier result counts again.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`PeriodRun::succeed`].
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`PeriodRun::succeed`].
+    pub async fn withdraw(mut self) -> Result<(), ReleaseError> {
+        self.record = withdrawn(&self.record, self.due.overridden.as_ref());
+        let recorded = self.record(self.record.state).await;
+        let key = self.guard.key().clone();
+        self.lock.give_back(self.guard).await?;
+        Self::judge(&key, recorded)
+    }
+
+    fn took(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    async fn finish(mut self, state: JobState) -> Result<(), ReleaseError> {
+        let recorded = self.record(state).await;
+        let key = self.guard.key().clone();
+        let released = self.guard.release().await;
+        Self::judge(&key, recorded)?;
+        match released {
+            // The servers write a record only for the holder of the lock, so a loss came later, or
+            // was noticed only here.
+            Err(ReleaseError::NotHeld(_)) => Ok(()),
+            released => released,
+        }
+    }
+
+    async fn record(&mut self, state: JobState) -> Result<Recorded, InspectError> {
+        self.record.state = state;
+        let Self { guard, lock, period, name, record, began, .. } = self;
+        let keep = period.keep_at(record.period, began.now_us());
+        lock.insist_on_record(guard, name, record, keep).await
+    }
+
+    fn judge(key: &LockKey, recorded: Result<Recorded, InspectError>) -> Result<(), ReleaseError> {
+        let not_held = |reason| Err(ReleaseError::NotHeld(Loss::new(key, reason, None)));
+        match recorded {
+            Ok(Recorded::Written) => Ok(()),
+            Ok(Recorded::Gone) => not_held(LossReason::Gone),
+            Ok(Recorded::Other(holder)) => not_held(LossReason::Taken { holder }),
+            Err(InspectError::Unanswered(errors)) => Err(ReleaseError::Unconfirmed(errors)),
+            Err(_) => Err(ReleaseError::EngineStopped { key: key.clone() }),
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Services that wait for the scheduled times of a calendar, and the times that a job misses.
+//!
+//! The server's clock stands still. Just before a scheduled time, a sleeper reads it often.
+
+use std::{
+    sync::mpsc,
+    thread,
+    time::{Duration, SystemTime},
+};
+
+use tenure::{
+    AcquireError, Calendar, Once, Period,
+    blocking::{Lock, PeriodRun},
+};
+use tenure_testkit::{Server, eventually};
+
+use crate::{
+    LIMIT, LONG, ms, secs,
+    servers::{calls, connect, private},
+};
+
+#[expect(dead_code, reason = "its `main` is for people")]
+#[path = "../../examples/scheduled.rs"]
+mod example;
+
+const DAY: Duration = secs(86_400);
+
+/// 07:30 in New York on 13 March 2027. Summer time begins in the night after.
+fn saturday() -> SystemTime {
+    SystemTime::UNIX_EPOCH + secs(1_804_941_000)
+}
+
+fn sunday() -> SystemTime {
+    saturday() + secs(23 * 3_600)
+}
+
+fn mornings() -> Calendar {
+    Calendar::new("30 7 * * *", "America/New_York").unwrap()
+}
+
+fn set_clock(server: &Server, time: SystemTime) {
+    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap();
+    server.clock().freeze_at_us(since.as_micros().try_into().unwrap());
+}
+
+fn server_at(time: SystemTime) -> Server {
+    let server = private().durable().shim().start();
+    set_clock(&server, time);
+    server
+}
+
+fn job(server: &Server) -> Lock {
+    connect(&server.url()).lock("job").ttl(LONG)
+}
+
+fn due(lock: &Lock, period: &Period) -> PeriodRun {
+    let Once::Due(run) = lock.once_within(period, LIMIT).unwrap() else { panic!("it is not due") };
+    run
+}
+
+/// Starts a replica, and returns once it has read the clock. Nobody else may read it meanwhile.
+fn sleeper<T: Send + 'static>(
+    server: &Server,
+    replica: impl FnOnce() -> T + Send + 'static,
+) -> mpsc::Receiver<T> {
+    let reads = calls(server, "getrange");
+    let (sender, result) = mpsc::channel();
+    thread::spawn(move || sender.send(replica()).is_ok());
+    eventually(LIMIT, "it sleeps", || calls(server, "getrange") > reads + 1);
+    result
+}
+
+fn next_run(server: &Server, period: Period) -> mpsc::Receiver<Result<PeriodRun, AcquireError>> {
+    let lock = job(server);
+    sleeper(server, move || lock.next_run(&period))
+}
+
+#[test]
+fn the_next_run_begins_at_its_time_and_a_passed_one_is_left_out() {
+    let server = server_at(sunday() - ms(20));
+    let run = next_run(&server, Period::cron(mornings()));
+    assert_eq!(job(&server).last_run().unwrap(), None, "the tolerance is for calls of `once`");
+    set_clock(&server, sunday());
+    assert_eq!(run.recv_timeout(LIMIT).unwrap().unwrap().scheduled(), Some(sunday()));
+}
+
+#[test]
+fn the_next_run_outlasts_an_outage_at_its_time() {
+    let server = server_at(saturday() - ms(20));
+    let run = next_run(&server, Period::cron(mornings()));
+    server.kill();
+    set_clock(&server, saturday() + secs(3_600));
+    assert!(matches!(job(&server).once(&Period::cron(mornings())), Err(AcquireError::NoQuorum(_))));
+    server.start_again();
+    assert_eq!(run.recv_timeout(LIMIT).unwrap().unwrap().scheduled(), Some(saturday()));
+}
+
+#[test]
+fn a_replica_stands_by_and_takes_over_and_a_failed_run_is_tried_again() {
+    let server = server_at(saturday() - ms(20));
+    let period = Period::cron(mornings()).retries(2);
+    let lock = job(&server);
+    let standby = next_run(&server, period.clone());
+    let first = due(&lock, &period);
+    set_clock(&server, saturday());
+    eventually(LIMIT, "it stands by", || lock.inspect().unwrap().waiting == Some(1));
+    drop(first);
+    let second = standby.recv_timeout(LIMIT).unwrap().unwrap();
+    assert_eq!((second.scheduled(), second.attempt()), (Some(saturday()), 2));
+    second.fail(None).unwrap();
+    assert_eq!(lock.next_run(&period).unwrap().attempt(), 3);
+}
+
+#[test]
+fn a_replica_of_the_example_sends_the_report_and_waits_again() {
+    let server = server_at(saturday() - ms(20));
+    let client = tenure::Client::connect(&server.url()).unwrap();
+    let (sender, reports) = mpsc::channel();
+    let report = move |time| sender.send(time).unwrap();
+    let replica = example::replica(client.clone(), mornings(), report);
+    let end = sleeper(&server, || smol::block_on(replica));
+    set_clock(&server, saturday());
+    assert_eq!(reports.recv_timeout(LIMIT).unwrap(), "2027-03-13T07:30:00-05:00");
+    let done = connect(&server.url()).lock("example:report");
+    assert!(matches!(done.once_within(&Period::cron(mornings()), LIMIT), Ok(Once::Done(_))));
+    smol::block_on(client.close()).unwrap();
+    assert!(end.recv_timeout(LIMIT).unwrap().is_err());
+    assert_eq!(reports.iter().count(), 0);
+}
+
+#[test]
+fn a_named_or_forced_period_has_no_next_run() {
+    let lock = connect("memory://").lock("job");
+    for period in [Period::named("x"), Period::cron(mornings()).force()] {
+        assert!(matches!(lock.next_run(&period), Err(AcquireError::Config { .. })), "{period:?}");
+    }
+}
+
+#[test]
+fn a_waiter_stays_in_the_period_in_which_it_began() {
+    let server = server_at(sunday() - secs(61));
+    let period = Period::cron(mornings());
+    let lock = job(&server);
+    let run = due(&lock, &period);
+    assert_eq!(run.scheduled(), Some(saturday()));
+    thread::scope(|scope| {
+        let waiter = scope.spawn(|| job(&server).once_within(&period, Duration::MAX).unwrap());
+        eventually(LIMIT, "it waits", || lock.inspect().unwrap().waiting == Some(1));
+        set_clock(&server, sunday());
+        run.succeed().unwrap();
+        assert!(matches!(waiter.join().unwrap(), Once::Done(_)));
+    });
+    assert_eq!(due(&lock, &period).scheduled(), Some(sunday()));
+}
+
+#[test]
+fn another_calendar_takes_over_when_the_period_of_the_last_run_has_ended() {
+    let server = server_at(saturday());
+    let lock = job(&server);
+    due(&lock, &Period::cron(mornings())).succeed().unwrap();
+    let hourly = Period::cron(Calendar::new("@hourly", "UTC").unwrap());
+    set_clock(&server, sunday() - secs(61));
+    let error = lock.once(&hourly).unwrap_err();
+    assert!(matches!(error, AcquireError::OtherCalendar { ends_in, .. } if ends_in == secs(1)));
+    set_clock(&server, sunday() - secs(60));
+    assert_eq!(due(&lock, &hourly).previous_calendar(), Some("'30 7 * * *' in America/New_York"));
+}
+
+/// The record is that of a host whose rules put the day's run an hour earlier.
+#[test]
+fn hosts_with_other_rules_for_a_zone_run_a_day_once() {
+    let server = server_at(sunday() + secs(3_600));
+    let unix = |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap();
+    let scheduled = unix(sunday() - secs(3_600)).as_secs();
+    let ends_us = unix(sunday() - secs(3_600) + DAY).as_micros();
+    let record = format!("7 {scheduled} 1 succeeded 5 - h {ends_us} America/New_York 30 7 * * *");
+    server.cmd(&["SET", "{job}:tenure.run.cron", &record]);
+    assert!(matches!(job(&server).once(&Period::cron(mornings())), Ok(Once::Done(_))));
+}
+
+#[test]
+fn a_scheduled_time_is_missed_once_its_grace_is_over() {
+    let server = server_at(saturday() - secs(30));
+    let lock = job(&server);
+    let period = Period::cron(mornings());
+    let next_and_missed = |now| {
+        set_clock(&server, now);
+        let schedule = lock.schedule().unwrap().unwrap();
+        assert_eq!(schedule.next, Some(now + schedule.next_in.unwrap()));
+        (schedule.next.unwrap(), schedule.missed)
+    };
+    due(&lock, &period).fail(Some(1)).unwrap();
+    let monday = sunday() + DAY;
+    assert_eq!(next_and_missed(saturday() - secs(20)), (sunday(), None), "it ran early");
+    assert_eq!(next_and_missed(sunday() + secs(299)), (monday, None));
+    assert_eq!(next_and_missed(sunday() + secs(300)), (monday, Some(sunday())));
+    assert_eq!(next_and_missed(monday), (monday + DAY, Some(sunday())));
+    due(&lock, &period).withdraw().unwrap();
+    assert_eq!(next_and_missed(monday + secs(300)), (monday + DAY, Some(monday)));
+    let run = due(&lock, &period);
+    assert_eq!(next_and_missed(monday + secs(301)), (monday + DAY, None), "it is running");
+    run.succeed().unwrap();
+}
