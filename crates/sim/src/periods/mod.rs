@@ -16,6 +16,8 @@
 //!
 //! [`Kind::RanTwice`]: crate::Kind::RanTwice
 
+#[cfg(test)]
+mod calendars;
 mod model;
 #[cfg(test)]
 mod quorum;
