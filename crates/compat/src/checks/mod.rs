@@ -41,6 +41,7 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),
     check("together: markers", Release::has_once_and_init, quorum::markers_mean_the_same),
     check("together: once", Release::has_once_and_init, once::a_job_runs_once),
+    check("together: cron", Release::has_once_and_init, once::a_calendar_disturbs_no_release),
     check("command: flags, variables and settings", always, flags::all_are_accepted),
     check("command: exit codes and JSON", always, answers::are_the_same),
     check("command: the documented ACL", acl::is_documented, acl::is_enough),

@@ -11,11 +11,7 @@ use crate::versions::Versions;
 
 pub(super) fn a_job_runs_once(versions: &Versions) {
     for [first, second] in versions.both_ways() {
-        let mut places = vec![Place::server(ServerKind::Redis70), Place::quorum_opened_by(first)];
-        if versions.release.shares_store() {
-            places.push(Place::store());
-        }
-        for place in &places {
+        for place in &places(versions, first) {
             // The longest period, whose end a check hardly ever meets.
             for period in ["--every 366d", "--period success"] {
                 a_success_is_not_repeated(first, second, place, period);
@@ -24,6 +20,34 @@ pub(super) fn a_job_runs_once(versions: &Versions) {
             one_of_many_runs(versions, place);
         }
     }
+}
+
+/// A release knows no calendars, and refuses a record that has one.
+pub(super) fn a_calendar_disturbs_no_release(versions: &Versions) {
+    let Versions { old: release, today, .. } = versions;
+    for place in &places(versions, today) {
+        let jobs = Jobs::at(&place.address);
+        let yearly = "once --ttl 1h --cron @yearly --tz UTC";
+        let job = jobs.start(today, yearly, "cron");
+        jobs.wait_for_begin("cron");
+        Ran::of(&mut jobs.command(release, "once --period x", "named")).code(75);
+        end(job);
+        let run = &release.status(&place.address, KEY)["last_run"];
+        assert!(run["holder"] == "cron" && run["attempt"] == 1, "{run}");
+        Ran::of(&mut jobs.command(release, "once --period x", "named")).code(0);
+        Ran::of(&mut jobs.command(release, "once --every 366d", "every")).code(0);
+        Ran::of(&mut jobs.command(today, yearly, "cron again")).code(0);
+        assert_eq!(jobs.labels(), ["cron", "named", "every"]);
+    }
+}
+
+/// The places that both versions share.
+fn places(versions: &Versions, opener: &Tool) -> Vec<Place> {
+    let mut places = vec![Place::server(ServerKind::Redis70), Place::quorum_opened_by(opener)];
+    if versions.release.shares_store() {
+        places.push(Place::store());
+    }
+    places
 }
 
 fn a_success_is_not_repeated(first: &Tool, second: &Tool, place: &Place, period: &str) {
