@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::cluster::{Cluster, NodeLine, id_of, nodes_known_to};
 use super::members::{self, HOST, LIMIT, Settings, announced_port, order};
-use crate::{Certificate, Server, ServerKind, eventually};
+use crate::{Certificate, Clock, Server, ServerKind, eventually};
 
 /// The configuration of a cluster that is not started yet.
 #[derive(Clone, Debug)]
@@ -64,6 +64,12 @@ impl ClusterBuilder {
     /// Uses TLS between the nodes, and in [`Cluster::url`]. [`Server::cmd`] keeps its plain port.
     pub fn tls(mut self, certificate: &Certificate) -> Self {
         self.settings.certificate = Some(certificate.clone());
+        self
+    }
+
+    /// Gives all nodes this wall clock. They measure [`Self::node_timeout`] by it, too.
+    pub fn clock(mut self, clock: Clock) -> Self {
+        self.settings.clock = Some(clock);
         self
     }
 

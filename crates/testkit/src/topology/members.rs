@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::wait::poll;
-use crate::{Builder, Certificate, Server, ServerKind, eventually};
+use crate::{Builder, Certificate, Clock, Server, ServerKind, eventually};
 
 /// The settings of every server that stores data.
 #[derive(Clone, Debug)]
@@ -14,12 +14,13 @@ pub(super) struct Settings {
     pub(super) kind: ServerKind,
     pub(super) password: Option<String>,
     pub(super) certificate: Option<Certificate>,
+    pub(super) clock: Option<Clock>,
     pub(super) args: Vec<OsString>,
 }
 
 impl Settings {
     pub(super) fn new(kind: ServerKind) -> Self {
-        Self { kind, password: None, certificate: None, args: Vec::new() }
+        Self { kind, password: None, certificate: None, clock: None, args: Vec::new() }
     }
 
     /// A server that can be a primary or a replica. The caller's arguments override `own_args`.
@@ -32,6 +33,9 @@ impl Settings {
         }
         if let Some(certificate) = &self.certificate {
             builder = builder.tls(certificate).args(["--tls-replication", "yes"]);
+        }
+        if let Some(clock) = &self.clock {
+            builder = builder.clock(clock.clone());
         }
         builder.args(own_args).args(&self.args)
     }
