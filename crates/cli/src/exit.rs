@@ -26,6 +26,9 @@ pub(crate) const NOT_WRITTEN: u8 = 74;
 /// Another client holds the lock.
 pub(crate) const BUSY: u8 = 75;
 
+/// The job has run in this period by another calendar than that of this call.
+pub(crate) const OTHER_CALENDAR: u8 = 78;
+
 /// The command exists but cannot be executed.
 pub(crate) const NOT_EXECUTABLE: u8 = 126;
 
@@ -56,7 +59,7 @@ struct Meaning {
 }
 
 /// The table in the help, the manual and `docs/exit-codes.md`.
-const TABLE: [Meaning; 31] = [
+const TABLE: [Meaning; 32] = [
     of(0, &["acquire", "steal", "extend", "release", "init"], "done"),
     of(0, &["once"], "CMD succeeded, now or earlier in this period"),
     of(0, &["status"], "the lock is held"),
@@ -102,6 +105,7 @@ const TABLE: [Meaning; 31] = [
     of(BUSY, &["extend", "release"], "another holds the lock"),
     of(BUSY, &["wait"], "the lock was held for the whole wait"),
     of(BUSY, &["ping"], "another holds the lock KEY, so it was not tried"),
+    of(OTHER_CALENDAR, &["once"], "the run of this period had another --cron or --tz"),
     of(NOT_EXECUTABLE, &["run", "once", "elect"], "CMD cannot be executed"),
     of(NOT_FOUND, &["run", "once", "elect"], "CMD is not found"),
 ];

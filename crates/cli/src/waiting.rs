@@ -214,6 +214,17 @@ fn not_acquired(
             let failure = failure.hint("name another key");
             Failure { holder: Some(found.clone()), ..failure }
         }
+        // Not a skip, so neither `--quiet` nor `-E` hides it.
+        AcquireError::OtherCalendar { ours, theirs, holder, ends_in, .. } => {
+            let what = format!(
+                "the job {key} is not run, since its calendars disagree: this call has {ours}, but \
+                 {holder} ran it by {theirs}, and the period of that run ends in {}",
+                seconds(*ends_in)
+            );
+            Failure::new(exit::OTHER_CALENDAR, what)
+                .hint("give all hosts the same --cron and --tz")
+                .hint("--force runs the job now, and changes its calendar")
+        }
         error => failure::indeterminate(
             &format!("could not determine whether the lock {key} is free"),
             error,

@@ -152,8 +152,7 @@ impl Defaults {
         for default in &self.0 {
             let verbs: Vec<String> =
                 tenure.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
-            for verb in verbs.iter().filter(|verb| default.verb.as_ref().is_none_or(|v| v == *verb))
-            {
+            for verb in verbs.iter().filter(|verb| default.is_for(verb)) {
                 tenure = tenure.mut_subcommand(verb, |command| default.apply(command));
             }
         }
@@ -177,6 +176,14 @@ impl Defaults {
 }
 
 impl OptionDefault {
+    fn is_for(&self, verb: &str) -> bool {
+        match &self.verb {
+            Some(own) => own == verb,
+            // Crontabs rely on `once` giving up at once, whatever wait the other commands have.
+            None => !(verb == "once" && self.option == "wait"),
+        }
+    }
+
     fn apply(&self, command: Command) -> Command {
         let named = command.get_arguments().find(|arg| arg.get_long() == Some(&*self.option));
         let Some(id) = named.map(|arg| arg.get_id().clone()) else { return command };

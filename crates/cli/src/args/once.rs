@@ -1,46 +1,132 @@
 //! The command line of `tenure once`.
 
-use std::{ffi::OsString, time::Duration};
+use std::ffi::OsString;
 
-use clap::{Arg, ArgGroup, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
 use tenure::{Period, Wait};
 
 use super::{
     options,
-    run::{self, JobArgs, RunArgs},
+    run::{self, JobArgs, PeriodKind, RunArgs},
 };
 use crate::{exit, failure::Failure};
 
 /// Reads the parser's result for this command line.
 pub(super) fn read(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, Failure> {
-    let period = match (matches.get_one::<Duration>("every"), matches.get_one::<String>("period")) {
-        (Some(length), _) => Period::every(*length),
-        (None, name) => {
-            let period = Period::named(name.map_or("", String::as_str));
-            match matches.get_one("keep") {
-                Some(keep) => period.keep(*keep),
-                None => period,
-            }
-        }
+    let kind = kind(matches)?;
+    let mut period = period(&kind, matches);
+    period = period.retries(matches.get_one("retry").copied().unwrap_or_default());
+    if matches.get_flag("force") {
+        period = period.force();
+    }
+    let wait = matches.get_one("wait").copied().unwrap_or_default();
+    let wanted = RunArgs::waiting(matches, line, Wait::Within(wait))?;
+    Ok(RunArgs { period: Some(JobArgs { period, kind, wait }), ..wanted })
+}
+
+fn kind(matches: &ArgMatches) -> Result<PeriodKind, Failure> {
+    if let Some(expression) = matches.get_one::<String>("cron") {
+        return calendar(expression, matches.get_one::<String>("tz").map(String::as_str));
+    }
+    Ok(match matches.get_one("every") {
+        Some(length) => PeriodKind::Every(*length),
+        None => PeriodKind::Named(matches.get_one("period").cloned().unwrap_or_default()),
+    })
+}
+
+#[cfg(feature = "cron")]
+fn calendar(expression: &str, zone: Option<&str>) -> Result<PeriodKind, Failure> {
+    use tenure::{Calendar, ConfigError};
+
+    let calendar = match zone {
+        Some(zone) => Calendar::new(expression, zone),
+        None => Calendar::local(expression),
     };
-    let retries = matches.get_one("retry").copied().unwrap_or_default();
-    let wanted = RunArgs::waiting(matches, line, Wait::Within(Duration::ZERO))?;
-    let job =
-        JobArgs { period: period.retries(retries), length: matches.get_one("every").copied() };
-    Ok(RunArgs { period: Some(job), ..wanted })
+    calendar.map(PeriodKind::Cron).map_err(|error| {
+        let failure = crate::failure::of_config(&error);
+        // Without quotes, the shell leaves only the first field to the option.
+        if !expression.starts_with('@') && expression.split_whitespace().count() == 1 {
+            return failure.hint("put the whole expression in quotes: --cron '30 7 * * *'");
+        }
+        match error {
+            ConfigError::Setting { setting: "the host's time zone", .. } => {
+                failure.hint("name the zone with --tz, such as --tz Europe/Berlin")
+            }
+            _ => failure,
+        }
+    })
+}
+
+#[cfg(not(feature = "cron"))]
+fn calendar(_expression: &str, _zone: Option<&str>) -> Result<PeriodKind, Failure> {
+    let what = "--cron needs the cargo feature `cron`, and this tenure was built without it";
+    Err(Failure::new(exit::USAGE, what).hint("build it with that, or use --every or --period"))
+}
+
+fn period(kind: &PeriodKind, matches: &ArgMatches) -> Period {
+    match kind {
+        #[cfg(feature = "cron")]
+        PeriodKind::Cron(calendar) => match matches.get_one("tolerance") {
+            Some(early) => Period::cron(calendar.clone()).tolerance(*early),
+            None => Period::cron(calendar.clone()),
+        },
+        PeriodKind::Every(length) => Period::every(*length),
+        PeriodKind::Named(name) => match matches.get_one("keep") {
+            Some(keep) => Period::named(name).keep(*keep),
+            None => Period::named(name),
+        },
+    }
 }
 
 pub(super) fn command() -> Command {
     let once = Command::new("once")
-        .override_usage("tenure once [OPTIONS] <--every D|--period NAME> KEY [--] CMD [ARGS]...")
+        .override_usage(
+            "tenure once [OPTIONS] <--cron EXPR|--every D|--period NAME> KEY [--] CMD [ARGS]...",
+        )
         .about("Run a command once per period, on one of many hosts")
         .after_long_help(format!("{NOTES}\n{}\n{}", options::DURATIONS, exit::table_of("once")))
-        .group(ArgGroup::new("periods").args(["every", "period"]).required(true));
-    let [_, _, busy] = options::waiting();
-    run::under_lock(once, periods().map(|arg| arg.display_order(0)).into_iter().chain([busy]))
+        .group(ArgGroup::new("periods").args(["cron", "every", "period"]).required(true));
+    let [wait, _, busy] = options::waiting();
+    let wait =
+        wait.help("Wait this long for another host's run or a server (default: 0)").long_help(
+            "Wait at most this long for a run on another host, or for an unreachable server \
+             (default: 0; of the configured defaults, only that below [once] in a file applies)",
+        );
+    let own = calendars().into_iter().chain(periods()).chain(repetitions()).chain([wait]);
+    run::under_lock(once, own.map(|arg| arg.display_order(0)).chain([busy]))
 }
 
-fn periods() -> [Arg; 4] {
+fn calendars() -> [Arg; 3] {
+    [
+        Arg::new("cron")
+            .long("cron")
+            .value_name("EXPR")
+            .help("Run CMD once for each time of this crontab expression")
+            .long_help(
+                "Run CMD once for each time of this crontab expression: five fields in quotes, \
+                 such as '30 7 * * mon-fri', or @hourly, @daily, @weekly, @monthly or @yearly",
+            ),
+        Arg::new("tz")
+            .long("tz")
+            .value_name("ZONE")
+            .allow_hyphen_values(true)
+            .conflicts_with_all(["every", "period"])
+            .help("Time zone of --cron (default: the host's)")
+            .long_help(
+                "Time zone of --cron, such as America/New_York, UTC or +05:30 (default: the \
+                 host's)",
+            ),
+        options::span("tolerance")
+            .conflicts_with_all(["every", "period"])
+            .help("How early a call may be for a time of --cron (default: 1m)")
+            .long_help(
+                "How early a call may be for a time of --cron; at most half the interval since \
+                 the previous time is used (default: 1m)",
+            ),
+    ]
+}
+
+fn periods() -> [Arg; 3] {
     [
         options::span("every").help("Run CMD once in each period of this length").long_help(
             "Run CMD once in each period of this length, by the server's clock; periods are \
@@ -52,8 +138,14 @@ fn periods() -> [Arg; 4] {
             .help("Run CMD once in the period with this name, such as a date")
             .long_help("Run CMD once in the period with this name, such as a date or a release"),
         options::span("keep")
-            .conflicts_with("every")
+            .conflicts_with_all(["cron", "every"])
             .help("How long the servers remember the named period (default: 24h)"),
+    ]
+}
+
+/// `--retry` and `--force`.
+fn repetitions() -> [Arg; 2] {
+    [
         Arg::new("retry")
             .long("retry")
             .value_name("N")
@@ -63,6 +155,14 @@ fn periods() -> [Arg; 4] {
             .long_help(
                 "Run CMD up to N more times in a period if it fails or its host dies: each call \
                  on any host is one try (default: 0)",
+            ),
+        Arg::new("force")
+            .long("force")
+            .action(ArgAction::SetTrue)
+            .help("Run CMD under the lock although its period is done")
+            .long_help(
+                "Run CMD although it has succeeded or failed in this period, or has run by another \
+                 calendar; it still needs the lock",
             ),
     ]
 }
@@ -74,14 +174,29 @@ the lock KEY, as tenure run does. The others exit: with 0 if CMD has succeeded i
 and with 75 if it is still running, or if it has failed and may not run again. A host that cannot
 run CMD leaves the period to the others.
 
-A period is remembered until the end of the next one, so a host that is late does not run CMD
-again. Hosts' clocks do not matter. Periods are centered on the multiples of their length: a job
-that cron starts at 10:00 belongs to 10:00, on hosts that are a little early, too. A call belongs
-to the period in which it began, whatever --jitter adds. A call that is skipped shortly before the
-end of its period says so, unless it has --quiet: periods of a day end at noon UTC.
+--cron: give the expression of the crontab line. A call belongs to the latest scheduled time by
+the server's clock, or to the next if that is within --tolerance. So a late host or a call by hand
+never takes the next period. A time that summer time skips or repeats runs once. A host whose
+expression or zone differs from that of this period's run says so and exits with 78, whatever
+--quiet and -E say.
+
+--every: periods are centered on the multiples of their length, so a job that cron starts at 10:00
+belongs to 10:00, on hosts that are a little early, too. Periods of a day end at noon UTC. A call
+that is skipped shortly before the end of its period says so, unless it has --quiet.
+
+With both, a period is remembered until the end of the next one, and hosts' clocks do not matter.
+A call belongs to the period in which it began, whatever --jitter and --wait add.
+
+--wait: the call outlasts an outage, and waits while CMD runs on another host. It exits with 0
+once that run has succeeded. If that run fails or its host dies, one of the waiting calls runs CMD
+if --retry permits. --verbose names the host that it waits for. A signal ends the wait.
 
 A CMD that runs longer than its period is not started a second time: the next period's run is
-skipped until it has ended.
+skipped, or waits, until it has ended.
 
-See the last run of a job with tenure status KEY.
+Environment: CMD gets the variables of tenure run, and TENURE_PERIOD: the scheduled time of --cron
+in its zone, such as 2027-03-14T07:30:00-04:00, the middle of a period of --every in UTC, or the
+name of --period. The report has it as period.
+
+See the last run of a job with tenure status KEY; for --cron also the next, and a missed one.
 ";

@@ -69,12 +69,22 @@ pub(crate) struct RunArgs {
     pub(crate) args: Vec<OsString>,
 }
 
-/// The periods of `tenure once`.
+/// What `tenure once` adds to the arguments of `tenure run`.
 #[derive(Debug)]
 pub(crate) struct JobArgs {
     pub(crate) period: Period,
-    /// Their length, unless the period has a name.
-    pub(crate) length: Option<Duration>,
+    pub(crate) kind: PeriodKind,
+    /// How long to wait for the servers, or for a run on another host.
+    pub(crate) wait: Duration,
+}
+
+/// The option that gives the periods, with its value.
+#[derive(Debug)]
+pub(crate) enum PeriodKind {
+    #[cfg(feature = "cron")]
+    Cron(tenure::Calendar),
+    Every(Duration),
+    Named(String),
 }
 
 /// The destination of the report.

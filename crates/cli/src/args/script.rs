@@ -260,7 +260,10 @@ pub(super) fn status() -> Command {
          commands; a single server is listed only then). held is null if it is unknown.\n\n\
          While shares hold the lock, there are also share_count, permits_in_use and shares (the\n\
          first 100 to end, each with holder, permits, limit and ttl_ms). A waiting share has\n\
-         permits and limit, too. The limit of a reader is null.\n",
+         permits and limit, too. The limit of a reader is null.\n\n\
+         A job of tenure once has last_run. With --cron it also has schedule: cron, tz, next (the\n\
+         next scheduled time), next_in_ms, missed (whether no run began for the latest scheduled\n\
+         time) and missed_at (that time).\n",
     )
     .arg(options::max_ttl())
     .arg(stale.help("Also accept a replica, or a user without write access").long_help(

@@ -1,12 +1,14 @@
 //! `tenure run`, `once` and `elect`: run a command under a lock.
 
 mod environment;
+mod job;
 mod on_lost;
 mod reenter;
 mod report;
 mod schedule;
 mod supervise;
 mod under_lock;
+mod utc;
 
 use std::{
     fmt::Write as _,
@@ -249,8 +251,8 @@ fn wait_for(
         let acquired = waiting::all_until_signal(set.acquire(), locks, events, reporting);
         return acquired.map(HeldLock::Several);
     };
-    if let Some(job) = &wanted.period {
-        let run = under_lock::begin(job, delay, lock, events, reporting)?;
+    if let Some(args) = &wanted.period {
+        let run = job::begin(args, delay, lock, events, reporting)?;
         return Ok(HeldLock::Period(Box::new(run)));
     }
     if wanted.is_reentrant

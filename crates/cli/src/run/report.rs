@@ -145,6 +145,7 @@ impl RunRecord {
             (0, _) => "done",
             (_, None) => "interrupted",
             (exit::USAGE | exit::NOT_A_LOCK, _) => "usage",
+            (exit::OTHER_CALENDAR, _) => "other_calendar",
             (exit::UNKNOWN | exit::NO_RESOURCES, _) => "unreachable",
             _ => "busy",
         };
@@ -184,7 +185,7 @@ impl RunRecord {
             Some(LossReason::Taken { holder }) => Some(holder),
             _ => None,
         };
-        let report = Object::new()
+        let mut report = Object::new()
             .key(wanted.key.as_encoded_bytes())
             .prefix(&wanted.prefix)
             .text("outcome", Some(self.outcome))
@@ -199,6 +200,9 @@ impl RunRecord {
             .text("lost", self.lost.as_ref().map(word))
             .holder("taken_by", taken_by)
             .slots(self.slots(0));
+        if let Some(period) = self.grants.first().and_then(|grant| grant.period.as_deref()) {
+            report = report.text("period", Some(period));
+        }
         if wanted.also.is_empty() {
             return report.line();
         }

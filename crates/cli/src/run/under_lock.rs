@@ -1,21 +1,12 @@
 //! What a command runs under: a lock, several, that of an outer run, or that of a periodic job.
 
-use std::time::Duration;
-
 use tenure::{
-    Client, FencingToken, Lease, Lock, LockGuard, LockSetGuard, NodeError, NodeErrorKind, Once,
-    PastRun, PeriodRun, ReleaseError,
+    Client, FencingToken, Lease, Lock, LockGuard, LockSetGuard, NodeError, NodeErrorKind,
+    PeriodRun, ReleaseError,
 };
 
-use crate::{
-    args::{JobArgs, RunArgs},
-    duration::seconds,
-    events::Events,
-    failure::{Failure, Skipped},
-    holder::of_run,
-    outer,
-    waiting::{self, WaitReporting},
-};
+use super::job;
+use crate::{args::RunArgs, outer};
 
 /// A lock that is held while the command runs.
 #[derive(Debug)]
@@ -36,6 +27,8 @@ pub(super) struct Grant {
     pub(super) number: FencingToken,
     /// Empty unless a share was wanted, or is held.
     pub(super) slots: Vec<u32>,
+    /// The scheduled time or the name of the period, for a job.
+    pub(super) period: Option<String>,
 }
 
 impl HeldLock {
@@ -52,8 +45,15 @@ impl HeldLock {
 
     /// One grant for each key.
     pub(super) fn grants(&self, wanted: &RunArgs) -> Vec<Grant> {
-        let own =
-            |lease: &Lease| Grant { number: lease.fencing_token(), slots: lease.slots().to_vec() };
+        let period = match (self, &wanted.period) {
+            (Self::Period(run), Some(args)) => job::period_of(args, run),
+            _ => None,
+        };
+        let own = |lease: &Lease| Grant {
+            number: lease.fencing_token(),
+            slots: lease.slots().to_vec(),
+            period: period.clone(),
+        };
         let Self::Outer(guard) = self else { return self.leases(wanted).iter().map(own).collect() };
         let mut grant = own(&guard.lease());
         match (guard.token().share(), wanted.acquire.share) {
@@ -121,70 +121,4 @@ impl HeldLock {
             released => released,
         }
     }
-}
-
-/// Begins the job of a period, unless it is done, is running elsewhere, or has failed. The call
-/// belongs to the period of `delay` ago.
-///
-/// # Errors
-///
-/// A [`Failure`] with the reason. Its code is 0 if the job is already done.
-pub(super) fn begin(
-    job: &JobArgs,
-    delay: Duration,
-    lock: &Lock,
-    events: &mut Events,
-    reporting: WaitReporting<'_>,
-) -> Result<PeriodRun, Failure> {
-    let WaitReporting { key, settings, .. } = reporting;
-    let period = job.period.clone().delayed_by(delay);
-    match waiting::until_signal(lock.once(&period), lock, events, reporting)? {
-        Once::Due(run) => Ok(run),
-        Once::Done(PastRun { due_again_in: Some(left), .. })
-        | Once::Failed(PastRun { due_again_in: Some(left), .. }) => {
-            let what = format!(
-                "the job {key} is skipped for {}: the server's clock was set back by more than a \
-                 period since the last run",
-                seconds(left)
-            );
-            let hint = "to run it earlier, use another KEY";
-            Err(Failure::new(settings.busy, what).hint(hint))
-        }
-        Once::Done(run) if may_be_early(job, &run) => {
-            let left = seconds(run.period_ends_in.unwrap_or_default());
-            let what = format!(
-                "the job {key} is skipped, {left} before the end of its period: {}",
-                of_run(&run, false)
-            );
-            let hint = "if this call was meant for the next period, as after a change to summer \
-                        time, name the period: --period \"$(date +%F)\"";
-            Err(Failure { skipped: Some(Skipped::Done), ..Failure::new(0, what) }.hint(hint))
-        }
-        Once::Done(run) if settings.verbose => {
-            let run = of_run(&run, false);
-            Err(Failure::new(0, format!("the job {key} is done for this period: {run}")))
-        }
-        Once::Done(_) => Err(Failure::silent(0)),
-        Once::Running(holder) => {
-            let by = holder.as_ref().map(|holder| format!(", by {holder}")).unwrap_or_default();
-            let what = format!("the job {key} is running elsewhere{by}");
-            Err(Failure::skip(settings.busy, what, holder))
-        }
-        Once::Failed(run) => {
-            let what = format!("the job {key} has failed in this period: {}", of_run(&run, false));
-            let failure = Failure::skip(settings.busy, what, None);
-            let failure = Failure { skipped: Some(Skipped::Failed), ..failure };
-            Err(failure.hint("--retry N lets it run again"))
-        }
-    }
-}
-
-/// Whether a skipped call may have been meant for the next period: it came in the last sixteenth of
-/// its period, and the run in the first half. For a day that covers the hour of summer time.
-fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
-    let (Some(length), Some(left), Some(ago)) = (job.length, run.period_ends_in, run.began_ago)
-    else {
-        return false;
-    };
-    left <= length / 16 && ago > length / 2
 }

@@ -7,6 +7,8 @@ use tenure::{
     blocking::Lock,
 };
 
+#[cfg(feature = "cron")]
+use super::schedule::JobSchedule;
 use super::{blocking_lock, node};
 use crate::{
     args::{LockArgs, StatusArgs},
@@ -46,8 +48,17 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
     let nodes = if names_the_servers { nodes } else { Vec::new() };
     let inspection = inspection.map_err(failed);
     let known = inspection.as_ref().ok();
+    // Only a job has one, so other locks cost no further request.
+    #[cfg(feature = "cron")]
+    let schedule = match (known, &last_run) {
+        (Some(_), Some(Ok(Some(_)))) => JobSchedule::read(&lock),
+        _ => JobSchedule::NONE,
+    };
     let text = if wanted.json {
-        json(&wanted.lock, known, &last_run, &nodes)
+        let object = json(&wanted.lock, known, &last_run);
+        #[cfg(feature = "cron")]
+        let object = schedule.append_to(object);
+        with_nodes(object, &nodes).line()
     } else {
         let may_run = known.is_none_or(|inspection| inspection.held.is_some());
         let last_run = match &last_run {
@@ -55,9 +66,11 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
             Some(Ok(run)) => run.as_ref().map(|run| of_run(run, may_run)),
             Some(Err(error)) => known.map(|_| format!("unknown: {}", chain(error))),
         };
-        let last_run = last_run.map(|run| format!("last run: {run}\n"));
+        let runs = last_run.map(|run| format!("last run: {run}\n")).unwrap_or_default();
+        #[cfg(feature = "cron")]
+        let runs = runs + &schedule.lines();
         known.map(words).unwrap_or_default()
-            + &last_run.unwrap_or_default()
+            + &runs
             + &nodes.iter().map(node::lines).collect::<String>()
     };
     let shown = show(&text);
@@ -132,14 +145,9 @@ fn share_lines(shares: &Shares) -> String {
     text
 }
 
-fn json(
-    lock: &LockArgs,
-    inspection: Option<&Inspection>,
-    last_run: &LastRun,
-    nodes: &[NodeReport],
-) -> String {
+fn json(lock: &LockArgs, inspection: Option<&Inspection>, last_run: &LastRun) -> Object {
     let object = Object::new().key(lock.key.as_encoded_bytes()).prefix(&lock.prefix);
-    let object = match (inspection, last_run) {
+    match (inspection, last_run) {
         (None, _) => object.text("held", None),
         (Some(inspection), None) => of_lock(object, inspection),
         (Some(inspection), Some(Ok(run))) => {
@@ -148,12 +156,14 @@ fn json(
         (Some(inspection), Some(Err(error))) => {
             of_lock(object, inspection).text("last_run_error", Some(&chain(error)))
         }
-    };
-    if nodes.is_empty() {
-        return object.line();
     }
-    let nodes = nodes.iter().map(node::json);
-    object.objects("nodes", nodes).line()
+}
+
+fn with_nodes(object: Object, nodes: &[NodeReport]) -> Object {
+    if nodes.is_empty() {
+        return object;
+    }
+    object.objects("nodes", nodes.iter().map(node::json))
 }
 
 fn of_lock(object: Object, inspection: &Inspection) -> Object {

@@ -28,9 +28,22 @@ fn a_call_that_is_skipped_near_the_end_of_its_period_says_so() {
     server.clock().step_ms(20 * HOUR_MS);
     daily(&[]).stdout("").silent();
     server.clock().step_ms(3 * HOUR_MS);
-    daily(&[]).stdout("").mentions(&["before the end of its period", "summer time", "--period"]);
+    daily(&[]).stdout("").mentions(&["before the end of its period", "summer time", "--cron"]);
     daily(&["-q"]).stdout("").silent();
     assert!(daily(&["--report", "1"]).stdout.contains("\"outcome\":\"done\""));
+}
+
+#[test]
+fn the_command_is_told_its_period() {
+    let server = Server::builder(ServerKind::Redis70).shim().start();
+    // Ten minutes before the end of 2099.
+    server.clock().freeze_at_us((4_102_444_800 - 600) * 1_000_000);
+    for (options, period) in
+        [(["--every", "1h"], "2100-01-01T00:00:00+00:00\n"), (["--period", "v 2"], "v 2\n")]
+    {
+        let once = Tenure::to("once").server(&server).env("TENURE_PERIOD", "outer").args(options);
+        once.args(["job", "printenv", "TENURE_PERIOD"]).run().code(0).stdout(period);
+    }
 }
 
 /// The server's clock stands still a moment after the edge, so every pause ends in the new period.

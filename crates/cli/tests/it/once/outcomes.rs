@@ -40,6 +40,16 @@ fn a_job_that_failed_runs_again_only_with_retry() {
     once(&key, &["--retry", "1"], "echo ran").code(0).stdout("").silent();
 }
 
+#[test]
+fn a_forced_job_runs_again_but_never_beside_another_run() {
+    let key = key();
+    once(&key, &[], "exit 3").code(3);
+    once(&key, &["--force"], "echo ran").code(0).stdout("ran\n").silent();
+    once(&key, &[], "echo ran").code(0).stdout("");
+    let inner = format!("{} once --force --period monday {key} echo ran", crate::tool::TENURE);
+    once(&key, &["--force"], &inner).code(75).stdout("").mentions(&["is running elsewhere"]);
+}
+
 /// Another host may have the command.
 #[test]
 fn a_host_that_cannot_run_the_command_leaves_the_job_to_others() {
@@ -83,7 +93,13 @@ fn the_period_is_needed_and_checked_before_anything_is_sent() {
     bad(&["--period", ""], "1 to 64 bytes");
     bad(&["--every", "1h", "--period", "x"], "cannot be used with");
     bad(&["--every", "1h", "--keep", "2h"], "cannot be used with");
-    bad(&["--period", "x", "--wait", "1"], "--wait");
+    bad(&["--period", "x", "--wait", "soon"], "--wait");
+    bad(&["--cron", "@daily", "--every", "1d"], "cannot be used with");
+    bad(&["--cron", "@daily", "--keep", "1d"], "cannot be used with");
+    bad(&["--every", "1d", "--tz", "UTC"], "cannot be used with");
+    bad(&["--period", "x", "--tolerance", "1"], "cannot be used with");
+    #[cfg(not(feature = "cron"))]
+    bad(&["--cron", "@daily"], "the cargo feature `cron`");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn help_manual_and_document_have_the_same_exit_codes() {
     };
     for (command, expected) in [
         ("run", &[64, 65, 69, 70, 71, 74, 75, 126, 127][..]),
-        ("once", &[0, 64, 65, 69, 70, 71, 74, 75, 126, 127]),
+        ("once", &[0, 64, 65, 69, 70, 71, 74, 75, 78, 126, 127]),
         ("elect", &[64, 65, 69, 70, 71, 74, 126, 127]),
         ("leader", &[0, 1, 64, 69, 71, 74]),
         ("acquire", &[0, 64, 65, 69, 71, 74, 75]),
@@ -37,7 +37,7 @@ fn help_manual_and_document_have_the_same_exit_codes() {
     ] {
         assert_eq!(of_help(command), expected.iter().copied().collect(), "{command}");
     }
-    let all = BTreeSet::from([0, 1, 64, 65, 69, 70, 71, 74, 75, 126, 127]);
+    let all = BTreeSet::from([0, 1, 64, 65, 69, 70, 71, 74, 75, 78, 126, 127]);
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let manual = fs::read_to_string(root.join("docs/man/tenure.1")).unwrap();
     let (_, table) = manual.split_once("Exit codes:").expect("a table");
@@ -67,8 +67,8 @@ fn every_member_of_the_json_is_documented() {
         let key = format!("{}{ending}", key());
         let to = |verb| Tenure::to(verb).url(url);
         printed += &to("status").args(["--json", &key]).run().code(1).stdout;
-        let once = ["--period", "x", "--report", &report, &key, "true"];
-        to("once").args(once).run().code(0);
+        let period = if cfg!(feature = "cron") { "--cron=@yearly" } else { "--period=x" };
+        to("once").env("TZ", "UTC").args([period, "--report", &report, &key, "true"]).run().code(0);
         printed += &fs::read_to_string(&report).unwrap();
         printed += &to("acquire").args(["--json", "--ttl", "60", &key]).run().code(0).stdout;
         printed += &to("status").args(["--json", &key]).run().code(0).stdout;

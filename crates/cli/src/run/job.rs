@@ -1,0 +1,103 @@
+//! Begins the run of a periodic job, or says why it is skipped.
+
+use std::time::Duration;
+
+use tenure::{Lock, Once, PastRun, PeriodRun};
+
+use super::utc;
+use crate::{
+    args::{JobArgs, PeriodKind},
+    duration::seconds,
+    events::Events,
+    failure::{Failure, Skipped},
+    holder::of_run,
+    messages::print_message,
+    waiting::{self, WaitReporting},
+};
+
+/// Begins the job of a period, unless it is done, is running elsewhere, or has failed. The call
+/// belongs to the period of `delay` ago.
+///
+/// # Errors
+///
+/// A [`Failure`] with the reason. Its code is 0 if the job is already done.
+pub(super) fn begin(
+    job: &JobArgs,
+    delay: Duration,
+    lock: &Lock,
+    events: &mut Events,
+    reporting: WaitReporting<'_>,
+) -> Result<PeriodRun, Failure> {
+    let WaitReporting { key, settings, .. } = reporting;
+    let period = job.period.clone().delayed_by(delay);
+    match waiting::until_signal(lock.once_within(&period, job.wait), lock, events, reporting)? {
+        Once::Due(run) => {
+            // Even with `--quiet`, since other hosts may still have the previous one.
+            if let Some(previous) = run.previous_calendar() {
+                print_message(&format!(
+                    "the calendar of the job {key} has changed: its last run was by {previous}; \
+                     give all hosts the same --cron and --tz"
+                ));
+            }
+            Ok(run)
+        }
+        Once::Done(PastRun { due_again_in: Some(left), .. })
+        | Once::Failed(PastRun { due_again_in: Some(left), .. }) => {
+            let what = format!(
+                "the job {key} is skipped for {}: the server's clock was set back by more than a \
+                 period since the last run",
+                seconds(left)
+            );
+            let hint = "to run it earlier, give --force or use another KEY";
+            Err(Failure::new(settings.busy, what).hint(hint))
+        }
+        Once::Done(run) if may_be_early(job, &run) => {
+            let left = seconds(run.period_ends_in.unwrap_or_default());
+            let what = format!(
+                "the job {key} is skipped, {left} before the end of its period: {}",
+                of_run(&run, false)
+            );
+            let hint = "if this call was meant for the next period, as after a change to summer \
+                        time, give the schedule of the crontab with --cron instead of --every";
+            Err(Failure { skipped: Some(Skipped::Done), ..Failure::new(0, what) }.hint(hint))
+        }
+        Once::Done(run) if settings.verbose => {
+            let run = of_run(&run, false);
+            Err(Failure::new(0, format!("the job {key} is done for this period: {run}")))
+        }
+        Once::Done(_) => Err(Failure::silent(0)),
+        Once::Running(holder) => {
+            let by = holder.as_ref().map(|holder| format!(", by {holder}")).unwrap_or_default();
+            let waited = match job.wait {
+                Duration::ZERO => String::new(),
+                wait => format!(", after a wait of {}", seconds(wait)),
+            };
+            let what = format!("the job {key} is running elsewhere{by}{waited}");
+            Err(Failure::skip(settings.busy, what, holder))
+        }
+        Once::Failed(run) => {
+            let what = format!("the job {key} has failed in this period: {}", of_run(&run, false));
+            let failure = Failure::skip(settings.busy, what, None);
+            let failure = Failure { skipped: Some(Skipped::Failed), ..failure };
+            Err(failure.hint("--retry N lets it run again, and so does --force"))
+        }
+    }
+}
+
+/// Whether a skipped call may have been meant for the next period: it came in the last sixteenth of
+/// its period, and the run in the first half. For a day that covers the hour of summer time.
+fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
+    let PeriodKind::Every(length) = job.kind else { return false };
+    let Some(left) = run.period_ends_in else { return false };
+    left <= length / 16 && run.began_ago.is_some_and(|ago| ago > length / 2)
+}
+
+/// The period of a run, as its command is told.
+pub(super) fn period_of(job: &JobArgs, run: &PeriodRun) -> Option<String> {
+    match &job.kind {
+        #[cfg(feature = "cron")]
+        PeriodKind::Cron(calendar) => run.scheduled().map(|time| calendar.format(time)),
+        PeriodKind::Every(_) => run.scheduled().map(utc::format),
+        PeriodKind::Named(name) => Some(name.clone()),
+    }
+}
