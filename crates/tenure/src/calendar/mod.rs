@@ -101,6 +101,9 @@ impl Calendar {
             match self.next_second(middle) {
                 Some(next) if next <= at => {
                     latest = Some(next);
+                    if self.next_second(next).is_none_or(|later| later > at) {
+                        break;
+                    }
                     low = next;
                 }
                 _ => high = middle,
