@@ -34,6 +34,12 @@ pub(super) fn recorded() -> Result<Record, Trouble> {
     Ok(serde_json::from_str(&text)?)
 }
 
+/// The documents that have generated parts.
+const DOCUMENTS: [Bilingual; 2] = [
+    Bilingual("README.md", "README.zh-CN.md"),
+    Bilingual("docs/performance.md", "docs/zh-CN/performance.md"),
+];
+
 /// The paths and texts of all charts, and of the documents with generated parts.
 fn generated(record: &Record) -> Result<Vec<(String, String)>, Trouble> {
     let mut files = Vec::new();
@@ -42,8 +48,8 @@ fn generated(record: &Record) -> Result<Vec<(String, String)>, Trouble> {
             let Some(figures) = record.row(row) else { continue };
             files.push((chart_path("docs/", row, language), chart(row, figures, language)));
         }
-        for document in ["README", "docs/performance"] {
-            let path = format!("{document}{}.md", language.suffix());
+        for document in DOCUMENTS {
+            let path = language.of(document).to_owned();
             let text = fs::read_to_string(workspace_dir().join(&path))?;
             let text = filled(&text, |name| part(name, record, language));
             files.push((path.clone(), text.map_err(|e| format!("{path}: {e}"))?));
@@ -82,7 +88,7 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
     let titles = row.measures().iter().filter(|measure| measure.is_in_chart);
     let titles: Vec<&str> = titles.map(|measure| language.of(measure.title)).collect();
     let titles = titles.join(language.of(Bilingual("; ", "；")));
-    let path = chart_path("", row, language);
+    let path = chart_path(language.of(Bilingual("", "../")), row, language);
     Ok(format!("![{titles}]({path})\n\n{}", table(row, figures, language)))
 }
 

@@ -20,7 +20,7 @@ impl Language {
         }
     }
 
-    /// Comes before the extension of a file's name.
+    /// Comes before the extension of a chart's name.
     pub(super) fn suffix(self) -> &'static str {
         self.of(Bilingual("", ".zh-CN"))
     }

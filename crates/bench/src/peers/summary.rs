@@ -10,7 +10,7 @@ use super::table::{range, shown};
 pub(super) fn summary(record: &Record, language: Language) -> String {
     let head = language.of(Bilingual(
         "| [measured](docs/performance.md) | tenure | other libraries |",
-        "| [测量结果](docs/performance.zh-CN.md) | tenure | 其他库 |",
+        "| [测量结果](docs/zh-CN/performance.md) | tenure | 其他库 |",
     ));
     let mut lines = vec![head.to_owned(), "|---|---:|---:|".to_owned()];
     for (row, name, unit, title) in LINES {

@@ -131,7 +131,7 @@ fn the_documented_permissions_are_enough_and_needed() {
         block.split_whitespace().take_while(|word| *word != "```").collect::<Vec<_>>()
     };
     let rights = documented(include_str!("../../../../docs/acl.md"));
-    assert_eq!(rights, documented(include_str!("../../../../docs/acl.zh-CN.md")));
+    assert_eq!(rights, documented(include_str!("../../../../docs/zh-CN/acl.md")));
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     assert!(server.cmd(&[&["ACL", "SETUSER", "lister"][..], &rights].concat()).is_ok());
     acquired(&server.url(), "--shared read");

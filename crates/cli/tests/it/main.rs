@@ -1,6 +1,6 @@
 //! The command `tenure`, run as its users run it, against real servers.
 //!
-//! Each folder is a subject, and each file in it a topic. `docs/origins.md` names the reports that
+//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names the reports that
 //! tests come from.
 //!
 //! - [`usage`], [`output`]: what is typed, and what is printed.

@@ -1,6 +1,6 @@
 //! The library's tests: against real servers, a network that misbehaves, and the table in memory.
 //!
-//! Each folder is a subject, and each file in it a topic. `docs/origins.md` names the reports that
+//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names the reports that
 //! tests come from.
 //!
 //! - [`contract`]: one set of promises, which every store keeps in both ways of calling.

@@ -69,7 +69,7 @@ const FINDINGS = {
   no_vote: ({ reason }) => [`服务器有响应，但无法加锁：${reason}`, "根据上述原因排查。"],
   permissions: ({ reason }) => [
     `当前用户缺少加锁所需的权限：${reason}`,
-    "按照 docs/acl.zh-CN.md 授予权限。",
+    "按照 docs/zh-CN/acl.md 授予权限。",
   ],
   duplicate_server: ({ reason }) => [
     `两个地址指向同一台服务器，只能算一票：${reason}`,
@@ -123,7 +123,7 @@ const FINDINGS = {
   ],
   level: ({ level }) => [
     `功能级别为 ${level}：锁被删除后不能及时发现，等待者也可能需要轮询。`,
-    "按照 docs/acl.zh-CN.md 允许使用频道和 CLIENT TRACKING，或不经代理直接连接。",
+    "按照 docs/zh-CN/acl.md 允许使用频道和 CLIENT TRACKING，或不经代理直接连接。",
   ],
   certificate_expiry: ({ certificate, days_left: days }) => [
     (CERTIFICATES[String(certificate)] ?? "证书") +

@@ -88,7 +88,7 @@ fn every_member_of_the_json_is_documented() {
         printed.split("\":").filter_map(|text| text.rsplit('"').next()).collect();
     assert!(members.len() > 30, "{members:?}");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
-    for document in ["json.md", "json.zh-CN.md"] {
+    for document in ["json.md", "zh-CN/json.md"] {
         let text = fs::read_to_string(root.join(document)).unwrap();
         let is_missing = |member: &&&str| !text.contains(&format!("`{member}`"));
         let members = members.iter().filter(|member| member.chars().all(|c| c.is_ascii_graphic()));
@@ -101,7 +101,8 @@ fn every_member_of_the_json_is_documented() {
 #[test]
 fn no_document_stores_a_token() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let documents = fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let entries = ["docs", "docs/zh-CN"].map(|it| fs::read_dir(root.join(it)).unwrap());
+    let documents = entries.into_iter().flatten().map(|entry| entry.unwrap().path());
     let documents = documents.filter(|path| path.extension().is_some_and(|ending| ending == "md"));
     let readmes = ["README.md", "README.zh-CN.md"].map(|name| root.join(name));
     for path in documents.chain(readmes) {

@@ -23,7 +23,7 @@ fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn both_languages_show_the_same_schedules() {
-    let chinese = include_str!("../../../../../docs/schedules.zh-CN.md");
+    let chinese = include_str!("../../../../../docs/zh-CN/schedules.md");
     for language in ["crontab", "ini", "dockerfile", "yaml"] {
         assert!(!blocks(DOCUMENT, language).is_empty());
         assert_eq!(blocks(DOCUMENT, language), blocks(chinese, language));

@@ -12,7 +12,8 @@ use std::{fs, path::Path};
 fn every_document_with_rust_is_compiled() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let compiled = include_str!("../../../src/documents.rs");
-    let documents = fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let entries = ["docs", "docs/zh-CN"].map(|it| fs::read_dir(root.join(it)).unwrap());
+    let documents = entries.into_iter().flatten().map(|entry| entry.unwrap().path());
     for path in documents.chain([root.join("README.md")]) {
         let Ok(text) = fs::read_to_string(&path) else { continue };
         let name = path.strip_prefix(&root).unwrap().display().to_string();

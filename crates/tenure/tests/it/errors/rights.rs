@@ -208,7 +208,7 @@ fn documented(user: &str) -> Vec<&'static str> {
         rights.filter(|right| *right != ">password").collect()
     };
     let english = rights(include_str!("../../../../../docs/acl.md"));
-    assert_eq!(english, rights(include_str!("../../../../../docs/acl.zh-CN.md")));
+    assert_eq!(english, rights(include_str!("../../../../../docs/zh-CN/acl.md")));
     english
 }
 
