@@ -5,7 +5,9 @@ use crate::command::{CommandFailure, cargo, run as run_command, run_quietly};
 /// Parses `[--seconds N] [--seed N] [TARGET]`, and runs the targets whose names begin with
 /// `TARGET`.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    let (mut seconds, mut seed, mut target) = (MINUTE, 1, String::new());
+    let mut seconds = MINUTE;
+    let mut seed = 1;
+    let mut target = String::new();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut number = || {

@@ -13,7 +13,8 @@ use crate::Trouble;
 pub(crate) fn start_apart<T>(anywhere: bool, start: impl FnOnce() -> T) -> Result<T, Trouble> {
     let all = sched_getaffinity(None)?;
     let mut mine = (0..CpuSet::MAX_CPU).filter(|cpu| all.is_set(*cpu));
-    let (mut first, mut others) = (CpuSet::new(), CpuSet::new());
+    let mut first = CpuSet::new();
+    let mut others = CpuSet::new();
     if let Some(cpu) = mine.next() {
         first.set(cpu);
     }

@@ -35,7 +35,8 @@ impl Measured {
 
     /// Its address over TLS, with the option `--tls`.
     pub(crate) fn tls_url(&self) -> Option<String> {
-        let (port, authority) = (self.own.as_ref()?.tls_port()?, self.authority.as_ref()?);
+        let port = self.own.as_ref()?.tls_port()?;
+        let authority = self.authority.as_ref()?;
         Some(format!("rediss://127.0.0.1:{port}?ca={}", authority.ca().display()))
     }
 

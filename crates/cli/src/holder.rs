@@ -82,7 +82,8 @@ pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
 /// Who ran a job, when, and how that ended. `may_run` says whether the run may still hold its lock.
 pub(crate) fn of_run(run: &PastRun, may_run: bool) -> String {
     let ago = run.began_ago.map(|ago| format!(" {} ago", seconds(ago))).unwrap_or_default();
-    let (holder, number) = (&run.holder, run.number);
+    let holder = &run.holder;
+    let number = run.number;
     let end = match run.state {
         JobState::Started if may_run => "it has not ended".to_owned(),
         JobState::Started => "it recorded no end: its process died, or lost the lock".to_owned(),

@@ -117,7 +117,8 @@ pub const fn next_number(last: u64, least: u64) -> Result<FencingToken, FenceFau
 #[expect(clippy::cast_possible_truncation, reason = "an hour in microseconds fits")]
 pub fn least_number(proposal: Option<FencingToken>, wall_us: u64) -> u64 {
     let apart = MAX_CLOCK_DISTANCE.as_micros() as u64;
-    let (least, most) = (wall_us.saturating_sub(apart), wall_us.saturating_add(apart));
+    let least = wall_us.saturating_sub(apart);
+    let most = wall_us.saturating_add(apart);
     proposal.map_or(wall_us, |proposal| proposal.get().clamp(least, most))
 }
 

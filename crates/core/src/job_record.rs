@@ -154,8 +154,11 @@ impl JobRecord {
         let mut words = text.splitn(8, ' ');
         let mut word = || words.next();
         let number = FencingToken::new(word()?.parse().ok()?)?;
-        let (period, attempt) = (word()?.parse().ok()?, word()?.parse().ok()?);
-        let (state, took, code) = (word()?, word()?, word()?);
+        let period = word()?.parse().ok()?;
+        let attempt = word()?.parse().ok()?;
+        let state = word()?;
+        let took = word()?;
+        let code = word()?;
         let took = || took.parse().ok().map(Duration::from_millis);
         let state = match (state, code) {
             ("started", _) => JobState::Started,
@@ -307,10 +310,8 @@ mod tests {
 
     #[test]
     fn the_end_of_a_run_is_newer_than_its_beginning() {
-        let (began, ended) = (
-            record(JobState::Started),
-            record(JobState::Failed { took: Duration::ZERO, code: None }),
-        );
+        let began = record(JobState::Started);
+        let ended = record(JobState::Failed { took: Duration::ZERO, code: None });
         assert!(ended.is_newer_than(&began) && !began.is_newer_than(&ended));
         let earlier = JobRecord { number: FencingToken::MIN, ..ended };
         assert!(began.is_newer_than(&earlier) && !earlier.is_newer_than(&began));
@@ -325,7 +326,8 @@ mod tests {
         };
         let of = |last, retries| JobTurn::of(last, 2, retries);
         let took = Duration::ZERO;
-        let (done, failed) = (JobState::Succeeded { took }, JobState::Failed { took, code: None });
+        let done = JobState::Succeeded { took };
+        let failed = JobState::Failed { took, code: None };
         let due = |attempt| JobTurn::Due { period: 2, attempt };
         assert_eq!(of(None, 0), due(1));
         assert_eq!(of(last(1, 3, done), 0), due(1));

@@ -156,7 +156,8 @@ fn cells(peer: Peer, servers: &[Server], extent: Extent) -> Result<(), Trouble> 
         let share = 100 * ours.holds / (ours.holds + theirs.holds).max(1);
         cell(&format!("{:>8}", format!("{share} %")))?;
         for side in [ours, theirs] {
-            let (gap, wait) = (side.longest_gap.as_millis(), side.longest_wait.as_millis());
+            let gap = side.longest_gap.as_millis();
+            let wait = side.longest_wait.as_millis();
             cell(&format!("{:>12}", format!("{gap}/{wait}")))?;
         }
         // Only a queue gives turns, and several servers have none.

@@ -65,7 +65,8 @@ impl Toolchain {
 
     /// Builds the program. Returns the name of the tool if it is not installed.
     pub(crate) fn build(self) -> Result<Option<&'static str>, Trouble> {
-        let (line, dir) = (self.build_command(), format!("interop/{self:?}").to_lowercase());
+        let line = self.build_command();
+        let dir = format!("interop/{self:?}").to_lowercase();
         let built = Command::new("sh")
             .args(["-c", line])
             .current_dir(workspace_dir().join(dir))

@@ -105,7 +105,8 @@ impl Default for ClientAttempt {
 impl ClientAttempt {
     /// Ends the attempt. Keeps only what is needed to judge late requests with its token.
     pub(crate) fn end(&mut self) {
-        let (release_known, has_tombstone) = (self.release_known, self.has_tombstone);
+        let release_known = self.release_known;
+        let has_tombstone = self.has_tombstone;
         *self = Self { phase: Phase::Done, release_known, has_tombstone, ..Self::default() };
     }
 }

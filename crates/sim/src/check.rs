@@ -70,7 +70,9 @@ pub(crate) fn passed_over(
     request: &PendingRequest,
 ) -> Result<(), Violation> {
     let PendingRequest { who: caller, epoch, age: _, ask } = *request;
-    let (mut brought, mut suspected, mut leaves) = (None, None, false);
+    let mut brought = None;
+    let mut suspected = None;
+    let mut leaves = false;
     match ask {
         Ask::Acquire { ticket, suspect, .. } => (brought, suspected) = (ticket, suspect),
         Ask::Release { .. } => leaves = true,

@@ -209,7 +209,8 @@ impl Model {
 
     /// Records the waiter's place, and then handles notifications that arrived before.
     fn queued(&self, state: &mut QueueState, who: Who, left: Left, place: Rank, position: u8) {
-        let (holder, ttl_left) = (self.names.holder(who), TtlLeft::Ends(millis(left)));
+        let holder = self.names.holder(who);
+        let ttl_left = TtlLeft::Ends(millis(left));
         let held = wire::held(holder, ttl_left);
         let attempt = state.attempt_mut(who);
         let mut waiting = self.waiting(attempt);
@@ -232,7 +233,8 @@ impl Model {
         who: Who,
         notification: WaiterNotification,
     ) {
-        let (attempt, ttl) = (state.attempt_mut(who), grant_ttl(&self.config));
+        let attempt = state.attempt_mut(who);
+        let ttl = grant_ttl(&self.config);
         match notification {
             _ if attempt.asking => {
                 // A grant takes precedence over notifications before and after it.

@@ -65,7 +65,8 @@ fn fair(
             take(&mut state, QueueStep::Notice(line))?;
         }
     }
-    let (mut ticks, mut steps) = (0, Vec::new());
+    let mut ticks = 0;
+    let mut steps = Vec::new();
     for _ in 0..MAX_STEPS {
         if waiters(&state).next().is_none() {
             return Ok(ticks);

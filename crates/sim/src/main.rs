@@ -17,7 +17,8 @@ use tenure_sim::{Scenario, run_engine, shrunk};
 
 fn main() -> ExitCode {
     let words: Vec<String> = env::args().skip(1).collect();
-    let (mut seed, mut minutes) = (None, None);
+    let mut seed = None;
+    let mut minutes = None;
     for pair in words.chunks(2) {
         let (option, values) = match pair {
             [name, _] if name == "--seed" => (&mut seed, 0..u64::MAX),
@@ -62,8 +63,10 @@ fn print(seed: u64) -> ExitCode {
 
 /// Runs scenarios on all processors, and prints the first that breaks a rule.
 fn search(from: u64, time: Duration) -> ExitCode {
-    let (next, holds) = (AtomicU64::new(from), AtomicU64::new(0));
-    let (broken, is_over) = (AtomicU64::new(u64::MAX), AtomicBool::new(false));
+    let next = AtomicU64::new(from);
+    let holds = AtomicU64::new(0);
+    let broken = AtomicU64::new(u64::MAX);
+    let is_over = AtomicBool::new(false);
     let began = Instant::now();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {

@@ -174,7 +174,8 @@ impl Names {
             match member.split_first() {
                 Some((b'!', token)) => state.attempt_mut(who(token)).has_tombstone = true,
                 _ => {
-                    let (who, epoch) = (who(&member), hex(&member[55..57]));
+                    let who = who(&member);
+                    let epoch = hex(&member[55..57]);
                     state.server.queue.push(QueueEntry { ticket: rank(score), who, epoch });
                 }
             }

@@ -292,7 +292,8 @@ pub(crate) fn digest(bytes: &[u8]) -> Fingerprint {
         let product = u128::from(a) * u128::from(b);
         u64::try_from(product >> 64).unwrap_or(0) ^ u64::try_from(product & LOW).unwrap_or(0)
     };
-    let (mut one, mut two) = (KEYS[0], KEYS[1] ^ u64::try_from(bytes.len()).unwrap_or(0));
+    let mut one = KEYS[0];
+    let mut two = KEYS[1] ^ u64::try_from(bytes.len()).unwrap_or(0);
     for chunk in bytes.chunks(8) {
         let mut word = [0; 8];
         word[..chunk.len()].copy_from_slice(chunk);
@@ -300,7 +301,8 @@ pub(crate) fn digest(bytes: &[u8]) -> Fingerprint {
         one = fold(one ^ word, KEYS[2]) ^ one.rotate_left(23);
         two = fold(two.rotate_left(29) ^ word, KEYS[3]).wrapping_add(two);
     }
-    let (a, b) = (fold(one ^ KEYS[1], two ^ KEYS[2]), fold(one ^ KEYS[3], two ^ KEYS[0]));
+    let a = fold(one ^ KEYS[1], two ^ KEYS[2]);
+    let b = fold(one ^ KEYS[3], two ^ KEYS[0]);
     u128::from(a) << 64 | u128::from(b)
 }
 

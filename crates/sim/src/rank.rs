@@ -20,7 +20,8 @@ pub(crate) fn renumber(mut each: impl FnMut(&mut dyn FnMut(&mut Rank))) {
         fresh = fresh.max(*rank);
     });
     let below = |rank: Rank| {
-        let (word, bit) = (usize::from(rank >> 6), rank & 63);
+        let word = usize::from(rank >> 6);
+        let bit = rank & 63;
         let whole: u32 = all[..word].iter().map(|bits| bits.count_ones()).sum();
         whole + (all[word] & ((1 << bit) - 1)).count_ones()
     };

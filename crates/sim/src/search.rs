@@ -49,7 +49,8 @@ pub(crate) fn search_world<W: World>(
     limits: Limits,
     print: impl FnMut(&W::State) -> Fingerprint,
 ) -> Report {
-    let (seen, report) = (HashSet::default(), Report::default());
+    let seen = HashSet::default();
+    let report = Report::default();
     let mut search = Search { world, limits, print, seen, ways: Vec::new(), report };
     search.run(world.first());
     search.report.states = search.ways.len();

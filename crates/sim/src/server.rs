@@ -183,13 +183,15 @@ impl Model {
     /// What a reply to a waiter proves.
     fn proof(&self, state: &QueueState, age: u8) -> Option<Proof> {
         let is_numbered = self.config.hand_over == HandOver::Numbered;
-        let (number, server_age) = (state.server.number, server_age(&self.config));
+        let number = state.server.number;
+        let server_age = server_age(&self.config);
         is_numbered.then_some(Proof { number, age, server_age })
     }
 
     /// The number in the notification of a grant, if clients use it.
     fn numbered(&self, number: FencingToken) -> Option<NumberedGrant> {
-        let (number, server_age) = (rank(number.get()), server_age(&self.config));
+        let number = rank(number.get());
+        let server_age = server_age(&self.config);
         let is_used = self.config.hand_over == HandOver::Numbered;
         is_used.then_some(NumberedGrant { number, server_age })
     }

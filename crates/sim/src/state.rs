@@ -200,7 +200,8 @@ mod tests {
     #[test]
     fn only_the_order_remains() {
         let mut state = QueueState::new(&Config::default());
-        let (one, two) = (Who { client: 0, attempt: 0 }, Who { client: 1, attempt: 0 });
+        let one = Who { client: 0, attempt: 0 };
+        let two = Who { client: 1, attempt: 0 };
         state.server.queue.push(QueueEntry { ticket: 9, who: one, epoch: 0 });
         state.server.queue.push(QueueEntry { ticket: FRESH, who: two, epoch: 0 });
         state.attempt_mut(one).ticket = Some(4);

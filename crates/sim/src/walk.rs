@@ -18,7 +18,8 @@ pub fn walk(config: Config, walks: usize, steps: usize, seed: u64) -> Report {
     let mut random = Random::new(seed);
     let mut report = Report { capped: true, ..Report::default() };
     for _ in 0..walks {
-        let (mut state, mut way) = (QueueState::new(&config), Vec::new());
+        let mut state = QueueState::new(&config);
+        let mut way = Vec::new();
         let mut outcome = Ok(());
         // Some walks end early, so that liveness is also tested from intermediate states.
         for _ in 0..=random.below(steps) {

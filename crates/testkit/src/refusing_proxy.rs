@@ -127,10 +127,13 @@ impl RefusingShared {
             return false;
         }
         let Ok(server) = server else { return true };
-        let (client, server) = (Arc::new(client), Arc::new(server));
+        let client = Arc::new(client);
+        let server = Arc::new(server);
         state.open.extend([Arc::clone(&client), Arc::clone(&server)]);
         let (refusals, refused) = mpsc::channel();
-        let (from, to, shared) = (Arc::clone(&client), Arc::clone(&server), Arc::clone(self));
+        let from = Arc::clone(&client);
+        let to = Arc::clone(&server);
+        let shared = Arc::clone(self);
         thread::spawn(move || {
             shared.pass_commands(&from, &to, &refusals);
             shared.end(&from, &to);
@@ -175,7 +178,8 @@ impl RefusingShared {
 }
 
 fn pass_answers(mut server: &SocketStream, mut client: &SocketStream, refused: &Receiver<String>) {
-    let (mut bytes, mut chunk) = (Vec::new(), vec![0; CHUNK]);
+    let mut bytes = Vec::new();
+    let mut chunk = vec![0; CHUNK];
     while let Ok(count @ 1..) = server.read(&mut chunk) {
         bytes.extend_from_slice(chunk.get(..count).unwrap_or_default());
         let mut out = Vec::new();

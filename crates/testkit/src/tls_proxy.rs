@@ -29,12 +29,14 @@ impl TlsProxy {
     pub fn to(server: &Server, certificate: &Certificate) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("find a free port");
         let port = listener.local_addr().expect("the address of a listener").port();
-        let (config, server) = (Arc::new(config(certificate)), server.address().clone());
+        let config = Arc::new(config(certificate));
+        let server = server.address().clone();
         let resumed = Arc::<AtomicUsize>::default();
         let counter = Arc::clone(&resumed);
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let (config, server) = (Arc::clone(&config), server.clone());
+                let config = Arc::clone(&config);
+                let server = server.clone();
                 let counter = Arc::clone(&counter);
                 // An error ends the connection, so the client sees it.
                 thread::spawn(move || drop(serve(&client, &server, config, &counter)));
@@ -95,7 +97,8 @@ fn pump(
     server: &SocketStream,
     mut tls: ServerConnection,
 ) -> io::Result<()> {
-    let (mut server_side, mut buffer) = (server, vec![0; 16 * 1024]);
+    let mut server_side = server;
+    let mut buffer = vec![0; 16 * 1024];
     loop {
         // Requests may have arrived together with the end of the handshake.
         let state = tls.process_new_packets();

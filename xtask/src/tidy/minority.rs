@@ -10,7 +10,8 @@ pub(super) fn too_early(source: &SourceFile) -> Vec<Finding> {
         return Vec::new();
     }
     let contains = |line: &str, parts: &[&str]| parts.iter().any(|part| line.contains(part));
-    let (mut may_lag, mut in_assertion) = (false, false);
+    let mut may_lag = false;
+    let mut in_assertion = false;
     let mut findings = Vec::new();
     for (line, text) in source.lines() {
         let text = code(text);

@@ -47,14 +47,16 @@ fn bars(
     let title = words(0, TOP - MARGIN, language.of(measure.title)).set("class", "strong");
     let mut group = Group::new().add(title);
     for (nth, side) in sides.iter().enumerate() {
-        let (median, series) = (record.median(measure, side), record.series(measure, side));
+        let median = record.median(measure, side);
+        let series = record.series(measure, side);
         let top = TOP + nth * STEP;
         let class = if *side == TENURE { "ours" } else { "bar" };
         let bar = Rectangle::new().set("class", class).set("y", top).set("height", BAR);
         group.append(bar.set("width", pixels(median).max(1.0)));
         let [least, most] = [f64::min, f64::max]
             .map(|choose| pixels(series.iter().copied().reduce(choose).unwrap_or(median)));
-        let (middle, class) = (top + BAR / 2, "range");
+        let middle = top + BAR / 2;
+        let class = "range";
         let range = Line::new().set("class", class).set("x1", least).set("x2", most);
         group.append(range.set("y1", middle).set("y2", middle));
         group.append(words(0, baseline(nth), &shown(median)).set("x", most.max(1.0) + 6.0));

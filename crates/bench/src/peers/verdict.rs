@@ -31,7 +31,9 @@ pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
         };
         let is_met = slower <= MAX_SLOWER;
         let mark = if is_met { "PASS" } else { "FAIL" };
-        let (name, ratio, before) = (row.name(), shown(ratio), shown(before));
+        let name = row.name();
+        let ratio = shown(ratio);
+        let before = shown(before);
         println!("{mark} {name}: ratio of tenure to {BASELINE} {ratio}, in the file {before}");
         if !is_met {
             result = BenchResult::Fail;

@@ -63,7 +63,8 @@ fn sides(tenure: &Path, lock: &Path, url: &str) -> Vec<StartupSide> {
         StartupSide { name, words, took: Vec::new() }
     };
     let with_server = run_with(RUN, tenure, url);
-    let (tenure, lock) = (tenure.to_string_lossy(), lock.to_string_lossy());
+    let tenure = tenure.to_string_lossy();
+    let lock = lock.to_string_lossy();
     vec![
         side(FLOCK, &["flock", "-n", &lock, "true"]),
         side(LOCAL, &[&tenure, "run", "--local", "-n", KEY, "--", "true"]),
@@ -96,7 +97,8 @@ fn report(sides: &[StartupSide], tenure: &Path, url: &str) -> Result<BenchResult
         let p90 = quantile(&mut side.took.clone(), 0.9);
         println!("{:<20} {p50:>6.2} ms {p90:>6.2} ms {:>9.2}", side.name, p50 / flock);
     }
-    let (ratio, done) = (median_of(LOCAL) / flock, median_of(DONE) / median_of(RUN));
+    let ratio = median_of(LOCAL) / flock;
+    let done = median_of(DONE) / median_of(RUN);
     let of_store = peak_mib(tenure, "local:")?;
     let of_server = peak_mib(tenure, url)?;
     let size = fs::metadata(tenure)?.len();

@@ -38,9 +38,11 @@ pub(super) fn measure(
     let joined = began.elapsed().as_secs_f64();
     thread::sleep(SETTLE);
     let used = || started.iter().map(WaitingProcess::used).sum::<Result<Duration, Trouble>>();
-    let (began, before) = (Instant::now(), used()?);
+    let began = Instant::now();
+    let before = used()?;
     thread::sleep(Duration::from_secs(seconds));
-    let (after, took) = (used()?, began.elapsed());
+    let after = used()?;
+    let took = began.elapsed();
     let percent = (after - before).as_secs_f64() / took.as_secs_f64() * 100.0;
     println!(
         "{waiters} waiters, joined after {joined:.1} s: {percent:.2} % of a core in {seconds} s"

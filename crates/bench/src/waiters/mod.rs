@@ -58,7 +58,8 @@ fn measure(
     // The client answers once it is connected.
     client.ask(&format!("0 0 {locks}"))?;
     let mut control = connect(&server.url)?;
-    let (memory, kib) = (used_memory(&mut control)?, resident_mib(client.pid())? * 1_024.0);
+    let memory = used_memory(&mut control)?;
+    let kib = resident_mib(client.pid())? * 1_024.0;
     let began = Instant::now();
     // In groups, since a busy machine could not answer all first attempts in time.
     for first in (0..waiters).step_by(AT_A_TIME) {
@@ -95,7 +96,8 @@ fn measure(
     let pauses = seconds / pause(waiters, locks);
     // Watching a key takes two commands: `CLIENT CACHING` and `GET`.
     let commands = scripts + 2.0 * watches;
-    let (looks_each, commands_each) = (per_waiter(looks) / pauses, per_waiter(commands) / pauses);
+    let looks_each = per_waiter(looks) / pauses;
+    let commands_each = per_waiter(commands) / pauses;
     println!(
         "{waiters:>8}{locks:>8}{joined:>8.2}{looks_each:>13.2}{commands_each:>15.4}{:>8.2}{:>8.0}\
          {client_cpu:>12.2}{:>12}{kib:>11.2}{memory:>10.0}",

@@ -17,7 +17,9 @@ pub(crate) fn parked(options: &mut BenchOptions) -> Result<(), Trouble> {
     process::answer_orders(|order| {
         let mut words = order.split(' ');
         let mut number = || -> Result<u32, Trouble> { Ok(words.next().unwrap_or("").parse()?) };
-        let (first, end, locks) = (number()?, number()?, number()?);
+        let first = number()?;
+        let end = number()?;
+        let locks = number()?;
         runtime.block_on(async {
             for number in first..end {
                 let lock =

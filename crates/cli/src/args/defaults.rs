@@ -69,7 +69,8 @@ impl Defaults {
             };
             // An outer run passes on that it has no prefix, which precedes the one in a file.
             if !value.is_empty() || option == "prefix" {
-                let (option, values) = (option.to_owned(), vec![value]);
+                let option = option.to_owned();
+                let values = vec![value];
                 defaults.0.push(OptionDefault { verb: None, option, values, source: name });
             }
         }
@@ -127,7 +128,8 @@ impl Defaults {
         if variable.is_some_and(|name| env::var_os(name).is_some_and(|value| !value.is_empty())) {
             return Ok(());
         }
-        let (verb, option) = (verb.map(|verb| verb.get_name().to_owned()), option.to_owned());
+        let verb = verb.map(|verb| verb.get_name().to_owned());
+        let option = option.to_owned();
         self.0.push(OptionDefault { verb, option, values, source: source.to_owned() });
         Ok(())
     }

@@ -112,7 +112,8 @@ impl Child {
         let child =
             command.spawn().map_err(|error| program::cannot_run(command.get_program(), &error))?;
         let pid = Pid::from_child(&child);
-        let (end, refusal_was_said) = (Cell::new(None), Cell::new(false));
+        let end = Cell::new(None);
+        let refusal_was_said = Cell::new(false);
         Ok(Self { pid, shares_group, end, strangers, refusal_was_said })
     }
 
@@ -154,7 +155,8 @@ impl Child {
             return;
         };
         self.signal(number);
-        let (own, group) = (getpid(), self.pid.as_raw_nonzero().get());
+        let own = getpid();
+        let group = self.pid.as_raw_nonzero().get();
         let others = self.others();
         // A tool among them forwards the signal to its own command, which has a group of its own.
         let are_left =

@@ -274,7 +274,8 @@ fn supervise(
     for signal in [SIGTSTP, SIGCONT] {
         events.watch_also(signal).map_err(failure::cannot_watch)?;
     }
-    let (terminal, deadline) = (Terminal::of_this_process(), Deadline::new());
+    let terminal = Terminal::of_this_process();
+    let deadline = Deadline::new();
     let terminal = terminal.as_ref();
     let mut command = Command::new(&wanted.program);
     command.args(&wanted.args);

@@ -46,7 +46,8 @@ pub(super) fn hand_out(
     wanted: &AcquireArgs,
     events: &mut Events,
 ) -> Result<u8, Failure> {
-    let (settings, key) = (&wanted.acquire, &wanted.lock.shown);
+    let settings = &wanted.acquire;
+    let key = &wanted.lock.shown;
     let number = guard.fencing_token();
     let ttl_ms = u64::try_from(settings.ttl.as_millis()).ok();
     let line = if wanted.json {

@@ -28,7 +28,8 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
     let (_client, lock) = lock(&acquire.lock, None)?;
     let options = acquire.acquire.lock_options().renewal(Renewal::Manual);
     let lock = lock.with_options(options.overwrite_data(force.any_value));
-    let (key, settings) = (acquire.lock.shown.as_str(), &acquire.acquire);
+    let key = acquire.lock.shown.as_str();
+    let settings = &acquire.acquire;
     let reporting = WaitReporting { key, server: &acquire.lock.server, settings };
     let guard = waiting::until_signal(lock.steal(), &lock, &mut events, reporting)
         .map_err(|failure| with_any_value(failure, *force))?;
@@ -42,7 +43,8 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
 /// Those of [`steal`], and a [`Failure`] if the lock is free.
 pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> {
     let options = args.policy.lock_options().overwrite_data(force.any_value);
-    let (lock, key) = (blocking_lock(args)?.with_options(options), &args.shown);
+    let lock = blocking_lock(args)?.with_options(options);
+    let key = &args.shown;
     confirm(&lock, key, "release", force)?;
     // The reply to the release does not say who was in a group of shares.
     let before = lock.inspect().ok();

@@ -29,7 +29,8 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     let mut events = Events::watch().map_err(cannot_watch)?;
     let began = Moment::now();
     let end = wanted.longest.map(|longest| began + longest);
-    let (mut was_held, mut was_silent) = (false, false);
+    let mut was_held = false;
+    let mut was_silent = false;
     loop {
         let latest = end.map(|end| end.max(Moment::now() + LAST_TRY));
         let answer = ready_by(latest, lock.inspect(), &mut events)?;

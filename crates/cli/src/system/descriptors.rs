@@ -24,7 +24,8 @@ pub(crate) enum Standard {
 impl Standard {
     /// Whether a line can be written now without blocking, if nobody else writes.
     pub(crate) fn is_writable(self) -> bool {
-        let (output, error) = (io::stdout(), io::stderr());
+        let output = io::stdout();
+        let error = io::stderr();
         let to = match self {
             Self::Output => output.as_fd(),
             Self::Error => error.as_fd(),
@@ -40,7 +41,8 @@ impl Standard {
     /// Those of the operating system. EBADF if the descriptor was closed when the tool was started,
     /// since Rust's runtime has replaced it by `/dev/null`.
     pub(crate) fn write_all(self, mut bytes: &[u8]) -> io::Result<()> {
-        let (output, error) = (io::stdout(), io::stderr());
+        let output = io::stdout();
+        let error = io::stderr();
         let (number, to) = match self {
             Self::Output => (libc::STDOUT_FILENO, output.as_fd()),
             Self::Error => (libc::STDERR_FILENO, error.as_fd()),

@@ -335,7 +335,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// A script that runs until a file exists: the file for its process id, the file that ends it, and
 /// the script.
 pub(crate) fn controlled_script(dir: &TempDir) -> (PathBuf, PathBuf, String) {
-    let (ready, done) = (dir.path().join("ready"), dir.path().join("done"));
+    let ready = dir.path().join("ready");
+    let done = dir.path().join("done");
     let script = format!(
         "echo $$ > {}; while [ ! -e {} ]; do sleep 0.02; done",
         ready.display(),

@@ -61,7 +61,8 @@ proptest! {
         let ttl = Ttl::new(Duration::from_secs(10)).unwrap();
         let mut attempt = Attempt::new(at(0), quorum, ttl, Duration::ZERO);
         while attempt.poll_ask().is_some() {}
-        let (mut now, mut rounds) = (1, Vec::new());
+        let mut now = 1;
+        let mut rounds = Vec::new();
         // The numbers that each node reported while we held the lock there.
         let mut numbers = vec![Vec::new(); nodes];
         let mut refused = vec![false; nodes];

@@ -10,7 +10,8 @@ fn check() -> MarkerCheck {
 }
 
 fn server(replid: &str, run_id: &str) -> ServerIdentity {
-    let (replid, run_id) = (replid.to_owned(), run_id.to_owned());
+    let replid = replid.to_owned();
+    let run_id = run_id.to_owned();
     ServerIdentity { replid, run_id, has_second_replid: false }
 }
 
@@ -35,7 +36,8 @@ fn closed(cause: MarkerCause, left: u64) -> Eligibility {
 
 #[test]
 fn a_server_without_a_marker_is_closed_until_both_clocks_have_passed() {
-    let (mut marker, a) = (None, server("a", "1"));
+    let mut marker = None;
+    let a = server("a", "1");
     let at = |client_ms| MarkerCheck { client_ms, ..check() };
     assert_eq!(visit(&mut marker, at(5_000), &a, 1_000), closed(MarkerCause::New, G));
     // The server's clock was set forward by an hour, the clients' clock was not.
@@ -51,7 +53,8 @@ fn a_server_without_a_marker_is_closed_until_both_clocks_have_passed() {
 
 #[test]
 fn a_clock_that_was_ahead_causes_no_second_wait() {
-    let (mut marker, a) = (None, server("a", "1"));
+    let mut marker = None;
+    let a = server("a", "1");
     let at = |client_ms| MarkerCheck { client_ms, ..check() };
     _ = visit(&mut marker, at(7_000_000), &a, 9_000_000);
     assert_eq!(visit(&mut marker, at(100), &a, 200), closed(MarkerCause::New, G));
@@ -144,7 +147,8 @@ fn a_marker_that_ends_early_opens_nothing() {
 /// Locks with a short span do not wait for those with a long one, nor the other way round.
 #[test]
 fn each_lock_waits_for_its_own_span_on_a_server_that_lost_its_marker() {
-    let (mut marker, a) = (None, server("a", "1"));
+    let mut marker = None;
+    let a = server("a", "1");
     let at = |span_ms, client_ms| MarkerCheck { span_ms, client_ms, ..check() };
     assert_eq!(visit(&mut marker, at(100, 0), &a, 0), closed(MarkerCause::New, 100));
     assert_eq!(visit(&mut marker, at(900, 50), &a, 50), closed(MarkerCause::New, 850));
@@ -167,7 +171,8 @@ fn only_a_restart_opens_a_durable_server_at_once() {
         let closure = closed(MarkerCause::Changed, G);
         assert_eq!(visit(&mut opened.clone(), check, &server, 0), closure);
     }
-    let (mut emptied, b) = (None, server("b", "2"));
+    let mut emptied = None;
+    let b = server("b", "2");
     assert_eq!(visit(&mut emptied, durable, &b, 0), closed(MarkerCause::New, G));
     // A restart neither opens a closed marker nor restarts its wait.
     let later = MarkerCheck { client_ms: 6_000, ..durable };
@@ -180,7 +185,8 @@ fn only_a_restart_opens_a_durable_server_at_once() {
 #[test]
 fn opening_by_hand_needs_a_missing_marker() {
     let by_hand = MarkerCheck { mode: MarkerMode::Open, ..check() };
-    let (mut marker, a) = (None, server("a", "1"));
+    let mut marker = None;
+    let a = server("a", "1");
     assert_eq!(visit(&mut marker, check(), &a, 0), closed(MarkerCause::New, G));
     assert_eq!(visit(&mut marker, by_hand, &a, 0), Eligibility::Opened);
     assert_eq!(visit(&mut marker, by_hand, &a, 0), Eligibility::Eligible);

@@ -10,16 +10,19 @@ impl Marker {
     pub fn read(text: &[u8]) -> Option<Self> {
         let mut words = std::str::from_utf8(text).ok()?.split(' ');
         let mut word = || words.next();
-        let (database, replid) = (whole(word()?)?, hex(word()?)?);
-        let (allowed_ms, longest_ms, floor_ms) =
-            (whole(word()?)?, whole(word()?)?, whole(word()?)?);
+        let database = whole(word()?)?;
+        let replid = hex(word()?)?;
+        let allowed_ms = whole(word()?)?;
+        let longest_ms = whole(word()?)?;
+        let floor_ms = whole(word()?)?;
         let cause = match word()? {
             "new" => MarkerCause::New,
             "changed" => MarkerCause::Changed,
             _ => return None,
         };
         let run_id = hex(word()?)?;
-        let (since_ms, client_since_ms) = (whole(word()?)?, whole(word()?)?);
+        let since_ms = whole(word()?)?;
+        let client_since_ms = whole(word()?)?;
         let marker = Self {
             database,
             replid,

@@ -91,7 +91,9 @@ pub(super) struct Parsed<'a> {
 pub(super) fn parse(member: &[u8]) -> Option<Parsed<'_>> {
     let text = std::str::from_utf8(member).ok()?;
     let mut words = text.split(' ');
-    let (token, channel, grant_ttl) = (words.next()?, words.next()?, words.next()?);
+    let token = words.next()?;
+    let channel = words.next()?;
+    let grant_ttl = words.next()?;
     let graphic = |word: &str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_graphic());
     let number = grant_ttl.bytes().all(|b| b.is_ascii_digit()) && !grant_ttl.starts_with('0');
     let ours = graphic(token) && graphic(channel) && number && words.next().is_none();

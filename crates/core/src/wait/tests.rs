@@ -102,7 +102,8 @@ fn only_the_head_polls_a_foreign_holder() {
 fn a_head_that_always_comes_too_late_polls_quickly_for_a_while() {
     let mut waiting = Waiting::new(at(0), Wait::Forever);
     let ticket = Ticket::new(7).unwrap();
-    let (ours, foreign) = (held(OURS, NEVER), held(b"theirs", NEVER));
+    let ours = held(OURS, NEVER);
+    let foreign = held(b"theirs", NEVER);
     let mut look = |holder| waiting.handle_queued(at(0), holder, ticket, 0, 500).unwrap();
     let pauses: Vec<_> = (0..300).map(|_| look(&foreign)).collect();
     assert!(pauses[..15].iter().all(|next| *next == at(100)));

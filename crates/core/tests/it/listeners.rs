@@ -108,7 +108,8 @@ impl Listeners {
         loop {
             let message = self.watcher.receive();
             let [_, _, channel, text] = message.array() else { panic!("no message: {message:?}") };
-            let (channel, text) = (words(channel), words(text));
+            let channel = words(channel);
+            let text = words(text);
             if channel != MARK {
                 messages.push((channel, text));
             } else if text == self.marks.to_string() {

@@ -33,7 +33,9 @@ impl Model {
     pub(crate) fn new(locks: &[LockKey], identity: ServerIdentity) -> Self {
         let rows = locks.iter().map(|lock| (lock.clone(), Row::default())).collect();
         let open = AT_FIRST.into_iter().collect();
-        let (table, marker, known) = (Some(Table::default()), None, BTreeMap::new());
+        let table = Some(Table::default());
+        let marker = None;
+        let known = BTreeMap::new();
         Self { rows, table, marker, identity, open, known }
     }
 

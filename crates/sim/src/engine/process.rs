@@ -61,7 +61,8 @@ impl ClientProcess {
             let program =
                 ClientProgram { index, client, wires: Rc::clone(wires), claims: Rc::clone(claims) };
             tasks.spawn_local(engine);
-            let (plan, done) = (plan.clone(), Rc::clone(&is_done));
+            let plan = plan.clone();
+            let done = Rc::clone(&is_done);
             tasks.spawn_local(async move {
                 Rc::new(program).run(plan).await;
                 done.set(true);

@@ -265,8 +265,11 @@ impl ClientProgram {
             [] => format!("holds {} with number {number}", key_name(key)),
             slots => format!("holds the slots {slots:?} of {} with number {number}", key_name(key)),
         });
-        let (acquired, was_valid) = (self.now(), lease.valid_for().is_some());
-        let (client, proved, is_over) = (self.index, None, false);
+        let acquired = self.now();
+        let was_valid = lease.valid_for().is_some();
+        let client = self.index;
+        let proved = None;
+        let is_over = false;
         let claim =
             Claim { client, key, lease, share, began, acquired, was_valid, proved, is_over };
         let mut claims = self.claims.borrow_mut();

@@ -176,7 +176,8 @@ impl Scenario {
             (0..count).map(|_| fault(&mut draw, clients, servers, keys, stepped)).collect();
         faults.sort_by_key(|fault| fault.at_ms);
         let has_resp3 = draw.chance(75);
-        let (clients, end_ms) = (clients_plans, Self::LATEST_END_MS);
+        let clients = clients_plans;
+        let end_ms = Self::LATEST_END_MS;
         Self { seed, servers, is_slow, permits_kill, has_resp3, clients, faults, end_ms }
     }
 
@@ -294,7 +295,8 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Scenario {
         PlannedHold { pause_ms: stopped_at + draw.spread(600), hold_ms: draw.spread(300), ..first };
     let mut kinds = vec![(stopped_at, PlannedFaultKind::Pause { client: 0, ms: stopped_for })];
     for _ in 0..draw.between(1, 3) {
-        let (at_ms, server) = (draw.between_ms(20, stopped_at + 20), draw.below(servers));
+        let at_ms = draw.between_ms(20, stopped_at + 20);
+        let server = draw.below(servers);
         let late_ms = draw.between_ms(ttl_ms, ttl_ms + stopped_for);
         kinds.push((
             at_ms,
@@ -313,7 +315,8 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Scenario {
     let faults = kinds.into_iter().map(|(at_ms, kind)| PlannedFault { at_ms, kind }).collect();
     let client = |drift_ppm, holds| ClientPlan { drift_ppm, tasks: 1, holds };
     let clients = vec![client(200, vec![one]), client(-200, vec![first, second])];
-    let (is_slow, permits_kill) = (draw.chance(50), draw.chance(30));
+    let is_slow = draw.chance(50);
+    let permits_kill = draw.chance(30);
     let end_ms = Scenario::LATEST_END_MS;
     Scenario { seed, servers, is_slow, permits_kill, has_resp3: true, clients, faults, end_ms }
 }
@@ -326,7 +329,8 @@ pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Scenario {
         let hold = PlannedHold { pause_ms, wait_ms, hold_ms, ..PlannedHold::BRIEF };
         ClientPlan { drift_ppm: 0, tasks, holds: vec![hold] }
     };
-    let (at_ms, ms) = (draw.between_ms(50, 320), draw.between_ms(800, 2_000));
+    let at_ms = draw.between_ms(50, 320);
+    let ms = draw.between_ms(800, 2_000);
     let stopped = client(draw.between(2, 4), 50, 5);
     let other = client(1, draw.between_ms(20, 80), 5);
     Scenario {
@@ -378,7 +382,8 @@ pub(super) fn fault(
     keys: usize,
     stepped: usize,
 ) -> PlannedFault {
-    let (client, server) = (draw.below(clients), draw.below(servers));
+    let client = draw.below(clients);
+    let server = draw.below(servers);
     let kind = match draw.below(100) {
         0..30 => PlannedFaultKind::Cut { client, server, late_ms: draw.spread(20_000) },
         30..45 => PlannedFaultKind::Silence { client, server, ms: draw.spread(4_000) },

@@ -133,7 +133,8 @@ impl SimulatedServer {
         // The other rows are the records of jobs.
         let locks = self.table.rows().filter(|(key, _)| LockKey::new(key.as_bytes()).is_ok());
         for (key, row) in locks {
-            let (mut row, is_released) = (row.clone(), row.lock.is_none());
+            let is_released = row.lock.is_none();
+            let mut row = row.clone();
             row.expire(at);
             if let Some(stored) = &row.lock {
                 left.push(format!(

@@ -34,7 +34,8 @@ pub(super) struct EngineWorld<'a> {
 impl<'a> EngineWorld<'a> {
     pub(super) fn new(scenario: &'a Scenario, logs: bool) -> Self {
         let seed = scenario.seed;
-        let (clients, servers) = (scenario.clients.len(), scenario.servers);
+        let clients = scenario.clients.len();
+        let servers = scenario.servers;
         let network = Network::new(scenario);
         let wires = Rc::new(RefCell::new(Wires { network, agenda: Agenda::default() }));
         let claims = Claims { story: logs.then(Vec::new), ..Claims::default() };
@@ -105,7 +106,8 @@ impl<'a> EngineWorld<'a> {
         match happening {
             Happening::Connects(id) => {
                 let link = self.wires.borrow().network.link(id);
-                let (server, is_wanted) = (link.borrow().server, link.borrow().is_wanted());
+                let server = link.borrow().server;
+                let is_wanted = link.borrow().is_wanted();
                 let accepts = is_wanted && !self.servers[server].is_down;
                 if accepts {
                     self.servers[server].accept(id);
@@ -126,7 +128,8 @@ impl<'a> EngineWorld<'a> {
             }
             Happening::ServerForgets(id) => {
                 let link = self.wires.borrow().network.link(id);
-                let (server, late) = (link.borrow().server, link.borrow().late_until);
+                let server = link.borrow().server;
+                let late = link.borrow().late_until;
                 if late > self.now() {
                     let again = Happening::ServerForgets(id);
                     self.wires.borrow_mut().agenda.add(late, again);
@@ -156,7 +159,8 @@ impl<'a> EngineWorld<'a> {
 
     fn reach_server(&mut self, id: ConnectionId, sent: u64, bytes: Vec<u8>) {
         let link = self.wires.borrow().network.link(id);
-        let (server, late) = (link.borrow().server, link.borrow().late_until);
+        let server = link.borrow().server;
+        let late = link.borrow().late_until;
         let now = self.now();
         if late > now {
             let again = Happening::ReachesServer(id, sent, bytes);

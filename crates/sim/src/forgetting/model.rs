@@ -171,7 +171,8 @@ impl World for ForgettingModel {
         _: usize,
         report: &mut Report,
     ) -> Result<(), (Violation, Vec<ForgettingStep>)> {
-        let (mut state, mut way) = (state.clone(), Vec::new());
+        let mut state = state.clone();
+        let mut way = Vec::new();
         let mut go = |state: &mut ForgettingState, step| {
             way.push(step);
             self.take(state, step).map_err(|violation| (violation, way.clone()))

@@ -37,7 +37,8 @@ fn a_seed_gives_the_same_run_each_time() {
     for seed in (0..).take(scale(300, 3_000)) {
         let scenario = Scenario::of(seed);
         let once = || run_engine(&scenario, true);
-        let (one, other) = (once(), once());
+        let one = once();
+        let other = once();
         assert_eq!((one.fingerprint, one.story), (other.fingerprint, other.story), "seed {seed}");
     }
 }

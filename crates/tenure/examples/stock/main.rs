@@ -59,7 +59,9 @@ fn main() -> ExitCode {
 
 /// Opens the shop, waits until everybody has bought or was turned away, and reads the ledger.
 fn sell(words: &[&str]) -> Result<u8, Box<dyn Error>> {
-    let (mut server, mut locked, mut pause) = (None, true, true);
+    let mut server = None;
+    let mut locked = true;
+    let mut pause = true;
     for word in words {
         match *word {
             "--with-pause" => pause = true,

@@ -37,7 +37,8 @@ fn without(text: &str, secret: &str) -> String {
         return text.to_owned();
     }
     // The lower-case copies have the same length, so positions match.
-    let (lower, secret) = (text.to_ascii_lowercase(), secret.to_ascii_lowercase());
+    let lower = text.to_ascii_lowercase();
+    let secret = secret.to_ascii_lowercase();
     let usual: Vec<_> = USUAL.iter().flat_map(|words| lower.match_indices(words)).collect();
     let is_usual = |at: usize| {
         let is_around = |(start, words): &(usize, &str)| {

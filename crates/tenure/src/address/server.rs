@@ -150,7 +150,8 @@ fn login_of(
 ) -> Result<Option<Login>, String> {
     let (user, password) = text.split_once(':').map_or((text, None), |(u, p)| (u, Some(p)));
     let user = Some(user).filter(|user| !user.is_empty());
-    let (user_file, password_file) = (settings.get("username_file"), settings.get("password_file"));
+    let user_file = settings.get("username_file");
+    let password_file = settings.get("password_file");
     if user.is_some() && user_file.is_some() {
         return Err("a user name before the `@`, and another one in `username_file`".into());
     }

@@ -83,7 +83,8 @@ impl Parts {
         max_ttl: Option<Ttl>,
     ) -> PendingReply {
         let key = op.keys().first().map(|key| (*key).clone());
-        let (call, this) = (self.nodes.call(id, op.clone(), MAX_LIMIT), Rc::clone(self));
+        let call = self.nodes.call(id, op.clone(), MAX_LIMIT);
+        let this = Rc::clone(self);
         // Queued behind the op, in case the node loses its data in between.
         let check = max_ttl.map(|longest| {
             let mode = MarkerMode::Peek;
@@ -160,7 +161,8 @@ impl Parts {
                 (marked, level, look)
             })
         });
-        let (calls, this) = (calls.collect(), Rc::clone(self));
+        let calls = calls.collect();
+        let this = Rc::clone(self);
         async move {
             let answers = each(calls).await;
             // Judged once all have answered, since two addresses may lead to one server.
@@ -290,7 +292,9 @@ pub(super) fn inspected(quorum: Quorum, answers: Answers) -> Result<Reply, Optio
 /// The holder whose keys were deleted on most nodes, once a majority has answered. Or the foreign
 /// value that was left alone, if a majority has it or nothing was deleted.
 fn forced(quorum: Quorum, answers: Answers) -> Result<Reply, Option<NodeErrors>> {
-    let (mut holders, mut left, mut answered) = (Vec::new(), Vec::new(), 0);
+    let mut holders = Vec::new();
+    let mut left = Vec::new();
+    let mut answered = 0;
     for answer in &answers {
         let Ok(Reply::Released { release, .. }) = answer else { continue };
         answered += 1;

@@ -195,7 +195,8 @@ impl Inner {
         let (reports, receiver) = std_mpsc::channel();
         let end = End { status, reports };
         let setup = Setup { nodes, commands, inbox: inbox.downgrade(), end };
-        let (thread, reports) = (std::thread::current().id(), Mutex::new(receiver));
+        let thread = std::thread::current().id();
+        let reports = Mutex::new(receiver);
         (Self { servers, inbox, thread, reports }, setup)
     }
 
@@ -255,7 +256,8 @@ impl Setup {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         if let Some(work) = &end.status.work {
             Work::adopt_thread();
-            let (resumed, rested) = (Arc::clone(work), Arc::clone(work));
+            let resumed = Arc::clone(work);
+            let rested = Arc::clone(work);
             builder.on_thread_unpark(move || resumed.resume());
             builder.on_thread_park(move || rested.rest());
         } else {

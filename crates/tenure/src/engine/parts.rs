@@ -49,7 +49,8 @@ impl Parts {
         }));
         let reaper = Rc::new(Reaper::new(&nodes, &timers, status));
         let renewals = Rc::new(Renewals::new(&nodes, &timers, &leases));
-        let (acquiring, closing) = (Rc::default(), Notify::new());
+        let acquiring = Rc::default();
+        let closing = Notify::new();
         let poller = Rc::new(QueuePoller::new(&nodes, &timers, &acquiring));
         let parts =
             Self { nodes, timers, leases, reaper, renewals, poller, inbox, acquiring, closing };

@@ -97,7 +97,8 @@ impl Parts {
             Command::SetFault(fault) => crate::node::set_fault(fault),
             #[cfg(feature = "testing")]
             Command::CheckLeases { reply } => {
-                let (renewals, leases) = (Rc::clone(&self.renewals), self.leases.all());
+                let renewals = Rc::clone(&self.renewals);
+                let leases = self.leases.all();
                 answer(reply, async move {
                     for lease in leases {
                         _ = Rc::clone(&renewals).proved(lease).await;

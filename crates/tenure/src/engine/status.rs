@@ -24,7 +24,8 @@ pub(crate) struct EngineStatus {
 
 impl EngineStatus {
     pub(super) fn begin(work: Option<Arc<Work>>) -> Arc<Self> {
-        let (alive, process) = (AtomicBool::new(true), Process::current());
+        let alive = AtomicBool::new(true);
+        let process = Process::current();
         Arc::new(Self { alive, process, pulse: Arc::default(), open: Arc::default(), work })
     }
 

@@ -354,7 +354,8 @@ impl Lock {
     ) -> Result<Result<LockGuard, Missed>, AcquireError> {
         let request = self.request(how, wait);
         let request = request.map_err(|(key, error)| AcquireError::Config { key, error })?;
-        let (key, engine) = (request.key.clone(), &self.engine);
+        let key = request.key.clone();
+        let engine = &self.engine;
         let span = event::acquisition(&request.key, &request.class);
         let command = |reply| Command::Acquire { request, reply };
         match engine

@@ -47,7 +47,8 @@ impl FaultyNode {
     /// The answer to a request, if there is a fault.
     fn failure(&self, limit: Duration) -> Option<PendingReply> {
         let fault = FAULT.get()?;
-        let (name, timers) = (Arc::clone(self.node.name()), Rc::clone(&self.timers));
+        let name = Arc::clone(self.node.name());
+        let timers = Rc::clone(&self.timers);
         let end = clock::now() + limit;
         Some(Box::pin(async move {
             let kind = match fault {

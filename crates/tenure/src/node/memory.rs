@@ -103,7 +103,8 @@ impl MemoryNode {
         inner.listen(&channel, &subscriber);
         drop(inner);
         let waiters = Rc::new(Waiters::default());
-        let (delivered_to, receiver) = (Rc::clone(&waiters), subscriber.clone());
+        let delivered_to = Rc::clone(&waiters);
+        let receiver = subscriber.clone();
         task::spawn(async move {
             while let Some(notification) = notifications.recv().await {
                 receiver.arrived();
@@ -225,7 +226,8 @@ mod tests {
     async fn notify_each_other() {
         let key = LockKey::new("k").unwrap();
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
-        let (entries, number) = (Vec::new(), FencingToken::new(1));
+        let entries = Vec::new();
+        let number = FencingToken::new(1);
         let ttl = Ttl::new(Duration::from_secs(600)).unwrap();
         let listener = ReleaseListener::new(&key);
         let take = Op::Steal {
@@ -246,7 +248,8 @@ mod tests {
         };
         let open =
             || MemoryNode::open("memory://notifications".into(), Some("notifications"), None);
-        let (holder, waiter) = (open(), open());
+        let holder = open();
+        let waiter = open();
         for (is_listening, name) in [(true, "it listens"), (false, "it has stopped listening")] {
             if is_listening {
                 waiter.subscribe(&listener);

@@ -90,11 +90,9 @@ mod tests {
     #[test]
     fn notifications_go_to_subscribers_only() {
         let key = |key: &str| LockKey::new(key).unwrap();
-        let (one, two, other) = (
-            ReleaseListener::new(&key("k")),
-            ReleaseListener::new(&key("k")),
-            ReleaseListener::new(&key("x")),
-        );
+        let one = ReleaseListener::new(&key("k"));
+        let two = ReleaseListener::new(&key("k"));
+        let other = ReleaseListener::new(&key("x"));
         let listeners = ReleaseListeners::default();
         assert_eq!(
             [&one, &two, &other].map(|listener| listeners.add(listener)),

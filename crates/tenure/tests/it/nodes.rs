@@ -74,7 +74,8 @@ impl Nodes {
 
     /// Waits until this many servers have the lease's key.
     pub(crate) fn until_had_by(&self, guard: &LockGuard, count: usize) {
-        let (key, token) = (guard.key().to_string(), guard.token().as_bytes());
+        let key = guard.key().to_string();
+        let token = guard.token().as_bytes();
         eventually(LIMIT, "so many have its key", || self.having(&key, token) == count);
     }
 
@@ -136,7 +137,8 @@ pub(crate) fn replicate(replica: &Server, primary: &Server) {
         let line = info.text().unwrap().lines().find(|line| line.starts_with("master_replid:"));
         line.unwrap().to_owned()
     };
-    let (before, port) = (replid(), primary.port().unwrap().to_string());
+    let before = replid();
+    let port = primary.port().unwrap().to_string();
     assert!(replica.cmd(&["REPLICAOF", "127.0.0.1", &port]).is_ok());
     eventually(LIMIT, "its primary has another identity", || replid() != before);
 }

@@ -40,8 +40,10 @@ const DONE: (bool, Option<u64>) = (false, None);
 #[test]
 fn a_server_clock_set_back_repeats_no_period() {
     with_each_kind(|kind| {
-        let (server, key) = (in_mid_period(kind), unique_key("back"));
-        let (client, clock) = (connect(&server.url()), server.clock());
+        let server = in_mid_period(kind);
+        let key = unique_key("back");
+        let client = connect(&server.url());
+        let clock = server.clock();
         assert_eq!([run(&client, &key), run(&client, &key)], [RAN, DONE]);
         clock.step_ms(-MINUTE_MS);
         assert_eq!(run(&client, &key), DONE, "in the period before");
@@ -58,8 +60,10 @@ fn a_server_clock_set_back_repeats_no_period() {
 #[test]
 fn a_server_clock_set_forward_skips_periods_and_repeats_none() {
     with_each_kind(|kind| {
-        let (server, key) = (in_mid_period(kind), unique_key("forward"));
-        let (client, clock) = (connect(&server.url()), server.clock());
+        let server = in_mid_period(kind);
+        let key = unique_key("forward");
+        let client = connect(&server.url());
+        let clock = server.clock();
         assert_eq!(run(&client, &key), RAN);
         clock.step_ms(MINUTE_MS / 4);
         assert_eq!(run(&client, &key), DONE, "within the period");
@@ -76,7 +80,8 @@ fn a_server_clock_set_forward_skips_periods_and_repeats_none() {
 /// Whichever servers answer first, the median of all clocks decides.
 #[test]
 fn a_clock_step_on_one_of_three_servers_changes_no_period() {
-    let (nodes, key) = (Nodes::of(ServerKind::ALL.map(in_mid_period).into_iter()), unique_key("k"));
+    let nodes = Nodes::of(ServerKind::ALL.map(in_mid_period).into_iter());
+    let key = unique_key("k");
     assert_eq!(run(&nodes.client(), &key), RAN);
     for server in &nodes.0 {
         for minutes in [1_200, -1_200] {
@@ -95,8 +100,10 @@ fn a_clock_step_on_one_of_three_servers_changes_no_period() {
 /// The job's client finds out only when it renews the lease.
 #[test]
 fn a_server_clock_set_forward_past_a_lease_begins_no_second_run() {
-    let (server, key) = (in_mid_period(ServerKind::Redis70), unique_key("lease"));
-    let (client, minute) = (connect(&server.url()), Period::every(secs(60)));
+    let server = in_mid_period(ServerKind::Redis70);
+    let key = unique_key("lease");
+    let client = connect(&server.url());
+    let minute = Period::every(secs(60));
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(secs(10)));
     let Once::Due(run) = lock.once(&minute).unwrap() else { panic!("it is due") };
     server.clock().step_ms(15_000);
@@ -110,9 +117,11 @@ fn a_server_clock_set_forward_past_a_lease_begins_no_second_run() {
 #[test]
 fn the_result_of_a_run_is_true_after_a_loss() {
     with_each_kind(|kind| {
-        let (server, key) = (Server::start(kind), unique_key("late"));
+        let server = Server::start(kind);
+        let key = unique_key("late");
         let lock = connect(&server.url()).lock(&key);
-        let (short, period) = (LockOptions::new().max_hold(ms(100)), Period::named("monday"));
+        let short = LockOptions::new().max_hold(ms(100));
+        let period = Period::named("monday");
         let Once::Due(run) = lock.with_options(short).once(&period).unwrap() else { panic!() };
         assert_eq!(smol::block_on(run.lease().lost()), LossReason::MaxHold);
         let is_recorded = run.succeed().is_ok();

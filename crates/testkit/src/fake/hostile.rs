@@ -121,10 +121,13 @@ impl FakeServer {
     where
         F: Fn(&[Vec<u8>]) -> bool + Send + Sync + 'static,
     {
-        let (address, is_meant) = (server.address().clone(), Arc::new(is_meant));
+        let address = server.address().clone();
+        let is_meant = Arc::new(is_meant);
         let turn = Arc::new(AtomicUsize::new(0));
         Self::unix(move |_| {
-            let (trick, is_meant, turn) = (trick.clone(), Arc::clone(&is_meant), Arc::clone(&turn));
+            let trick = trick.clone();
+            let is_meant = Arc::clone(&is_meant);
+            let turn = Arc::clone(&turn);
             let mut upstream = address.connect().ok().map(Upstream::new);
             let mut previous = Vec::new();
             move |command| {

@@ -170,7 +170,8 @@ impl FakeServer {
                     state.accepted += 1;
                     state.accepted - 1
                 };
-                let (script, shared) = (connect(number), Arc::clone(&for_thread));
+                let script = connect(number);
+                let shared = Arc::clone(&for_thread);
                 thread::spawn(move || serve(&stream, &shared, script));
             }
         });

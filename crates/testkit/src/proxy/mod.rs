@@ -45,7 +45,8 @@ impl Proxy {
         let listener = Arc::new(listener);
         let shared = Arc::new(ProxyShared::new(target.clone()));
         let acceptor = {
-            let (listener, shared) = (Arc::clone(&listener), Arc::clone(&shared));
+            let listener = Arc::clone(&listener);
+            let shared = Arc::clone(&shared);
             thread::spawn(move || pump::accept(&listener, &shared))
         };
         Self { port, listener, shared, acceptor: Some(acceptor) }

@@ -42,7 +42,8 @@ fn open(client: SocketStream, shared: &Arc<ProxyShared>) {
         return;
     }
 
-    let (client, server) = (Arc::new(client), server.map(Arc::new));
+    let client = Arc::new(client);
+    let server = server.map(Arc::new);
     {
         let mut state = shared.lock();
         if black_hole && !state.rules.black_hole {

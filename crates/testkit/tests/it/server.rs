@@ -44,7 +44,8 @@ fn tcp_password_and_arguments() {
 #[test]
 fn dropping_leaves_neither_process_nor_directory() {
     let server = Server::start(ServerKind::Redis70);
-    let (pid, socket) = (server.pid(), server.socket().unwrap().to_owned());
+    let pid = server.pid();
+    let socket = server.socket().unwrap().to_owned();
     drop(server);
     assert!(!Path::new(&format!("/proc/{pid}")).exists());
     assert!(!socket.parent().unwrap().exists());
@@ -125,7 +126,8 @@ fn data_survives_a_kill_only_when_durable() {
             let builder = Server::builder(kind);
             let builder = if durable { builder.durable() } else { builder.tcp() };
             let server = builder.start();
-            let (url, pid) = (server.url(), server.pid());
+            let url = server.url();
+            let pid = server.pid();
             server.cmd(&["SET", "k", "v"]);
 
             server.kill();

@@ -31,7 +31,8 @@ pub(super) fn read(source: &SourceFile) -> Code<'_> {
     let tokens = tokens(source);
     let mut code = Code::default();
     // The brace depths at which inline modules begin.
-    let (mut depth, mut inline) = (0_usize, Vec::new());
+    let mut depth = 0_usize;
+    let mut inline = Vec::new();
     let mut is_public = false;
     let mut rest = tokens.as_slice();
     while let Some((token, after)) = rest.split_first() {
@@ -87,7 +88,9 @@ fn tree<'t, 'a>(
     prefix: &[&'a str],
     found: &mut Vec<(usize, &'a str, Vec<&'a str>)>,
 ) -> &'t [RustToken<'a>] {
-    let (mut path, mut alias, mut line) = (prefix.to_vec(), None, 0);
+    let mut path = prefix.to_vec();
+    let mut alias = None;
+    let mut line = 0;
     while let Some((token, after)) = rest.split_first() {
         match (token.text, after) {
             ("{", _) => {

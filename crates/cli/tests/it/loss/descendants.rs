@@ -29,7 +29,8 @@ const WAYS: [(&str, &str); 5] = [
 fn processes_outside_the_group_end_before_a_loss_is_reported() {
     let setups = Setups::start();
     for servers in &setups.urls {
-        let (key, dir) = (key(), TempDir::new());
+        let key = key();
+        let dir = TempDir::new();
         let file = |name: &str| dir.path().join(name);
         fs::write(file("stubborn"), STUBBORN).unwrap();
         let ways: Vec<_> = WAYS.iter().map(|(_, start)| *start).collect();
@@ -49,7 +50,9 @@ fn processes_outside_the_group_end_before_a_loss_is_reported() {
 /// The tool did not start these processes: it inherited them.
 #[test]
 fn children_inherited_by_the_tool_get_no_signal() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     let servers = &setups.urls[0];
     let script = format!(
         "sh -c 'echo $$ > $D/before; sleep 300 & echo $! > $D/below; wait' & \
@@ -70,7 +73,9 @@ fn children_inherited_by_the_tool_get_no_signal() {
 /// Without a loss they continue, as they would under a shell.
 #[test]
 fn background_processes_of_the_command_survive_without_a_loss() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     fs::write(dir.path().join("stubborn"), STUBBORN).unwrap();
     let (_, daemon) = WAYS[2];
     let run = Tenure::new().env("TENURE_SERVERS", &setups.urls[0]);
@@ -86,7 +91,9 @@ fn background_processes_of_the_command_survive_without_a_loss() {
 /// Every process gets SIGTERM once, so that it can clean up.
 #[test]
 fn each_descendant_of_the_command_is_signalled_once() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     let polite = "trap 'echo TERM >> $1; exit 0' TERM; echo $$ > $1.new; mv $1.new $1; \
                   while :; do sleep 0.02; done";
     fs::write(dir.path().join("polite"), polite).unwrap();
@@ -108,7 +115,9 @@ fn each_descendant_of_the_command_is_signalled_once() {
 /// A process that forks without pause has children that no listing shows.
 #[test]
 fn processes_that_keep_forking_end_before_a_loss_is_reported() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     // Each starts the next one in a new session, and exits.
     let chain = "trap '' TERM; echo $$ > $D/new; mv $D/new $D/chain; \
                  exec setsid -f sh $D/next";

@@ -26,7 +26,8 @@ fn cut_off(server: &Server, way: &str) {
     let key = key();
     let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name).display().to_string();
-    let (alive, reported) = (file("alive"), file("signals"));
+    let alive = file("alive");
+    let reported = file("signals");
     // This is often enough to show the end, and leaves the shells enough processor time.
     let write = format!("while :; do date +%s%3N >> {alive}; sleep 0.02; done");
     // The shell of the child reports the signal by a file that it creates without a new process.

@@ -42,7 +42,8 @@ fn leaver(ready: &std::path::Path, words: &[&str]) -> Tenure {
 
 #[test]
 fn a_command_that_left_its_group_gets_signals() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let ready = dir.path().join("ready");
     let running = leaver(&ready, &[&key]).start();
     pid_in(&ready);
@@ -53,7 +54,8 @@ fn a_command_that_left_its_group_gets_signals() {
 
 #[test]
 fn a_command_that_left_its_group_is_killed_when_the_lock_is_lost() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let ready = dir.path().join("ready");
     // Programs that a shell starts after this ignore SIGTERM, too.
     let words = ["--ttl", "3", "--kill-after", "300ms", &key];
@@ -76,13 +78,15 @@ fn a_command_that_cannot_be_signalled_is_named_at_once() {
     let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name);
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
-    let (tool, sudo) = (file("tenure"), file("sudo"));
+    let tool = file("tenure");
+    let sudo = file("sudo");
     copy_program(TENURE, &tool);
     copy_program("/usr/bin/setpriv", &sudo);
     for (program, mode) in [(&tool, 0o755), (&sudo, 0o4755)] {
         fs::set_permissions(program, fs::Permissions::from_mode(mode)).unwrap();
     }
-    let (ready, done) = (file("ready"), file("done"));
+    let ready = file("ready");
+    let done = file("done");
     let script = format!(
         "echo $$ > {}; while [ ! -e {} ]; do sleep 0.02; done",
         ready.display(),

@@ -48,7 +48,8 @@ fn a_command_for_losses_runs_after_the_other_has_ended() {
 #[test]
 fn a_command_for_losses_also_runs_if_only_the_release_finds_the_loss() {
     for _ in 0..5 {
-        let (key, url) = (key(), shared().url());
+        let key = key();
+        let url = shared().url();
         let steal = format!("{TENURE} steal --yes --ttl 30 --server {url} {key} > /dev/null");
         let run = Tenure::new().server(shared()).args(["--on-lost", "echo $TENURE_LOST", &key]);
         let ran = run.sh(&steal).run().code(70);
@@ -59,7 +60,8 @@ fn a_command_for_losses_also_runs_if_only_the_release_finds_the_loss() {
 /// It may take long, for example to send a mail.
 #[test]
 fn a_command_for_losses_blocks_no_lock_gets_signals_and_knows_the_server() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let ready = dir.path().join("ready");
     let on_lost = format!(
         "trap 'echo TERM; {TENURE} status $TENURE_KEY; exit 1' TERM; echo $$ > {}; \
@@ -97,7 +99,8 @@ fn a_command_that_ends_by_itself_after_the_loss_also_exits_70() {
 #[test]
 fn the_whole_group_ends_before_the_tool_does() {
     let dir = TempDir::new();
-    let (polite, stubborn) = (dir.path().join("polite"), dir.path().join("stubborn"));
+    let polite = dir.path().join("polite");
+    let stubborn = dir.path().join("stubborn");
     // A shell that waits, a child that SIGTERM ends, and one that only SIGKILL ends.
     let script = format!(
         "sleep 300 & echo $! > {}; (trap '' TERM; exec sleep 300) & echo $! > {}; sleep 300; true",
@@ -118,7 +121,8 @@ fn the_whole_group_ends_before_the_tool_does() {
 
 #[test]
 fn a_pipeline_in_a_string_ends_before_the_tool_does() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let pids = ["first", "last"].map(|name| dir.path().join(name));
     let [first, last] =
         pids.each_ref().map(|pid| format!("sh -c 'echo $$ > {}; exec sleep 300'", pid.display()));

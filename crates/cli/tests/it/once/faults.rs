@@ -20,7 +20,8 @@ fn a_job_whose_host_dies_runs_again_only_with_retry() {
     let setups = Setups::start();
     for servers in &setups.urls {
         // The tool makes a single attempt, and this TTL alone would give each vote 150 ms.
-        let (key, options) = (key(), ["--ttl", "3", "--node-limit", "2"]);
+        let key = key();
+        let options = ["--ttl", "3", "--node-limit", "2"];
         let killed = once(servers, &key, &options, "kill -9 $PPID; exec sleep 60");
         assert_eq!(killed.code, None, "{killed:?}");
         // The lock expires with its TTL, but the record of the period remains.
@@ -36,7 +37,8 @@ fn a_job_whose_host_dies_runs_again_only_with_retry() {
 /// that run, and of the next call.
 fn after_a_lost_server(servers: &[Server]) -> [Ran; 2] {
     let urls: Vec<_> = servers.iter().map(Server::url).collect();
-    let (key, directory) = (key(), TempDir::new());
+    let key = key();
+    let directory = TempDir::new();
     let (ready, done, script) = controlled_script(&directory);
     let start = || {
         let once = Tenure::to("once").env("TENURE_SERVERS", &urls.join(","));
@@ -69,7 +71,8 @@ fn a_server_that_loses_its_data_forgets_the_period_and_one_of_three_does_not() {
 fn a_restart_of_the_server_loses_no_success_and_leaves_no_lock() {
     let server = Server::builder(ServerKind::Redis70).tcp().durable().start();
     for command in [&["run"][..], &["once", "--every", "366d"]] {
-        let (key, directory) = (key(), TempDir::new());
+        let key = key();
+        let directory = TempDir::new();
         let (ready, done, script) = controlled_script(&directory);
         let start = || Tenure::to(command[0]).server(&server).args(&command[1..]).args([&key]);
         let running = start().sh(&script).start();

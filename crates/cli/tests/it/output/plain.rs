@@ -96,7 +96,8 @@ fn arguments_cannot_control_a_terminal() {
 #[test]
 fn a_binary_key_round_trips_through_json() {
     let bytes = |last: u8| [key().as_bytes(), &[last]].concat();
-    let (one, other) = (bytes(0xff), bytes(0xfe));
+    let one = bytes(0xff);
+    let other = bytes(0xfe);
     let hex = |key: &[u8]| key.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let given = |key: &[u8]| OsString::from_vec(key.to_vec());
     let ran = to("acquire").args(["--ttl", "60"]).args([given(&one)]).run().code(0);

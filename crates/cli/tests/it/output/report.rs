@@ -115,7 +115,8 @@ fn a_report_may_go_to_a_descriptor_that_the_command_does_not_inherit() {
 /// The log of a cron job, for example.
 #[test]
 fn a_report_to_a_standard_output_overwrites_nothing() {
-    let (url, dir) = (shared().url(), TempDir::new());
+    let url = shared().url();
+    let dir = TempDir::new();
     for (name, redirected) in [
         ("/dev/stderr", ">> log 2>&1"),
         ("/dev/stdout", "2>&1 >> log"),
@@ -153,7 +154,8 @@ fn a_report_that_cannot_be_opened_exits_64_before_anything_is_sent() {
 
 #[test]
 fn a_report_names_the_holder_and_why_the_lock_was_not_acquired() {
-    let (url, key) = (shared().url(), key());
+    let url = shared().url();
+    let key = key();
     let holder = Tenure::to("acquire").server(shared()).args(["--ttl", "60", "--label", "night"]);
     holder.args([&key]).run().code(0);
     let (text, _) = report(&url, &["-n"], &key, "exit 7");
@@ -179,7 +181,8 @@ fn the_report_file_keeps_its_content_until_there_is_a_report() {
     let file = dir.path().join("report.json");
     let before = "the report of yesterday, which is longer than the one of today;".repeat(20);
     fs::write(&file, &before).unwrap();
-    let (url, key) = (shared().url(), key());
+    let url = shared().url();
+    let key = key();
     let script = format!("test \"$(cat {})\" = \"{}\" && exit 7", file.display(), before);
     let run = Tenure::new().url(&url).args(["--report", file.to_str().unwrap(), &key]);
     run.sh(&script).run().code(7);

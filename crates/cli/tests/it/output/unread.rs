@@ -58,7 +58,8 @@ fn an_unread_stderr_delays_neither_start_nor_end() {
 fn an_unread_stderr_suppresses_no_failure_and_no_signal() {
     let setups = Setups::start();
     for servers in &setups.urls {
-        let (key, dir) = (key(), TempDir::new());
+        let key = key();
+        let dir = TempDir::new();
         let token = dir.path().join("token");
         let script = format!("echo $TENURE_TOKEN > {}; exec sleep 300", token.display());
         let words = ["run", "--verbose", "--ttl", "3", &key, "sh", "-c", &script];

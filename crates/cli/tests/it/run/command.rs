@@ -13,7 +13,8 @@ use crate::tool::{TENURE, Tenure, key, shared, value};
 
 #[test]
 fn a_lock_can_be_held_until_all_processes_have_ended() {
-    let (key, directory) = (key(), TempDir::new());
+    let key = key();
+    let directory = TempDir::new();
     let file = directory.path().join("last").display().to_string();
     let script = format!("(sleep 0.3; echo last > {file}) & echo first");
     let run = Tenure::new().server(shared()).args(["--wait-group", &key]).sh(&script);
@@ -49,7 +50,8 @@ fn the_environment_is_inherited_with_six_more_variables() {
     let names = |output: &[u8]| -> BTreeSet<String> {
         String::from_utf8_lossy(output).lines().map(str::to_owned).collect()
     };
-    let (before, within) = (names(&before), names(&within));
+    let before = names(&before);
+    let within = names(&within);
     assert_eq!(before.difference(&within).collect::<Vec<_>>(), Vec::<&String>::new());
     let more: Vec<_> =
         within.difference(&before).map(|line| line.split('=').next().unwrap()).collect();

@@ -43,7 +43,9 @@ fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
 
 #[test]
 fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
-    let (one, two, url) = (key(), key(), shared().url());
+    let one = key();
+    let two = key();
+    let url = shared().url();
     let inner = [&one, TENURE, "run", &two, TENURE, "run", &one, "true"];
     let running = Tenure::new().url(&url).args(inner).start();
     let message = running.first_words();
@@ -54,7 +56,8 @@ fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
 
 #[test]
 fn the_same_key_on_another_server_is_another_lock() {
-    let (key, other) = (key(), Server::start(ServerKind::Redis70));
+    let key = key();
+    let other = Server::start(ServerKind::Redis70);
     let held = Tenure::to("acquire").server(&other).args(["--ttl", "60", "--label", "somebody"]);
     held.args([&key]).run().code(0);
     let url = other.url();
@@ -83,7 +86,8 @@ fn inner_runs_end_their_commands_and_release_before_the_outer_lease_ends() {
         (&setups.urls[1], 1, "setsid -w"),
         (&setups.urls[2], 2, "setsid -w"),
     ] {
-        let (outer, dir) = (key(), TempDir::new());
+        let outer = key();
+        let dir = TempDir::new();
         let inner: Vec<String> = (0..depth).map(|_| key()).collect();
         fs::write(dir.path().join("innermost"), INNERMOST).unwrap();
         let tools: String =
@@ -114,7 +118,9 @@ fn inner_runs_end_their_commands_and_release_before_the_outer_lease_ends() {
 /// It has no command yet, and must not leave an entry in the queue.
 #[test]
 fn an_inner_run_stops_waiting_when_the_outer_lock_is_lost() {
-    let (outer, inner, dir) = (key(), key(), TempDir::new());
+    let outer = key();
+    let inner = key();
+    let dir = TempDir::new();
     shared().cmd(&["SET", &inner, "somebody", "PX", "60000"]);
     let mut monitor = shared().monitor();
     let script = "echo $TENURE_TOKEN > $D/token; exec setsid -w $T run $K true 2>/dev/null";
@@ -133,7 +139,9 @@ fn an_inner_run_stops_waiting_when_the_outer_lock_is_lost() {
 /// that it needs.
 #[test]
 fn a_signal_passes_through_inner_runs_once_and_sets_no_deadline() {
-    let (outer, inner, dir) = (key(), key(), TempDir::new());
+    let outer = key();
+    let inner = key();
+    let dir = TempDir::new();
     let script = "trap 'echo TERM >> $D/signals; sleep 1; exit 5' TERM; echo $$ > $D/pid.new; \
                   mv $D/pid.new $D/pid; while :; do sleep 0.02; done";
     fs::write(dir.path().join("innermost"), script).unwrap();

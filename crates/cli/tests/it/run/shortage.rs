@@ -36,7 +36,8 @@ fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
             assert_eq!(printed.lines().nth(1), Some("1"), "it is free: {case}");
             codes.push(code);
         }
-        let (first, last) = (codes.first().unwrap(), codes.last().unwrap());
+        let first = codes.first().unwrap();
+        let last = codes.last().unwrap();
         assert_eq!((&**first, &**last), ("71", "7"), "{servers}: {codes:?}");
     }
 }

@@ -103,7 +103,8 @@ fn without_a_majority_status_still_lists_each_server() {
 fn a_run_gets_no_lock_that_a_server_forgot_whatever_its_uptime() {
     let servers = ServerKind::ALL.map(|kind| Server::builder(kind).tcp().shim().start());
     opened(&servers);
-    let (key, urls) = (key(), servers.each_ref().map(Server::url));
+    let key = key();
+    let urls = servers.each_ref().map(Server::url);
     let acquire = Tenure::to("acquire").url(&urls[0]).url(&urls[1]).url("redis://127.0.0.1:1");
     acquire.args(["--ttl", "60", &key]).run().code(0);
     servers[1].restart_empty();

@@ -15,7 +15,8 @@ fn refusing(server: &Server, refused: &'static [&'static str]) -> RefusingProxy 
 #[test]
 fn status_says_what_a_server_does_not_offer() {
     let server = Server::start(ServerKind::Redis70);
-    let (key, sole) = (key(), refusing(&server, &["HELLO"]));
+    let key = key();
+    let sole = refusing(&server, &["HELLO"]);
     let ran = Tenure::to("status").url(&sole.url()).args([&key]).run().code(1).silent();
     let name = sole.url().replace("redis://", "");
     let words =
@@ -31,7 +32,8 @@ fn status_says_what_a_server_does_not_offer() {
 #[test]
 fn a_verbose_wait_says_what_a_server_does_not_offer() {
     let server = Server::start(ServerKind::Redis70);
-    let (key, mute) = (key(), refusing(&server, &["SUBSCRIBE"]));
+    let key = key();
+    let mute = refusing(&server, &["SUBSCRIBE"]);
     Tenure::to("acquire").server(&server).args(["--ttl", "60", &key]).run().code(0);
     for (options, names_the_servers) in [(&["-v"][..], true), (&[], false)] {
         let run = Tenure::new().url(&mute.url()).args(options).args(["--wait", "1", &key]);

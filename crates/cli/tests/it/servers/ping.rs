@@ -63,7 +63,8 @@ fn ping_names_each_of_several_servers_that_refuses_locks() {
 
 #[test]
 fn ping_uses_a_key_that_the_user_may_use() {
-    let (server, key) = (Server::builder(ServerKind::Redis70).tcp().start(), key());
+    let server = Server::builder(ServerKind::Redis70).tcp().start();
+    let key = key();
     let user = ["ACL", "SETUSER", "app", "on", ">pw", "+@all"];
     let keys = [format!("~{key}*"), format!("~{{{key}*")];
     let user: Vec<&str> = user.into_iter().chain(keys.iter().map(String::as_str)).collect();

@@ -42,7 +42,9 @@ impl Nodes {
 #[test]
 fn a_command_keeps_running_when_two_of_five_servers_are_killed() {
     let mut nodes = Nodes::start();
-    let (urls, key, dir) = (nodes.urls(), key(), TempDir::new());
+    let urls = nodes.urls();
+    let key = key();
+    let dir = TempDir::new();
     let (ready, done, script) = controlled_script(&dir);
     let script = format!("{script}; exit 7");
     let status = || Tenure::to("status").env("TENURE_SERVERS", &urls).args([&key]).run();
@@ -78,7 +80,9 @@ fn a_command_ends_before_its_lease_when_three_of_five_servers_are_killed() {
 /// The client reconnects to the third server while the others confirm the release.
 #[test]
 fn a_release_reaches_a_server_that_returns_while_the_others_confirm() {
-    let (nodes, key, dir) = (Nodes::start(), key(), TempDir::new());
+    let nodes = Nodes::start();
+    let key = key();
+    let dir = TempDir::new();
     let third = Server::builder(ServerKind::Redis70).tcp().password(PASSWORD).start();
     let proxy = Proxy::to(&third);
     let through_proxy = format!("redis://:{PASSWORD}@127.0.0.1:{}", proxy.port());
@@ -105,7 +109,8 @@ const PASSWORD: &str = "secret";
 /// A hung server does not reply when the tool asks it for the holder.
 #[test]
 fn a_signal_ends_a_wait_while_a_hung_server_is_inspected() {
-    let (nodes, key) = (Nodes::start(), key());
+    let nodes = Nodes::start();
+    let key = key();
     let urls = nodes.urls();
     let hold = Tenure::new().env("TENURE_SERVERS", &urls).args([&key]).sh("exec sleep 300").start();
     eventually(PATIENCE, "it is held", || nodes.ends(&key).iter().all(|&end| end > 0));
@@ -125,8 +130,11 @@ fn a_signal_ends_a_wait_while_a_hung_server_is_inspected() {
 /// A command and its child both ignore SIGTERM, and record when they are alive.
 fn lose_three() {
     let mut nodes = Nodes::start();
-    let (urls, key, dir) = (nodes.urls(), key(), TempDir::new());
-    let (alive, pid) = (dir.path().join("alive"), dir.path().join("pid"));
+    let urls = nodes.urls();
+    let key = key();
+    let dir = TempDir::new();
+    let alive = dir.path().join("alive");
+    let pid = dir.path().join("pid");
     let write = format!("while :; do date +%s%3N >> {}; sleep 0.02; done", alive.display());
     let script =
         format!("exec 2>/dev/null; trap '' TERM; (echo $$ > {}; {write}) & {write}", pid.display());

@@ -38,7 +38,9 @@ fn the_command_gets_sigterm_once_and_cleans_up_under_the_lock() {
     let key = key();
     let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name).display().to_string();
-    let (ready, reported, clean) = (file("ready"), file("signals"), file("clean"));
+    let ready = file("ready");
+    let reported = file("signals");
+    let clean = file("clean");
     let script = format!(
         "exec 2>/dev/null; trap 'echo TERM >> {reported}; sleep 0.5; : > {clean}; exit 5' TERM; \
          : > {ready}; while :; do sleep 0.02; done"
@@ -71,7 +73,8 @@ fn recorder(dir: &TempDir) -> String {
 /// A supervisor that signals a whole control group also signals nested tools.
 #[test]
 fn the_command_gets_no_second_sigterm_within_a_moment() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name);
     let running = Tenure::new().server(shared()).args([&key]).sh(&recorder(&dir)).start();
     pid_in(&file("ready"));
@@ -89,7 +92,8 @@ fn the_command_gets_no_second_sigterm_within_a_moment() {
 #[test]
 fn the_command_gets_one_signal_when_a_supervisor_signals_the_whole_unit() {
     for also_command in [true, false] {
-        let (key, dir) = (key(), TempDir::new());
+        let key = key();
+        let dir = TempDir::new();
         let file = |name: &str| dir.path().join(name);
         fs::write(file("command"), recorder(&dir)).unwrap();
         let script = format!(
@@ -147,7 +151,9 @@ fn a_signal_that_the_command_handles_ends_nothing() {
     let key = key();
     let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name).display().to_string();
-    let (ready, first, second) = (file("ready"), file("first"), file("second"));
+    let ready = file("ready");
+    let first = file("first");
+    let second = file("second");
     let script = format!(
         "exec 2>/dev/null; trap ': > {first}' USR1; trap ': > {second}; exit 0' USR2; : > {ready}; \
          while :; do sleep 0.02; done"
@@ -228,7 +234,8 @@ fn a_signal_ends_the_wait_and_leaves_no_key() {
 /// Otherwise nothing but SIGKILL would end the tool.
 #[test]
 fn after_the_command_a_signal_reaches_the_processes_that_are_waited_for() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let left = dir.path().join("left");
     let script = format!("setsid sh -c 'sleep 300 & echo $$ > {}; wait' & exit 7", left.display());
     let run = Tenure::new().server(shared()).args(["--wait-group", &key]).sh(&script).start();

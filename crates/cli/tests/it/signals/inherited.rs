@@ -89,7 +89,8 @@ fn the_command_inherits_closed_descriptors() {
 /// `nohup` and `&` have this effect.
 #[test]
 fn with_ignored_signals_the_tool_works_and_forwards_the_others() {
-    let (key, dir) = (key(), TempDir::new());
+    let key = key();
+    let dir = TempDir::new();
     let ready = dir.path().join("ready");
     let mut command = Command::new("setsid");
     command.args(["env", "--default-signal", "--ignore-signal=INT,QUIT,HUP", TENURE, "run"]);

@@ -48,7 +48,9 @@ fn as_pid_1_the_tool_reaps_orphans_and_exits_normally() {
 
 #[test]
 fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     let servers = &setups.urls[0];
     let token = Tenure::to("acquire").env("TENURE_SERVERS", servers);
     token.args(["--ttl", "600", &key]).run().code(0);
@@ -80,7 +82,9 @@ fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
 /// A `/proc` of another namespace shows unrelated processes under the tool's process ids.
 #[test]
 fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
-    let (setups, key, dir) = (Setups::start(), key(), TempDir::new());
+    let setups = Setups::start();
+    let key = key();
+    let dir = TempDir::new();
     let servers = &setups.urls[0];
     let mut bystander = Command::new("sleep").arg("300").spawn().unwrap();
     let file = dir.path().join("token");

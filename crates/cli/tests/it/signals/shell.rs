@@ -74,7 +74,8 @@ impl Shell {
     /// Waits until a process of this name is stopped. The shell reports a job as stopped once its
     /// own child is, while other processes of the job may still read the next key.
     pub(super) fn wait_until_stopped(&self, name: &str) {
-        let (leader, stopped) = (Pid::from_child(&self.shell), format!("({name}) T "));
+        let leader = Pid::from_child(&self.shell);
+        let stopped = format!("({name}) T ");
         let is_stopped = || session(leader).any(|(_, stat)| stat.contains(&stopped));
         eventually(PATIENCE, "it is stopped", is_stopped);
     }

@@ -98,7 +98,8 @@ fn each_command_names_every_server_that_failed() {
         let down = ["redis://127.0.0.1:1", "redis://127.0.0.1:2"];
         Tenure::to(command).url(&one).url(down[0]).url(down[1])
     };
-    let (key, token) = (key(), "00112233445566778899aabbccddeeff@me");
+    let key = key();
+    let token = "00112233445566778899aabbccddeeff@me";
     for run in [
         to("status").args([&key]),
         to("acquire").args(["--ttl", "60", &key]),

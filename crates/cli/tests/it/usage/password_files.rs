@@ -36,7 +36,8 @@ fn a_password_file_serves_the_servers_without_a_password() {
 #[test]
 fn a_relative_name_leads_the_command_to_the_same_file_from_another_directory() {
     let (server, (dir, _)) = (with_password("s3cret"), file_with("s3cret"));
-    let (url, inner) = (server.url(), format!("cd /; {TENURE} run {} echo inner", key()));
+    let url = server.url();
+    let inner = format!("cd /; {TENURE} run {} echo inner", key());
     let named = format!("{url}?password_file=password");
     for options in [&["--server", &url, "--password-file", "password"][..], &["--server", &named]] {
         let mut run = Command::new(TENURE);
@@ -49,7 +50,8 @@ fn a_relative_name_leads_the_command_to_the_same_file_from_another_directory() {
 /// A server that gets a password refuses it with other words than a missing one.
 #[test]
 fn the_command_sends_a_password_only_to_the_server_that_it_is_for() {
-    let (server, other) = (with_password("s3cret"), with_password("different"));
+    let server = with_password("s3cret");
+    let other = with_password("different");
     let (_dir, file) = file_with("s3cret");
     let inner = format!("{TENURE} run --server {} {} true", other.url(), key());
     let run = Tenure::new().server(&server).args(["--password-file", &file]);

@@ -71,7 +71,8 @@ impl Host {
 
 /// The variables and the commands of a crontab, as cron reads them.
 fn read_crontab(text: &str) -> (Vec<(&str, &str)>, Vec<String>) {
-    let (mut variables, mut commands) = (Vec::new(), Vec::new());
+    let mut variables = Vec::new();
+    let mut commands = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty()) {
         if let Some((name, value)) = line.split_once('=').filter(|(name, _)| !name.contains(' ')) {
             variables.push((name, value));

@@ -7,7 +7,8 @@ use crate::{Closure, Eligibility, MarkerCause};
 
 /// Removes them from the end of the reply.
 pub(super) fn take(fields: &mut Vec<Answer>) -> Option<Eligibility> {
-    let (left, word) = (fields.pop()?, fields.pop()?);
+    let left = fields.pop()?;
+    let word = fields.pop()?;
     let Answer::Bytes(word) = word else { return None };
     let is_empty = matches!(&left, Answer::Bytes(left) if left.is_empty());
     let plain = |eligibility| is_empty.then_some(eligibility);

@@ -20,7 +20,8 @@ impl Fields {
                 let form = self.text().filter(|form| form == "held")?;
                 let held = self.held(&form, token)?;
                 let ticket = Ticket::new(self.whole()?)?;
-                let (position, last_number) = (self.count()?, self.number_or_none()?);
+                let position = self.count()?;
+                let last_number = self.number_or_none()?;
                 Some(Reply::Queued { held, ticket, position, last_number })
             }
             "more" => Some(Reply::More),

@@ -53,7 +53,8 @@ pub enum Misread {
 /// [`Misread`] if this cannot be that reply. It is then unknown whether the op was applied.
 pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
     let mut buffer = itoa::Buffer::new();
-    let (digits, wrong) = (buffer.format(request).as_bytes(), Misread::WrongRequest { request });
+    let digits = buffer.format(request).as_bytes();
+    let wrong = Misread::WrongRequest { request };
     let mut fields = match answer {
         Answer::Array(fields) => fields,
         Answer::Bytes(text) => {

@@ -72,16 +72,15 @@ fn release() -> Op {
 
 /// One of each op that has a grammar of its own.
 fn ops() -> Vec<Op> {
-    let (resume, steal) = (
-        Op::Resume { key: key(), token: token(), policy: crate::Policy::default(), ttl: ttl() },
-        Op::Steal {
-            key: key(),
-            token: token(),
-            policy: crate::Policy::default(),
-            ttl: ttl(),
-            any: false,
-        },
-    );
+    let resume =
+        Op::Resume { key: key(), token: token(), policy: crate::Policy::default(), ttl: ttl() };
+    let steal = Op::Steal {
+        key: key(),
+        token: token(),
+        policy: crate::Policy::default(),
+        ttl: ttl(),
+        any: false,
+    };
     let confirm = Op::Confirm {
         key: key(),
         token: token(),

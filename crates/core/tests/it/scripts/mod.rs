@@ -125,7 +125,8 @@ fn release() -> Op {
 
 /// The release of a lease on several nodes contains its number.
 fn release_under(number: Option<FencingToken>) -> Op {
-    let (entries, leave_tombstone) = (Vec::new(), false);
+    let entries = Vec::new();
+    let leave_tombstone = false;
     Op::Release {
         key: lock(),
         token: ours(),

@@ -78,8 +78,8 @@ fn difference(node: &mut Node) -> Option<String> {
         assert_eq!(node.cmd(command).error(), None);
         let is_deleted = command[0] == b"DEL";
         let fault = Reply::Faulty(FenceFault::Record);
-        let (answer, expected) =
-            (node.ask(&read(&name())), if is_deleted { found(None) } else { fault });
+        let answer = node.ask(&read(&name()));
+        let expected = if is_deleted { found(None) } else { fault };
         if answer.as_ref() != Ok(&expected) {
             return Some(format!("after another's write: {answer:?}"));
         }
@@ -92,7 +92,8 @@ fn records_are_written_by_the_holder_alone() {
     for kind in ServerKind::ALL {
         assert_eq!(difference(&mut Node::start(kind)), None, "{kind}");
     }
-    let (mut table, at) = (Table::default(), NodeTime { ttl_ms: NOW / 1_000, wall_us: NOW });
+    let mut table = Table::default();
+    let at = NodeTime { ttl_ms: NOW / 1_000, wall_us: NOW };
     for (op, reply) in steps() {
         assert_eq!(table.apply(at, &|_| false, &op).0, reply, "the model: {op:?}");
     }

@@ -208,7 +208,8 @@ fn checked() -> impl Strategy<Value = Op> {
 
 fn confirm() -> impl Strategy<Value = Op> {
     // One lock and one token are more frequent: only a held lock shows some faults.
-    let (key, by) = (locks().remove(0), tokens().remove(0));
+    let key = locks().remove(0);
+    let by = tokens().remove(0);
     let whose = prop_oneof![(lock(), token()), Just((key, by))];
     // No grant has the number 0.
     let number = number().prop_map(|number| FencingToken::new(number.get().max(1)).unwrap());

@@ -10,9 +10,11 @@ pub(super) fn breach(world: &EngineWorld<'_>) -> Option<String> {
     let now = world.now();
     let claims = world.claims.borrow();
     claims.all.iter().filter(|claim| is_valid(world, claim)).find_map(|claim| {
-        let (key, token) = (lock_key(claim.key), claim.lease.token());
+        let key = lock_key(claim.key);
+        let token = claim.lease.token();
         let has = world.servers.iter().filter(|server| server.has_lease(now, &key, token));
-        let (has, all) = (has.count(), world.servers.len());
+        let has = has.count();
+        let all = world.servers.len();
         (2 * has <= all).then(|| {
             format!(
                 "the lease of client {} is valid, and {has} of {all} servers have the key job{}",

@@ -56,10 +56,12 @@ impl<'a> QuorumRound<'a> {
         proposal: FencingToken,
         limit: Limit,
     ) -> Self {
-        let (ttl, least) = (request.settings.ttl, request.min_validity.unwrap_or_default());
+        let ttl = request.settings.ttl;
+        let least = request.min_validity.unwrap_or_default();
         let attempt = Attempt::new(clock::now(), nodes.quorum(), ttl, least);
         let (sender, responses) = mpsc::unbounded_channel();
-        let (op, requests) = (request.op(token.clone(), Some(proposal)), Vec::new());
+        let op = request.op(token.clone(), Some(proposal));
+        let requests = Vec::new();
         let mut round =
             Self { nodes, request, token, op, limit, attempt, requests, sender, responses };
         while let Some(id) = round.attempt.poll_ask() {

@@ -245,7 +245,8 @@ mod tests {
     /// One that is valid for an hour.
     fn cell() -> LeaseCell {
         let status = EngineStatus::begin(None);
-        let (key, token) = (LockKey::new(b"k").unwrap(), wire::token(7, &label()));
+        let key = LockKey::new(b"k").unwrap();
+        let token = wire::token(7, &label());
         let number = FencingToken::new(7).unwrap();
         let cell = LeaseCell::new(key, token, number, Box::default(), status);
         cell.set_deadline(in_an_hour(), Timestamp::default());

@@ -113,7 +113,8 @@ impl Renewals {
     fn watch_clocks(self: &Rc<Self>, renewals: &Rc<[LeaseRenewal]>) {
         for (node, _) in self.nodes.iter() {
             let clock = self.nodes.call(node, Op::Clock, 2 * MAX_LIMIT);
-            let (this, renewals) = (Rc::clone(self), Rc::clone(renewals));
+            let this = Rc::clone(self);
+            let renewals = Rc::clone(renewals);
             task::spawn(async move {
                 // Ends before the request's own time limit, since the renewal itself detects a hung
                 // node.
@@ -139,7 +140,8 @@ impl Renewals {
         let one = || OneLease { majority: MajorityCount::new(quorum), missing: Vec::new() };
         let leases = RefCell::new(batch.iter().map(|(id, _)| (*id, one())).collect());
         let (asked, result) = oneshot::channel();
-        let (asked, _open) = (Cell::new(Some(asked)), self.rounds.begin());
+        let asked = Cell::new(Some(asked));
+        let _open = self.rounds.begin();
         let round = Rc::new(Round { sent: clock::now(), purpose, asked, leases, _open });
         let ask = |node, batch| {
             let on_node = RoundOnNode { renewals: Rc::clone(self), round: Rc::clone(&round), node };

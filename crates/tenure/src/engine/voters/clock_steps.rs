@@ -77,11 +77,13 @@ impl WallClock {
         let mut before = self.readings.iter().zip(nexts);
         let (reading, next) = before.rfind(|(reading, _)| reading.moved() > allowed)?;
         // A key may have been set just before the next reading.
-        let (seen, until) = (next.received, next.received + MarkerCheck::span(longest));
+        let seen = next.received;
+        let until = next.received + MarkerCheck::span(longest);
         if now >= until {
             return None;
         }
-        let (by, is_forward) = (reading.moved(), reading.forward > reading.back);
+        let by = reading.moved();
+        let is_forward = reading.forward > reading.back;
         // A continuing slew is logged again only once it is twice as large.
         let known = self.logged.filter(|(logged, over)| now < *over && by <= *logged * 2);
         let (logged, over) = known.unwrap_or((by, until));
@@ -292,7 +294,8 @@ mod tests {
     /// It runs 8 % fast, and then leaps.
     #[test]
     fn a_step_is_reported_once_and_again_when_it_grows() {
-        let (mut clock, mut logged) = (WallClock::default(), Vec::new());
+        let mut clock = WallClock::default();
+        let mut logged = Vec::new();
         for now in (0..60_000).step_by(10) {
             let step = if now < 50_000 { 0 } else { 40_000 };
             clock.observe(at(now), at(now), now * 1_080 + step * 1_000);

@@ -88,7 +88,8 @@ impl MajorityCount {
 
     /// The merged result, as soon as no further answer can change it.
     pub(in crate::engine) fn result(&self) -> Option<QuorumResult> {
-        let (needed, nodes) = (self.quorum.needed(), self.quorum.nodes());
+        let needed = self.quorum.needed();
+        let nodes = self.quorum.nodes();
         let against = self.gone + self.others.len();
         let had_it = self.ours + self.already_released;
         let open = nodes.saturating_sub(had_it + against + self.failed.len());

@@ -137,7 +137,8 @@ impl Nodes {
             Ok(()) => (op, None),
             Err(error) => (Op::Clock, Some(error)),
         };
-        let (call, nodes) = (self.get(id).call(op, limit), Rc::clone(self));
+        let call = self.get(id).call(op, limit);
+        let nodes = Rc::clone(self);
         Box::pin(async move {
             let answer = call.await;
             let counted = nodes.observe(id, sent, &answer);
@@ -210,7 +211,8 @@ impl Nodes {
             Some(record) if is_checked => op.checked(record.check(longest, mode)),
             _ => op,
         };
-        let (call, nodes) = (self.call(id, op, limit), Rc::clone(self));
+        let call = self.call(id, op, limit);
+        let nodes = Rc::clone(self);
         Box::pin(async move {
             let (reply, eligibility) = match call.await? {
                 Reply::Checked { reply, eligibility } => (*reply, eligibility),
@@ -371,7 +373,8 @@ pub(in crate::engine) async fn each_until<T: Clone>(
 ) -> Vec<T> {
     let mut answers: Vec<_> = calls.iter().map(|_| None).collect();
     poll_fn(|cx| {
-        let (mut is_open, mut is_new) = (false, false);
+        let mut is_open = false;
+        let mut is_new = false;
         for (call, answer) in calls.iter_mut().zip(&mut answers) {
             if answer.is_none() {
                 match call.as_mut().poll(cx) {

@@ -126,8 +126,9 @@ impl VoterRecord {
         self.is_counted()?;
         let Some(step) = self.clock.stepped(now, longest) else { return Ok(()) };
         let direction = if step.is_forward { "forward" } else { "back" };
-        let (by, ago, left) =
-            (secs(step.by), secs(now.since(step.seen)), secs(step.until.since(now)));
+        let by = secs(step.by);
+        let ago = secs(now.since(step.seen));
+        let left = secs(step.until.since(now));
         let why = format!("by {by} {direction}, noticed {ago} ago; it will vote again in {left}");
         if step.is_first {
             self.log(NodeWarning::ClockStepped, &why);

@@ -153,7 +153,8 @@ impl QueuePoller {
     ) -> Option<FencingToken> {
         let deadline = waiting.deadline();
         let mut registration = parked.map(|is_after_foreign| {
-            let (key, waiter) = (key.clone(), Rc::clone(waiter));
+            let key = key.clone();
+            let waiter = Rc::clone(waiter);
             let asked = waiter.proof.get().map_or_else(clock::now, |proof| proof.sent());
             let mut parked =
                 Parked { key, waiter, deadline, asked, due: next, repeats: false, watch: None };
@@ -288,7 +289,9 @@ impl QueuePoller {
                 return None;
             }
             // A parked waiter has an entry in the queue.
-            let (key, token, entry) = (key.clone(), waiter.token().clone(), waiter.entry()?);
+            let key = key.clone();
+            let token = waiter.token().clone();
+            let entry = waiter.entry()?;
             Some((id, Poll { key, token, entry }))
         };
         let mut polls: Vec<_> = taken.into_iter().filter_map(poll).collect();

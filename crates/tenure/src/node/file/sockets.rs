@@ -68,7 +68,8 @@ impl Sockets {
         let draft = format!("{DRAFT}{name}");
         let socket = UnixDatagram::bind(open.path(&draft))?;
         socket.set_nonblocking(true)?;
-        let (draft, path) = (self.directory.join(draft), self.directory.join(name));
+        let draft = self.directory.join(draft);
+        let path = self.directory.join(name);
         place::give_owner(&draft, 0o600).map_err(io::Error::other)?;
         fs::rename(draft, &path)?;
         Ok((OwnSocket(path), socket))

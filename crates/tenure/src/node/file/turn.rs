@@ -99,7 +99,8 @@ mod tests {
     #[test]
     fn one_client_at_a_time_has_a_turn() {
         let directory = TempDir::new();
-        let (one, other) = (Turns::at(directory.path()), Turns::at(directory.path()));
+        let one = Turns::at(directory.path());
+        let other = Turns::at(directory.path());
         let turn = one.take().unwrap();
         assert!(turn.is_some());
         assert!(matches!(other.take(), Err(Fault::Busy)));

@@ -19,7 +19,8 @@ use crate::node::instance::ServerInfo;
 
 /// Decodes the bytes in pieces of this size. Also returns whether decoding failed.
 fn read(bytes: &[u8], piece: usize) -> (Vec<Incoming>, bool) {
-    let (mut decoder, mut input) = (Decoder::default(), BytesMut::new());
+    let mut decoder = Decoder::default();
+    let mut input = BytesMut::new();
     let mut read = Vec::new();
     for piece in bytes.chunks(piece) {
         input.extend_from_slice(piece);

@@ -67,7 +67,8 @@ impl PubSubChannel {
     pub(super) fn verify(&mut self, key: Option<&LockKey>, out: &mut BytesMut) -> bool {
         let is_new = !std::mem::replace(&mut self.is_verifying, true);
         if is_new {
-            let (eval, channel) = ([&b"EVAL"[..], VERIFY.as_bytes()], self.channel.as_bytes());
+            let eval = [&b"EVAL"[..], VERIFY.as_bytes()];
+            let channel = self.channel.as_bytes();
             match key {
                 Some(key) => resp::encode(out, &[eval[0], eval[1], b"1", key.as_bytes(), channel]),
                 None => resp::encode(out, &[eval[0], eval[1], b"0", channel]),

@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn a_channel_is_subscribed_once_and_unsubscribed_once() {
-        let (mut subscriptions, mut out) = (Subscriptions::default(), BytesMut::new());
+        let mut subscriptions = Subscriptions::default();
+        let mut out = BytesMut::new();
         let channel = Channel::named("c");
         let mut set = |is_wanted| subscriptions.set(&channel, is_wanted, &mut out);
         assert_eq!(

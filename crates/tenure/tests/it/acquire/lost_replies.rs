@@ -90,7 +90,8 @@ fn the_clean_up_of_an_attempt_at_five_servers_spares_the_holder() {
 /// the TTL ends, and the next attempt is blocked by its own keys.
 #[test]
 fn an_acquisition_whose_replies_are_lost_is_undone_on_every_server() {
-    let (nodes, key) = (Nodes::start(5), unique_key("voting"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("voting");
     let proxies = nodes.proxies();
     let lock =
         warm(&proxies).lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(ms(200)));

@@ -185,7 +185,8 @@ fn clocks_that_differ_change_no_ttl() {
 /// attempts.
 #[test]
 fn validity_counts_from_before_the_round_that_succeeded() {
-    let (nodes, key) = (Nodes::start(5), unique_key("voting"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("voting");
     let proxies = nodes.proxies();
     let client = warm(&proxies);
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(secs(10)).node_limit(secs(5)));

@@ -45,7 +45,8 @@ async fn a_waiter_in_memory_gets_the_lock_when_its_holder_releases() {
     let began = Instant::now();
     for round in 0..50 {
         let address = format!("memory://paused-{round}");
-        let (first, second) = (lock(&address, "work"), lock(&address, "work"));
+        let first = lock(&address, "work");
+        let second = lock(&address, "work");
         let guard = first.acquire().await.unwrap();
         let waiter = tokio::spawn(async move { timeout(HOUR, second.acquire()).await });
         sleep(HOUR / 60).await;

@@ -27,7 +27,8 @@ fn short(client: &Client, key: &str) -> Lock {
 #[test]
 fn a_lock_taken_away_is_lost_at_once_and_no_other() {
     with_each(|client, key| {
-        let (taken, kept) = (client.lock(key), client.lock(format!("{key}-kept")));
+        let taken = client.lock(key);
+        let kept = client.lock(format!("{key}-kept"));
         let options = LockOptions::new().ttl(secs(30));
         let kept = kept.with_options(options.clone()).acquire().unwrap();
         // The next renewal is many seconds away.

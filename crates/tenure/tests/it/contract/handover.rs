@@ -10,7 +10,8 @@ pub(super) fn a_detached_lease_is_resumed_by_another_client(at: &Place) {
     let client = at.client();
     let guard =
         client.lock(&at.key).with_options(LockOptions::new().ttl(secs(20))).acquire().unwrap();
-    let (number, lease) = (guard.fencing_token(), guard.lease());
+    let number = guard.fencing_token();
+    let lease = guard.lease();
     let printed = guard.detach().as_str().to_owned();
     assert_eq!(lease.ensure_held().map_err(|loss| loss.reason), Err(LossReason::Released));
     assert!(at.is_held(), "detaching is no release");

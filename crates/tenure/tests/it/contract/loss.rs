@@ -64,7 +64,8 @@ pub(super) fn all_callers_that_await_the_loss_get_the_same_reason(at: &Place) {
     thread::scope(|scope| {
         let waiters: Vec<_> = (0..4)
             .map(|n| {
-                let (guard, lease) = (&guard, guard.lease());
+                let lease = guard.lease();
+                let guard = &guard;
                 scope.spawn(move || match n % 2 {
                     0 => guard.lost(),
                     _ => smol::block_on(lease.lost()),

@@ -74,7 +74,8 @@ pub(super) fn a_job_that_cannot_begin_is_left_to_others(at: &Place) {
 }
 
 pub(super) fn a_job_is_not_begun_while_another_runs(at: &Place) {
-    let (lock, other) = (at.client().lock(&at.key), at.client().lock(&at.key));
+    let lock = at.client().lock(&at.key);
+    let other = at.client().lock(&at.key);
     let run = due(lock.once(&release_7()).unwrap());
     at.all_catch_up(&lock);
     for period in [release_7(), release_7().retries(9), Period::named("release 8")] {

@@ -24,7 +24,8 @@ pub(super) fn a_dropped_guard_releases(at: &Place) {
 
 pub(super) fn a_minimum_hold_outlasts_the_release(at: &Place) {
     let least = ms(500);
-    let (client, began) = (at.client(), Instant::now());
+    let client = at.client();
+    let began = Instant::now();
     let lock = client.lock(&at.key).with_options(LockOptions::new().label("me").min_hold(least));
     let guard = lock.acquire().unwrap();
     let number = guard.fencing_token();

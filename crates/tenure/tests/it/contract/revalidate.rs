@@ -18,7 +18,8 @@ fn kept_by_another(at: &Place) -> Guard {
     let token = other.acquire().unwrap().detach();
     at.all_catch_up(&other);
     // On a busy machine, a reply can take longer than the short lease.
-    let (lock, mut resumed) = (short(at), None);
+    let lock = short(at);
+    let mut resumed = None;
     eventually(LIMIT, "the servers answer in time", || {
         resumed = lock.resume(token.clone()).ok();
         resumed.is_some()
@@ -49,7 +50,8 @@ fn first_answer(guard: &Guard) -> Result<(), RevalidateError> {
 
 pub(super) fn an_expired_lease_that_kept_its_key_is_revalidated(at: &Place) {
     let guard = kept_by_another(at);
-    let (number, lease) = (guard.fencing_token(), guard.lease());
+    let number = guard.fencing_token();
+    let lease = guard.lease();
     // The proof must succeed each time, since the lease may expire again.
     for _ in 0..3 {
         assert_eq!(guard.lost(), LossReason::Expired);

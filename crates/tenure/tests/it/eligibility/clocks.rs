@@ -66,7 +66,8 @@ fn a_clock_step_on_one_of_five_servers_costs_nothing() {
 /// One client holds the lock on only the first three of five servers, and the clock of one of them
 /// steps forward. Returns the result of another client, which either knew the clocks or did not.
 fn after_a_leap(knew_it: bool) -> Result<bool, (String, NodeErrorKind)> {
-    let (nodes, key) = (clocks(), unique_key("bare"));
+    let nodes = clocks();
+    let key = unique_key("bare");
     let urls = nodes.urls();
     let cut_off = urls.split(',').take(3).chain(["redis://127.0.0.1:1", "redis://127.0.0.1:2"]);
     let few = Client::connect(&cut_off.collect::<Vec<_>>().join(",")).unwrap();
@@ -106,7 +107,9 @@ fn a_server_whose_clock_stepped_has_no_vote() {
 /// resource that checks them stays consistent.
 #[test]
 fn clock_steps_on_a_majority_leave_numbers_unique() {
-    let (nodes, key, gate) = (clocks(), unique_key("leaps"), FenceGate::new());
+    let nodes = clocks();
+    let key = unique_key("leaps");
+    let gate = FenceGate::new();
     let mut holders: Vec<LockGuard> = Vec::new();
     for round in 0..scale(6, 100) {
         let guard = holder(&nodes, &key);
@@ -124,7 +127,8 @@ fn clock_steps_on_a_majority_leave_numbers_unique() {
 
 #[test]
 fn clocks_set_back_do_not_keep_a_released_lock() {
-    let (nodes, key) = (clocks(), unique_key("back"));
+    let nodes = clocks();
+    let key = unique_key("back");
     let client = nodes.client();
     learn_clocks(&client);
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(HELD));

@@ -100,7 +100,8 @@ fn a_server_that_hides_its_run_id_is_logged() {
 /// It cannot prove that it is the server that granted the earlier locks.
 #[test]
 fn a_server_that_hides_its_identity_never_votes_and_the_log_says_why() {
-    let (nodes, key) = (Nodes::start(3), unique_key("hidden"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("hidden");
     for node in &nodes.0[1..] {
         assert!(node.cmd(&["ACL", "SETUSER", "default", "-info"]).is_ok());
     }

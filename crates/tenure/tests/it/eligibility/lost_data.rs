@@ -34,7 +34,8 @@ fn holder(nodes: &Nodes, key: &str) -> LockGuard {
 /// The second of three servers loses the lock, but keeps or gets everything that would make clients
 /// trust it. Later clients must not get the lock while it is held, however often they request it.
 fn nobody_else_gets_in(with: fn(Builder) -> Builder, forget: impl Fn(&Nodes)) {
-    let (nodes, key) = (Nodes::start_with(3, with), unique_key("forgets"));
+    let nodes = Nodes::start_with(3, with);
+    let key = unique_key("forgets");
     let guard = holder(&nodes, &key);
     forget(&nodes);
     stays_out(&nodes, &key, guard);
@@ -181,7 +182,8 @@ fn a_server_whose_databases_were_swapped_has_no_vote() {
 /// The snapshot contains the marker, but not the lock.
 #[test]
 fn a_server_restored_from_an_older_snapshot_has_no_vote() {
-    let (nodes, key) = (Nodes::start(3), unique_key("restored"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("restored");
     assert!(nodes.0[1].cmd(&["SAVE"]).is_ok());
     let guard = holder(&nodes, &key);
     nodes.0[1].kill();
@@ -204,7 +206,8 @@ fn three_new_servers_vote_for_short_lived_clients_after_the_max_ttl() {
     let longest = secs(2);
     let new = ServerKind::ALL.map(|kind| Server::builder(kind).start());
     let urls: Vec<_> = new.iter().map(Server::url).collect();
-    let (key, began) = (unique_key("fleet"), Instant::now());
+    let key = unique_key("fleet");
+    let began = Instant::now();
     let mut visits = 0;
     eventually(LIMIT, "one gets the lock", || {
         visits += 1;
@@ -252,7 +255,8 @@ fn servers_opened_by_hand_vote_at_once_and_one_that_forgot_is_not_opened() {
 /// A value that is not a marker belongs to somebody, and stays.
 #[test]
 fn an_invalid_marker_is_left_alone_and_named() {
-    let (nodes, key) = (Nodes::start(3), unique_key("unusable"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("unusable");
     for node in &nodes.0[1..] {
         assert_eq!(node.cmd(&["DEL", "tenure:marker"]).int(), 1);
         assert_eq!(node.cmd(&["RPUSH", "tenure:marker", "x"]).int(), 1);

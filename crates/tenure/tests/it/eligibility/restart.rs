@@ -112,7 +112,8 @@ fn without_the_restart_guard_two_hold_the_lock() {
 /// A grant that did not count as a vote leaves nothing behind, even on an ineligible server.
 #[test]
 fn a_grant_of_an_ineligible_server_is_undone() {
-    let (nodes, key) = (Nodes::start(3), unique_key("undone"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("undone");
     nodes.0[2].kill();
     nodes.0[..2].iter().for_each(|node| assert!(node.cmd(&["FLUSHALL"]).is_ok()));
     let undeclared: Vec<_> = nodes.0.iter().map(Server::url).collect();
@@ -139,14 +140,16 @@ fn a_grant_of_an_ineligible_server_is_undone() {
 /// it, but may have lost an earlier lock. So no majority has confirmed the number.
 #[test]
 fn a_confirmation_of_an_ineligible_server_does_not_count() {
-    let (nodes, key) = (Nodes::start(2), unique_key("confirms"));
+    let nodes = Nodes::start(2);
+    let key = unique_key("confirms");
     let ahead = u64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_micros()).unwrap();
     let fence = format!("{{{key}}}:tenure.fence");
     let number = (ahead + 1_000_000_000).to_string();
     assert!(nodes.0[0].cmd(&["SET", &fence, &number, "PX", "600000"]).is_ok());
     let loses_it = FakeServer::tcp(move |_| {
         move |command| {
-            let (now, behind) = (ahead.to_string(), (ahead + 1).to_string());
+            let now = ahead.to_string();
+            let behind = (ahead + 1).to_string();
             let answer = |asked: fake::ScriptRequest| match asked.script {
                 "acquire" => asked.reply(&["granted", &behind, &behind, &now]).into(),
                 "confirm" => asked.reply(&[&now, "gone"]).into(),
@@ -176,7 +179,8 @@ fn a_confirmation_of_an_ineligible_server_does_not_count() {
 /// The others could grant the lock, so the key on the ineligible server belongs to the holder, too.
 #[test]
 fn a_grant_of_an_ineligible_server_joins_a_lease_that_others_granted() {
-    let (nodes, key) = (Nodes::start(3), unique_key("belongs"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("belongs");
     assert!(nodes.0[2].cmd(&["FLUSHALL"]).is_ok());
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(3)).max_ttl(secs(3)));
@@ -196,7 +200,8 @@ fn a_grant_of_an_ineligible_server_joins_a_lease_that_others_granted() {
 /// The outcome is known, so the release leaves no tombstone against a late command.
 #[test]
 fn a_lease_with_an_ineligible_grant_leaves_no_tombstone() {
-    let (nodes, key) = (Nodes::start(3), unique_key("ineligible"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("ineligible");
     let proxies = nodes.proxies();
     let client = Client::connect(&servers::behind(&proxies)).unwrap();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(HELD).node_limit(LIMIT));
@@ -217,7 +222,8 @@ fn a_lease_with_an_ineligible_grant_leaves_no_tombstone() {
 /// it. The third is down. For every operation on the lease, that is no majority.
 #[test]
 fn an_ineligible_server_cannot_renew_prove_or_resume_a_lease() {
-    let (nodes, key) = (Nodes::start(3), unique_key("renews"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("renews");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(HELD).node_limit(LIMIT));
     let guard = lock.acquire().unwrap();
@@ -245,7 +251,8 @@ fn an_ineligible_server_cannot_renew_prove_or_resume_a_lease() {
 #[test]
 fn a_new_server_votes_once_every_lost_lock_has_expired() {
     let new = ServerKind::ALL.map(|kind| Server::builder(kind).tcp().start());
-    let (nodes, key) = (Nodes(new.into()), unique_key("young"));
+    let nodes = Nodes(new.into());
+    let key = unique_key("young");
     let undeclared: Vec<_> = nodes.0.iter().map(Server::url).collect();
     let client = Client::connect(&undeclared.join(",")).unwrap();
     let long = client.lock(&key).with_options(LockOptions::new().max_ttl(secs(3_600)));

@@ -22,7 +22,8 @@ fn twice(kind: ServerKind, dir: &TempDir) -> (Server, [String; 2]) {
 #[test]
 fn two_addresses_of_one_server_are_never_two_votes() {
     for round in 0..scale(6, 300) {
-        let (dir, key) = (TempDir::new(), unique_key("twice"));
+        let dir = TempDir::new();
+        let key = unique_key("twice");
         let (server, [port, socket]) = twice(ServerKind::ALL[round % 3], &dir);
         for _ in 0..5 {
             let urls = [&*port, &*socket, "redis://127.0.0.1:1"].join(",");
@@ -34,7 +35,8 @@ fn two_addresses_of_one_server_are_never_two_votes() {
             let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{failed:?}") };
             assert!(none.granted <= 1 && none.needed == 2, "{none:?}");
             let same = none.failed.iter().find(|e| e.kind() == NodeErrorKind::SameServer).unwrap();
-            let (node, other) = (same.node(), std::error::Error::source(same).unwrap().to_string());
+            let node = same.node();
+            let other = std::error::Error::source(same).unwrap().to_string();
             let names = [name(&server), dir.path().join("s").display().to_string()];
             let [second, first] = if node == names[0] { [0, 1] } else { [1, 0] };
             assert_eq!(node, names[second]);
@@ -48,7 +50,8 @@ fn two_addresses_of_one_server_are_never_two_votes() {
 /// Replies over the second address do not count. The real servers still decide.
 #[test]
 fn the_distinct_servers_decide_without_the_second_address() {
-    let (dir, key) = (TempDir::new(), unique_key("beside"));
+    let dir = TempDir::new();
+    let key = unique_key("beside");
     let (server, [port, socket]) = twice(ServerKind::Redis70, &dir);
     let other = Nodes::start(1);
     let client = Client::connect(&[port, other.urls(), socket].join(",")).unwrap();
@@ -72,7 +75,8 @@ fn the_distinct_servers_decide_without_the_second_address() {
 /// A release over this address would delete the key behind the address that counts.
 #[test]
 fn a_known_second_address_gets_no_requests() {
-    let (dir, key) = (TempDir::new(), unique_key("once"));
+    let dir = TempDir::new();
+    let key = unique_key("once");
     let (server, [port, socket]) = twice(ServerKind::Valkey91, &dir);
     let other = Nodes::start(1);
     let client = Client::connect(&[port, other.urls(), socket].join(",")).unwrap();
@@ -90,7 +94,8 @@ fn a_known_second_address_gets_no_requests() {
 /// A replica repeats the replies of its primary, and is not an independent server.
 #[test]
 fn a_replica_has_no_vote_and_is_named() {
-    let (nodes, key) = (Nodes::start(3), unique_key("role"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("role");
     replicate(&nodes.0[2], &nodes.0[0]);
     // The primary has had another identity since the replica connected, and waits for the longest
     // TTL.

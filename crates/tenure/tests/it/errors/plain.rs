@@ -120,7 +120,8 @@ fn server_text_about_one_lease_of_a_batch_is_plain_and_without_the_password() {
 #[test]
 fn the_value_at_a_key_is_shown_as_plain_text() {
     let server = server(|asked| {
-        let (number, odd) = (&asked.number, ODD);
+        let number = &asked.number;
+        let odd = ODD;
         let from = "$1\r\n7\r\n$7\r\nprimary\r\n";
         let request = format!("*10\r\n${}\r\n{number}\r\n{from}", number.len());
         let fields = format!("{request}$0\r\n\r\n$0\r\n\r\n:0\r\n*0\r\n");

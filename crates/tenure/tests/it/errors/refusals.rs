@@ -76,7 +76,8 @@ fn an_endless_script_is_reported() {
             });
         };
         let end = |raw: &mut Raw| ok(raw, &["SCRIPT", "KILL"]);
-        let (url, kind) = (server.url(), NodeErrorKind::Busy);
+        let url = server.url();
+        let kind = NodeErrorKind::Busy;
         Trouble { server: &server, url, kind, meets_all: true, begin: &begin, end: &end }.check();
     });
 }
@@ -172,7 +173,8 @@ fn a_loading_server_is_reported() {
             ok(raw, &["CONFIG", "SET", "key-load-delay", "0"]);
             assert!(runner.borrow_mut().receive().is_ok());
         };
-        let (url, kind) = (server.url(), NodeErrorKind::Loading);
+        let url = server.url();
+        let kind = NodeErrorKind::Loading;
         Trouble { server: &server, url, kind, meets_all: true, begin: &begin, end: &end }.check();
     });
 }

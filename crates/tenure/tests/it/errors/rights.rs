@@ -217,8 +217,10 @@ fn the_permissions_of_a_poller_are_enough_to_hold_and_to_wait() {
     let rights = documented("poller");
     with_each_kind(|kind| {
         let server = Server::builder(kind).tcp().start();
-        let (client, other) = (connect_as(&server, &rights), connect_as(&server, &rights));
-        let (key, short) = (unique_key("order:7"), LockOptions::new().ttl(TTL));
+        let client = connect_as(&server, &rights);
+        let other = connect_as(&server, &rights);
+        let key = unique_key("order:7");
+        let short = LockOptions::new().ttl(TTL);
         let guard = client.lock(&key).with_options(short.clone()).acquire().unwrap();
         thread::scope(|scope| {
             let waiter = scope.spawn(|| other.lock(&key).with_options(short).acquire());
@@ -253,7 +255,8 @@ fn the_documented_permissions_are_enough_for_everything() {
     let rights = documented("app");
     for kind in ServerKind::ALL {
         let server = Server::builder(kind).tcp().start();
-        let (client, other) = (connect_as(&server, &rights), connect_as(&server, &rights));
+        let client = connect_as(&server, &rights);
+        let other = connect_as(&server, &rights);
         let key = unique_key("order:7");
         let lock = client.lock(&key).with_options(LockOptions::new().ttl(TTL));
         let guard = lock.acquire().unwrap();

@@ -147,7 +147,8 @@ fn a_fenced_resource_stores_no_token() {
     let write = |number: &str, token: &str| {
         resource.cmd(&["EVAL", FENCED_SET, "2", "stock", "stock:fence", number, token, "99"])
     };
-    let (one, other) = (format!("{secret}@me"), format!("{secret}@you"));
+    let one = format!("{secret}@me");
+    let other = format!("{secret}@you");
     for (number, token, set) in
         [("7", &one, 1), ("7", &one, 1), ("7", &other, 0), ("6", &one, 0), ("8", &other, 1)]
     {

@@ -143,8 +143,10 @@ impl History {
 fn nobody_overlaps(lock: &str, holds: &BTreeMap<u64, Hold>) {
     let believed: Vec<_> = holds.iter().filter(|(_, hold)| !hold.is_empty()).collect();
     for two in believed.windows(2) {
-        let (before, after) = (two[0], two[1]);
-        let (end, from) = (before.1.end(), after.1.from);
+        let before = two[0];
+        let after = two[1];
+        let end = before.1.end();
+        let from = after.1.from;
         assert!(end <= from, "{lock}: {before:?} overlaps {after:?} by {} ns", end - from);
     }
 }

@@ -47,7 +47,8 @@ impl Journal {
 
     /// The caller holds the lock, and began to wait at that time.
     pub(crate) fn held(&self, lock: &str, called: u64, guard: &LockGuard) -> Belief<'_> {
-        let (name, from) = (format!("{lock} {}", guard.fencing_token()), now());
+        let name = format!("{lock} {}", guard.fencing_token());
+        let from = now();
         let until = valid_until(guard).unwrap_or(0);
         self.note(&format!("held {name} {} {called} {from} {until}", self.place));
         Belief { journal: self, name, until }

@@ -77,7 +77,9 @@ pub(crate) fn now() -> u64 {
 
 /// Starts one of the processes, with a program's name, an index and a seed.
 pub(crate) fn start(name: &str, server: &str, log: &Path, place: usize, seed: u64) -> Program {
-    let (log, place, seed) = (log.display().to_string(), place.to_string(), seed.to_string());
+    let log = log.display().to_string();
+    let place = place.to_string();
+    let seed = seed.to_string();
     let settings = [("SERVER", server), ("LOG", &*log), ("PLACE", &*place), ("SEED", &*seed)];
     Program::start(name, &settings)
 }

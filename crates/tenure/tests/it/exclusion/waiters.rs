@@ -47,7 +47,8 @@ fn under_random_faults_holds_never_overlap_and_no_waiter_is_lost() {
 
     let history = History::read(&log);
     history.agrees();
-    let (holds, given_up) = (history.holds(), history.given_up());
+    let holds = history.holds();
+    let given_up = history.given_up();
     let what = format!("chaos: {holds} holds, {given_up} given up, {faults:?}; longest wait");
     figure(&what, history.longest_wait(), LOST);
     assert!(holds > 100, "too few holds");

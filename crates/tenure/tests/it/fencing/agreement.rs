@@ -33,7 +33,8 @@ fn last_number(node: &Server, key: &str) -> u64 {
 fn a_node_that_granted_a_smaller_number_is_raised_to_the_number_of_the_lease() {
     let nodes = Nodes::start(3);
     for round in 0..6 {
-        let (key, ahead) = (unique_key("behind"), ahead());
+        let key = unique_key("behind");
+        let ahead = ahead();
         for (index, node) in nodes.0.iter().enumerate() {
             let is_behind = index == round % 3;
             set(node, &fence(&key), &(ahead - 5 * u64::from(is_behind)).to_string());
@@ -55,7 +56,8 @@ fn a_node_that_granted_a_smaller_number_is_raised_to_the_number_of_the_lease() {
 /// The next attempt takes one round trip, although one of the servers had lost the counter.
 #[test]
 fn a_release_brings_the_number_to_every_node() {
-    let (nodes, key) = (Nodes::start(3), unique_key("brought"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("brought");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT));
     let guard = lock.acquire_within(LIMIT).unwrap();
@@ -70,7 +72,8 @@ fn a_release_brings_the_number_to_every_node() {
 /// One of the two available servers is behind: its number may belong to an earlier lease.
 #[test]
 fn a_resumed_lease_has_no_smaller_number() {
-    let (nodes, key) = (Nodes::start(3), unique_key("taken-up"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("taken-up");
     let token: Token = "0123456789abcdef0123456789abcdef@me".parse().unwrap();
     let ahead = ahead();
     for (node, number) in nodes.0.iter().zip([ahead, ahead + 1, ahead + 1]) {
@@ -93,7 +96,8 @@ fn a_resumed_lease_has_no_smaller_number() {
 /// One server with the number is not enough, either.
 #[test]
 fn a_lease_without_a_majority_for_its_number_is_not_resumed() {
-    let (nodes, key) = (Nodes::start(3), unique_key("no-majority"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("no-majority");
     let token: Token = "0123456789abcdef0123456789abcdef@me".parse().unwrap();
     set(&nodes.0[0], &key, token.as_str());
     set(&nodes.0[0], &fence(&key), &ahead().to_string());
@@ -106,7 +110,8 @@ fn a_lease_without_a_majority_for_its_number_is_not_resumed() {
 
 #[test]
 fn inspect_reports_the_number_that_a_majority_knows() {
-    let (nodes, key) = (Nodes::start(3), unique_key("known"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("known");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
     let guard = lock.acquire_within(LIMIT).unwrap();
     nodes.until_had_by(&guard, 3);
@@ -122,7 +127,8 @@ fn inspect_reports_the_number_that_a_majority_knows() {
 /// one.
 #[test]
 fn numbers_grow_over_flushes_restarts_and_clock_steps() {
-    let (nodes, key) = (Nodes::start(3), unique_key("numbers"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("numbers");
     let client = nodes.client();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(secs(5)));
     let mut last = None;
@@ -159,7 +165,8 @@ fn numbers_grow_over_flushes_restarts_and_clock_steps() {
 
 #[test]
 fn numbers_continue_to_grow_when_all_servers_lose_their_data() {
-    let (nodes, key) = (Nodes::start(5), unique_key("all-forget"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("all-forget");
     let client = nodes.client();
     let mut last = None;
     for round in 0..scale(4, 100) {

@@ -37,8 +37,10 @@ fn number(client: &Client, key: &str) -> FencingToken {
 /// Seventy minutes after the last use of a lock, no node has any data of it.
 #[test]
 fn many_names_leave_nothing_and_later_numbers_are_larger() {
-    let (clock, names) = (Clock::new(), scale(100, 20_000));
-    let (nodes, key) = (five(&clock), unique_key("names"));
+    let clock = Clock::new();
+    let names = scale(100, 20_000);
+    let nodes = five(&clock);
+    let key = unique_key("names");
     let client = nodes.client();
     let name = |index| format!("{key}-{index}");
     let before: Vec<_> = (0..names).map(|index| number(&client, &name(index))).collect();
@@ -71,7 +73,8 @@ fn many_names_leave_nothing_and_later_numbers_are_larger() {
 /// A client learns the servers' clock only from a reply, and this host's clock may be wrong.
 #[test]
 fn a_host_clock_days_behind_makes_no_number_smaller() {
-    let (clock, key) = (Clock::new(), unique_key("behind"));
+    let clock = Clock::new();
+    let key = unique_key("behind");
     clock.advance(3 * DAY);
     let nodes = five(&clock);
     let client = nodes.client();

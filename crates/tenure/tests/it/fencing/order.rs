@@ -68,7 +68,8 @@ impl Five {
     /// Causes a fault at one or two of them, and ends it after this many further holds.
     fn trouble(&self, round: usize, held: impl Fn(usize)) {
         let node = round % 5;
-        let (server, network) = (&self.nodes.0[node], &self.networks[node]);
+        let server = &self.nodes.0[node];
+        let network = &self.networks[node];
         match round % 6 {
             0 => {
                 server.kill();
@@ -110,9 +111,11 @@ const HOLDS_OF_TROUBLE: usize = 8;
 /// Four clients compete for the lock, and at least one node always has a fault.
 #[test]
 fn numbers_are_unique_and_in_order_whatever_happens_to_two_nodes() {
-    let (five, key) = (Five::start(), unique_key("fencing"));
+    let five = Five::start();
+    let key = unique_key("fencing");
     let wanted = scale(200, 10_000);
-    let (holds, count) = (Mutex::new(Vec::new()), AtomicUsize::new(0));
+    let holds = Mutex::new(Vec::new());
+    let count = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {

@@ -63,7 +63,8 @@ impl Restriction {
             let word = command.get(index).map_or(&b""[..], Vec::as_slice);
             String::from_utf8_lossy(word).to_uppercase()
         };
-        let (name, second) = (word(0), word(1));
+        let name = word(0);
+        let second = word(1);
         let is_hello = name == "HELLO";
         let is_of_channels = ["SUBSCRIBE", "UNSUBSCRIBE", "PUBLISH", "PUBSUB"].contains(&&*name);
         match self {

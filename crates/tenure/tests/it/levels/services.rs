@@ -114,7 +114,8 @@ const CHECKS: [(&str, Check); 5] =
 /// A free lock is acquired, and excludes others until its release.
 fn acquire(at: &Offer<'_>) -> String {
     let key = unique_key("acquire");
-    let (lock, other) = (at.lock(&key), at.lock(&key));
+    let lock = at.lock(&key);
+    let other = at.lock(&key);
     let guard = lock.try_acquire().unwrap().expect("nobody holds it");
     assert!(other.try_acquire().unwrap().is_none(), "two hold it");
     guard.release().unwrap();
@@ -156,7 +157,8 @@ fn wait(at: &Offer<'_>) -> String {
     let key = unique_key("wait");
     // It is not renewed meanwhile.
     let holder = at.lock(&key).with_options(LockOptions::new().ttl(LONG));
-    let (guard, waiter) = (holder.acquire_within(LIMIT).unwrap(), at.lock(&key));
+    let guard = holder.acquire_within(LIMIT).unwrap();
+    let waiter = at.lock(&key);
     let before = scripts(at.server);
     thread::scope(|scope| {
         let acquired = scope.spawn(|| {

@@ -26,7 +26,9 @@ fn serve(restriction: Restriction) {
     let served = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for index in 0..WAITERS {
-            let (client, served, key) = (connect(&url), &served, &key);
+            let client = connect(&url);
+            let served = &served;
+            let key = &key;
             scope.spawn(move || {
                 let guard = client.lock(key).acquire_within(LIMIT).unwrap();
                 served.lock().unwrap().push(index);

@@ -35,7 +35,8 @@ pub(crate) fn whatever_removes_it_is_a_loss(start: impl Fn() -> Vec<Server> + Sy
 }
 
 fn is_lost_and_stays_away(nodes: &[Server], remove: impl Fn(&Server, &str)) {
-    let (key, robbed) = (unique_key("removed"), &nodes[..=nodes.len() / 2]);
+    let key = unique_key("removed");
+    let robbed = &nodes[..=nodes.len() / 2];
     // No renewal happens between the first deletion and the last.
     let lock =
         connect(&servers::quorum(nodes)).lock(&key).with_options(LockOptions::new().ttl(secs(10)));

@@ -50,7 +50,8 @@ fn runs_on(holder: &mut Program) -> String {
 pub(super) fn holder() {
     let client = Client::connect(&program::setting("SERVERS")).unwrap();
     let guard = held_by_all(&client, &program::setting("KEY"), TTL);
-    let (number, lease) = (guard.fencing_token(), guard.lease());
+    let number = guard.fencing_token();
+    let lease = guard.lease();
     program::print_line("held");
     // The test stops the process here.
     program::read_command();
@@ -134,7 +135,8 @@ fn freeze_with_key(node: &Server, key: &str) -> Frozen {
 /// proof succeeds.
 #[test]
 fn too_few_replies_prove_nothing_and_change_nothing() {
-    let (nodes, key) = (Nodes::start(5), unique_key("indeterminate"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("indeterminate");
     let guard = held_by_all(&nodes.client(), &key, secs(2));
     let frozen: Vec<_> = nodes.0[..3].iter().map(|node| freeze_with_key(node, &key)).collect();
     let proved = guard.revalidate();
@@ -154,7 +156,8 @@ fn too_few_replies_prove_nothing_and_change_nothing() {
 /// matters only after the expiry, when no other server proves the time before.
 #[test]
 fn a_key_that_may_be_new_proves_nothing_after_expiry() {
-    let (nodes, key) = (Nodes::start(3), unique_key("may-be-new"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("may-be-new");
     let proxies = nodes.proxies();
     let client = Client::connect(&servers::behind(&proxies)).unwrap();
     let lock = client

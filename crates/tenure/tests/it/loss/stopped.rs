@@ -26,7 +26,8 @@ fn a_holder_stopped_past_its_lease_is_notified_and_fenced_off() {
 
 /// The resource is on the first of the nodes.
 pub(crate) fn a_stopped_holder_notices_its_loss_and_is_fenced_off(nodes: &[&Server]) {
-    let (key, server) = (unique_key("pause"), nodes[0]);
+    let key = unique_key("pause");
+    let server = nodes[0];
     let url = servers::quorum(nodes.iter().copied());
     let mut holder = Program::start("hold", &[("SERVER", &url), ("KEY", &key)]);
     let (number, token) = parse(&holder.receive());
@@ -88,7 +89,8 @@ fn write(server: &Server, key: &str, number: FencingToken, token: &Token, what: 
     let mut raw = server.raw();
     raw.cmd(&["SET", &format!("{key}-unfenced"), what]);
     let number = number.to_string();
-    let (resource, largest) = (format!("{key}-fenced"), format!("{key}-fenced:largest"));
+    let resource = format!("{key}-fenced");
+    let largest = format!("{key}-fenced:largest");
     raw.cmd(&["EVAL", FENCED_SET, "2", &resource, &largest, &number, token.as_str(), what])
 }
 
@@ -107,7 +109,8 @@ fn a_stopped_holder_over_five_servers_is_notified_and_fenced_off() {
 /// No outage is blamed if the holder renewed the lease itself, and was stopped.
 #[test]
 fn a_stopped_holder_that_extends_its_lease_learns_of_the_pause() {
-    let (key, server) = (unique_key("extended"), any());
+    let key = unique_key("extended");
+    let server = any();
     let mut holder = Program::start("extend", &[("SERVER", &server.url()), ("KEY", &key)]);
     assert_eq!(holder.receive(), "extended");
     holder.stop();

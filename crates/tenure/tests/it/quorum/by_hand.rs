@@ -39,7 +39,8 @@ impl<'a> Redlock<'a> {
 
 #[test]
 fn a_hand_written_redlock_and_ours_exclude_each_other() {
-    let (nodes, key) = (Nodes::start(5), unique_key("by-hand"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("by-hand");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
     let theirs = Redlock::lock(&nodes.0, &key).expect("nobody holds it");
     assert!(lock.try_acquire().unwrap().is_none());
@@ -75,14 +76,16 @@ fn a_hand_written_redlock_and_ours_exclude_each_other() {
 /// Both compete repeatedly. There are never two holders, and each gets the lock sometimes.
 #[test]
 fn hand_written_redlocks_and_ours_contend_and_never_overlap() {
-    let (nodes, key) = (Nodes::start(5), unique_key("contend"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("contend");
     let busy = AtomicBool::new(false);
     let hold = || {
         assert!(!busy.swap(true, Ordering::SeqCst), "two hold it");
         thread::sleep(ms(2));
         busy.store(false, Ordering::SeqCst);
     };
-    let (rounds, theirs) = (scale(10, 500), AtomicUsize::new(0));
+    let rounds = scale(10, 500);
+    let theirs = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {

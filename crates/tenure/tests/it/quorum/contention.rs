@@ -21,7 +21,8 @@ use crate::{
 /// holders, each hold has a larger number, and only the lock protects the counter.
 pub(super) fn contend(urls: &str, contenders: usize, times: usize) {
     let key = unique_key("contend");
-    let (busy, numbers) = (AtomicBool::new(false), Mutex::new(Vec::new()));
+    let busy = AtomicBool::new(false);
+    let numbers = Mutex::new(Vec::new());
     let count = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..contenders {
@@ -122,7 +123,8 @@ fn contenders_with_one_node_down_all_get_the_lock() {
 /// All nodes accept the proposed number, so they need no second round.
 #[test]
 fn an_uncontended_acquisition_is_one_request_to_each_node() {
-    let (nodes, key) = (Nodes::start(3), unique_key("one-request"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("one-request");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(60)));
     lock.acquire().unwrap().release().unwrap();
     all_catch_up(&lock);
@@ -148,11 +150,14 @@ fn an_uncontended_acquisition_is_one_request_to_each_node() {
 #[test]
 fn while_a_minority_hangs_in_rotation_holds_never_overlap_and_all_succeed() {
     const CONTENDERS: usize = 4;
-    let (nodes, key) = (Nodes::start(5), unique_key("rotation"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("rotation");
     let proxies = nodes.proxies();
     let urls = servers::behind(&proxies);
-    let (busy, is_over) = (AtomicBool::new(false), AtomicBool::new(false));
-    let (holds, last) = (AtomicUsize::new(0), Mutex::new(None));
+    let busy = AtomicBool::new(false);
+    let is_over = AtomicBool::new(false);
+    let holds = AtomicUsize::new(0);
+    let last = Mutex::new(None);
     thread::scope(|scope| {
         for _ in 0..CONTENDERS {
             scope.spawn(|| {

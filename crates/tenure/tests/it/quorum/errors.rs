@@ -22,7 +22,8 @@ fn names<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> Vec<String> {
 /// Some servers have granted the lock to another client, some are down, and the rest would grant
 /// it.
 fn names_the_servers(nodes: &Nodes, client: &Client, refusing: usize, down: usize) {
-    let (key, up) = (unique_key("reported"), 5 - down);
+    let key = unique_key("reported");
+    let up = 5 - down;
     for node in &nodes.0[..refusing] {
         assert!(node.cmd(&["SET", &key, "another's", "PX", "600000"]).is_ok());
     }
@@ -69,7 +70,8 @@ fn contention_and_outage_differ_whichever_server_refuses_or_is_down() {
 
 #[test]
 fn each_operation_names_every_server_that_failed() {
-    let (nodes, key) = (Nodes::start(5), unique_key("named"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("named");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG).max_ttl(secs(900)));
     let guard = lock.acquire().unwrap();

@@ -20,7 +20,8 @@ use crate::{
 /// The third server votes this late, the first loses its key at once, and a renewal follows.
 /// Returns the state of the lease.
 fn first_loses_it_after_a_vote(after: Duration, limit: Duration) -> Option<LossReason> {
-    let (nodes, key) = (Nodes::start(3), unique_key("late-vote"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("late-vote");
     let proxies = nodes.proxies();
     let client = Client::connect(&behind(&proxies)).unwrap();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(secs(15)).node_limit(limit));
@@ -61,7 +62,8 @@ fn a_key_set_between_a_proof_and_its_reply_does_not_count_yet() {
 
 /// The client learns of the third server's key while it waits for the first server's reply.
 fn third_comes_during(ask: impl Fn(&LockGuard) + Sync) {
-    let (nodes, key) = (Nodes::start(3), unique_key("between"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("between");
     let proxies = nodes.proxies();
     let client = Client::connect(&behind(&proxies)).unwrap();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(secs(1)));
@@ -91,7 +93,8 @@ fn third_comes_during(ask: impl Fn(&LockGuard) + Sync) {
 /// its key.
 #[test]
 fn a_late_vote_read_by_a_stopped_holder_counts_only_from_then_on() {
-    let (nodes, key) = (Nodes::start(3), unique_key("stopped-vote"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("stopped-vote");
     let proxies = nodes.proxies();
     let settings = [("SERVERS", &*behind(&proxies)), ("KEY", &key)];
     let mut holder = Program::start("hold and prove at once", &settings);
@@ -147,7 +150,8 @@ const STOPPED_LIMIT: Duration = secs(2);
 #[test]
 fn a_release_leaves_a_tombstone_where_a_request_may_still_arrive() {
     for later in [0, 2] {
-        let (nodes, key) = (Nodes::start(3), unique_key("may-arrive"));
+        let nodes = Nodes::start(3);
+        let key = unique_key("may-arrive");
         let proxies = nodes.proxies();
         let client = Client::connect(&behind(&proxies)).unwrap();
         let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT));
@@ -170,7 +174,8 @@ fn a_release_leaves_a_tombstone_where_a_request_may_still_arrive() {
 /// request arrives after the client has repeated the release over the next connection.
 #[test]
 fn a_request_that_arrives_after_the_release_is_undone() {
-    let (nodes, key) = (Nodes::start(3), unique_key("late"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("late");
     let third = &nodes.0[2];
     assert!(third.cmd(&["ACL", "SETUSER", "default", "-client|kill"]).is_ok());
     let proxies = nodes.proxies();
@@ -196,7 +201,8 @@ fn a_request_that_arrives_after_the_release_is_undone() {
 
 #[test]
 fn a_node_that_grants_late_joins_the_lease() {
-    let (nodes, key) = (Nodes::start(3), unique_key("late"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("late");
     let frozen = nodes.0[2].freeze_process();
     let guard =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();

@@ -44,7 +44,8 @@ fn all_of_it_works(nodes: &Nodes, key: &str) {
 
 #[test]
 fn with_one_of_three_down_two_decide() {
-    let (nodes, key) = (Nodes::start(3), unique_key("down"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("down");
     nodes.0[1].kill();
     all_of_it_works(&nodes, &key);
     nodes.0[1].start_again();
@@ -87,7 +88,8 @@ fn a_report_on_new_servers_opens_none() {
 
 #[test]
 fn with_one_of_three_hung_two_decide_and_the_third_keeps_nothing() {
-    let (nodes, key) = (Nodes::start(3), unique_key("hung"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("hung");
     let frozen = nodes.0[0].freeze_process();
     all_of_it_works(&nodes, &key);
     frozen.thaw();
@@ -96,7 +98,8 @@ fn with_one_of_three_hung_two_decide_and_the_third_keeps_nothing() {
 
 #[test]
 fn with_one_of_three_refusing_two_decide() {
-    let (nodes, key) = (Nodes::start(3), unique_key("refusing"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("refusing");
     let full = nodes.0[2].cmd(&["CONFIG", "SET", "maxmemory", "1"]);
     assert!(full.is_ok());
     all_of_it_works(&nodes, &key);
@@ -121,7 +124,8 @@ fn fails_naming(nodes: &Nodes, key: &str, kind: NodeErrorKind, limit: Duration) 
 
 #[test]
 fn with_two_of_three_down_there_is_no_quorum_and_nothing_is_left() {
-    let (nodes, key) = (Nodes::start(3), unique_key("two-down"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("two-down");
     nodes.0[1].kill();
     nodes.0[2].kill();
     fails_naming(&nodes, &key, NodeErrorKind::Unreachable, secs(2));
@@ -135,7 +139,8 @@ fn with_two_of_three_down_there_is_no_quorum_and_nothing_is_left() {
 
 #[test]
 fn with_two_of_three_hung_there_is_no_quorum_and_nothing_is_left() {
-    let (nodes, key) = (Nodes::start(3), unique_key("two-hung"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("two-hung");
     let frozen = [nodes.0[1].freeze_process(), nodes.0[2].freeze_process()];
     fails_naming(&nodes, &key, NodeErrorKind::TimedOut, ms(200));
     // Their requests arrive now, followed by the releases.
@@ -147,7 +152,8 @@ fn with_two_of_three_hung_there_is_no_quorum_and_nothing_is_left() {
 /// ends.
 #[test]
 fn without_a_majority_the_wait_ends_in_time_and_nothing_is_left() {
-    let (nodes, key) = (Nodes::start(5), unique_key("majority"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("majority");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(20)));
     lock.acquire().unwrap().release().unwrap();
     for _ in 0..scale(1, 30) {
@@ -203,7 +209,8 @@ fn one_failed_server_of_three_changes_nothing_and_two_are_reported() {
 
 #[test]
 fn a_lease_outlasts_the_loss_of_one_node() {
-    let (nodes, key) = (Nodes::start(3), unique_key("outlasts"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("outlasts");
     let guard = nodes
         .client()
         .lock(&key)

@@ -21,7 +21,8 @@ use crate::{
 fn releases_that_a_server_missed_are_repeated_when_it_returns() {
     let kinds = ServerKind::ALL.into_iter();
     let nodes = kinds.map(|kind| Server::builder(kind).tcp().durable().start());
-    let (nodes, key) = (Nodes::of(nodes), unique_key("missed"));
+    let nodes = Nodes::of(nodes);
+    let key = unique_key("missed");
     let client = nodes.client();
     let guards: Vec<_> = (0..50)
         .map(|index| {
@@ -71,7 +72,8 @@ fn a_release_is_repeated_only_for_a_server_that_may_have_the_key() {
 /// The server has lost the script that requests the key. The release with its full text follows.
 #[test]
 fn a_request_refused_by_noscript_is_not_resent_after_its_undo() {
-    let (nodes, key) = (Nodes::start(3), unique_key("forgot-how"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("forgot-how");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT));
     for node in &nodes.0 {
@@ -94,7 +96,8 @@ fn a_request_refused_by_noscript_is_not_resent_after_its_undo() {
 /// The replies of the two others decide, and the release to the third is in transit.
 #[test]
 fn a_hung_server_delays_neither_inspect_nor_a_release_by_token() {
-    let (nodes, key) = (Nodes::start(3), unique_key("hung"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("hung");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
     let guard = lock.acquire_within(LIMIT).unwrap();
     nodes.until_had_by(&guard, 3);
@@ -110,7 +113,8 @@ fn a_hung_server_delays_neither_inspect_nor_a_release_by_token() {
 /// The request for the key is still in transit when the lock is released.
 #[test]
 fn a_release_follows_the_request_for_the_key() {
-    let (nodes, key) = (Nodes::start(3), unique_key("behind"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("behind");
     let fence = format!("{{{key}}}:tenure.fence");
     let frozen = nodes.0[0].freeze_process();
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
@@ -124,7 +128,8 @@ fn a_release_follows_the_request_for_the_key() {
 /// The node already has the key, and is unreachable until the lock is released.
 #[test]
 fn a_resumed_lease_is_released_on_a_node_that_was_unreachable() {
-    let (nodes, key) = (Nodes::start(3), unique_key("taken-up"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("taken-up");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
     let token = lock.acquire().unwrap().detach();
     all_catch_up(&lock);
@@ -144,7 +149,8 @@ fn a_resumed_lease_is_released_on_a_node_that_was_unreachable() {
 /// The lease is detached before the third server has got its request, and another client releases
 /// it.
 fn given_back_elsewhere(give_back: impl Fn(&Lock, Token)) {
-    let (nodes, key) = (Nodes::start(3), unique_key("detached"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("detached");
     let proxies = nodes.proxies();
     let client = Client::connect(&behind(&proxies)).unwrap();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG));
@@ -181,7 +187,8 @@ fn a_late_request_of_a_resumed_lease_creates_no_released_key() {
 /// reply.
 #[test]
 fn a_majority_recognises_a_second_release_with_one_server_silent_or_behind() {
-    let (nodes, key) = (Nodes::start(3), unique_key("twice"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("twice");
     let proxies = nodes.proxies();
     let client = Client::connect(&behind(&proxies)).unwrap();
     let lock = client.lock(&key).with_options(LockOptions::new().ttl(LONG));

@@ -12,7 +12,8 @@ use crate::{
 /// Between two renewals another client may have had this node, and the next one that loses its key.
 #[test]
 fn a_node_that_was_just_repaired_does_not_count_yet() {
-    let (nodes, key) = (Nodes::start(3), unique_key("not-yet"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("not-yet");
     let guard = nodes
         .client()
         .lock(&key)
@@ -32,7 +33,8 @@ fn a_node_that_was_just_repaired_does_not_count_yet() {
 /// free, and leaves it alone where another client has it.
 #[test]
 fn a_key_deleted_from_a_minority_is_repaired() {
-    let (nodes, key) = (Nodes::start(5), unique_key("minority"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("minority");
     let guard = nodes
         .client()
         .lock(&key)
@@ -70,7 +72,8 @@ fn until_renewed(node: &Server, guard: &LockGuard, times: usize) {
 /// and finally no majority has the key.
 #[test]
 fn a_lease_outlives_servers_that_restart_empty_one_by_one() {
-    let (nodes, key) = (Nodes::start(3), unique_key("holding"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("holding");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(3)).max_ttl(secs(3)));
     let guard = lock.acquire().unwrap();
@@ -91,7 +94,8 @@ fn a_lease_outlives_servers_that_restart_empty_one_by_one() {
 /// The price without repair, and its reason: a missing key stays missing.
 #[test]
 fn without_repair_the_second_restart_loses_the_lease() {
-    let (nodes, key) = (Nodes::start(3), unique_key("off"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("off");
     let lock = nodes
         .client()
         .lock(&key)
@@ -130,7 +134,8 @@ fn held_by_three(nodes: &Nodes, key: &str, repair: bool) -> LockGuard {
 /// servers without a key grant it to another client.
 #[test]
 fn a_lease_granted_by_three_of_five_is_soon_on_all() {
-    let (nodes, key) = (Nodes::start(5), unique_key("holding"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("holding");
     let guard = held_by_three(&nodes, &key, true);
     nodes.until_had_by(&guard, 5);
     // They count when every lock that they may have lost has expired, and a renewal has found that.
@@ -149,7 +154,8 @@ fn a_lease_granted_by_three_of_five_is_soon_on_all() {
 /// is notified.
 #[test]
 fn without_repair_the_loss_of_one_more_server_gives_the_lock_away() {
-    let (nodes, key) = (Nodes::start(5), unique_key("off"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("off");
     let guard = held_by_three(&nodes, &key, false);
     // Renewals find no key there.
     until_renewed(&nodes.0[4], &guard, 2);

@@ -16,7 +16,8 @@ use crate::{
 
 #[test]
 fn a_majority_within_the_validity_holds_the_lock() {
-    let (mut nodes, key) = (Nodes::start(5), unique_key("quorum"));
+    let mut nodes = Nodes::start(5);
+    let key = unique_key("quorum");
     let client = nodes.client();
     // The two others are down.
     nodes.0.truncate(3);
@@ -37,7 +38,8 @@ fn a_majority_within_the_validity_holds_the_lock() {
 /// it.
 #[test]
 fn a_failed_acquisition_is_released_on_every_server() {
-    let (nodes, key) = (Nodes::start(5), unique_key("failed"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("failed");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG).node_limit(secs(2)));
     lock.acquire().unwrap().release().unwrap();
@@ -63,7 +65,8 @@ fn a_failed_acquisition_is_released_on_every_server() {
 /// hold it, and all keys are deleted long before the TTL ends.
 #[test]
 fn a_lock_that_is_granted_too_late_is_undone_everywhere() {
-    let (nodes, key) = (Nodes::start(3), unique_key("too-late"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("too-late");
     let proxies = nodes.proxies();
     // 600 s, less 1 % and 2 ms: 198 ms are left for the replies.
     let lock = warm(&proxies).lock(&key).with_options(LockOptions::new().ttl(LONG));
@@ -106,7 +109,8 @@ fn a_grant_that_five_servers_report_too_late_is_undone() {
 fn a_client_stopped_between_grants_gets_an_error_and_no_lease() {
     let nodes = Nodes::start(5);
     for _ in 0..scale(1, 50) {
-        let (proxies, key) = (nodes.proxies(), unique_key("stopped"));
+        let proxies = nodes.proxies();
+        let key = unique_key("stopped");
         let settings = [("SERVERS", behind(&proxies)), ("KEY", key.clone())];
         let settings: Vec<_> = settings.iter().map(|(name, text)| (*name, &**text)).collect();
         let mut client = Program::start("acquire on request", &settings);

@@ -46,7 +46,8 @@ fn both_are_known_to_be_gone(lock: &Lock, proxies: &[Proxy; 2]) {
 
 /// The duration of each attempt until the server behind the proxy was tried this often.
 fn attempts_while_tried(lock: &Lock, proxy: &Proxy, times: u64) -> Vec<Duration> {
-    let (before, mut attempts) = (proxy.accepted(), Vec::new());
+    let before = proxy.accepted();
+    let mut attempts = Vec::new();
     eventually(LIMIT, "it is tried", || {
         let began = Instant::now();
         try_in_vain(lock);
@@ -59,7 +60,8 @@ fn attempts_while_tried(lock: &Lock, proxy: &Proxy, times: u64) -> Vec<Duration>
 /// If an attempt waited for it, that would take 50 ms.
 #[test]
 fn an_unreachable_node_is_not_waited_for() {
-    let (nodes, key) = (Nodes::start(3), unique_key("reach"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("reach");
     let (proxies, lock) = two_behind(&nodes, &key);
     // The proxies accept connections, but no server is behind them.
     nodes.0[1].kill();
@@ -78,7 +80,8 @@ fn an_unreachable_node_is_not_waited_for() {
 /// each time. A machine that pauses for a second does not do that always.
 #[test]
 fn a_retried_node_is_waited_for_only_briefly() {
-    let (nodes, key) = (Nodes::start(3), unique_key("again"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("again");
     let (proxies, lock) = two_behind(&nodes, &key);
     // New connections are accepted, but get no reply.
     proxies.iter().for_each(Proxy::black_hole);
@@ -94,7 +97,8 @@ fn a_retried_node_is_waited_for_only_briefly() {
 
 #[test]
 fn a_node_that_returns_is_used_again() {
-    let (nodes, key) = (Nodes::start(3), unique_key("back"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("back");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(LONG));
     lock.acquire().unwrap().release().unwrap();
     for _ in 0..2 {
@@ -120,7 +124,8 @@ fn a_node_that_returns_is_used_again() {
 /// would take an hour, if a call waited for it.
 #[test]
 fn no_call_waits_for_a_silent_server() {
-    let (nodes, key) = (Nodes::start(5), unique_key("voting"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("voting");
     let proxies = nodes.proxies();
     let lock = warm(&proxies)
         .lock(&key)
@@ -136,7 +141,8 @@ fn no_call_waits_for_a_silent_server() {
 /// ten hours takes half an hour for each dead server.
 #[test]
 fn a_long_ttl_does_not_lengthen_the_wait_for_dead_servers() {
-    let (nodes, key) = (Nodes::start(5), unique_key("voting"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("voting");
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(36_000)));
     lock.acquire().unwrap().release().unwrap();
     let mut frozen: Vec<_> = nodes.0[..2].iter().map(|node| node.freeze_process()).collect();

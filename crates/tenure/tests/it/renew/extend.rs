@@ -35,7 +35,8 @@ fn an_extension_by_zero_is_refused_before_anything_is_sent() {
 /// on all servers.
 #[test]
 fn an_extension_that_some_servers_refuse_loses_nothing() {
-    let (nodes, key) = (Nodes::start(3), unique_key("holding"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("holding");
     let guard = nodes
         .client()
         .lock(&key)
@@ -105,7 +106,8 @@ fn an_extension_over_five_servers_never_acquires_again() {
 /// A server that lost the key votes again when the longest TTL is over, and not later.
 #[test]
 fn an_extension_beyond_the_max_ttl_is_refused() {
-    let (nodes, key) = (Nodes::start(3), unique_key("beyond"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("beyond");
     let lock =
         nodes.client().lock(&key).with_options(LockOptions::new().ttl(secs(20)).max_ttl(secs(40)));
     let guard = lock.acquire_within(LIMIT).unwrap();

@@ -97,7 +97,8 @@ fn a_lock_acquired_after_failed_attempts_is_renewed() {
 /// failed attempt has cancelled the signal that the renewal uses.
 #[test]
 fn a_lock_on_several_servers_acquired_after_failed_attempts_is_renewed() {
-    let (nodes, key) = (Nodes::start(5), unique_key("holding"));
+    let nodes = Nodes::start(5);
+    let key = unique_key("holding");
     nodes.0[4].kill();
     let lock = nodes.client().lock(&key).with_options(LockOptions::new().ttl(ms(2_500)));
     let holder = lock.acquire_within(LIMIT).unwrap();

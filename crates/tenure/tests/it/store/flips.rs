@@ -36,13 +36,15 @@ fn no_changed_byte_of_a_store_gives_away_a_held_lock() {
     assert!(sound.len() >= 4 * 4_096, "{} bytes", sound.len());
 
     let changes = scale(400, sound.len() * PATTERNS.len());
-    let (mut refused, mut granted) = (0, 0);
+    let mut refused = 0;
+    let mut granted = 0;
     let mut previous = Store::new();
     previous.lock("k").inspect().unwrap();
     for change in 0..changes {
         // With a prime stride, the soak combines each byte with each pattern once.
         let step = change * if changes < sound.len() { 7_919 } else { 1 };
-        let (at, pattern) = (step % sound.len(), PATTERNS[step / sound.len() % PATTERNS.len()]);
+        let at = step % sound.len();
+        let pattern = PATTERNS[step / sound.len() % PATTERNS.len()];
         let mut bytes = sound.clone();
         bytes[at] ^= pattern;
         let other = Store::new();

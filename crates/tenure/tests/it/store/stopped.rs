@@ -74,7 +74,8 @@ fn a_process_stopped_inside_its_transaction_is_named_and_gets_no_signal() {
 
 #[test]
 fn a_process_stopped_inside_another_store_is_not_named() {
-    let (store, elsewhere) = (Store::new(), Store::new());
+    let store = Store::new();
+    let elsewhere = Store::new();
     for store in [&store, &elsewhere] {
         store.lock("k").acquire().unwrap().release().unwrap();
     }

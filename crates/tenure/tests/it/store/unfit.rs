@@ -76,7 +76,8 @@ fn a_file_that_others_may_read_is_refused_with_the_cure() {
         let store = Store::new();
         fs::write(store.file(), b"").unwrap();
         set_mode(&store.file(), mode);
-        let (file, mode) = (store.file().display().to_string(), format!("mode {mode:o}"));
+        let file = store.file().display().to_string();
+        let mode = format!("mode {mode:o}");
         let cure = format!("`chmod 600 {file}`");
         is_refused(&store.lock("k"), NodeErrorKind::UnfitStore, &[&mode, &cure]);
     }
@@ -134,7 +135,8 @@ fn a_link_to_a_file_is_refused_and_the_file_left_alone() {
 #[test]
 fn a_directory_behind_a_link_is_used_unless_another_user_owns_the_link() {
     let store = Store::new();
-    let (real, link) = (store.directory.path().join("real"), store.directory.path().join("link"));
+    let real = store.directory.path().join("real");
+    let link = store.directory.path().join("link");
     fs::create_dir(&real).unwrap();
     symlink("real", &link).unwrap();
     let through = connect(&link.join("locks.db")).lock("k");

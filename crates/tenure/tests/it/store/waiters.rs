@@ -108,7 +108,8 @@ fn a_hand_over_needs_no_polling() {
 /// The program of the other side.
 pub(super) fn take_turns() {
     let client = connect(&given());
-    let (lock, seen) = (client.lock("k"), client.lock("k"));
+    let lock = client.lock("k");
+    let seen = client.lock("k");
     program::print_line("ready");
     let rounds: u32 = program::read_command().parse().unwrap();
     for round in 1..=rounds {

@@ -12,7 +12,8 @@ use crate::{LIMIT, servers};
 /// The error comes before any I/O, so the server need not exist.
 #[test]
 fn a_setting_that_cannot_work_is_refused() {
-    let (cert, key) = (CERTIFICATE.cert.display(), CERTIFICATE.key.display());
+    let cert = CERTIFICATE.cert.display();
+    let key = CERTIFICATE.key.display();
     let other = AUTHORITY.sign(&["other"]).key;
     for (address, words) in [
         (
@@ -52,8 +53,9 @@ fn any_certificate_is_accepted_on_demand() {
 #[test]
 fn a_private_key_that_others_can_read_causes_a_warning() {
     let certificate = AUTHORITY.sign(&["client"]);
-    let (ca, cert, key) =
-        (certificate.ca.display(), certificate.cert.display(), certificate.key.display());
+    let ca = certificate.ca.display();
+    let cert = certificate.cert.display();
+    let key = certificate.key.display();
     let address = format!("rediss://h?ca={ca}&cert={cert}&key={key}");
     assert!(Client::connect(&address).unwrap().warnings().is_empty());
     fs::set_permissions(&certificate.key, fs::Permissions::from_mode(0o644)).unwrap();

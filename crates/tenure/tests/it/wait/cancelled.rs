@@ -143,10 +143,8 @@ async fn a_wait_dropped_at_any_moment_blocks_nobody() {
     let fickle = Client::connect(&proxy.url()).unwrap();
     let steady = Client::connect(&any().url()).unwrap();
     let key = unique_key("fickle");
-    let (fickle_lock, lock) = (
-        fickle.lock(&key).with_options(LockOptions::new().ttl(LONG)),
-        steady.lock(&key).with_options(LockOptions::new().ttl(LONG)),
-    );
+    let fickle_lock = fickle.lock(&key).with_options(LockOptions::new().ttl(LONG));
+    let lock = steady.lock(&key).with_options(LockOptions::new().ttl(LONG));
     for round in 0..scale(60, 2_000) as u64 {
         let guard = lock.acquire_within(LIMIT).await.unwrap();
         // Around the turn itself, which is 4 ms after the wait began.

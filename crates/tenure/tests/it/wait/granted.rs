@@ -37,7 +37,8 @@ fn handed_over<T: Send>(
 #[test]
 fn a_holder_that_cannot_renew_never_believes_in_a_key_that_has_ended() {
     for kind in ServerKind::ALL {
-        let (server, key) = (shared(kind), unique_key("granted"));
+        let server = shared(kind);
+        let key = unique_key("granted");
         let proxy = Proxy::to(server);
         handed_over(server, &proxy.url(), &key, |guard| {
             proxy.black_hole();
@@ -56,7 +57,8 @@ fn a_holder_that_cannot_renew_never_believes_in_a_key_that_has_ended() {
 #[test]
 fn a_lock_that_is_detached_at_once_has_its_own_ttl() {
     for kind in ServerKind::ALL {
-        let (server, key) = (shared(kind), unique_key("detached"));
+        let server = shared(kind);
+        let key = unique_key("detached");
         let token = handed_over(server, &server.url(), &key, LockGuard::detach);
         eventually(LIMIT, "its TTL", || pttl(server, &key) > 5_000);
         assert_eq!(server.cmd(&["GET", &key]).text(), Some(token.as_str()), "{kind}");

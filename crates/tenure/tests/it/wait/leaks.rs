@@ -65,10 +65,8 @@ fn wait_for(holder: &Client, waiter: &Client, names: std::ops::Range<usize>) {
                         .with_options(LockOptions::new().ttl(LONG))
                         .acquire()
                         .unwrap();
-                    let (lock, look) = (
-                        waiter.lock(&key).with_options(LockOptions::new().ttl(LONG)),
-                        holder.lock(&key),
-                    );
+                    let lock = waiter.lock(&key).with_options(LockOptions::new().ttl(LONG));
+                    let look = holder.lock(&key);
                     let waiting = thread::spawn(move || lock.acquire().unwrap().release());
                     let waits = || look.inspect().unwrap().waiting == Some(1);
                     eventually(LIMIT, "it is in the queue", waits);

@@ -61,7 +61,9 @@ impl Line {
 
     /// Adds a waiter, which may not have joined yet.
     pub(crate) fn ask(&mut self, lock: &Lock) {
-        let (who, sender, lock) = (self.waiters.len(), self.sender.clone(), lock.clone());
+        let who = self.waiters.len();
+        let sender = self.sender.clone();
+        let lock = lock.clone();
         self.waiters.push(thread::spawn(move || {
             let guard = lock.acquire_within(LIMIT * 6).unwrap();
             let number = guard.fencing_token().get();
@@ -121,7 +123,8 @@ pub(crate) fn wait_in_queue() {
         if line == "end" {
             break;
         }
-        let (lock, log) = (lock.clone(), log.clone());
+        let lock = lock.clone();
+        let log = log.clone();
         waiters.push(thread::spawn(move || {
             let guard = lock.acquire_within(LIMIT * 6).unwrap();
             note(Path::new(&log), &line);
@@ -139,7 +142,8 @@ fn note(log: &Path, line: &str) {
 
 /// A process with waiters in the queue.
 pub(crate) fn start(server: &str, key: &str, ttl: Duration, log: &Path) -> Program {
-    let (ttl, log) = (ttl.as_millis().to_string(), log.display().to_string());
+    let ttl = ttl.as_millis().to_string();
+    let log = log.display().to_string();
     let settings = [("SERVER", server), ("KEY", key), ("TTL_MS", &ttl), ("LOG", &log)];
     let mut program = Program::start("wait in the queue", &settings);
     assert_eq!(program.receive(), "ready");

@@ -145,7 +145,8 @@ fn a_queue_pauses_for_unseen_libraries_only_after_twenty_seconds() {
 #[test]
 fn a_turn_that_no_other_library_takes_ends() {
     for kind in ServerKind::ALL {
-        let (server, key) = (shared(kind), unique_key("left-free"));
+        let server = shared(kind);
+        let key = unique_key("left-free");
         let client = Client::connect(&server.url()).unwrap();
         assert!(by_hand::set(server, &key, "theirs").is_ok());
         let lock = client.lock(&key);

@@ -71,7 +71,8 @@ fn held(client: &Client, key: &str) -> Lock {
 
 #[test]
 fn a_notification_from_any_node_makes_a_waiter_try() {
-    let (nodes, key) = (Nodes::start(3), unique_key("notification"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("notification");
     let guard = held(&nodes.client(), &key).acquire().unwrap();
     let lock = held(&nodes.client(), &key);
     thread::scope(|scope| {
@@ -85,7 +86,8 @@ fn a_notification_from_any_node_makes_a_waiter_try() {
 
 #[test]
 fn a_waiter_subscribes_again_after_a_reconnect() {
-    let (nodes, key) = (Nodes::start(3), unique_key("again"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("again");
     let guard = held(&nodes.client(), &key).acquire().unwrap();
     let lock = held(&nodes.client(), &key);
     thread::scope(|scope| {
@@ -126,7 +128,8 @@ fn notifications(listeners: &mut [Raw]) -> Vec<usize> {
 
 #[test]
 fn each_node_notifies_once_of_a_release_and_never_of_an_undo() {
-    let (nodes, key) = (Nodes::start(3), unique_key("reported"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("reported");
     let mut listeners = listeners(&nodes, &key);
     let lock = held(&nodes.client(), &key);
     for node in &nodes.0[..2] {
@@ -158,7 +161,8 @@ fn each_node_notifies_once_of_a_release_and_never_of_an_undo() {
 
 #[test]
 fn a_waiter_that_gives_up_unsubscribes() {
-    let (nodes, key) = (Nodes::start(3), unique_key("no-more"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("no-more");
     let clients = [nodes.client(), nodes.client()];
     let guard = held(&clients[0], &key).acquire().unwrap();
     nobody_listens(&nodes);
@@ -179,7 +183,8 @@ fn a_waiter_that_gives_up_unsubscribes() {
 
 #[test]
 fn a_dropped_acquisition_unsubscribes() {
-    let (nodes, key) = (Nodes::start(3), unique_key("dropped"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("dropped");
     let guard = held(&nodes.client(), &key).acquire().unwrap();
     // It outlives the wait, and so do its connections.
     let client = tenure::Client::connect(&nodes.urls()).unwrap();
@@ -195,7 +200,8 @@ fn a_dropped_acquisition_unsubscribes() {
 /// No notification arrives, and no waiter relies on one: they poll, and not too often.
 #[test]
 fn waiters_poll_where_notifications_are_dropped() {
-    let (nodes, key) = (Nodes::start(3), unique_key("swallowed"));
+    let nodes = Nodes::start(3);
+    let key = unique_key("swallowed");
     let proxies = nodes.proxies();
     proxies.iter().for_each(Proxy::drop_messages);
     let client = Client::connect(&servers::behind(&proxies)).unwrap();
@@ -203,7 +209,8 @@ fn waiters_poll_where_notifications_are_dropped() {
     let guard = holding.acquire().unwrap();
     all_catch_up(&holding);
     thread::scope(|scope| {
-        let (before, began) = (nodes.scripts(), Instant::now());
+        let before = nodes.scripts();
+        let began = Instant::now();
         let waiter = scope.spawn(|| held(&client, &key).acquire_within(LIMIT).unwrap().release());
         listening(&nodes, &key, 1);
         eventually(LIMIT, "it polls", || nodes.scripts() > before + 3 * 8);
@@ -244,7 +251,8 @@ fn users_without_channels_poll_and_are_served() {
             });
             let of_all = nodes.0.len() * (1 + waiters.len());
             eventually(LIMIT, refusal, || connections(&nodes).len() == of_all);
-            let (before, polls) = (connections(&nodes), nodes.scripts());
+            let before = connections(&nodes);
+            let polls = nodes.scripts();
             eventually(LIMIT, "they poll", || nodes.scripts() > polls + 3 * 3 * 3);
             assert_eq!(connections(&nodes), before, "a refusal ended a connection: {refusal}");
             guard.release().unwrap();

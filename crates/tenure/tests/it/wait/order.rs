@@ -148,7 +148,8 @@ fn competing_callers_get_fair_shares() {
     let clients: Vec<_> = (0..10).map(|_| Client::connect(&any().url()).unwrap()).collect();
     let key = unique_key("waiting");
     let guard = clients[0].lock(&key).with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();
-    let (look, holds) = (clients[0].lock(&key), scale(400, 20_000));
+    let look = clients[0].lock(&key);
+    let holds = scale(400, 20_000);
     let order = Mutex::new(Vec::new());
     let share = |who: usize| {
         let lock = clients[who].lock(&key).with_options(LockOptions::new().ttl(LONG));
@@ -175,7 +176,8 @@ fn competing_callers_get_fair_shares() {
     let order = order.into_inner().unwrap();
     let shares: Vec<_> =
         (0..clients.len()).map(|who| order.iter().filter(|had| **had == who).count()).collect();
-    let (least, most) = (shares.iter().min().unwrap(), shares.iter().max().unwrap());
+    let least = shares.iter().min().unwrap();
+    let most = shares.iter().max().unwrap();
     // A busy machine may delay a thread, which then misses a turn.
     assert!(least * 3 >= most * 2, "{shares:?}");
 }
@@ -186,7 +188,9 @@ fn competing_callers_get_fair_shares() {
 fn callers_that_wait_run_in_turn_and_callers_that_try_do_not() {
     let key = unique_key("waiting");
     let clients = [(); 5].map(|()| Client::connect(&any().url()).unwrap());
-    let (start, ran, inside) = (Barrier::new(5), AtomicUsize::new(0), AtomicUsize::new(0));
+    let start = Barrier::new(5);
+    let ran = AtomicUsize::new(0);
+    let inside = AtomicUsize::new(0);
     thread::scope(|scope| {
         for client in &clients {
             scope.spawn(|| {

@@ -97,7 +97,8 @@ fn acquire(client: &Client) -> tenure::blocking::LockGuard {
 #[test]
 fn a_parked_waiter_backs_off_when_its_connection_is_killed_repeatedly() {
     let server = private().start();
-    let (holder, client) = (connect(&server.url()), connect(&server.url()));
+    let holder = connect(&server.url());
+    let client = connect(&server.url());
     let key = unique_key("killed");
     let held = holder.lock(&key).with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();
     thread::scope(|scope| {

@@ -96,7 +96,8 @@ async fn many_waiters_at_one_lock_cost_little_and_are_served_in_order() {
     let mut monitor = scene.server.monitor();
     tokio::time::sleep(TTL * 3).await;
     let lines = monitor.so_far();
-    let (polls, acquires) = (calls(&lines, "poll"), calls(&lines, "acquire"));
+    let polls = calls(&lines, "poll");
+    let acquires = calls(&lines, "acquire");
     assert!(polls > 0, "the first in the queue has polled");
     assert!(polls < WAITERS, "{polls} polls in three TTLs");
     assert_eq!(acquires, 0, "nobody had anything to ask for");
@@ -114,7 +115,8 @@ async fn many_waiters_at_one_lock_cost_little_and_are_served_in_order() {
 async fn waiters_at_many_locks_are_polled_together() {
     let scene = Scene::new();
     let keys: Vec<_> = (0..WAITERS).map(|_| unique_key("many-locks")).collect();
-    let (mut held, mut waiters) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut waiters = Vec::new();
     for key in &keys {
         held.push(scene.hold(key).await);
     }
@@ -128,7 +130,8 @@ async fn waiters_at_many_locks_are_polled_together() {
         let rank = format!("\"ZRANK\" \"{}\"", String::from_utf8_lossy(&queue(key)));
         lines.iter().filter(|line| line.contains(&rank)).count()
     };
-    let (polls, acquires) = (calls(&lines, "poll"), calls(&lines, "acquire"));
+    let polls = calls(&lines, "poll");
+    let acquires = calls(&lines, "acquire");
     assert!(keys.iter().all(|key| polled(key) >= 2), "each was polled for in each TTL");
     assert!(polls < WAITERS, "{polls} calls in three TTLs");
     assert_eq!(acquires, 0, "nobody had anything to ask for");
@@ -176,7 +179,8 @@ async fn a_deleted_queue_is_restored_in_order() {
 async fn a_broken_lock_affects_no_waiter_of_another() {
     let scene = Scene::new();
     let keys = ["a", "b", "c"].map(unique_key);
-    let (mut held, mut waiters) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut waiters = Vec::new();
     for key in &keys {
         held.push(scene.hold(key).await);
         waiters.push(scene.wait(key).await);
@@ -208,7 +212,8 @@ async fn a_foreign_holder_is_polled_about_ten_times_a_second_without_tracking() 
     let mut monitor = scene.server.monitor();
     tokio::time::sleep(secs(2)).await;
     let lines = monitor.so_far();
-    let (polls, acquires) = (calls(&lines, "poll"), calls(&lines, "acquire"));
+    let polls = calls(&lines, "poll");
+    let acquires = calls(&lines, "acquire");
     // A pause is at least 50 ms, less the time by which a poll may join an earlier one.
     assert!((1..=43).contains(&polls), "{polls} polls in 2 s");
     // One, when the server refuses to report changes.
@@ -243,7 +248,8 @@ async fn the_last_try_of_a_parked_waiter_acquires_a_free_lock() {
 fn the_future_of_a_caller_that_waits_is_small() {
     let client = Client::connect("memory://").unwrap();
     let lock = client.lock("k");
-    let (acquire, within) = (lock.acquire(), lock.acquire_within(LIMIT));
+    let acquire = lock.acquire();
+    let within = lock.acquire_within(LIMIT);
     let sizes = [size_of_val(&lock), size_of_val(&acquire), size_of_val(&within)];
     assert!(sizes.iter().all(|size| *size <= 512), "{sizes:?}");
 }

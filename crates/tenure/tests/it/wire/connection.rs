@@ -113,7 +113,8 @@ fn two_time_outs_in_a_row_end_a_connection() {
 /// The first connection answers its first script late, together with the next one.
 fn answers_late_once() -> FakeServer {
     FakeServer::unix(|connection| {
-        let (mut is_next, mut late) = (connection == 0, Vec::new());
+        let mut is_next = connection == 0;
+        let mut late = Vec::new();
         move |command: Vec<Vec<u8>>| match (ScriptRequest::read(&command), fake::obey(&command)) {
             (Some(_), FakeAnswer::Send(reply)) if std::mem::take(&mut is_next) => {
                 late = reply;

@@ -64,8 +64,10 @@ fn connections_log_in_again_before_credentials_expire_and_nothing_else_changes()
         let server = server(kind);
         let older = Restriction::OldProtocol.before(&server);
         for (url, listening) in [(server.url(), 0), (older.url(), 2)] {
-            let (key, asked) = (unique_key("renewed"), Arc::new(AtomicU32::new(0)));
-            let (client, waiting) = (connect(&url, &asked), connect(&url, &asked));
+            let key = unique_key("renewed");
+            let asked = Arc::new(AtomicU32::new(0));
+            let client = connect(&url, &asked);
+            let waiting = connect(&url, &asked);
             let guard = lock(&client, &key).acquire().unwrap();
             thread::scope(|scope| {
                 let waiters: Vec<_> = (1..=3)
@@ -151,7 +153,8 @@ fn a_source_that_fails_is_named_and_costs_no_lock() {
     let server = server(ServerKind::Redis70);
     thread::scope(|scope| {
         for (failing, words) in MODES {
-            let (server, mode) = (&server, Arc::new(AtomicU32::new(failing)));
+            let server = &server;
+            let mode = Arc::new(AtomicU32::new(failing));
             scope.spawn(move || {
                 let client = with_mode(&server.url(), &mode);
                 let key = unique_key("source");
@@ -177,7 +180,8 @@ fn a_source_that_fails_is_named_and_costs_no_lock() {
 #[test]
 fn a_login_that_the_server_ends_is_repeated() {
     let server = server(ServerKind::Redis70);
-    let (asked, ends) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
+    let asked = Arc::new(AtomicU32::new(0));
+    let ends = Arc::new(AtomicU32::new(0));
     let ended = Arc::clone(&ends);
     let service = RefusingProxy::to(&server, move |command| {
         let is_op = command[0].starts_with(b"EVAL");

@@ -44,13 +44,16 @@ fn a_replaced_password_costs_no_lock_no_wait_and_no_release() {
 }
 
 fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
-    let (server, dir) = (Server::start(kind), TempDir::new());
+    let server = Server::start(kind);
+    let dir = TempDir::new();
     fs::write(dir.path().join("user"), "app\n").unwrap();
     fs::write(dir.path().join("password"), "one\n").unwrap();
     replace(&server, ">one");
-    let (client, waiting) = (connect(&server, dir.path()), connect(&server, dir.path()));
+    let client = connect(&server, dir.path());
+    let waiting = connect(&server, dir.path());
     let options = LockOptions::new().ttl(secs(6));
-    let (key, released) = (unique_key("rotated"), unique_key("released"));
+    let key = unique_key("rotated");
+    let released = unique_key("released");
     let guard = client.lock(&key).with_options(options.clone()).acquire().unwrap();
     let other = client.lock(&released).with_options(LockOptions::new().ttl(LONG));
     let other = other.acquire().unwrap();
@@ -78,7 +81,8 @@ fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
 #[test]
 fn a_loss_by_a_wrong_new_password_says_so() {
     for connect in WAYS {
-        let (server, dir) = (Server::start(ServerKind::Redis70), TempDir::new());
+        let server = Server::start(ServerKind::Redis70);
+        let dir = TempDir::new();
         fs::write(dir.path().join("user"), "app").unwrap();
         fs::write(dir.path().join("password"), "one").unwrap();
         replace(&server, ">one");

@@ -38,7 +38,8 @@ fn outlives_silence(servers: &[&Server], ttl: Duration) {
     let address = if servers.len() == 1 { proxies[0].url() } else { behind(&proxies) };
     let silence = || proxies.iter().for_each(Proxy::silence);
     let key = unique_key("silence");
-    let (client, other) = (connect(&address), connect(&address));
+    let client = connect(&address);
+    let other = connect(&address);
     let with_ttl = |ttl| LockOptions::new().ttl(ttl);
     let guard = client.lock(&key).with_options(with_ttl(ttl)).acquire_within(LIMIT).unwrap();
     silence();

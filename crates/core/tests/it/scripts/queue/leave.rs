@@ -122,11 +122,12 @@ fn a_tombstone_is_left_when_a_command_may_still_arrive() {
 #[test]
 fn a_second_release_reports_already_released() {
     let already = Reply::Released { release: Release::AlreadyReleased, next: Next::Nobody };
-    let (mine, given_up) = (|age| tombstone(&ours(), age), |age| released_by(&ours(), age));
+    let mine = |age| tombstone(&ours(), age);
+    let given_up = |age| released_by(&ours(), age);
     let row = |name, leave_tombstone, at_key: Seen, before: &[_], after: &[_]| {
         let keys = |queue| [at_key.clone(), fence(7, 5_000), queue];
-        let (before, after) =
-            (queue(before, 70_000), queue(after, if leave_tombstone { EXTRA } else { 70_000 }));
+        let before = queue(before, 70_000);
+        let after = queue(after, if leave_tombstone { EXTRA } else { 70_000 });
         Case(name, keys(before), leave(&[], leave_tombstone), already.clone(), keys(after), vec![])
     };
     let both = [mine(5), given_up(5)];

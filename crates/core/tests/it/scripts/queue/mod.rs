@@ -118,7 +118,8 @@ fn queued(held: Held, ticket: u64, position: u64) -> Reply {
 }
 
 fn queued_after(last_number: u64, held: Held, ticket: u64, position: u64) -> Reply {
-    let (ticket, last_number) = (wire::ticket(ticket).unwrap(), Some(number(last_number)));
+    let ticket = wire::ticket(ticket).unwrap();
+    let last_number = Some(number(last_number));
     Reply::Queued { held, ticket, position, last_number }
 }
 
@@ -131,7 +132,8 @@ fn numbered_grant(connection: usize, token: &Token, number: FencingToken) -> Not
 }
 
 fn successor_watch(connection: usize, token: &Token, granted: usize) -> Notification {
-    let (to, granted) = (live(connection), live(granted));
+    let to = live(connection);
+    let granted = live(granted);
     Notification::SuccessorWatch { to, token: token.as_str().into(), grant_ttl_ms: 1_000, granted }
 }
 

@@ -142,7 +142,8 @@ fn other_libraries_get_a_turn_after_two_waiters() {
 fn in_their_turn_the_lock_stays_free_for_them() {
     let carol_ = || waits(NOW - 8, &carol(), live(1));
     let watch = {
-        let (to, token) = (live(1), carol().as_str().into());
+        let to = live(1);
+        let token = carol().as_str().into();
         Notification::SuccessorWatch { to, token, grant_ttl_ms: 300, granted: Channel::nobody() }
     };
     let row = |name, before: [Seen; 2], op, release, notifications| {
@@ -290,7 +291,8 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
     };
     let begun = others(NOW / 1_000 + 10);
     let alice_ = waits(NOW - 2, &ours(), live(0));
-    let (carol_, daves) = (waits(NOW - 1, &carol(), live(1)), tombstone(&dave(), 9));
+    let carol_ = waits(NOW - 1, &carol(), live(1));
+    let daves = tombstone(&dave(), 9);
     let stays = queue(&[begun.clone(), carol_.clone()], 70_000);
     check([
         row("alone", &[begun.clone(), alice_.clone()], nothing()),

@@ -36,7 +36,8 @@ impl Person {
     }
 
     fn release(&self, node: &mut Node) -> Next {
-        let (token, entries) = (self.token.clone(), vec![entry(live(self.connection))]);
+        let token = self.token.clone();
+        let entries = vec![entry(live(self.connection))];
         let op = Op::Release {
             key: lock(),
             token,
@@ -81,7 +82,8 @@ fn a_lock_passes_from_waiter_to_waiter_in_ticket_order() {
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
-        let (node, subscribers) = (&mut node, &mut listeners);
+        let node = &mut node;
+        let subscribers = &mut listeners;
         let mut alice = Person::new(ours(), 0);
         let mut bob = Person::new(theirs(), 1);
         let mut carol = Person::new(carol(), 2);

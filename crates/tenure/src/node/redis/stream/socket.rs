@@ -105,7 +105,9 @@ mod tests {
     /// A listener drops connection requests while its queue is full, like a firewall.
     #[test]
     fn an_address_that_drops_packets_does_not_hide_the_next() {
-        let (dead, refusing, good) = (listen(), listen(), listen());
+        let dead = listen();
+        let refusing = listen();
+        let good = listen();
         rustix::net::listen(&dead, 0).unwrap();
         let _in_queue = std::net::TcpStream::connect(dead.local_addr().unwrap()).unwrap();
         let addresses = [&dead, &refusing, &good].map(|one| one.local_addr().unwrap());

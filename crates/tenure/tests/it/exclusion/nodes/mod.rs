@@ -49,7 +49,8 @@ const MAX_WAIT: Duration = secs(180);
 
 #[test]
 fn with_random_faults_at_two_of_five_nodes_holds_never_overlap() {
-    let (seed, directory) = (exclusion::seed(), TempDir::new());
+    let seed = exclusion::seed();
+    let directory = TempDir::new();
     let log = directory.path().join("log");
     let mut arena = Arena::open(seed, &log);
     arena.rage(Plan::new(seed, secs(scale(20, 1_800) as u64)));

@@ -100,7 +100,8 @@ impl Held {
             let reason = smol::block_on(lease.lost());
             _ = sender.send((reason, Instant::now()));
         });
-        let (lease, latest) = (guard.lease(), Arc::clone(&end));
+        let lease = guard.lease();
+        let latest = Arc::clone(&end);
         thread::spawn(move || {
             while lease.ensure_held().is_ok() {
                 if let Some(left) = lease.valid_for() {

@@ -4,7 +4,8 @@ use super::*;
 
 /// Decodes the bytes in pieces of this size.
 fn read(bytes: &[u8], piece: usize) -> Result<String, NotResp> {
-    let (mut decoder, mut input) = (Decoder::default(), BytesMut::new());
+    let mut decoder = Decoder::default();
+    let mut input = BytesMut::new();
     let mut seen = Vec::new();
     for piece in bytes.chunks(piece) {
         input.extend_from_slice(piece);
@@ -99,7 +100,8 @@ fn a_reply_that_fits_no_request_is_refused_at_once() {
 #[test]
 fn only_the_beginning_of_a_long_string_is_kept() {
     let long = format!("$100000\r\n{}\r\n", "x".repeat(100_000));
-    let (mut decoder, mut input) = (Decoder::default(), BytesMut::from(&long[..]));
+    let mut decoder = Decoder::default();
+    let mut input = BytesMut::from(&long[..]);
     let Some(Incoming::Reply(Answer::Bytes(kept))) = decoder.next(&mut input).unwrap() else {
         panic!("a string");
     };
@@ -120,7 +122,8 @@ fn only_the_beginning_of_a_long_string_is_kept() {
 /// No byte of a line is searched twice, however small the pieces are.
 #[test]
 fn a_line_is_searched_once() {
-    let (mut decoder, mut input) = (Decoder::default(), BytesMut::new());
+    let mut decoder = Decoder::default();
+    let mut input = BytesMut::new();
     for length in 1..MAX_LINE {
         input.extend_from_slice(b"+");
         assert!(decoder.next(&mut input).unwrap().is_none());
