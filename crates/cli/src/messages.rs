@@ -1,4 +1,7 @@
 //! Messages on standard error. They never delay the tool, since it may hold a lock.
+//!
+//! A thread writes them, since standard error may be a pipe that nobody reads. The tool cannot make
+//! it non-blocking, because the command shares the descriptor.
 
 use std::{
     sync::{

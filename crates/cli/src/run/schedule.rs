@@ -1,4 +1,8 @@
 //! Computes when a command gets SIGTERM, and when it is killed.
+//!
+//! The kill comes at least 100 ms before the end of the lease, by the lease clock. When an outer
+//! `tenure run` announces its kill, an inner one gives its own command the time that is left, less
+//! a quarter (at most 2 s) in which it releases its lock.
 
 use std::time::Duration;
 

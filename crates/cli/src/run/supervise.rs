@@ -1,4 +1,7 @@
 //! Supervises a command under one or more leases.
+//!
+//! It runs on the main thread, which sleeps on signals, futures and one timer. `run`, `once` and
+//! `elect` share it.
 
 use std::{pin::Pin, time::Duration};
 

@@ -1,4 +1,8 @@
 //! One round of votes for one acquisition.
+//!
+//! A round is decided when no further reply can change it. It needs a majority of *equal* fencing
+//! tokens, not the largest of all. A node whose counter is above them does not count and delays
+//! nothing, which saves the confirmation when one counter is ahead.
 
 mod node_state;
 #[cfg(test)]

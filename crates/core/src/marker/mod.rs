@@ -13,6 +13,10 @@
 //! its own lock, and an operator may say it for all.
 //!
 //! `crates/sim` model-checks this rule, and finds the errors in simpler ones.
+//!
+//! Every script that grants, confirms, renews or resumes on one of several servers first reads the
+//! marker and `INFO replication`. The identity is `master_replid` and the database. An uptime would
+//! not do, since it follows the wall clock. A single server is not checked, and pays nothing.
 
 mod history;
 #[cfg(test)]

@@ -3,6 +3,13 @@
 //! One op, or one [`Batch`] of ops, is one script and one round trip. Every script is given a
 //! request number and begins its reply with it. The property test of this crate drives the scripts
 //! and [`Row`](crate::Row) with the same sequences and demands equal replies.
+//!
+//! Each script reads its arguments, settles its usual case, and calls functions in `lib/`. Begin
+//! with `lib/queue.lua`, `lib/acquire.lua` and `lib/release.lua`. `build.rs` assembles the scripts.
+//!
+//! During the property test, a preloaded library freezes and moves the server's clock. The test
+//! compares replies, values, TTLs and fencing tokens. It also runs against more than four hundred
+//! scripts that are broken on purpose, and must reject each one.
 
 mod arguments;
 mod batch;

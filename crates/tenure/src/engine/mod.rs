@@ -2,6 +2,25 @@
 //!
 //! Handles send it commands and await the replies. So renewals never wait for a caller's executor,
 //! and the same engine serves async callers on any executor, and blocking callers.
+//!
+//! # Contract
+//!
+//! Each of these has a test:
+//!
+//! * Dropping the last handle (client, lock or guard) waits at most 250 ms, until the queued
+//!   releases are *written* and earlier requests are answered. `close` waits for all replies.
+//! * Requested releases are written before the program exits, and delay the exit by at most 300 ms,
+//!   even for a client in a `static` (`exit.rs`).
+//! * A panic ends the whole engine: pending calls return `EngineStopped`, every `lost()` resolves,
+//!   and `valid_for()` returns nothing. That method reads an atomic deadline and the clock, and
+//!   sends no request.
+//! * In a forked child every call returns `EngineStopped`, and a dropped guard releases nothing. On
+//!   Linux, a page that the kernel wipes identifies the child, since in a PID namespace it may have
+//!   its parent's process id.
+//! * Callers await replies outside the budget of a surrounding tokio task.
+//! * If all nodes are in memory, the engine finishes its work before a call returns (`quiet.rs`).
+//! * Deadlines use the lease clock; on Linux, a timerfd on `CLOCK_BOOTTIME`. Rust's `Instant` and
+//!   tokio's timers stop while the machine is suspended, and a lease does not.
 
 mod acquire;
 mod command;

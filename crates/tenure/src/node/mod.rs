@@ -1,4 +1,8 @@
 //! Nodes: each is one server or store that votes.
+//!
+//! A `Node` carries out ops. A `Link` is its connection to the server that has a given lock, with
+//! the round trip time, the notifications and the watches. Each error of a node has one `Remedy`:
+//! to wait, to reconnect or to give up.
 
 pub(crate) mod batch;
 #[cfg(feature = "testing")]

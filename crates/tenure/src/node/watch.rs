@@ -1,4 +1,11 @@
 //! Watches keys for changes by others.
+//!
+//! A holder's key is watched once the lease has been held for 250 ms, and `lost()` then resolves
+//! within milliseconds of a change. The head of a queue watches the key that it waits for, since
+//! nobody hands over a lock that was deleted by hand. At most 1 000 keys are watched.
+//!
+//! Correctness never depends on a watch. Where the server refuses it, renewals detect the change,
+//! and the head of a queue polls once a second.
 
 use std::{
     cell::{Cell, RefCell},

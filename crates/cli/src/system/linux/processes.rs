@@ -1,4 +1,8 @@
 //! The tool's descendants, from `/proc`.
+//!
+//! Processes that leave the command's group are found by their parents. The tool is a child
+//! subreaper, so orphans become its own children. It lists children until it finds no new one, and
+//! signals by pidfd, so a reused process id is safe.
 
 use std::{collections::HashSet, fs, io};
 

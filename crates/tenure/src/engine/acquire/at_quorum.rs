@@ -1,4 +1,8 @@
 //! An acquisition at several nodes, which vote and have no queue.
+//!
+//! Each attempt is a `QuorumRound` with a new token. A queue cannot work here, since each node
+//! would have a different order. A release writes the lease's fencing token to every node, so their
+//! counters are equal again and the next attempt takes one round trip.
 
 use tenure_core::{FencingToken, LeaseState, Timestamp, Token, Waiting};
 

@@ -1,4 +1,9 @@
 //! Acquires locks: attempts, until one succeeds or the wait ends.
+//!
+//! The `Acquisition` is `AtPrimary`, with a queue and provisional grants, or `AtQuorum`, with
+//! rounds of votes. After each attempt, `decision.rs` says whether to try again, and core's
+//! `Waiting` says when. An attempt that is dropped, or whose result is unknown, goes to the reaper,
+//! which sends a release *behind* the attempt's own request.
 
 mod acquisition;
 mod at_primary;

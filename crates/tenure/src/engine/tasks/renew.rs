@@ -1,4 +1,14 @@
 //! Renews leases, in the background and on request of their holders.
+//!
+//! The table says which leases are due. Each node gets a batch of them: one script renews up to 128
+//! leases, or 8 shares of one lock. `Placement` judges each answer, `MajorityCount` counts them,
+//! and a majority moves the deadline in the cell that handles read. A node that has lost the key
+//! gets it again (`repair.rs`).
+//!
+//! A lease that expired by the local clock need not have gone to another client. Only a request of
+//! the lease's own attempt can create its key. So if a majority can still raise the TTL, on nodes
+//! to which no such request was under way, the key has been there all the time. `revalidate` asks
+//! for that proof, and the lease is then held again.
 
 use std::{
     cell::{Cell, RefCell},

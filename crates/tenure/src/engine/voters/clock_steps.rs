@@ -1,4 +1,9 @@
 //! Detects steps of a server's wall clock by comparing it with the lease clock.
+//!
+//! Votes and confirmations carry the server's time, and `Op::Clock` reads it along with the
+//! renewals. The client measures how far the clock has moved since the oldest key that may still
+//! exist was set. So small steps and a fast slew add up, however often it measures. It thins out
+//! old readings, and keeps a few dozen.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! What is known about one of several nodes.
+//!
+//! A second address of a server has no vote, and is asked only for its clock: a release over it
+//! would delete the key of the first.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 

@@ -4,6 +4,13 @@
 //! thousand waiters these timers would cause hundreds of scripts per second, nearly all of which
 //! would find nothing new. So the queue poller runs the timers, and wakes a waiter only when it may
 //! acquire.
+//!
+//! One script polls for up to 64 waiters that are due, or due soon. A client's first waiter for a
+//! lock polls soon after each lease ends, and the others later, by their position. A poll grants
+//! nothing and changes no place, so it cannot break the protocol. The waiter itself makes only the
+//! last try of its wait, and the poll of a successor watch.
+//!
+//! `cargo xtask bench waiters` measures what ten thousand waiters cost.
 
 use std::{
     cell::{Cell, RefCell},

@@ -1,4 +1,12 @@
 //! How an acquisition on several nodes pauses between its attempts.
+//!
+//! A release publishes a notification to the lock's channel on each node. All waiters receive it at
+//! once, so each tries after a random delay within its `JitterWindow`. An undone attempt publishes
+//! nothing, or the losers would wake each other without end. In case a message is lost, waiters
+//! also poll: about four times a second, and never later than the end of the lease that they read.
+//!
+//! The subscription belongs to a lock and not to a client, so a release wakes no waiter of another
+//! lock. It begins with the first refusal and ends with the last waiter.
 
 use std::rc::Rc;
 

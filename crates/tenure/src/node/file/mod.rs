@@ -1,4 +1,28 @@
 //! The embedded store: a node in a file, shared by the processes of one host.
+//!
+//! It is the model with its rows in SQLite. On a thread of its own, one transaction loads a row,
+//! changes it by `Row::apply`, and stores it. Only SQLite opens the file, because a process that
+//! closes a file gives up all its locks on it.
+//!
+//! * *Time* (`boot.rs`). TTLs run on the host's time since boot, and each row names its boot. A
+//!   lease of an earlier boot gets the TTL that it had left at its last write, counted from the
+//!   first transaction that reads it. A boot id that a container has mounted over the kernel's is
+//!   refused.
+//! * *Damage* (`table/record.rs`, `table/chain.rs`). Each row has a CRC-32 and names the next key.
+//!   Deleted content is overwritten, so no old version of a row can reappear.
+//! * *Power loss* (`synced.rs`, `table/recovery.rs`). Only a second database is synced.
+//! * *Access* (`place/mod.rs`). Only this user can open or replace the file.
+//! * *Waiting* (`sockets.rs`). A release notifies the next waiter after the commit.
+//! * *Load* (`turn.rs`). On a busy host a request may miss its time limit. A wait without a limit
+//!   goes on, and a release or an inspection is retried for 30 s, unless a stopped process holds
+//!   the file (`stopped.rs`). A lease that cannot be renewed ends as in an outage.
+//! * *Cleaning.* Each transaction that writes removes up to two expired rows, and converts up to
+//!   two of earlier boots, so even short-lived commands clean up. Dead waiters are removed when the
+//!   queue is listed or served.
+//! * *Descriptors.* An open store uses five: three for the engine's runtime, its timer, and the
+//!   file. The socket of a client that has waited is the sixth. The directory is open during a
+//!   transaction, the journal during one that writes, and two more during a hand-over. A
+//!   transaction in `FILE-synced` opens up to four more.
 
 mod boot;
 mod listener;

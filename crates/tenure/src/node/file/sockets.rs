@@ -4,6 +4,10 @@
 //! process ends, in whatever way, and keeps it open while the process is only stopped. So
 //! connecting to it shows whether the client is alive, even from another container that mounts the
 //! directory.
+//!
+//! It is a Unix datagram socket in `FILE-waiters`, named after the client's channel. Waiters read
+//! the store only for the queue poller's rare checks. A client that cannot bind a socket polls,
+//! without a place in the queue.
 
 use std::{
     cell::OnceCell,

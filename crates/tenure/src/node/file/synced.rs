@@ -4,6 +4,11 @@
 //! release, during which no other process could use the store, and a disk that is busy with the job
 //! would cost the job its lock. The little that must last is in a database of its own, which SQLite
 //! syncs. It is written rarely, and never while the table of locks is locked.
+//!
+//! The ceiling is a minute above the last fencing token. A grant above it is rolled back, and
+//! repeated after the sync. The first client of a boot checks the table of locks, and makes the old
+//! ceiling the floor of all fencing tokens. WAL mode would sync less, but release cb1315d refuses
+//! it.
 
 use std::{
     fs::{self, File},

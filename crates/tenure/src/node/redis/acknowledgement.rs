@@ -2,6 +2,9 @@
 //!
 //! `WAIT` covers only the writes of its own connection, and delays everything behind it. So one
 //! batch is under way at a time, with one `WAIT` behind it.
+//!
+//! With `?replicas=N`, each primary has such a second link, for renewals and records of runs. Every
+//! grant is renewed over it before its caller gets the lock.
 
 use std::{mem, time::Duration};
 

@@ -1,4 +1,70 @@
 //! Nodes on Redis or Valkey servers.
+//!
+//! A link is one connection. Each hazard below has cost users of other libraries a lock.
+//!
+//! # Late and misplaced messages
+//!
+//! * A command that timed out may still run. Its vote is *unknown*, and an undo follows it on the
+//!   same connection.
+//! * Bytes of a dead connection may arrive after the undo on the new one. So a new connection first
+//!   sends `CLIENT KILL ID` for the old one. If that is not permitted, the reaper repeats the undo
+//!   a second later.
+//! * After a restart, the old client id may belong to another client. So the link compares `run_id`
+//!   before it kills (`greeting.rs`).
+//! * A reply may be taken for that of another request. Every script returns its request number
+//!   first, and a mismatch closes the connection.
+//! * `NOSCRIPT` in a pipeline reorders requests. So a connection sends each script in full the
+//!   first time. After `SCRIPT FLUSH`, it does not resend a request whose caller has gone.
+//! * A server may evict a script at any time. So the exit waits for the answer to a release that
+//!   was sent by its SHA-1.
+//!
+//! # Servers that are not what they seem
+//!
+//! * A replica runs a script that writes nothing without an error. So `HELLO` refuses replicas, and
+//!   a script tries a write that changes nothing before it reports a lock as free or gone
+//!   (`lib/primary.lua`). That needs no permission for `INFO`. For the same reason a renewal always
+//!   runs `PEXPIRE`.
+//! * A demoted primary may accept writes. `HELLO` follows the renewals, which count only if the
+//!   role has not changed.
+//! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests behind it
+//!   are answered or undone. The next connection begins with `HELLO` alone and goes on in RESP2, or
+//!   begins with `PING`. A second connection then listens for waiters, and `features.rs` finds out
+//!   what else is missing.
+//! * A proxy sends a script to the server of its first key, and a cluster refuses keys of two
+//!   slots. So every script names the lock's key first. A lease that a batch reports as gone, and
+//!   each lease of a refused batch, is asked for alone. After `CROSSSLOT`, or if the lease was
+//!   there after all, each lock gets its own script (`node/batch.rs`).
+//!
+//! # Logins and permissions
+//!
+//! * A request behind a refused `AUTH` or `SELECT` would run as another user, or in another
+//!   database. With a password, a database or TLS, requests wait for those replies. Otherwise they
+//!   travel with `HELLO`, in one round trip.
+//! * A permission that only a later step needs may be missing. The first script that begins a lease
+//!   on a connection checks them all, on Redis 7 or later and on Valkey, and does nothing if one is
+//!   missing (`lib/rights.lua`).
+//! * Without the permission for `EVALSHA`, the link uses `EVAL`. If `EVAL` is revoked, it uses
+//!   `EVALSHA` as long as the server has the scripts.
+//! * An error may repeat the user's name, a key or a token. `fault.rs` removes these before it
+//!   interprets the error.
+//!
+//! # Networks and TLS
+//!
+//! * A server may accept connections and never answer. Two time-outs in a row, or a greeting that
+//!   takes 2 s, end the connection. So does one time-out of a waiter, whose next command must not
+//!   meet the last one on the same connection. `silence.rs` notices a dead connection sooner.
+//! * A server may greet and hang up again and again. The pauses between connections grow to 250 ms,
+//!   unless the last one lasted a second.
+//! * A server may send without end. The decoder refuses an oversized reply at its header, and keeps
+//!   only the beginning of a long string. After 64 KiB, timers run.
+//! * One address of a host may drop packets. The link tries the next after 250 ms, in parallel (RFC
+//!   8305).
+//! * An address may be wrong about TLS. A second connection tries the other way, and the error says
+//!   which scheme to write.
+//! * Certificates are replaced, and a file system may hang. A thread reads the files before each
+//!   handshake. After 1 s, or if they are unusable, the last content serves.
+//! * A server may fail on a TLS session that it issued. The client repeats the handshake without
+//!   one, and stops resuming.
 
 mod acknowledgement;
 mod channels;

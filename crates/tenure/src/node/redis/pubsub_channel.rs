@@ -1,4 +1,10 @@
 //! The channel over which a connection is notified of its waiters' turns.
+//!
+//! A client that never waits pays for no channel. Once a caller is in a queue, one script verifies
+//! that the server delivers messages and counts only real subscribers. If the first acquisition of
+//! a connection has to wait, it does that itself. Until then, notifications are assumed to work. If
+//! the check fails, waiters poll with growing, jittered pauses of up to 250 ms, and never later
+//! than the end of the lease that they read.
 
 use std::time::Duration;
 

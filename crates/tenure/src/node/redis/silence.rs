@@ -1,4 +1,7 @@
 //! Detects a connection that has died silently.
+//!
+//! Two time-outs would take longer than a short lease lasts. TCP keepalive would notice less, since
+//! load balancers acknowledge packets.
 
 use std::{
     future::pending,

@@ -1,4 +1,6 @@
 //! Key tracking: the server reports when another client changes a key.
+//!
+//! It uses `CLIENT TRACKING` in opt-in mode, and one `EXISTS` after each batch of renewals.
 
 use std::iter;
 

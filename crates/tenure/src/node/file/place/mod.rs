@@ -1,4 +1,9 @@
 //! Where the store is, and whether its place is safe.
+//!
+//! The file belongs to this user, and no other user may open it, or rename or replace it or a
+//! directory above it. It has one name and one path, since SQLite derives the journal's name from
+//! the path. Each transaction compares the file's device and inode. The file system must be on a
+//! list of local ones, and nothing overrides that.
 
 mod directory;
 mod home;

@@ -3,6 +3,8 @@
 //! A process of that release may still have the file open, and checks the layout only once. Its
 //! writes have too few columns for the new tables, so SQLite refuses them. It can then neither
 //! acquire nor renew, and its lease ends by its own clock before the converted row does.
+//!
+//! The conversion is one transaction. A trigger stops the old process from sweeping rows.
 
 use rusqlite::{Transaction, params};
 use tenure_core::{Retention, wire};

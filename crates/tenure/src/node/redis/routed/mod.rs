@@ -2,6 +2,23 @@
 //!
 //! It sends each request over the link to the server that has the request's lock. A link never
 //! changes its server: when a lock moves, its requests take another link.
+//!
+//! `Owners` says which server has a lock. `MapReader` reads `CLUSTER SLOTS` and `SentinelGroup`
+//! asks the sentinels, each over connections of its own. Any failure or silence of a link makes
+//! them ask again.
+//!
+//! * `MOVED`: the node corrects the slot, reads the map, and sends the request to the owner, at
+//!   most five times.
+//! * `ASK` or `TRYAGAIN` to a renewal: the node declares only the lock's key. After `ASK`, this one
+//!   request goes to the target.
+//! * `ASK` or `TRYAGAIN` to another op: the node repeats it at the owner after 5 to 250 ms, within
+//!   its time limit.
+//! * A lock has a new owner: the node sends unsent requests there and wakes the lock's waiters. Its
+//!   lease is renewed and watched anew.
+//! * A former owner answers: the request goes to the new owner, unless it is a release. A waiter
+//!   accepts a grant only on its latest channel.
+//! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
+//!   repeats the attempt with a place in the queue.
 
 mod cluster;
 mod inquiry;
