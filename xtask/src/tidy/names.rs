@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::text::{code, quoted, without_text};
 use super::{Finding, SourceFile};
+use crate::command::root;
 
 /// Links, paths and names in documents and comments that do not exist.
 pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
@@ -27,7 +28,7 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
 }
 
 /// These documents explain functions of other libraries.
-const EXCUSED: [&str; 1] = ["docs/from-"];
+const EXCUSED: [&str; 2] = ["docs/from-", "docs/zh-CN/from-"];
 
 /// Paths in diagrams, that is, in Markdown code blocks without a language.
 fn drawn_paths(source: &SourceFile) -> Vec<(usize, &str)> {
@@ -175,7 +176,7 @@ impl<'a> KnownNames<'a> {
     }
 
     fn is_path(&self, path: &str) -> bool {
-        self.files.contains(path) || self.directories.contains(path)
+        self.files.contains(path) || self.directories.contains(path) || is_image(path)
     }
 
     /// Whether a file or directory has this path: from the root, from `from`, or as the end of its
@@ -198,6 +199,16 @@ impl<'a> KnownNames<'a> {
             && name.rsplit_once("::").is_none_or(declared)
     }
 }
+
+/// Whether an image has this path. The sources are text files only, so this asks the file system.
+fn is_image(path: &str) -> bool {
+    let file = root().join(path);
+    let extension = file.extension().unwrap_or_default();
+    IMAGES.iter().any(|image| extension == *image) && file.is_file()
+}
+
+/// The extensions of images that are not text.
+const IMAGES: [&str; 3] = ["png", "jpg", "gif"];
 
 /// The name that a line of Rust declares, if any.
 fn declared_in(line: &str) -> Option<String> {
@@ -246,6 +257,12 @@ mod tests {
     }
 
     #[test]
+    fn a_link_to_an_image_is_dead_only_if_the_image_is_missing() {
+        let text = "![a](figures/dashboard.png)\n![a](figures/gone.png)\n![a](dashboard.png)\n";
+        assert_eq!(check("docs/a.md", text), [2, 3]);
+    }
+
+    #[test]
     fn a_path_that_is_no_file_is_found_in_documents_and_comments() {
         let text = "// `crates/tenure/src/lock.rs`, `lock.rs`, `docs/`, `docs/*.md`\n\
             // `crates/tenure/src/engine`\n// `key.rs`\n// `docs/*.rs`\nlet a = \"`b.rs`\";\n";
@@ -253,6 +270,7 @@ mod tests {
         assert_eq!(check("A.md", &text.replace("// ", "").replace("let", "")), [2, 3, 4, 5]);
         assert!(check("A.md", "`/etc/a.sh` `.sh` `GET key.md`\n").is_empty());
         assert!(check("docs/from-go.md", "`go.sh`\n").is_empty());
+        assert!(check("docs/zh-CN/from-go.md", "`go.sh`\n").is_empty());
     }
 
     #[test]
