@@ -141,7 +141,8 @@ const SERVER_PER_PAIR: Measure = measure(
     Bilingual("server CPU per lock, µs", "每把锁的服务器 CPU，µs"),
 );
 
-const CYCLE: Measure = measure("p50_us", Better::Low, Bilingual("median, µs", "中位数，µs"));
+const CYCLE: Measure =
+    measure("p50_us", Better::Low, Bilingual("acquire and release, µs", "加锁并释放，µs"));
 
 pub(super) const HOLDS: Measure =
     measure("holds_per_s", Better::High, Bilingual("holds per second", "每秒持锁次数"));
@@ -187,7 +188,7 @@ const READERS: [Measure; 6] = [
 ];
 
 const BURST: [Measure; 2] = [
-    measure("served_ms", Better::Low, Bilingual("all served after, ms", "全部完成用时，ms")),
+    measure("served_ms", Better::Low, Bilingual("time to serve all, ms", "全部完成用时，ms")),
     measure("idle_max_ms", Better::Low, Bilingual("longest idle time, ms", "最长空闲时间，ms")),
 ];
 
@@ -197,4 +198,4 @@ const LEASES: [Measure; 2] = [
 ];
 
 const CRASH: Measure =
-    measure("after_ttl_ms", Better::Low, Bilingual("after the TTL, ms", "TTL 结束之后，ms"));
+    measure("after_ttl_ms", Better::Low, Bilingual("takeover delay, ms", "接管延迟，ms"));

@@ -34,8 +34,8 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
         "wait_p99_ms",
         " ms",
         Bilingual(
-            "16 workers contend for one lock: 99 % of the waits are shorter than",
-            "16 个 worker 争一把锁：99 % 的等待不超过",
+            "p99 wait when 16 workers contend for one lock",
+            "16 个 worker 争一把锁时的 p99 等待时间",
         ),
     ),
     (
@@ -43,8 +43,8 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
         "served_ms",
         " ms",
         Bilingual(
-            "100 callers arrive together, and hold one lock for 2 ms each: all are served after",
-            "100 个调用者同时争一把锁，各持有 2 ms：全部完成用时",
+            "time to serve a burst of 100 callers that each hold one lock for 2 ms",
+            "100 个调用者同时争一把锁、各持有 2 ms 的总用时",
         ),
     ),
     (
@@ -52,9 +52,17 @@ const LINES: [(BenchRow, &str, &str, Bilingual); 4] = [
         "after_ttl_ms",
         " ms",
         Bilingual(
-            "holder killed: the next one, after the TTL",
-            "持有者被杀死：TTL 结束到下一个持有者",
+            "takeover delay after a crashed holder's TTL expires",
+            "持有者崩溃后，从 TTL 到期到锁被接管的延迟",
         ),
     ),
-    (BenchRow::Pairs, "pairs_per_s", "/s", Bilingual("256 locks at once", "同时使用 256 把锁")),
+    (
+        BenchRow::Pairs,
+        "pairs_per_s",
+        "/s",
+        Bilingual(
+            "acquire-release cycles of 256 tasks on separate locks",
+            "256 个任务各用一把锁时的加锁释放吞吐量",
+        ),
+    ),
 ];

@@ -54,8 +54,8 @@ fn failures(record: &RowRecord, language: Language) -> Vec<String> {
 fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<String> {
     let ratio = shown(record.ratio(measure, CONTROL)?);
     Some(match language {
-        Language::English => format!("* {BASELINE} to itself, measured twice: {ratio}."),
-        Language::Chinese => format!("* {BASELINE} 测量两次，两次之比：{ratio}。"),
+        Language::English => format!("* Control, {BASELINE} against itself: {ratio}."),
+        Language::Chinese => format!("* 对照（{BASELINE} 两次测量之比）：{ratio}。"),
     })
 }
 
