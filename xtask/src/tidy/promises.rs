@@ -4,40 +4,71 @@ use std::collections::BTreeSet;
 
 use super::{Finding, SourceFile};
 
-/// Promises in SAFETY.md that do not name an existing test.
+/// The heading behind which SAFETY.md lists the tests, under the numbers of their promises.
+const TESTS_HEADING: &str = "## Tests";
+
+/// Promises in SAFETY.md that name no existing test, in their text or in the list of tests.
 pub(super) fn unproven(sources: &[SourceFile]) -> Vec<Finding> {
     let Some(safety) = sources.iter().find(|source| source.path == "SAFETY.md") else {
         let path = "SAFETY.md".to_owned();
         return vec![Finding { path, line: 1, what: "there is no such file".into() }];
     };
-    let functions = functions(sources);
-    let promises = promises(&safety.text);
+    let entries = entries(&safety.text);
+    let above_tests = safety.text.lines().take_while(|line| *line != TESTS_HEADING).count();
+    let (promises, tests): (Vec<_>, Vec<_>) =
+        entries.iter().partition(|entry| entry.line <= above_tests);
     if promises.is_empty() {
         return vec![safety.finding(1, "there is no numbered promise")];
     }
-    let proven = |text: &str| names(text).any(|name| functions.contains(name));
-    let unproven = promises.iter().filter(|(_, text)| !proven(text));
-    unproven.map(|(line, _)| safety.finding(*line, "names no test that exists")).collect()
+    let functions = functions(sources);
+    let names_a_test = |entry: &&Entry| names(&entry.text).any(|name| functions.contains(name));
+    let proven: BTreeSet<&str> = entries.iter().filter(names_a_test).map(Entry::number).collect();
+
+    let mut findings = Vec::new();
+    let mut promised = BTreeSet::new();
+    for promise in promises {
+        if !promised.insert(promise.number()) {
+            findings.push(safety.finding(promise.line, "an earlier promise has this number"));
+        } else if !proven.contains(promise.number()) {
+            findings.push(safety.finding(promise.line, "names no test that exists"));
+        }
+    }
+    let orphans = tests.iter().filter(|entry| !promised.contains(entry.number()));
+    findings.extend(orphans.map(|entry| safety.finding(entry.line, "no promise has this number")));
+    findings
 }
 
-/// List items and table rows that start with a number such as `3.` or `S3`, with their continuation
-/// lines.
-fn promises(text: &str) -> Vec<(usize, String)> {
-    let mut promises: Vec<(usize, String)> = Vec::new();
+/// A list item or table row that starts with a number such as `3.`, `2.1` or `S3`.
+struct Entry {
+    line: usize,
+    /// Includes the continuation lines.
+    text: String,
+}
+
+impl Entry {
+    fn number(&self) -> &str {
+        let is_in_number = |c: char| c.is_ascii_alphanumeric() || c == '.';
+        let mut words = self.text.split(|c| !is_in_number(c));
+        words.find(|word| !word.is_empty()).unwrap_or_default().trim_end_matches('.')
+    }
+}
+
+fn entries(text: &str) -> Vec<Entry> {
+    let mut entries: Vec<Entry> = Vec::new();
     let mut open = false;
     for (line, text) in (1..).zip(text.lines()) {
         if is_numbered(text) {
-            promises.push((line, text.to_owned()));
+            entries.push(Entry { line, text: text.to_owned() });
             open = true;
         } else if text.starts_with(' ') && open {
-            if let Some((_, promise)) = promises.last_mut() {
-                promise.push_str(text);
+            if let Some(entry) = entries.last_mut() {
+                entry.text.push_str(text);
             }
         } else {
             open = false;
         }
     }
-    promises
+    entries
 }
 
 fn is_numbered(line: &str) -> bool {
@@ -88,6 +119,20 @@ mod tests {
             | S4 | rows | `tests::also()` |\n| S5 | rows | `Lock` |\n|----|------|---|\n\
             - **P6** — list, see\n  `it_holds`\n- **P7** — list\n\nIn `it_holds`.\n";
         assert_eq!(check(text), [4, 5, 8, 12]);
+    }
+
+    #[test]
+    fn a_promise_is_proven_only_by_the_tests_under_its_own_number() {
+        let text = "* **1.1** Holds.\n* **1.10** Trust us.\n* **2.1** Its test is gone.\n\n\
+            ## Tests\n\n* **1.1** `gone`,\n  `it_holds`\n* **2.1** `gone`\n";
+        assert_eq!(check(text), [2, 3]);
+    }
+
+    #[test]
+    fn a_repeated_number_and_tests_without_a_promise_are_found() {
+        let text = "* **1.1** Holds.\n* **1.1** Trust us.\n\n\
+            ## Tests\n\n* **1.1** `it_holds`\n* **1.2** `it_holds`\n";
+        assert_eq!(check(text), [2, 7]);
     }
 
     #[test]
