@@ -12,7 +12,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: compare the tag with the version
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p tenure-cli | sed 's/.*[:@]//')"
-      - run: cargo install --locked cargo-deb
+      - run: rustup target add aarch64-unknown-linux-gnu
       - run: cargo xtask dist
       - run: gh release create "$GITHUB_REF_NAME" --generate-notes target/dist/*
         env:

@@ -1,81 +1,134 @@
 //! `cargo xtask dist`: builds what users install.
 
+mod debian;
+
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::command::{CommandFailure, cargo, root, run, run_quietly};
+use crate::command::{CommandFailure, root, run, run_quietly};
 
-/// Builds the command for old and new Linux systems, and packs it as a Python wheel, an archive and
-/// a Debian package in `target/dist`, with their checksums.
+/// Builds the command for old and new Linux systems. Packs it for each architecture as a Python
+/// wheel, an archive and a Debian package in `target/dist`, with their checksums.
 pub(crate) fn build() -> Result<(), CommandFailure> {
+    check_host()?;
     let dist = root().join("target/dist");
     let staged = dist.join("staged");
     // Files of an earlier version must not be published again.
     drop(fs::remove_dir_all(&dist));
     make_directory(&staged)?;
     let tools = tools()?;
-    run(Command::new(tools.join("maturin"))
-        .args(["build", "--release", "--locked", "--zig", "--compatibility", "manylinux2014"])
-        .args(["--manifest-path", "crates/cli/Cargo.toml", "--out", "target/dist"])
-        .env("PATH", path_with(&tools))
-        .current_dir(root()))?;
-    let wheel = find(&dist, ".whl")?;
-    let unpacked = dist.join("unpacked");
-    run_quietly(
-        Command::new("python3").args(["-m", "zipfile", "--extract"]).arg(&wheel).arg(&unpacked),
-    )?;
-    let data = find(&unpacked, ".data")?;
-    stage(&data.join("scripts/tenure"), &staged)?;
-    let version = env!("CARGO_PKG_VERSION");
-    let archive = format!("tenure-{version}-{}-linux.tar.gz", env::consts::ARCH);
-    run(Command::new("tar")
-        .args(["--create", "--gzip", "--owner=0", "--group=0", "--file"])
-        .arg(dist.join(&archive))
-        .arg("--directory")
-        .arg(&staged)
-        .arg("."))?;
-    // Without `cargo-deb`, this names the command that installs it.
-    let deb = ["deb", "--no-build", "--no-strip", "-p", "tenure-cli", "--output", "target/dist"];
-    run(&mut cargo(&deb)).map_err(|failure| failure.within("cargo install cargo-deb"))?;
-    for directory in [&staged, &unpacked] {
-        drop(fs::remove_dir_all(directory));
+    for architecture in ARCHITECTURES {
+        build_wheel(architecture.name, &tools)?;
     }
+    stage_documents(&staged)?;
+    // Completions are the same everywhere, and only the host's own program runs here.
+    stage_program(env::consts::ARCH, &dist, &staged)?;
+    stage_completions(&staged)?;
+    for architecture in ARCHITECTURES {
+        stage_program(architecture.name, &dist, &staged)?;
+        pack_archive(architecture.name, &dist, &staged)?;
+        debian::pack(architecture, &dist, &staged)?;
+    }
+    drop(fs::remove_dir_all(&staged));
     run(Command::new("sh")
         .args(["-c", "sha256sum * > SHA256SUMS && cat SHA256SUMS"])
         .current_dir(&dist))
 }
 
-/// Puts together the program, its manual and its completion scripts.
-fn stage(program: &Path, staged: &Path) -> Result<(), CommandFailure> {
-    let copy = |from: &Path, to: &str| {
-        let copied = fs::copy(from, staged.join(to)).map(drop);
-        copied.map_err(|error| CommandFailure::new(format!("{}: {error}", from.display())))
-    };
+#[derive(Clone, Copy, Debug)]
+struct Architecture {
+    /// As Rust, `uname -m` and the names of wheels spell it.
+    name: &'static str,
+    debian_name: &'static str,
+}
+
+const ARCHITECTURES: [Architecture; 2] = [
+    Architecture { name: "x86_64", debian_name: "amd64" },
+    Architecture { name: "aarch64", debian_name: "arm64" },
+];
+
+fn target(architecture: &str) -> String {
+    format!("{architecture}-unknown-linux-gnu")
+}
+
+/// Finds what is missing before the builds, which take minutes.
+fn check_host() -> Result<(), CommandFailure> {
+    let names = ARCHITECTURES.map(|architecture| architecture.name);
+    if env::consts::OS != "linux" || !names.contains(&env::consts::ARCH) {
+        return Err(CommandFailure::new(format!("dist needs Linux on {}", names.join(" or "))));
+    }
+    for target in names.map(target) {
+        let mut rustc = Command::new("rustc");
+        let library = run_quietly(rustc.args(["--print", "target-libdir", "--target", &target]))?;
+        if !Path::new(library.trim()).is_dir() {
+            let advice = format!("run `rustup target add {target}`");
+            return Err(CommandFailure::new(format!("a target of Rust is missing: {advice}")));
+        }
+    }
+    let dpkg = run_quietly(Command::new("dpkg-deb").arg("--version"));
+    dpkg.map(drop).map_err(|failure| failure.within("install the package dpkg"))
+}
+
+fn build_wheel(architecture: &str, tools: &Path) -> Result<(), CommandFailure> {
+    run(Command::new(tools.join("maturin"))
+        .args(["build", "--release", "--locked", "--zig", "--compatibility", "manylinux2014"])
+        .args(["--target", &target(architecture)])
+        .args(["--manifest-path", "crates/cli/Cargo.toml", "--out", "target/dist"])
+        .env("PATH", path_with(tools))
+        .current_dir(root()))
+}
+
+/// Takes the program out of its wheel, so that all packages hold the same one.
+fn stage_program(architecture: &str, dist: &Path, staged: &Path) -> Result<(), CommandFailure> {
+    let wheel = find(dist, &format!("_{architecture}.whl"))?;
+    let unpacked = dist.join("unpacked");
+    run_quietly(
+        Command::new("python3").args(["-m", "zipfile", "--extract"]).arg(&wheel).arg(&unpacked),
+    )?;
+    let program = staged.join("tenure");
+    copy(&find(&unpacked, ".data")?.join("scripts/tenure"), &program)?;
+    drop(fs::remove_dir_all(&unpacked));
     // Wheels do not keep permissions when Python extracts them.
-    run_quietly(Command::new("chmod").arg("755").arg(program))?;
-    copy(program, "tenure")?;
+    run_quietly(Command::new("chmod").arg("755").arg(&program)).map(drop)
+}
+
+/// Copies the README of the command, its licences and its manual.
+fn stage_documents(staged: &Path) -> Result<(), CommandFailure> {
+    let package = root().join("crates/cli");
     for name in ["README.md", "LICENSE-MIT", "LICENSE-APACHE"] {
-        copy(&root().join(name), name)?;
+        copy(&package.join(name), &staged.join(name))?;
     }
-    make_directory(&staged.join("man"))?;
-    let pages = fs::read_dir(root().join("docs/man")).into_iter().flatten().flatten();
-    for page in pages {
-        copy(&page.path(), &format!("man/{}", page.file_name().to_string_lossy()))?;
-    }
-    make_directory(&staged.join("completions"))?;
+    let manual = staged.join("man");
+    make_directory(&manual)?;
+    copy_files(&package.join("man"), &manual)
+}
+
+/// Has the staged program write its completion scripts.
+fn stage_completions(staged: &Path) -> Result<(), CommandFailure> {
+    let completions = staged.join("completions");
+    make_directory(&completions)?;
     for (shell, name) in [("bash", "tenure"), ("zsh", "_tenure"), ("fish", "tenure.fish")] {
-        let script = run_quietly(Command::new(program).args(["completions", shell]))?;
-        let file = staged.join("completions").join(name);
-        let written = fs::write(&file, script);
-        written.map_err(|error| CommandFailure::new(format!("{}: {error}", file.display())))?;
+        let script = run_quietly(Command::new(staged.join("tenure")).args(["completions", shell]))?;
+        write(&completions.join(name), &script)?;
     }
     Ok(())
 }
 
-/// Installs maturin, which builds wheels, and zig, which links for old versions of glibc. Returns
-/// the directory of their programs.
+fn pack_archive(architecture: &str, dist: &Path, staged: &Path) -> Result<(), CommandFailure> {
+    // The command's manifest gives `cargo binstall` the same name.
+    let archive = format!("tenure-{}-{architecture}-linux.tar.gz", env!("CARGO_PKG_VERSION"));
+    run(Command::new("tar")
+        .args(["--create", "--gzip", "--owner=0", "--group=0", "--file"])
+        .arg(dist.join(archive))
+        .arg("--directory")
+        .arg(staged)
+        .arg("."))
+}
+
+/// Installs maturin, which builds wheels, and zig, which compiles and links for other
+/// architectures and old versions of glibc. Returns the directory of their programs.
 fn tools() -> Result<PathBuf, CommandFailure> {
     let environment = root().join("target/dist-tools");
     run_quietly(Command::new("python3").args(["-m", "venv"]).arg(&environment))?;
@@ -91,9 +144,28 @@ fn path_with(programs: &Path) -> std::ffi::OsString {
     env::join_paths(all).unwrap_or(rest)
 }
 
+fn copy(from: &Path, to: &Path) -> Result<(), CommandFailure> {
+    fs::copy(from, to).map(drop).map_err(|error| failure_at(from, &error))
+}
+
+fn copy_files(from: &Path, to: &Path) -> Result<(), CommandFailure> {
+    for entry in fs::read_dir(from).map_err(|error| failure_at(from, &error))? {
+        let entry = entry.map_err(|error| failure_at(from, &error))?;
+        copy(&entry.path(), &to.join(entry.file_name()))?;
+    }
+    Ok(())
+}
+
+fn write(file: &Path, text: &str) -> Result<(), CommandFailure> {
+    fs::write(file, text).map_err(|error| failure_at(file, &error))
+}
+
 fn make_directory(directory: &Path) -> Result<(), CommandFailure> {
-    let made = fs::create_dir_all(directory);
-    made.map_err(|error| CommandFailure::new(format!("{}: {error}", directory.display())))
+    fs::create_dir_all(directory).map_err(|error| failure_at(directory, &error))
+}
+
+fn failure_at(path: &Path, error: &std::io::Error) -> CommandFailure {
+    CommandFailure::new(format!("{}: {error}", path.display()))
 }
 
 /// The entry of a directory whose name ends like this.

@@ -11,6 +11,7 @@ mod lists;
 mod minority;
 mod modules;
 mod names;
+mod packages;
 mod paths;
 mod platforms;
 mod promises;
@@ -49,6 +50,7 @@ fn check(sources: &[SourceFile]) -> Vec<Finding> {
         sources.iter().flat_map(|source| one_file.iter().flat_map(|check| check(source))).collect();
     let all_files = [promises::unproven, names::dangling, lists::incomplete, circles::of_modules];
     findings.extend(all_files.iter().flat_map(|check| check(sources)));
+    findings.extend(packages::dead_ends(sources));
     findings.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
     findings
 }

@@ -9,6 +9,7 @@ macro_rules! compile {
 compile! {
     readme: "README.md",
     readme_in_chinese: "README.zh-CN.md",
+    readme_of_package: "crates/tenure/README.md",
     errors: "docs/errors.md",
     errors_in_chinese: "docs/zh-CN/errors.md",
     fencing: "docs/fencing.md",
