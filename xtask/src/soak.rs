@@ -1,13 +1,11 @@
 //! `cargo xtask soak`: runs the tests at their full size.
 
-use std::time::SystemTime;
-
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::install::InstallOptions;
 use crate::{fuzz, test};
 
 /// Runs the tests at their full size. Unless only some tests were selected, those of the examples
-/// outside of the workspace and an hour of fuzzing with a new seed follow.
+/// outside of the workspace and an hour of fuzzing follow.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
     test::prepare(options)?;
@@ -20,6 +18,5 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
         let example = ["test", "--locked", "--manifest-path", manifest];
         run_command(cargo(&example).args(["--target-dir", "target/examples"]))?;
     }
-    let seed = SystemTime::UNIX_EPOCH.elapsed().map_or(1, |since| since.as_secs());
-    fuzz::run_for(fuzz::HOUR, seed, "")
+    fuzz::random(fuzz::IN_SOAK, "")
 }

@@ -1,6 +1,6 @@
 //! Fuzz targets for input from users and from other clients.
 
-use tenure_testkit::fuzz;
+use tenure_testkit::{check, fuzz};
 
 use crate::{
     Channel, Holder, HolderLabel, LockKey, Notification, Shown, Token,
@@ -9,7 +9,7 @@ use crate::{
 
 #[test]
 fn fuzz_tokens() {
-    fuzz("tokens", |input| {
+    fuzz(check!(), "tokens", |input| {
         let holder = Holder::from_value(input);
         let token: Option<Token> = std::str::from_utf8(input).ok().and_then(|t| t.parse().ok());
         if let Some(token) = &token {
@@ -17,28 +17,26 @@ fn fuzz_tokens() {
             assert!(matches!(holder, Holder::Tenure(_)), "a token of ours is known as such");
         }
         assert!(holder.to_string().chars().all(Shown::is_plain));
-        (token.is_some(), holder.is_foreign(), input.len().min(300) / 20)
     });
 }
 
 #[test]
 fn fuzz_labels() {
-    fuzz("labels", |input| {
-        let Ok(text) = std::str::from_utf8(input) else { return (false, 0) };
-        let Ok(label) = HolderLabel::new(text) else { return (true, 0) };
+    fuzz(check!(), "labels", |input| {
+        let Ok(text) = std::str::from_utf8(input) else { return };
+        let Ok(label) = HolderLabel::new(text) else { return };
         // The label follows the `@` in a token, and is read back from there.
         let token = Token::new(7, &label);
         assert_eq!(token.as_str().parse(), Ok(token.clone()));
         assert_eq!(Holder::from_value(token.as_bytes()), Holder::Tenure(label.clone()));
         assert!(label.to_string().chars().all(Shown::is_plain));
-        (true, 1 + label.encoded().len())
     });
 }
 
 #[test]
 fn fuzz_keys() {
-    fuzz("keys", |input| {
-        let Ok(key) = LockKey::new(input) else { return 0 };
+    fuzz(check!(), "keys", |input| {
+        let Ok(key) = LockKey::new(input) else { return };
         assert_eq!(key.as_bytes(), input);
         let derived = [key.fence(), key.queue()];
         // A key derived from one lock is never the key of another.
@@ -47,41 +45,36 @@ fn fuzz_keys() {
         let is_in_slot = |derived: &Vec<u8>| Slot::of(derived) == Slot::of(input);
         assert!(!key.has_slot_mates() || derived.iter().all(is_in_slot));
         assert!(key.to_string().chars().all(Shown::is_plain));
-        1 + usize::from(derived[0].starts_with(input))
-            + 2 * input.iter().filter(|b| b"{}".contains(b)).count()
     });
 }
 
 #[test]
 fn fuzz_shown() {
-    fuzz("shown", |input| {
+    fuzz(check!(), "shown", |input| {
         let [plain, quoted] = [Shown::new(input), Shown::quoted(input)].map(|s| s.to_string());
         assert!(plain.chars().chain(quoted.chars()).all(Shown::is_plain));
-        (plain.len().min(600) / 8, quoted.matches('\\').count())
     });
 }
 
 #[test]
 fn fuzz_wakes() {
-    fuzz("wakes", |input| {
+    fuzz(check!(), "wakes", |input| {
         let to = Channel::named("tenure:1");
         let notification =
             std::str::from_utf8(input).ok().and_then(|text| Notification::read(&to, text));
         if let Some(notification) = &notification {
             assert_eq!(Notification::read(&to, &notification.text()).as_ref(), Some(notification));
         }
-        notification.map(|notification| std::mem::discriminant(&notification))
     });
 }
 
 #[test]
 fn fuzz_redirections() {
-    fuzz("redirections", |input| {
+    fuzz(check!(), "redirections", |input| {
         let words = std::str::from_utf8(input).unwrap_or_default();
         let redirection = Redirection::read(words, "seed");
         if let Some(Redirection::Moved(_, server) | Redirection::Ask(server)) = &redirection {
             assert!(server.port() != 0 && server.to_string().chars().all(Shown::is_plain));
         }
-        (redirection.map(|it| std::mem::discriminant(&it)), words.matches(':').count().min(4))
     });
 }

@@ -1,18 +1,45 @@
-//! Mutates seeds.
+//! Generates inputs for bolero by mutating seeds.
 
-/// Mutates seeds at random, but reproducibly.
-pub(super) struct Mutator {
-    state: u64,
+use std::fmt;
+
+use bolero::{Driver, ValueGenerator};
+
+/// Generates mutations of seeds.
+pub(super) struct Mutations {
+    seeds: Vec<Vec<u8>>,
 }
 
-impl Mutator {
-    pub(super) fn new(seed: u64) -> Self {
-        // The state of xorshift must not be zero.
-        Self { state: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1 }
+impl Mutations {
+    pub(super) fn of(seeds: Vec<Vec<u8>>) -> Self {
+        Self { seeds }
     }
+}
 
+impl ValueGenerator for Mutations {
+    type Output = Input;
+
+    fn generate<D: Driver>(&self, driver: &mut D) -> Option<Input> {
+        Some(Input(Mutator { driver }.input(&self.seeds)))
+    }
+}
+
+/// Bytes that a failure shows as text.
+pub(super) struct Input(pub(super) Vec<u8>);
+
+impl fmt::Debug for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "b\"{}\"", self.0.escape_ascii())
+    }
+}
+
+/// Leaves each choice to bolero, which can then repeat and shrink an input.
+struct Mutator<'d, D> {
+    driver: &'d mut D,
+}
+
+impl<D: Driver> Mutator<'_, D> {
     /// Returns an input from the pool with one to eight mutations.
-    pub(super) fn input(&mut self, pool: &[Vec<u8>]) -> Vec<u8> {
+    fn input(&mut self, pool: &[Vec<u8>]) -> Vec<u8> {
         let mut input = self.one_of(pool).clone();
         for _ in 0..=self.below(8) {
             self.change(&mut input, pool);
@@ -88,11 +115,7 @@ impl Mutator {
     }
 
     fn below(&mut self, bound: usize) -> usize {
-        self.state ^= self.state << 13;
-        self.state ^= self.state >> 7;
-        self.state ^= self.state << 17;
-        // Slightly biased, but the bounds are small.
-        usize::try_from(self.state >> 33).unwrap_or_default() % bound.max(1)
+        (0..bound.max(1)).generate(self.driver).unwrap_or_default()
     }
 }
 

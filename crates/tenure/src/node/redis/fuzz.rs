@@ -1,5 +1,7 @@
 //! Fuzz tests of the parsers for a server's messages.
 
+use std::hint::black_box;
+
 use bytes::BytesMut;
 use tenure_core::{
     Channel, HolderLabel, LockKey, Op, Poll, RenewRequest, Shown, Ttl,
@@ -7,7 +9,7 @@ use tenure_core::{
     topology::{Opinion, Slot, SlotMap, read_sentinels},
     wire,
 };
-use tenure_testkit::fuzz;
+use tenure_testkit::{check, fuzz};
 
 use super::{
     fault,
@@ -37,13 +39,11 @@ fn read(bytes: &[u8], piece: usize) -> (Vec<Incoming>, bool) {
 
 #[test]
 fn fuzz_resp() {
-    fuzz("resp", |input| {
+    fuzz(check!(), "resp", |input| {
         let whole = format!("{:?}", read(input, input.len().max(1)));
         for piece in [1, 2, 7] {
             assert_eq!(format!("{:?}", read(input, piece)), whole, "in pieces of {piece}");
         }
-        // The kinds, in order, without their values.
-        whole.chars().filter(|c| c.is_ascii_uppercase() || *c == ']').take(24).collect::<String>()
     });
 }
 
@@ -91,9 +91,8 @@ fn ops() -> Vec<Op> {
 #[test]
 fn fuzz_script_replies() {
     let ops = ops();
-    fuzz("script_replies", |input| {
+    fuzz(check!(), "script_replies", |input| {
         let (replies, _) = read(input, input.len().max(1));
-        let mut forms = String::new();
         for reply in replies {
             let Incoming::Reply(answer) = reply else { continue };
             let begins = match &answer {
@@ -103,46 +102,40 @@ fn fuzz_script_replies() {
             for op in &ops {
                 if let Ok(reply) = script::read(op, 7, answer.clone()) {
                     assert_eq!(begins, Some(Answer::Bytes(b"7".to_vec())), "{reply:?}");
-                    let form = format!("{reply:?}");
-                    forms.extend(form.chars().filter(char::is_ascii_uppercase).take(12));
                 }
             }
         }
-        forms
     });
 }
 
 #[test]
 fn fuzz_pushes() {
-    fuzz("pushes", |input| {
+    fuzz(check!(), "pushes", |input| {
         let mut pubsub = PubSubChannel::new(Channel::of_connection(crate::random::jitter()));
-        let (messages, failed) = read(input, input.len().max(1));
-        let mut seen = vec![failed];
+        let (messages, _) = read(input, input.len().max(1));
         for message in &messages {
             let Incoming::Push(fields) = message else { continue };
-            seen.push(tracking::changed(fields).is_some());
-            seen.push(subscriptions::read(fields).is_some());
+            black_box(tracking::changed(fields));
+            black_box(subscriptions::read(fields));
             // The name of a connection's channel is secret, so random input cannot contain it.
             assert_eq!(pubsub.receive(fields), super::pubsub_channel::ChannelMessage::Noise);
         }
-        seen
     });
 }
 
 #[test]
 fn fuzz_info() {
-    fuzz("info", |input| {
-        let Ok(text) = std::str::from_utf8(input) else { return false };
+    fuzz(check!(), "info", |input| {
+        let Ok(text) = std::str::from_utf8(input) else { return };
         let info = ServerInfo::read(text);
         assert!(info.id.as_ref().is_none_or(|id| !id.is_empty() && text.contains(&**id)));
-        let _ = fault::is_noscript(text);
-        info.id.is_some()
+        black_box(fault::is_noscript(text));
     });
 }
 
 #[test]
 fn fuzz_directories() {
-    fuzz("directories", |input| {
+    fuzz(check!(), "directories", |input| {
         let mut decoder = Decoder::for_directory();
         let mut input = BytesMut::from(input);
         let mut next = || match decoder.next(&mut input) {
@@ -159,6 +152,5 @@ fn fuzz_directories() {
         for server in &servers {
             assert!(server.port() != 0 && server.to_string().chars().all(Shown::is_plain));
         }
-        (map.is_some(), opinion.is_some(), servers.len())
     });
 }
