@@ -1,4 +1,4 @@
-//! Fencing numbers, and how the next one follows from the last.
+//! Fencing tokens, and how the next one follows from the last.
 
 use std::{fmt, time::Duration};
 
@@ -7,7 +7,15 @@ use std::{fmt, time::Duration};
 /// A holder that was paused past the end of its lease does not know that it lost the lock. A
 /// resource that remembers the largest number it has seen can reject the smaller one. Numbers are
 /// below 2^53, so they fit an SQL `BIGINT` and are exact in JSON and in Lua.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn is_stale(write: tenure::FencingToken, largest_seen: u64) -> bool {
+///     write.get() < largest_seen
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(alias = "fencing token")]
 pub struct FencingToken(u64);
 
 impl FencingToken {
@@ -64,6 +72,15 @@ impl From<FencingToken> for i64 {
 
 /// Why a key that tenure derives from the lock's key cannot be used. The grant was refused, and
 /// nothing was written.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn warn(inspection: &tenure::Inspection) {
+///     if let Some(fault) = &inspection.fault {
+///         eprintln!("this lock cannot be used: {fault}");
+///     }
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FenceFault {

@@ -5,6 +5,12 @@ use std::{fmt, fmt::Write as _, sync::Arc, time::Duration};
 use crate::{Share, Shown};
 
 /// The label that a holder shows to other clients: `host/pid` unless the user sets one.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert_eq!(tenure::HolderLabel::new("billing")?.decoded(), "billing");
+/// # Ok::<_, tenure::LabelError>(())
+/// ```
 // Stored percent-encoded, except for printable ASCII other than `%`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct HolderLabel(Arc<str>);
@@ -97,14 +103,26 @@ impl Default for HolderLabel {
 }
 
 /// The label is too long. Nothing was sent.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert!(tenure::HolderLabel::new(&"x".repeat(65)).is_err());
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the label has {bytes} bytes; the maximum is {} bytes", HolderLabel::MAX_BYTES)]
 pub struct LabelError {
     bytes: usize,
 }
 
 /// The holder of a lock, as read from the lock's key.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn is_billing(holder: &tenure::Holder) -> bool {
+///     matches!(holder, tenure::Holder::Tenure(label) if label.decoded() == "billing")
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Holder {
@@ -204,6 +222,13 @@ const MAX_OF_VALUE: usize = 80;
 const MAX_OF_TYPE: usize = 40;
 
 /// A lock that another client holds.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show(held: &tenure::Held) {
+///     println!("held by {}, TTL {:?}", held.holder, held.ttl_left.get());
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
@@ -214,6 +239,11 @@ pub struct Held {
 }
 
 /// The remaining TTL of a key, by the node's clock.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert_eq!(tenure::TtlLeft::Never.get(), None);
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "a key has a TTL or it has none")]
 pub enum TtlLeft {

@@ -5,6 +5,13 @@ use std::time::Duration;
 use crate::{FenceFault, FencingToken, Held, Holder, Share, Ticket};
 
 /// The shares that hold a lock together.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show(shares: &tenure::Shares) {
+///     println!("{} holders use {} permits", shares.count, shares.permits_in_use);
+/// }
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Shares {
@@ -23,6 +30,13 @@ impl Shares {
 }
 
 /// The holder of a share.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show(one: &tenure::ShareHolder) {
+///     println!("{} has {} permits", one.holder, one.share.permits());
+/// }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ShareHolder {
@@ -35,6 +49,15 @@ pub struct ShareHolder {
 }
 
 /// A waiter in the queue.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show_queue(inspection: &tenure::Inspection) {
+///     for waiter in &inspection.waiters {
+///         println!("{} has waited for {:?}", waiter.holder, inspection.waiting_for(waiter));
+///     }
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiter {
@@ -56,6 +79,13 @@ impl Waiter {
 }
 
 /// Which kind of server answered, and so how far the answer can be trusted.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn may_be_stale(inspection: &tenure::Inspection) -> bool {
+///     inspection.source != tenure::Source::Primary
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
@@ -68,6 +98,15 @@ pub enum Source {
 }
 
 /// The state of a lock, as read from its keys.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show(inspection: &tenure::Inspection) {
+///     if let Some(held) = &inspection.held {
+///         println!("{} has held it for {:?}", held.holder, inspection.held_for());
+///     }
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inspection {
@@ -98,7 +137,7 @@ impl Inspection {
     #[deprecated(note = "use `Inspection::MAX_WAITERS`")]
     pub const MOST_WAITERS: usize = Self::MAX_WAITERS;
 
-    /// How long the holder has held the lock, by the server's clock, which its fencing number came
+    /// How long the holder has held the lock, by the server's clock, which its fencing token came
     /// from. `None` if the lock is free, or held by shares or by another library, or if the number
     /// is not a plausible time.
     #[must_use]

@@ -43,7 +43,7 @@ impl RecordName {
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobRecord {
-    /// The fencing number of the lease that the job ran under.
+    /// The fencing token of the lease that the job ran under.
     pub number: FencingToken,
     /// The period, counted from the epoch; its scheduled time in Unix seconds if it has a calendar;
     /// zero if a user has named it.
@@ -100,6 +100,13 @@ impl fmt::Display for RecordedCalendar {
 }
 
 /// The state of a run.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn has_failed(state: tenure::JobState) -> bool {
+///     matches!(state, tenure::JobState::Failed { .. })
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobState {

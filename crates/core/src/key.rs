@@ -24,6 +24,13 @@ const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
 /// It has 1 byte to 64 KiB and may contain any bytes: NUL, CRLF, spaces, emoji, invalid UTF-8. It
 /// must not end in one of [`RESERVED_SUFFIXES`], must not contain `:tenure:run.` or `:tenure.run.`,
 /// and must not be [`MARKER_KEY`] or `tenure:{tenure:marker}:receipt`. Cheap to clone.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// let key = tenure::LockKey::new("order:7")?;
+/// assert_eq!(key.as_bytes(), b"order:7");
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LockKey(Arc<[u8]>);
 
@@ -156,8 +163,13 @@ impl fmt::Debug for LockKey {
 }
 
 /// Why a key is not valid for a lock. Nothing was sent.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert_eq!(tenure::LockKey::new(""), Err(tenure::KeyError::Empty));
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// The key has no bytes.
     #[error("the lock key is empty; it needs at least 1 byte")]

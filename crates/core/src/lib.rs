@@ -31,6 +31,7 @@ mod key_pattern;
 mod lease;
 mod loss;
 mod marker;
+mod message;
 mod op;
 mod policy;
 mod queue;

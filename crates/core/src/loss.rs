@@ -5,6 +5,15 @@ use std::{fmt, time::Duration};
 use crate::{Holder, Timestamp};
 
 /// Why a lease was lost.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// use tenure::LossReason;
+///
+/// fn was_removed(reason: &LossReason) -> bool {
+///     matches!(reason, LossReason::Gone | LossReason::Taken { .. })
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LossReason {

@@ -9,7 +9,7 @@ use crate::{FencingToken, MAX_CLOCK_DISTANCE};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "every node must apply every setting")]
 pub struct Policy {
-    /// How long the last fencing number is kept.
+    /// How long the last fencing token is kept.
     pub retention: Retention,
     /// Whether the queue leaves the lock free for other libraries now and then.
     pub other_libraries: OtherLibraries,
@@ -23,6 +23,11 @@ pub struct Policy {
 ///
 /// The setting matters only for a single server, a cluster, or a primary with sentinels. Other
 /// libraries are excluded while the lock is held, whatever it says.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert_eq!(tenure::OtherLibraries::default(), tenure::OtherLibraries::Unknown);
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OtherLibraries {

@@ -89,6 +89,13 @@ impl fmt::Debug for Channel {
 
 /// A place in the queue: the server's clock at the join, in microseconds, and larger than the
 /// ticket before it.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn came_first(one: &tenure::Waiter, other: &tenure::Waiter) -> bool {
+///     one.ticket.get() < other.ticket.get()
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(u64);
 

@@ -4,6 +4,13 @@
 //! libraries. A share's terms are the end of its token, which tells every node what the token is.
 
 /// The terms of a share: how many permits it takes, and how many may be in use beside it in total.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn show(share: tenure::Share) {
+///     println!("{} of {} permits", share.permits(), share.limit());
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Share {
     permits: u32,

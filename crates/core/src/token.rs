@@ -9,6 +9,14 @@ use crate::{HolderLabel, Share};
 /// It consists of 128 random bits as 32 hex digits, `@`, and the holder's label, so `redis-cli GET
 /// key` shows who holds the lock. Later attempts never reuse it. It is a secret, so `Debug` does
 /// not show it; [`Token::as_str`] returns it.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// // From another process, which printed `token.as_str()`.
+/// let token: tenure::Token = "00112233445566778899aabbccddeeff@billing".parse()?;
+/// assert!(!format!("{token:?}").contains("0011"));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Token(Arc<str>);
 
@@ -77,8 +85,13 @@ impl FromStr for Token {
 
 /// The text is not a token. Nothing was sent. The error does not repeat the text, which may be a
 /// secret.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// assert!("billing".parse::<tenure::Token>().is_err());
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "not a token: a token has 32 hex digits, `@`, and a label of printable ASCII without spaces"
 )]

@@ -120,7 +120,15 @@ pub fn loss_margin(ttl: Ttl) -> Duration {
 }
 
 /// Why a TTL is not valid. Nothing was sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// ```
+/// # use tenure_core as tenure;
+/// fn report(error: tenure::TtlError) {
+///     // The message names the TTL and the bound that it breaks.
+///     eprintln!("{error}");
+/// }
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct TtlError {
     lifetime: Duration,
     bound: TtlBound,

@@ -7,7 +7,7 @@
 //!
 //! A worker reads the stock and is paused, for example by a suspended machine. Another worker gets
 //! the lock and sells a piece. Then the first one wakes up, believes that it still holds the lock,
-//! and writes. SQLite refuses that by the fencing number. `docs/fencing.md` explains the SQL.
+//! and writes. SQLite refuses that by the fencing token. `docs/fencing.md` explains the SQL.
 #![expect(clippy::print_stdout, reason = "an example talks")]
 
 use std::error::Error;

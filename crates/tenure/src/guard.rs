@@ -24,6 +24,19 @@ use crate::{
 /// Unless its lock says otherwise, the lease is renewed in the background for as long as the guard
 /// lives, so leaking the guard holds the lock until the process ends; see
 /// [`LockOptions::max_hold`](crate::LockOptions::max_hold).
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// let guard = client.lock("stock").acquire().await?;
+/// for item in ["apples", "pears"] {
+///     guard.ensure_held()?;
+///     println!("writing {item} with fencing token {}", guard.fencing_token());
+/// }
+/// guard.release().await?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is released at once"]
 pub struct LockGuard {
@@ -47,19 +60,31 @@ impl LockGuard {
         self.holding.cell().key()
     }
 
-    /// The token at the key. It is a secret: anybody who has it can extend and release the lock.
+    /// The lock token: the value at the key. It is a secret, since anybody who has it can extend
+    /// and release the lock.
     #[must_use]
     pub fn token(&self) -> &Token {
         self.holding.cell().token()
     }
 
-    /// The fencing number of this acquisition. It is larger than that of every earlier acquisition
+    /// The fencing token of this acquisition. It is larger than that of every earlier acquisition
     /// of this lock.
     ///
     /// It never changes, even after a loss. Permits and readers hold the lock together, so the
     /// resource must compare their numbers per [`slot`](Self::slot): one gate for all of them would
     /// reject live holders.
-    #[doc(alias = "getToken")]
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("stock");
+    /// let earlier = lock.run(async |lease| lease.fencing_token()).await?;
+    /// let guard = lock.acquire().await?;
+    /// assert!(guard.fencing_token() > earlier);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    #[doc(alias("fencing token", "getToken"))]
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
         self.holding.cell().number()
@@ -92,6 +117,17 @@ impl LockGuard {
     /// A renewed lease that was waited for may begin with less than a second, until its first
     /// renewal about 25 ms later. [`LockOptions::min_validity`](crate::LockOptions::min_validity)
     /// prevents that.
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock("stock").acquire().await?;
+    /// if guard.valid_for() > Some(std::time::Duration::from_secs(2)) {
+    ///     println!("there is time for a write that takes a second");
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[must_use]
     pub fn valid_for(&self) -> Option<Duration> {
         self.holding.cell().valid_for()
@@ -116,6 +152,22 @@ impl LockGuard {
     /// # Cancel safety
     ///
     /// Cancel safe: dropping the future changes nothing.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// # async fn work() {}
+    /// let guard = client.lock("stock").acquire().await?;
+    /// tokio::select! {
+    ///     biased;
+    ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
+    ///     () = work() => println!("done"),
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn lost(&self) -> LossReason {
         self.holding.cell().lost().await
     }
@@ -125,11 +177,34 @@ impl LockGuard {
     /// # Errors
     ///
     /// [`Loss`]: the lock, the reason, and what the servers answered to the last renewal.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock("stock").acquire().await?;
+    /// guard.ensure_held()?;
+    /// client.close().await?;
+    /// assert!(guard.ensure_held().is_err());
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub fn ensure_held(&self) -> Result<(), Loss> {
         self.holding.cell().ensure_held()
     }
 
     /// A handle on the lease that can be cloned and passed to the work. It cannot release the lock.
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock("stock").acquire().await?;
+    /// let lease = guard.lease();
+    /// std::thread::spawn(move || lease.ensure_held()).join().unwrap()?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[must_use]
     pub fn lease(&self) -> Lease {
         Lease { cell: Arc::clone(self.holding.cell()) }
@@ -148,6 +223,20 @@ impl LockGuard {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request: the TTL may still be raised.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// use std::time::Duration;
+    ///
+    /// let guard = client.lock("backup").acquire().await?;
+    /// guard.extend(Duration::from_secs(600)).await?;
+    /// assert!(guard.valid_for() > Some(Duration::from_secs(60)));
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
         let key = || self.key().clone();
         let ttl = Ttl::new(ttl).map_err(ConfigError::Ttl);
@@ -180,6 +269,20 @@ impl LockGuard {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request: the lease may still be restored.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock("stock").acquire().await?;
+    /// if guard.ensure_held().is_err_and(|loss| loss.reason.ran_out()) {
+    ///     // Succeeds only if nobody else has held the lock meanwhile.
+    ///     guard.revalidate().await?;
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn revalidate(&self) -> Result<(), RevalidateError> {
         let lease = self.leased();
         let result = self.engine.ask(|reply| Command::Revalidate { lease, reply }).await;
@@ -199,6 +302,19 @@ impl LockGuard {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the release: it continues in the background.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("stock");
+    /// let guard = lock.acquire().await?;
+    /// guard.release().await?;
+    /// assert!(lock.try_acquire().await?.is_some());
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias = "unlock")]
     pub async fn release(self) -> Result<(), ReleaseError> {
         self.send_release().await
@@ -225,6 +341,17 @@ impl LockGuard {
     /// Stops renewing and leaves the key to its TTL, or to the owner of the token.
     ///
     /// [`Lock::resume`](crate::Lock::resume) resumes the lease, in another process too.
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("deploy");
+    /// let token = lock.acquire().await?.detach();
+    /// assert!(lock.try_acquire().await?.is_none());
+    /// lock.release(&token).await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[must_use = "without the token, nobody can resume the lease"]
     pub fn detach(mut self) -> Token {
         let lease = self.holding.disarm();
@@ -246,6 +373,23 @@ impl fmt::Debug for LockGuard {
 /// A handle on a held lease, for the work that is done under the lock.
 ///
 /// Clones refer to the same lease, which ends with the guard.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// fn write_all(lease: &tenure::Lease, rows: &[&str]) -> Result<(), tenure::Loss> {
+///     for row in rows {
+///         lease.ensure_held()?;
+///         println!("writing {row} with fencing token {}", lease.fencing_token());
+///     }
+///     Ok(())
+/// }
+///
+/// let guard = client.lock("stock").acquire().await?;
+/// write_all(&guard.lease(), &["apples", "pears"])?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[derive(Clone)]
 pub struct Lease {
     cell: Arc<LeaseCell>,
@@ -259,6 +403,7 @@ impl Lease {
     }
 
     /// See [`LockGuard::fencing_token`].
+    #[doc(alias = "fencing token")]
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
         self.cell.number()

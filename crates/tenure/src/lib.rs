@@ -1,30 +1,32 @@
-//! A distributed lock for Redis and Valkey: fencing numbers, a loss signal in time, nothing left
+//! A distributed lock for Redis and Valkey: fencing tokens, a loss signal in time, nothing left
 //! behind.
 //!
 //! ```no_run
-//! # type Result = std::result::Result<(), Box<dyn std::error::Error>>;
-//! # async fn deduct(_: tenure::FencingToken) -> Result { Ok(()) }
-//! # async fn example() -> Result {
+//! # async fn deduct(_: tenure::FencingToken) -> std::io::Result<u32> { Ok(99) }
+//! # async fn example() -> anyhow::Result<()> {
 //! let client = tenure::Client::connect("redis://127.0.0.1:6379")?;
 //! let lock = client.lock("order:deduct:sku_1001");
 //!
-//! // Acquires, renews, stops the work if the lease is lost, and releases.
-//! lock.try_run(async |lease| deduct(lease.fencing_token()).await).await
+//! // Acquires the lock, renews it, stops the work if the lease is lost, and releases it.
+//! let left = lock.run_fallible(async |lease| Ok(deduct(lease.fencing_token()).await?)).await?;
+//! # Ok(())
 //! # }
 //! ```
 //!
-//! Start with [`Client::connect`] and [`Lock::try_run`], or [`Lock::run`] for work that cannot
-//! fail. For everything else there are [`Lock::acquire`], [`Lock::try_acquire`] and the
-//! [`LockGuard`] that they return; [`LockOptions`] has the TTL, the wait and all else that can be
-//! set. [`blocking`] has the same names for threads. The async API runs on any executor: a
-//! [`Client`] owns one thread with its connections, renewals and releases.
+//! Start with [`Client::connect`] and [`Lock::run_fallible`]. [`Lock::run_typed`] keeps your own
+//! error type, and [`Lock::run`] is for work that cannot fail. To hold a lock by hand, use the
+//! [`LockGuard`] of [`Lock::acquire`] or [`Lock::try_acquire`]. [`LockOptions`] has the TTL, the
+//! wait and all other settings, for one lock or [for a client](Client::with_options).
+//!
+//! [`blocking`] has the same names for threads. The async API runs on any executor: a [`Client`]
+//! owns one thread with its connections, renewals and releases.
 //!
 //! A lock is `SET key token PX ttl` if absent, at the key exactly as given. Libraries that do the
 //! same (go-zero, redsync, redis-py, hand-written code) exclude `tenure` and are excluded by it.
 //!
 //! # Other kinds of locks
 //!
-//! All of them are leases, with fencing numbers and the loss signal.
+//! All of them are leases, with fencing tokens and the loss signal.
 //!
 //! | need | use |
 //! |---|---|
@@ -42,8 +44,8 @@
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
-//! write. Only the resource can refuse that write, by the number that [`Lease::fencing_token`]
-//! returns: each acquisition gets a larger one. [`FenceGate`] checks it in memory, [`FENCED_SET`]
+//! write. Only the resource can refuse that write, by the [fencing token](Lease::fencing_token):
+//! each acquisition gets a larger one. [`FenceGate`] checks it in memory, [`FENCED_SET`]
 //! in Redis. `SAFETY.md` in the repository lists each promise with the tests that prove it.
 //!
 //! # Features
@@ -60,8 +62,8 @@
 //!   certificate.
 //! * `cron`: jobs that run once for each scheduled time of a cron expression in a time zone:
 //!   `Calendar`, `Period::cron` and `Lock::schedule`.
-//! * `metrics`: the metrics below, through the [`metrics`](https://docs.rs/metrics/0.24) facade
-//!   0.24.
+//! * `metrics`: counters and histograms, through the [`metrics`](https://docs.rs/metrics/0.24)
+//!   facade 0.24.
 //! * `serde`: `Serialize` and `Deserialize` of [`serde`](https://docs.rs/serde/1) 1. A
 //!   [`FencingToken`] is a number; a [`Token`] is its text, which is a secret.
 //! * `redis-1`: [`ClientBuilder`] from the `ConnectionInfo` of the crate
@@ -73,12 +75,13 @@
 //!
 //! "Held by another", "unknown", "lost" and "bad input" are different variants; a missing reply
 //! never becomes a yes or a no. Each error is one line that says what failed, for which lock, what
-//! each server answered and what to try.
+//! each server answered and what to try. `Debug` shows the same line, so `main` may return it.
 //!
 //! * [`AcquireError`]: `TimedOut` says that another client holds the lock, `NoQuorum` that the
 //!   state is unknown. [`Lock::try_acquire`] returns `None` if another client holds it.
+//! * [`WorkError`]: of [`Lock::run_fallible`]; either the work failed, or the lock did.
 //! * [`RunError`]: of [`Lock::run`] and [`Lock::try_run`]. It contains the work's output if there
-//!   is one. The error of work that fails under [`Lock::try_run`] comes first.
+//!   is one.
 //! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
 //!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
 //! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
@@ -122,57 +125,10 @@
 //! Leases run on a real clock, which `tokio::time::pause` does not stop. In tests that pause
 //! tokio's clock, use `memory://`, or call [`blocking`] in `spawn_blocking`.
 //!
-//! # Events
+//! # Logs and metrics
 //!
 //! The library logs through [`tracing`](https://docs.rs/tracing), with the target `tenure::event`.
-//! No event contains a password.
-//!
-//! * `acquired`: debug; `key`, `class`, `fencing_token`, `waited`
-//! * `held by another client`: debug; `key`, `class`, `holder`
-//! * `held by another client, without a TTL`: warn; `key`, `class`, `holder`
-//! * `a server could not determine whether the lock is free`: warn, or debug if that server may
-//!   not vote yet; `key`, `class`, `error`
-//! * `a renewal was not answered`: warn; `key`, `class`, `error`
-//! * `lost`: error; `key`, `class`, `reason`
-//! * `held again: the lease had expired locally, but not on the servers`: warn; `key`, `class`
-//! * `released`: debug; `key`, `class`, `fencing_token`, `held`
-//! * `a release was not answered; it is repeated`: warn; `key`, `error`
-//! * `the connection to the server ended`: warn; `node`, `error`, `cause`
-//! * `still no connection to the server`: debug; `node`, `error`, `cause`
-//! * `the login was not renewed`: warn; `node`, `error`, `cause`
-//! * `unsafe address`: warn; `warning`
-//! * warnings about one of several servers, each an event with the name `tenure.node.` and one of
-//!   the kinds below: warn; `node`, `words`
-//!
-//! The span `acquire` (debug; `key`, `class`) is around each call that acquires, and the span
-//! `work` (debug; `key`, `fencing_token`) around the work of [`Lock::run`], [`Lock::try_run`] and
-//! [`Election::lead`].
-//!
-//! # Metrics
-//!
-//! With the feature `metrics`. The label `class` is the one of [`LockOptions::class`]; keys
-//! are never labels.
-//!
-//! | metric | type | label |
-//! |---|---|---|
-//! | `tenure_acquired_total`: leases, resumed ones included | counter | `class` |
-//! | `tenure_contended_total`: attempts that found the lock held | counter | `class` |
-//! | `tenure_indeterminate_total`: errors in attempts without a result | counter | `class` |
-//! | `tenure_renewal_failed_total`: errors in failed renewals | counter | `class` |
-//! | `tenure_lost_total`: lost leases | counter | `class` |
-//! | `tenure_held_again_total`: leases that `revalidate` restored | counter | `class` |
-//! | `tenure_released_total`: confirmed releases | counter | `class` |
-//! | `tenure_wait_seconds`: from the call to the lock | histogram | `class` |
-//! | `tenure_hold_seconds`: from the lock to its release | histogram | `class` |
-//! | `tenure_node_warnings_total`: warnings about a server | counter | `kind` |
-//!
-//! `kind` is `restarted`, `unmarked`, `run_hidden`, `same_server`, `not_primary`, `clock_stepped`,
-//! `number_ahead` or `evicts`.
-
-#[cfg(not(unix))]
-compile_error!(
-    "tenure needs a Unix system, for its sockets, signals and clocks. On Windows, use it in WSL 2."
-);
+//! In the repository, `docs/logs.md` lists the events and spans, and `docs/metrics.md` the metrics.
 
 mod address;
 pub mod blocking;
@@ -214,6 +170,7 @@ pub use engine::ListProgress;
 pub use error::{
     AcquireError, CloseError, ConfigError, ExtendError, InspectError, ListError, Loss, NoQuorum,
     NodeError, NodeErrorKind, NodeErrors, ReleaseError, RenewalFailure, RevalidateError, RunError,
+    WorkError,
 };
 pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
 pub use guard::{Lease, LockGuard};

@@ -7,7 +7,7 @@
 //!
 //! A worker reads the stock and is paused, for example by a suspended machine. Another worker gets
 //! the lock and sells a piece. Then the first one wakes up, believes that it still holds the lock,
-//! and writes. The database refuses that by the fencing number. `docs/fencing.md` explains the SQL.
+//! and writes. The database refuses that by the fencing token. `docs/fencing.md` explains the SQL.
 
 use std::error::Error;
 

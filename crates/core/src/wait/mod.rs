@@ -22,6 +22,16 @@ use crate::{
 /// **Clients of other libraries do not queue**, but poll. Once one of them has held the lock, it
 /// stays free for them after at most two waiters, until one of them takes it, for at most 300 ms.
 /// [`OtherLibraries`](crate::OtherLibraries) says what happens before that.
+///
+/// ```
+/// # use tenure_core as tenure;
+/// use std::time::Duration;
+/// use tenure::Wait;
+///
+/// fn wait_for(timeout: Option<Duration>) -> Wait {
+///     timeout.map_or(Wait::Forever, Wait::Within)
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "without a limit, or with one")]
 pub enum Wait {

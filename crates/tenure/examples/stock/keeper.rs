@@ -8,7 +8,7 @@
 //! write LEFT [NUMBER TOKEN]   →  `ok`, or `stale`
 //! ```
 //!
-//! `NUMBER` and `TOKEN` are the fencing number and the token of the worker's lease.
+//! `NUMBER` and `TOKEN` are the fencing token and the token of the worker's lease.
 
 use std::{
     error::Error,
@@ -40,7 +40,7 @@ struct Desk {
 pub(crate) struct Ledger {
     pub(crate) left: u32,
     pub(crate) refused: u32,
-    /// The fencing number of each sale, in order; 0 for one without.
+    /// The fencing token of each sale, in order; 0 for one without.
     pub(crate) numbers: Vec<u64>,
     reads: u32,
 }

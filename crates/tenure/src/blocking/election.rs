@@ -3,9 +3,9 @@
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
     Leader, Lease, LockOptions,
-    error::{AcquireError, InspectError, RunError},
+    error::{AcquireError, BoxError, InspectError, RunError, WorkError},
     event,
-    lock::{self, resign},
+    lock::{self, flatten_boxed, flatten_typed, resign},
 };
 
 /// Leaders.
@@ -21,13 +21,13 @@ impl Client {
 ///
 /// ```
 /// let election = tenure::blocking::Client::connect("memory://")?.election("scheduler");
-/// election.lead("10.0.0.5:8080", |lease| {
+/// election.lead_fallible("10.0.0.5:8080", |lease| {
 ///     for job in ["backup", "report"] {
 ///         lease.ensure_held()?;
 ///         println!("starting {job}");
 ///     }
-///     Ok::<_, tenure::Loss>(())
-/// })??;
+///     Ok(())
+/// })?;
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone)]
@@ -74,6 +74,34 @@ impl Election {
         }
     }
 
+    /// See [`crate::Election::lead_fallible`]. As with [`Election::lead`], the work must return
+    /// once [`Lease::ensure_held`] fails.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn lead_fallible<T>(
+        &self,
+        value: &str,
+        work: impl FnMut(Lease) -> Result<T, BoxError>,
+    ) -> Result<T, WorkError> {
+        flatten_boxed(self.lead(value, work))
+    }
+
+    /// See [`crate::Election::lead_typed`]. As with [`Election::lead`], the work must return once
+    /// [`Lease::ensure_held`] fails.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn lead_typed<T, E: From<WorkError>>(
+        &self,
+        value: &str,
+        work: impl FnMut(Lease) -> Result<T, E>,
+    ) -> Result<T, E> {
+        flatten_typed(self.lead(value, work))
+    }
+
     /// See [`crate::Election::leader`].
     ///
     /// # Errors
@@ -91,6 +119,15 @@ impl Election {
 }
 
 /// See [`crate::Observer`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let election = client.election("scheduler");
+/// let _term = election.campaign("10.0.0.5:8080")?;
+/// let leader = election.observe().next()?.ok_or("nobody leads")?;
+/// assert_eq!(leader.value, "10.0.0.5:8080");
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 pub struct Observer(pub(super) lock::Observer);
 

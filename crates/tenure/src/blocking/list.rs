@@ -21,6 +21,14 @@ impl Client {
 }
 
 /// See [`crate::Listing`]. An error is the last item, and says that the list is incomplete.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for lock in client.list(tenure::ListOptions::new().pattern("order:*")) {
+///     println!("{}", lock?.key);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 #[must_use = "a listing does nothing until it is read"]
 pub struct Listing(crate::Listing);

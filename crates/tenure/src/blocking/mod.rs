@@ -34,6 +34,13 @@ pub use set::{LockSet, LockSetGuard};
 pub use shares::{RwLock, Semaphore};
 
 /// See [`crate::Client`].
+///
+/// ```
+/// let client = tenure::blocking::Client::connect("memory://")?;
+/// client.lock("stock").run(|_| println!("only one at a time"))?;
+/// client.close()?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 pub struct Client(crate::Client);
 
@@ -47,6 +54,15 @@ impl Client {
         crate::Client::connect(address).map(Self)
     }
 
+    /// See [`crate::Client::connect_to`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn connect_to(address: impl AsRef<str>) -> Result<Self, ConfigError> {
+        Self::connect(address.as_ref())
+    }
+
     /// See [`crate::Client::warnings`].
     #[must_use]
     pub fn warnings(&self) -> &[String] {
@@ -57,6 +73,18 @@ impl Client {
     #[must_use]
     pub fn lock(&self, key: impl AsRef<[u8]>) -> Lock {
         Lock(self.0.lock(key))
+    }
+
+    /// See [`crate::Client::with_options`].
+    #[must_use = "this client keeps its own options; use the returned one"]
+    pub fn with_options(&self, options: LockOptions) -> Self {
+        Self(self.0.with_options(options))
+    }
+
+    /// See [`crate::Client::options`].
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.0.options()
     }
 
     /// See [`crate::Client::with_prefix`].
@@ -117,6 +145,14 @@ impl AsRef<crate::Client> for Client {
 }
 
 /// See [`crate::Lock`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let lock = client.lock("stock").max_wait(std::time::Duration::from_secs(5));
+/// let _guard = lock.acquire()?;
+/// assert!(lock.try_acquire()?.is_none());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 pub struct Lock(lock::Lock);
 
@@ -248,6 +284,15 @@ impl Lock {
 }
 
 /// See [`crate::LockGuard`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let guard = client.lock("stock").acquire()?;
+/// guard.ensure_held()?;
+/// println!("writing with fencing token {}", guard.fencing_token());
+/// guard.release()?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is released at once"]
 pub struct LockGuard(guard::LockGuard);
@@ -339,6 +384,7 @@ impl LockGuard {
     /// # Errors
     ///
     /// As the async method.
+    #[doc(alias = "unlock")]
     pub fn release(self) -> Result<(), ReleaseError> {
         block_on(self.0.release())
     }

@@ -63,6 +63,17 @@ impl Lock {
 }
 
 /// See [`crate::PeriodRun`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// use tenure::{Once, Period};
+///
+/// if let Once::Due(run) = client.lock("migrate").once(&Period::named("v7"))? {
+///     println!("migrating with fencing token {}", run.lease().fencing_token());
+///     run.succeed()?;
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the job counts as failed"]
 pub struct PeriodRun(pub(super) lock::PeriodRun);

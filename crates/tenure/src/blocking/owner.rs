@@ -64,6 +64,14 @@ impl Owner {
 }
 
 /// See [`crate::ReentrantGuard`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let guard = tenure::blocking::Owner::new().acquire(&client.lock("order:7"))?;
+/// assert_eq!(guard.depth(), 1);
+/// guard.release()?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is left at once"]
 pub struct ReentrantGuard(pub(super) lock::ReentrantGuard);

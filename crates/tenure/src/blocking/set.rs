@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
     Lease, LockOptions,
-    error::{AcquireError, Loss, ReleaseError, RunError},
-    lock::{self, finish, flatten},
+    error::{AcquireError, BoxError, Loss, ReleaseError, RunError, WorkError},
+    lock::{self, finish, flatten, flatten_boxed, flatten_typed},
 };
 
 /// Several locks.
@@ -81,6 +81,32 @@ impl LockSet {
         finish(output, guard.release())
     }
 
+    /// See [`crate::LockSet::run_fallible`]. As with [`Lock::run`], the work is not stopped after a
+    /// loss.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn run_fallible<T>(
+        &self,
+        work: impl FnOnce(Vec<Lease>) -> Result<T, BoxError>,
+    ) -> Result<T, WorkError> {
+        flatten_boxed(self.run(work))
+    }
+
+    /// See [`crate::LockSet::run_typed`]. As with [`Lock::run`], the work is not stopped after a
+    /// loss.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn run_typed<T, E: From<WorkError>>(
+        &self,
+        work: impl FnOnce(Vec<Lease>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        flatten_typed(self.run(work))
+    }
+
     /// See [`crate::LockSet::try_run`]. As with [`Lock::run`], the work is not stopped after a
     /// loss.
     ///
@@ -96,6 +122,15 @@ impl LockSet {
 }
 
 /// See [`crate::LockSetGuard`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let guard = client.lock_all(["account:1", "account:2"]).acquire()?;
+/// for lease in guard.leases() {
+///     println!("{}: fencing token {}", lease.key(), lease.fencing_token());
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the locks are released at once"]
 pub struct LockSetGuard(pub(super) lock::LockSetGuard);

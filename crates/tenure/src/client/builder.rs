@@ -14,6 +14,16 @@ use crate::{
 };
 
 /// Builds a [`Client`] with settings that an address cannot express. See [`Client::builder`].
+///
+/// ```
+/// # fn example() -> Result<(), tenure::ConfigError> {
+/// let client = tenure::Client::builder()
+///     .address("redis://app@redis.example:6379")
+///     .password_file("/run/secrets/redis")
+///     .connect()?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Default)]
 #[must_use = "a builder does nothing until it connects"]
 pub struct ClientBuilder {

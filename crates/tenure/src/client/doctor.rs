@@ -4,7 +4,6 @@ use super::Client;
 use crate::{
     doctor::{KEY, Report},
     error::InspectError,
-    lock::Lock,
 };
 
 impl Client {
@@ -12,17 +11,28 @@ impl Client {
     ///
     /// It acquires the lock `tenure:{doctor}`, without the client's prefix, for a moment at each
     /// server. Over a connection of its own it reads `INFO`, `TIME`, a few settings, and about
-    /// 4 000 key names. It assumes the default TTL of 10 s; [`Lock::doctor`] takes another key and
-    /// TTL.
+    /// 4 000 key names. It assumes the TTL of [`Client::options`], 10 s unless set;
+    /// [`Lock::doctor`](crate::Lock::doctor) takes another key and TTL.
     ///
     /// # Errors
     ///
-    /// [`InspectError::EngineStopped`]. A server's failure is in the report.
+    /// [`InspectError::Config`] for bad options, and [`InspectError::EngineStopped`]. A server's
+    /// failure is in the report.
     ///
     /// # Cancel safety
     ///
     /// Cancel safe: a trial that has begun still ends with its release.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// println!("{}", client.doctor().await?);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn doctor(&self) -> Result<Report, InspectError> {
-        Lock::new(self.engine.clone(), self.label.clone(), &[], KEY).doctor().await
+        self.lock_with_prefix(&[], KEY).doctor().await
     }
 }

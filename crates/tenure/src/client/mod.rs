@@ -35,10 +35,20 @@ use crate::{
 ///
 /// A client does not survive `fork`: in the child, every call returns `EngineStopped`, and dropping
 /// a guard releases nothing.
+///
+/// ```
+/// # smol::block_on(async {
+/// let client = tenure::Client::connect("memory://")?;
+/// client.lock("stock").run(async |_| println!("only one at a time")).await?;
+/// client.close().await?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[derive(Clone)]
 pub struct Client {
     engine: Engine,
     label: HolderLabel,
+    options: LockOptions,
     prefix: Arc<[u8]>,
     warnings: Arc<[String]>,
     /// The name of the first address that is not a server.
@@ -66,8 +76,11 @@ impl Client {
     /// and this call waits for it.
     /// `?username_file=/path` does the same for the user name. `?durable=yes` says that
     /// the server keeps its keys over a restart, which matters only among several. Parts may be
-    /// percent-encoded, and `? # / @ : %` in a user name or password should be: errors repeat no
-    /// part of an address that may be one.
+    /// percent-encoded, and `? # / @ : % &` in a user name or password should be. Errors repeat no
+    /// password, but do name an unknown parameter.
+    ///
+    /// The forms of other clients work too, such as `unix:///path`, `host:port` and `?ssl=true`:
+    /// see `docs/addresses.md` in the repository.
     ///
     /// A failover that loses writes can make a second holder. With `?replicas=N`, a grant or a
     /// renewal counts only once N replicas have acknowledged it, which prevents that if N is the
@@ -91,8 +104,38 @@ impl Client {
     ///
     /// [`ConfigError::Address`] for a bad address, or one that is named twice;
     /// [`ConfigError::Engine`] when the engine's thread cannot be started.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # fn example() -> Result<(), tenure::ConfigError> {
+    /// let one = tenure::Client::connect("redis://127.0.0.1:6379")?;
+    /// let quorum = tenure::Client::connect("redis://a:6379,redis://b:6379,redis://c:6379")?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias = "Redlock")]
     pub fn connect(address: &str) -> Result<Self, ConfigError> {
         Self::builder().address(address).connect()
+    }
+
+    /// As [`Client::connect`], for an address in a `String` or any other kind of text.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::connect`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # fn example() -> Result<(), tenure::ConfigError> {
+    /// let port = 6379;
+    /// let client = tenure::Client::connect_to(format!("redis://127.0.0.1:{port}"))?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn connect_to(address: impl AsRef<str>) -> Result<Self, ConfigError> {
+        Self::connect(address.as_ref())
     }
 
     /// Begins a client with settings that an address cannot express.
@@ -113,6 +156,7 @@ impl Client {
         Self {
             engine,
             label: default_label(),
+            options: LockOptions::new(),
             prefix: Arc::default(),
             warnings: warnings.into(),
             table,
@@ -147,10 +191,51 @@ impl Client {
     ///
     /// A key has 1 to 65 536 bytes with any values. It must not end with a suffix that tenure
     /// reserves, such as `:tenure:fence`. The first operation on the lock refuses a bad key.
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let order = 7;
+    /// let _guard = client.lock(format!("order:{order}")).acquire().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias("getLock", "getFairLock", "getFencedLock"))]
     #[must_use]
     pub fn lock(&self, key: impl AsRef<[u8]>) -> Lock {
-        Lock::new(self.engine.clone(), self.label.clone(), &self.prefix, key.as_ref())
+        self.lock_with_prefix(&self.prefix, key.as_ref())
+    }
+
+    fn lock_with_prefix(&self, prefix: &[u8], key: &[u8]) -> Lock {
+        Lock::new(self.engine.clone(), self.label.clone(), self.options.clone(), prefix, key)
+    }
+
+    /// A client whose locks, semaphores, read-write locks, sets and elections start with these
+    /// options. It shares the thread and the connections of this one, so closing either closes
+    /// both.
+    ///
+    /// A setter such as [`Lock::ttl`] changes one of them for a lock; a handle's own `with_options`
+    /// replaces them all. Permits, readers and candidates refuse [`LockOptions::min_hold`].
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tenure::{Client, LockOptions};
+    ///
+    /// let options = LockOptions::new().label("billing").max_wait(Duration::from_secs(5));
+    /// let client = Client::connect("memory://")?.with_options(options);
+    /// assert_eq!(client.lock("order:7").options(), client.options());
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias = "default_options")]
+    #[must_use = "this client keeps its own options; use the returned one"]
+    pub fn with_options(&self, options: LockOptions) -> Self {
+        Self { options, ..self.clone() }
+    }
+
+    /// The options that this client's locks start with.
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        &self.options
     }
 
     /// A client that puts this prefix before each key. It shares the thread and the connections of
@@ -203,18 +288,34 @@ impl Client {
 
     /// Checks whether each server would vote now, in the order of the addresses.
     ///
-    /// As [`Lock::nodes`], but without a lock: for the default [`LockOptions::max_ttl`] of 30 s.
-    /// [`Lock::nodes`] uses the lock's own setting, and also checks the values at the lock's keys.
+    /// As [`Lock::nodes`], but without a lock: for the [`LockOptions::max_ttl`] of
+    /// [`Client::options`], 30 s unless set. [`Lock::nodes`] uses the lock's own setting, and also
+    /// checks the values at the lock's keys.
     ///
     /// # Errors
     ///
-    /// [`InspectError::EngineStopped`]. A server's failure is in its report.
+    /// [`InspectError::Config`] for a bad TTL in the options, and [`InspectError::EngineStopped`].
+    /// A server's failure is in its report.
     ///
     /// # Cancel safety
     ///
     /// Cancel safe: it changes nothing.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// for report in client.nodes().await? {
+    ///     if let Some(trouble) = report.trouble {
+    ///         eprintln!("{trouble}");
+    ///     }
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn nodes(&self) -> Result<Vec<NodeReport>, InspectError> {
-        let max_ttl = LockOptions::new().checked_max_ttl();
+        let max_ttl = self.options.checked_max_ttl();
         let max_ttl = max_ttl.map_err(|error| InspectError::Config { key: None, error })?;
         self.engine.report(None, max_ttl, MarkerMode::Peek, None).await
     }
@@ -307,6 +408,18 @@ impl Client {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request: the engine still stops.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// drop(client.lock("stock").acquire().await?);
+    /// // Waits for the answer to that release.
+    /// client.close().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn close(self) -> Result<(), CloseError> {
         match self.engine.ask(|reply| Command::Close { reply }).await {
             Some(0) | None => Ok(()),
@@ -328,9 +441,8 @@ impl fmt::Debug for Client {
 
 /// `host/pid`. A long host name is cut; the process id still distinguishes holders.
 fn default_label() -> HolderLabel {
-    let system = rustix::system::uname();
-    let host = system.nodename().to_string_lossy(); // tidy: allow
-    let host: String = host.chars().filter(char::is_ascii).take(MAX_HOST).collect();
+    let host: String =
+        crate::platform::host_name().chars().filter(char::is_ascii).take(MAX_HOST).collect();
     let label = HolderLabel::new(&format!("{host}/{}", std::process::id()));
     label.unwrap_or_default()
 }

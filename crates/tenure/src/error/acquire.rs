@@ -7,8 +7,20 @@ use tenure_core::{Holder, HolderLabel, LockKey, TtlLeft};
 use super::{ConfigError, Loss, NodeError, NodeErrorKind, STOPPED, hint, named};
 
 /// Why a lock was not acquired.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// use tenure::AcquireError;
+///
+/// match client.lock("stock").acquire_within(std::time::Duration::from_secs(5)) {
+///     Ok(guard) => guard.release()?,
+///     Err(AcquireError::TimedOut { holder, .. }) => println!("{holder} holds it"),
+///     Err(error) => eprintln!("{error}"),
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum AcquireError {
     /// A setting, the key or an address is invalid. No key of ours remains.
     #[error("acquiring {}: {error}", named(key.as_ref()))]
@@ -53,11 +65,13 @@ pub enum AcquireError {
         /// A description of the value.
         found: Holder,
     },
-    /// Too few servers answered, so it is unknown whether the lock is free.
+    /// It is unknown whether the lock is free: the server gave no usable answer or, of several
+    /// servers, too few did.
     ///
     /// A key of ours may remain, at most for the TTL: if the answer to an attempt was lost, the
     /// attempt is undone in the background as soon as its server can be reached.
     #[error("acquiring {}: {none}{}", named(.0.key.as_ref()), hint(&.0.failed), none = .0)]
+    #[doc(alias("unavailable", "unreachable"))]
     NoQuorum(NoQuorum),
     /// The client was closed, its engine stopped, or this is a forked child.
     ///
@@ -110,8 +124,18 @@ pub enum AcquireError {
     },
 }
 
-/// Too few servers granted the lock, and too few refused it to conclude that another client holds
-/// it.
+/// Why it is unknown whether a lock is free: the server failed or, of several servers, too few
+/// granted the lock and too few refused it.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// if let Err(tenure::AcquireError::NoQuorum(unknown)) = client.lock("stock").try_acquire() {
+///     for error in &unknown.failed {
+///         eprintln!("{error}");
+///     }
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct NoQuorum {

@@ -6,8 +6,13 @@ use super::{NodeError, NodeErrorKind};
 
 /// An invalid key, setting or address. Nothing was sent, unless only a server could show the fault;
 /// nothing was stored in any case.
+///
+/// ```
+/// let refused = tenure::Client::connect("ftp://redis.example");
+/// assert!(matches!(refused, Err(tenure::ConfigError::Address { .. })));
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// The lock key.
     #[error(transparent)]

@@ -5,8 +5,15 @@ use tenure_core::{Holder, LockKey};
 use super::{ConfigError, NodeErrors, STOPPED, described, named};
 
 /// Why a lock could not be inspected or released by force, or why servers could not be checked.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let refused = client.lock("").inspect();
+/// assert!(matches!(refused, Err(tenure::InspectError::Config { .. })));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum InspectError {
     /// The key, a setting or an address is invalid. Nothing was changed.
     #[error("inspecting {}: {error}", named(key.as_ref()))]

@@ -1,6 +1,14 @@
 //! The ways in which a server fails.
 
 /// The kinds of failure of a server.
+///
+/// ```
+/// use tenure::{NodeError, NodeErrorKind};
+///
+/// fn needs_a_password(error: &NodeError) -> bool {
+///     matches!(error.kind(), NodeErrorKind::PasswordMissing | NodeErrorKind::Denied)
+/// }
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NodeErrorKind {
@@ -81,7 +89,7 @@ pub enum NodeErrorKind {
     QueueUnusable,
     /// A key that tenure derives for the record of a run holds something else.
     RecordUnusable,
-    /// Its last fencing number is far ahead of its clock, so it does not vote. Only with several
+    /// Its last fencing token is far ahead of its clock, so it does not vote. Only with several
     /// servers.
     NumberAhead,
     /// The key `tenure:marker`, which shows that a server has forgotten no locks, holds a foreign

@@ -7,8 +7,16 @@ use tenure_core::{LockKey, LossReason};
 use super::{ConfigError, NodeErrors, RenewalFailure, STOPPED, named, unconfirmed};
 
 /// A lost lease: its lock, and why it was lost.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let lease = client.lock("stock").run(|lease| lease)?;
+/// let loss = lease.ensure_held().unwrap_err();
+/// assert_eq!(loss.reason, tenure::LossReason::Released);
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Loss {
     /// The lock's key.
     pub key: LockKey,
@@ -68,8 +76,16 @@ impl fmt::Display for Loss {
 impl std::error::Error for Loss {}
 
 /// Why a lease was not extended.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let guard = client.lock("stock").acquire()?;
+/// let refused = guard.extend(std::time::Duration::ZERO);
+/// assert!(matches!(refused, Err(tenure::ExtendError::Config { .. })));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum ExtendError {
     /// The TTL is invalid. Nothing was sent, and the lock is still held.
     #[error("extending {}: {error}", named(Some(key)))]
@@ -98,8 +114,17 @@ pub enum ExtendError {
 }
 
 /// Why it could not be proved that a lease was held without a gap.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let lock = client.lock("stock");
+/// let guard = lock.acquire()?;
+/// lock.force_release()?;
+/// assert!(matches!(guard.revalidate(), Err(tenure::RevalidateError::NotHeld(_))));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum RevalidateError {
     /// The lease is lost, and another client may have held the lock in the meantime. If a key of
     /// ours remains, it expires with its TTL.
@@ -121,8 +146,17 @@ pub enum RevalidateError {
 }
 
 /// Why a release was not confirmed.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let lock = client.lock("stock");
+/// let guard = lock.acquire()?;
+/// let _thief = lock.steal()?;
+/// assert!(matches!(guard.release(), Err(tenure::ReleaseError::NotHeld(_))));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum ReleaseError {
     /// The key or a setting is invalid. Nothing was sent.
     #[error("releasing {}: {error}", named(key.as_ref()))]

@@ -3,8 +3,17 @@
 use super::{NodeErrors, STOPPED, hint};
 
 /// Why a listing has ended before it was complete.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let locks: Result<Vec<_>, _> = client.list(tenure::ListOptions::new()).collect();
+/// if let Err(tenure::ListError::Incomplete { errors, .. }) = locks {
+///     eprintln!("locks may be missing: {errors}");
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 pub enum ListError {
     /// The pattern is invalid, or missing although it is needed. Nothing was sent.
     #[error("listing locks: the pattern is invalid: {reason}")]

@@ -3,7 +3,7 @@
 //! "Held by another", "unknown", "lost" and "bad input" never share a variant. Each variant says
 //! what remains on the servers. The text of an error is one complete line: the operation, the lock,
 //! the answer of each server, and what to try. So no error has a source that would repeat a part of
-//! its text.
+//! its text, and `Debug` shows that text too, for an error that `main` returns.
 
 mod acquire;
 mod config;
@@ -17,7 +17,9 @@ mod nodes;
 mod remedy;
 mod renewal;
 mod run;
+mod work;
 
+pub(crate) use crate::platform::is_shortage;
 pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
 pub use config::ConfigError;
@@ -26,19 +28,31 @@ pub use kind::NodeErrorKind;
 pub use lease::{ExtendError, Loss, ReleaseError, RevalidateError};
 pub use list::ListError;
 pub use node::NodeError;
-pub(crate) use node::is_shortage;
 pub use nodes::NodeErrors;
 pub(crate) use remedy::Remedy;
 pub use renewal::RenewalFailure;
 pub use run::RunError;
+pub(crate) use work::BoxError;
+pub use work::WorkError;
 
-use tenure_core::{LockKey, Shown};
+use tenure_core::{LockKey, Shown, debug_as_message};
+
+debug_as_message!(AcquireError, CloseError, ConfigError, InspectError, ListError);
+debug_as_message!(ExtendError, Loss, ReleaseError, RevalidateError);
 
 /// Some releases were not answered before the client was closed.
 ///
 /// Their keys may remain, at most for the TTL.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// if let Err(error) = client.close() {
+///     eprintln!("{} locks stay until their TTL ends", error.unanswered);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "closing the client: {unanswered} releases were not answered; \
      their locks expire with their TTL at the latest"

@@ -1,8 +1,7 @@
 //! The error of a single server.
 
-use std::{error::Error, fmt, fs::File, io, sync::Arc, time::Duration};
+use std::{error::Error, fmt, sync::Arc, time::Duration};
 
-use rustix::io::Errno;
 use tenure_core::{FenceFault, LockKey, Shown, wire};
 
 use super::{NodeErrorKind, Remedy};
@@ -10,6 +9,15 @@ use super::{NodeErrorKind, Remedy};
 /// The failure of one server: its error reply, or the reason why there was no reply.
 ///
 /// It never means contention: "held by another client" is an answer, not an error.
+///
+/// ```
+/// fn explain(error: &tenure::NodeError) {
+///     eprintln!("{error}");
+///     if let Some(hint) = error.hint() {
+///         eprintln!("{hint}");
+///     }
+/// }
+/// ```
 #[derive(Clone)]
 pub struct NodeError {
     node: Arc<str>,
@@ -23,19 +31,6 @@ pub struct NodeError {
     /// Replaces the advice of the kind.
     pub(super) advice: Option<&'static str>,
     source: Option<Arc<dyn Error + Send + Sync>>,
-}
-
-/// Whether the system has run out of a resource: file descriptors, threads, ports, or memory.
-pub(crate) fn is_shortage(error: &io::Error) -> bool {
-    let is_one = |error: &io::Error| {
-        let error = Errno::from_io_error(error);
-        matches!(
-            error,
-            Some(Errno::MFILE | Errno::NFILE | Errno::AGAIN | Errno::NOMEM | Errno::NOBUFS)
-        )
-    };
-    // Some errors, such as those of name lookups, hide their cause.
-    is_one(error) || File::open("/dev/null").is_err_and(|error| is_one(&error))
 }
 
 impl NodeError {
@@ -54,7 +49,7 @@ impl NodeError {
     }
 
     /// Creates the error of an embedded store.
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", unix))]
     pub(crate) fn of_store(node: &Arc<str>, kind: NodeErrorKind) -> Self {
         Self { is_store: true, ..Self::new(node, kind) }
     }
@@ -283,7 +278,7 @@ mod tests {
         let odd = error().with_source("ERR x\r\n2026 INFO forged\u{1b}[2J\u{202e}");
         let shown = format!("{odd} {odd:?} {}", odd.source().unwrap());
         assert!(shown.chars().all(Shown::is_plain), "{shown:?}");
-        let error = error().with_source(io::Error::from_raw_os_error(111));
-        assert!(error.source().unwrap().is::<io::Error>());
+        let error = error().with_source(std::io::Error::from_raw_os_error(111));
+        assert!(error.source().unwrap().is::<std::io::Error>());
     }
 }

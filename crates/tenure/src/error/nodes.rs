@@ -10,6 +10,12 @@ use super::NodeError;
 ///
 /// The text of a single failure is that error's. The text of several lists all of them with their
 /// causes, so [`source`](Error::source) returns nothing.
+///
+/// ```
+/// fn is_worth_a_retry(errors: &tenure::NodeErrors) -> bool {
+///     errors.iter().all(tenure::NodeError::is_retryable)
+/// }
+/// ```
 #[derive(Clone, Debug)]
 pub struct NodeErrors {
     /// The lock's key; set when the errors leave the engine.

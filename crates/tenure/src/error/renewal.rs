@@ -5,6 +5,15 @@ use std::{error::Error, fmt, time::Duration};
 use super::{NodeError, NodeErrors};
 
 /// For how long the renewals of a lease failed, and the servers' last errors.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let guard = client.lock("stock").acquire()?;
+/// if let Some(failure) = guard.renewal_failure() {
+///     eprintln!("the lease is at risk: {failure}");
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug)]
 pub struct RenewalFailure {

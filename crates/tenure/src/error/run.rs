@@ -7,6 +7,18 @@ use super::{AcquireError, Loss, ReleaseError};
 /// Why work under a lock failed.
 ///
 /// It contains the work's output if there is one.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// use tenure::RunError;
+///
+/// match client.lock("report").run(|_lease| "the report") {
+///     Ok(report) | Err(RunError::Release { output: report, .. }) => println!("{report}"),
+///     Err(RunError::Lost { loss, .. }) => eprintln!("another client may have run too: {loss}"),
+///     Err(error) => eprintln!("{error}"),
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
 pub enum RunError<T> {
     /// The lock was not acquired; the work did not begin.
@@ -42,20 +54,10 @@ impl<T, E> RunError<Result<T, E>> {
     }
 }
 
-/// Shows whether there is an output, but not the output, which may be a secret or have no `Debug`.
+/// Shows the message, and never the output, which may be a secret or have no `Debug`.
 impl<T> fmt::Debug for RunError<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Acquire(error) => f.debug_tuple("Acquire").field(error).finish(),
-            Self::Lost { loss, output } => f
-                .debug_struct("Lost")
-                .field("loss", loss)
-                .field("has_output", &output.is_some())
-                .finish(),
-            Self::Release { error, .. } => {
-                f.debug_struct("Release").field("error", error).field("has_output", &true).finish()
-            }
-        }
+        fmt::Display::fmt(self, f)
     }
 }
 

@@ -3,14 +3,14 @@
 use tracing::Instrument as _;
 
 use super::{
-    Lock, LockOptions, finish,
+    Lock, LockOptions, finish, flatten_boxed, flatten_typed,
     mode::Mode,
     observer::{self, Leader, Observer},
     patience::Patience,
     run::unless,
 };
 use crate::{
-    error::{AcquireError, InspectError, RunError},
+    error::{AcquireError, BoxError, InspectError, RunError, WorkError},
     event,
     guard::{Lease, LockGuard},
 };
@@ -19,7 +19,7 @@ use crate::{
 ///
 /// Created by [`Client::election`](crate::Client::election). The leader holds the ordinary lock at
 /// the key, and publishes a value, such as its address, for as long as its term lasts. Each term
-/// has a larger fencing number. Only the lease proves leadership; [`LockOptions::max_hold`] limits
+/// has a larger fencing token. Only the lease proves leadership; [`LockOptions::max_hold`] limits
 /// a term.
 ///
 /// ```
@@ -73,6 +73,18 @@ impl Election {
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let term = client.election("scheduler").campaign("10.0.0.5:8080").await?;
+    /// println!("leading in term {}", term.fencing_token());
+    /// term.release().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn campaign(&self, value: &str) -> Result<LockGuard, AcquireError> {
         self.candidate(value).acquire().await
     }
@@ -109,6 +121,57 @@ impl Election {
                 return result;
             }
         }
+    }
+
+    /// As [`Election::lead`], for work that may use `?` on any error. If the work fails during its
+    /// term, the candidate resigns and returns the error. If the term was lost first, it drops the
+    /// error and campaigns again.
+    ///
+    /// # Errors
+    ///
+    /// [`WorkError::Failed`] if the work failed, otherwise those of [`Election::lead`] as
+    /// [`WorkError::Lock`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::lead`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// # async fn schedule(_: tenure::Lease) -> std::io::Result<()> { Ok(()) }
+    /// let election = client.election("scheduler");
+    /// election.lead_fallible("10.0.0.5:8080", async |lease| Ok(schedule(lease).await?)).await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub async fn lead_fallible<T, F, W>(&self, value: &str, work: F) -> Result<T, WorkError>
+    where
+        F: FnMut(Lease) -> W,
+        W: Future<Output = Result<T, BoxError>>,
+    {
+        flatten_boxed(self.lead(value, work).await)
+    }
+
+    /// As [`Election::lead_fallible`], for work that returns your own error type: see
+    /// [`Lock::run_typed`].
+    ///
+    /// # Errors
+    ///
+    /// The work's own error, otherwise `E::from` a [`WorkError::Lock`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::lead`].
+    pub async fn lead_typed<T, E, F, W>(&self, value: &str, work: F) -> Result<T, E>
+    where
+        F: FnMut(Lease) -> W,
+        W: Future<Output = Result<T, E>>,
+        E: From<WorkError>,
+    {
+        flatten_typed(self.lead(value, work).await)
     }
 
     /// The current leader, for people and for routing requests; `None` if there is none.

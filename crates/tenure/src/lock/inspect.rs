@@ -20,6 +20,19 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Cancel safe: it changes nothing.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("stock");
+    /// let _guard = lock.acquire().await?;
+    /// let held = lock.inspect().await?.held.ok_or("it is free")?;
+    /// println!("held by {}", held.holder);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn inspect(&self) -> Result<Inspection, InspectError> {
         self.inspected(false).await
     }
@@ -84,7 +97,7 @@ impl Lock {
     ///
     /// Use a key that protects nothing: other clients find the lock held in the meantime. A server
     /// where another client holds it is only asked. As after every lease, the server remembers the
-    /// fencing number for a while: ten minutes, or seventy if it is one of several.
+    /// fencing token for a while: ten minutes, or seventy if it is one of several.
     ///
     /// # Errors
     ///

@@ -43,7 +43,7 @@ pub use self::{
 };
 pub(crate) use self::{
     election::resign,
-    run::{finish, flatten},
+    run::{finish, flatten, flatten_boxed, flatten_typed},
     setters::setters,
 };
 use crate::{
@@ -67,7 +67,7 @@ use crate::{
 /// client.lock("order:7").ttl(Duration::from_secs(30)).label("billing")
 /// # }
 /// ```
-#[doc(alias("mutex", "redlock", "RFencedLock", "FairLock"))]
+#[doc(alias("mutex", "Redlock", "RFencedLock", "FairLock"))]
 #[derive(Clone)]
 pub struct Lock {
     engine: Engine,
@@ -83,6 +83,7 @@ impl Lock {
     pub(crate) fn new(
         engine: Engine,
         default_label: HolderLabel,
+        options: LockOptions,
         prefix: &[u8],
         key: &[u8],
     ) -> Self {
@@ -98,7 +99,7 @@ impl Lock {
             key,
             prefix_len: prefix.len(),
             mode: Mode::Exclusive,
-            options: LockOptions::new(),
+            options,
         }
     }
 
@@ -106,8 +107,17 @@ impl Lock {
         Self { mode, ..self.clone() }
     }
 
-    /// The same lock, with these settings in place of all its own. To change one setting and keep
-    /// the others, call its setter, such as [`Lock::ttl`].
+    /// The same lock, with these settings in place of all its own and its client's. To change one
+    /// setting and keep the others, call its setter, such as [`Lock::ttl`].
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let billing = tenure::LockOptions::new().label("billing");
+    /// let _guard = client.lock("order:7").with_options(billing).acquire().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[must_use = "this lock keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self { options, ..self.clone() }
@@ -147,6 +157,18 @@ impl Lock {
     ///
     /// Cancel safe. Dropping the future ends the wait. If the key was set already, it is released
     /// in the background; until then, at most for the TTL, others may see the lock as held.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock("stock").acquire().await?;
+    /// println!("fencing token {}", guard.fencing_token());
+    /// guard.release().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias = "lockInterruptibly")]
     pub async fn acquire(&self) -> Result<LockGuard, AcquireError> {
         self.acquire_waiting(self.options.wait).await
@@ -164,6 +186,19 @@ impl Lock {
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("stock");
+    /// let _guard = lock.acquire().await?;
+    /// let second = lock.acquire_within(std::time::Duration::from_millis(10)).await;
+    /// assert!(matches!(second, Err(tenure::AcquireError::TimedOut { .. })));
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn acquire_within(&self, longest: Duration) -> Result<LockGuard, AcquireError> {
         self.acquire_waiting(Wait::Within(longest)).await
     }
@@ -177,6 +212,19 @@ impl Lock {
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// match client.lock("cleanup").try_acquire().await? {
+    ///     Some(_guard) => println!("cleaning up"),
+    ///     None => println!("another client is cleaning up"),
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias("tryLock", "try_lock"))]
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, AcquireError> {
         Ok(self.acquire_as(How::Try, ONE_ATTEMPT).await?.ok())
@@ -184,7 +232,7 @@ impl Lock {
 
     /// Resumes the lease of a token, from [`LockGuard::detach`] or another process.
     ///
-    /// The fencing number stays the same, and the TTL is only raised. (With several servers the
+    /// The fencing token stays the same, and the TTL is only raised. (With several servers the
     /// number may be larger, if some of those that agreed on it do not answer.) `None` if the token
     /// no longer holds the lock: a lease that has ended is never acquired again.
     ///
@@ -198,6 +246,19 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Cancel safe. Dropping the future may release the lease, if it was already resumed.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("deploy");
+    /// let token = lock.acquire().await?.detach();
+    /// let guard = lock.resume(token).await?.ok_or("the lease has ended")?;
+    /// guard.release().await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn resume(&self, token: Token) -> Result<Option<LockGuard>, AcquireError> {
         Ok(self.acquire_as(How::Resume(token), ONE_ATTEMPT).await?.ok())
     }
@@ -217,6 +278,18 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("deploy");
+    /// let token = lock.acquire().await?.detach();
+    /// lock.release(&token).await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
         // Checked like a resumption, since the token may be that of a share.
@@ -256,6 +329,19 @@ impl Lock {
     /// # Cancel safety
     ///
     /// As [`Lock::acquire`]; the earlier holder does not get the lock back.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("stock");
+    /// let stuck = lock.acquire().await?;
+    /// let guard = lock.steal().await?;
+    /// assert!(guard.fencing_token() > stuck.fencing_token());
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn steal(&self) -> Result<LockGuard, AcquireError> {
         self.mode.require_exclusive("steal").map_err(|error| self.bad_input(error))?;
         match self.acquire_as(How::Steal { any: self.options.overwrite_data }, ONE_ATTEMPT).await? {
@@ -280,6 +366,18 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Dropping the future does not undo the request.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// if let Some(holder) = client.lock("stock").force_release().await? {
+    ///     println!("removed the lock of {holder}");
+    /// }
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     #[doc(alias = "forceUnlock")]
     pub async fn force_release(&self) -> Result<Option<Holder>, InspectError> {
         let AcquireRequest { key, policy, .. } = *self.inspected_request()?;

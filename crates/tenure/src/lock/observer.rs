@@ -8,13 +8,23 @@ use super::{Lock, patience::sleep_until};
 use crate::{clock, error::InspectError};
 
 /// The leader of an [`Election`](crate::Election) in one term. See [`Observer`] for an example.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// if let Some(leader) = client.election("scheduler").leader().await? {
+///     println!("{} leads in term {}", leader.value, leader.number);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
     /// The value that it campaigned with. It comes from another process, and may contain any
     /// characters.
     pub value: String,
-    /// The fencing number of its term.
+    /// The fencing token of its term.
     pub number: FencingToken,
 }
 

@@ -10,17 +10,16 @@ use crate::{Lock, LockGuard};
 
 /// The settings of a lock: how it is acquired and held, async or [`blocking`](crate::blocking).
 ///
-/// [`Lock::with_options`](crate::Lock::with_options) applies them. A bad value is stored, and the
-/// first operation on the lock returns it as an error before anything is sent.
+/// [`Lock::with_options`] applies them to one lock, and
+/// [`Client::with_options`](crate::Client::with_options) to all locks of a client. A bad value is
+/// stored, and the first operation on the lock returns it as an error before anything is sent.
 ///
 /// ```
 /// # fn example(client: &tenure::Client) -> tenure::Lock {
 /// use std::time::Duration;
-/// use tenure::{LockOptions, Wait};
+/// use tenure::LockOptions;
 ///
-/// let options = LockOptions::new()
-///     .ttl(Duration::from_secs(30))
-///     .wait(Wait::Within(Duration::from_secs(5)));
+/// let options = LockOptions::new().ttl(Duration::from_secs(30)).max_wait(Duration::from_secs(5));
 /// client.lock("order:7").with_options(options)
 /// # }
 /// ```
@@ -62,7 +61,7 @@ impl LockOptions {
     }
 
     /// How long `acquire` and `run` wait; [`Wait::Forever`] unless set. To make one attempt without
-    /// waiting, call [`Lock::try_acquire`].
+    /// waiting, call [`Lock::try_acquire`]. [`LockOptions::max_wait`] takes a `Duration`.
     ///
     /// A wait without a limit survives an outage of the server only if the server has answered once
     /// that the lock is held; if the server was never reached, the call fails. If too many of
@@ -73,7 +72,20 @@ impl LockOptions {
         self
     }
 
+    /// The longest time that `acquire` and `run` wait: short for [`LockOptions::wait`] with
+    /// [`Wait::Within`].
+    ///
+    /// ```
+    /// let options = tenure::LockOptions::new().max_wait(std::time::Duration::from_secs(5));
+    /// ```
+    #[doc(alias("timeout", "waitTime"))]
+    #[must_use]
+    pub fn max_wait(self, longest: Duration) -> Self {
+        self.wait(Wait::Within(longest))
+    }
+
     /// Whether the lease is renewed in the background; [`Renewal::Background`] unless set.
+    #[doc(alias = "watchdog")]
     #[must_use]
     pub fn renewal(mut self, renewal: Renewal) -> Self {
         self.renewal = renewal;
@@ -257,6 +269,15 @@ static DEFAULT_CLASS: LazyLock<Class> = LazyLock::new(|| "default".into());
 const DEFAULT_TTL: Duration = Duration::from_secs(10);
 
 /// Whether a lease is renewed in the background.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// let guard = client.lock("stock").renewal(tenure::Renewal::Manual).acquire().await?;
+/// guard.extend(std::time::Duration::from_secs(30)).await?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "watchdog")]
 #[non_exhaustive]

@@ -192,6 +192,18 @@ impl fmt::Debug for Owner {
 
 /// One entry of an [`Owner`] into a lock; see there for an example. The guards may end in any
 /// order, and the last one releases the lock: in the background, if it is dropped.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// let lock = client.lock("order:7");
+/// let owner = tenure::Owner::new();
+/// let outer = owner.acquire(&lock).await?;
+/// owner.acquire(&lock).await?.release().await?;
+/// outer.lease().ensure_held()?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the lock is left at once"]
 pub struct ReentrantGuard {

@@ -6,7 +6,7 @@ use tracing::Instrument as _;
 
 use super::Lock;
 use crate::{
-    error::{ReleaseError, RunError},
+    error::{BoxError, ReleaseError, RunError, WorkError},
     event,
     guard::Lease,
 };
@@ -19,7 +19,7 @@ impl Lock {
     /// spawned, and code that does not await, continue: such work should call
     /// [`Lease::ensure_held`], and the resource should check [`Lease::fencing_token`].
     ///
-    /// For work that returns a `Result`, see [`Lock::try_run`].
+    /// For work that returns a `Result`, see [`Lock::run_fallible`] and [`Lock::run_typed`].
     ///
     /// # Errors
     ///
@@ -28,6 +28,17 @@ impl Lock {
     /// # Cancel safety
     ///
     /// Dropping the future drops the work's, and releases the lock in the background.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let left = client.lock("stock").run(async |_lease| 100 - 1).await?;
+    /// assert_eq!(left, 99);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn run<T, F, W>(&self, work: F) -> Result<T, RunError<T>>
     where
         F: FnOnce(Lease) -> W,
@@ -43,10 +54,86 @@ impl Lock {
         }
     }
 
-    /// Runs work that can fail under the lock, and returns its result without nesting.
+    /// Runs work that can fail under the lock, as [`Lock::run`] does.
     ///
-    /// As [`Lock::run`], but the work's error and the lock's error are one type `E`, so one `?` is
-    /// enough. `E` needs `From<RunError<T>>`, which `anyhow::Error` and
+    /// The work may use `?` on any error, and needs no type annotation. To get the work's error
+    /// back in its own type, call [`Lock::run_typed`].
+    ///
+    /// # Errors
+    ///
+    /// [`WorkError::Failed`] if the work failed; a lost lease or an unconfirmed release is then
+    /// only logged. Otherwise [`WorkError::Lock`], and the work's output is dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::run`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// async fn restock(lock: &tenure::Lock, stock: &str) -> anyhow::Result<u32> {
+    ///     let pieces = lock.run_fallible(async |_lease| Ok(stock.parse::<u32>()? + 1)).await?;
+    ///     Ok(pieces)
+    /// }
+    /// # let lock = tenure::Client::connect("memory://").unwrap().lock("stock");
+    /// # assert_eq!(smol::block_on(restock(&lock, "41")).unwrap(), 42);
+    /// ```
+    pub async fn run_fallible<T, F, W>(&self, work: F) -> Result<T, WorkError>
+    where
+        F: FnOnce(Lease) -> W,
+        W: Future<Output = Result<T, BoxError>>,
+    {
+        flatten_boxed(self.run(work).await)
+    }
+
+    /// Runs work that returns your own error type `E` under the lock, as [`Lock::run`] does.
+    ///
+    /// `E` is an enum with one `#[from] WorkError`, `anyhow::Error`, or a `Box<dyn Error>`. The
+    /// compiler infers it if the work ends in a call that returns it, or if the caller returns the
+    /// result as it is. Where it cannot, call [`Lock::run_fallible`].
+    ///
+    /// # Errors
+    ///
+    /// The work's own error, if it failed; a lost lease or an unconfirmed release is then only
+    /// logged. Otherwise `E::from` a [`WorkError::Lock`], and the work's output is dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::run`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// #[derive(Debug, thiserror::Error)]
+    /// enum SaleError {
+    ///     #[error("sold out")]
+    ///     SoldOut,
+    ///     #[error(transparent)]
+    ///     Lock(#[from] tenure::WorkError),
+    /// }
+    ///
+    /// async fn sell(stock: u32) -> Result<u32, SaleError> {
+    ///     stock.checked_sub(1).ok_or(SaleError::SoldOut)
+    /// }
+    ///
+    /// let sold = client.lock("stock").run_typed(async |_lease| sell(0).await).await;
+    /// assert!(matches!(sold, Err(SaleError::SoldOut)));
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub async fn run_typed<T, E, F, W>(&self, work: F) -> Result<T, E>
+    where
+        F: FnOnce(Lease) -> W,
+        W: Future<Output = Result<T, E>>,
+        E: From<WorkError>,
+    {
+        flatten_typed(self.run(work).await)
+    }
+
+    /// As [`Lock::run_typed`], but an error of the lock keeps the work's output. So `E` needs
+    /// `From<RunError<T>>` for each output type `T`, which `anyhow::Error` and
     /// `Box<dyn Error + Send + Sync>` have.
     ///
     /// # Errors
@@ -121,12 +208,27 @@ pub(crate) fn finish<T>(output: T, released: Result<(), ReleaseError>) -> Result
     }
 }
 
-/// Flattens the result of work that can fail: its own error comes before that of the lock.
-pub(crate) fn flatten<T, E>(ran: Result<Result<T, E>, RunError<Result<T, E>>>) -> Result<T, E>
-where
-    E: From<RunError<T>>,
-{
-    ran.unwrap_or_else(|error| Err(error.transpose().map_or_else(|own| own, E::from)))
+/// The result of work that can fail, inside the result of its lock.
+type Nested<T, E> = Result<Result<T, E>, RunError<Result<T, E>>>;
+
+/// Drops the lock's error if the work has failed too.
+fn work_error_first<T, E>(ran: Nested<T, E>) -> Result<Result<T, E>, RunError<T>> {
+    ran.or_else(|error| error.transpose().map_or_else(|own| Ok(Err(own)), Err))
+}
+
+/// The result of `try_run`.
+pub(crate) fn flatten<T, E: From<RunError<T>>>(ran: Nested<T, E>) -> Result<T, E> {
+    work_error_first(ran)?
+}
+
+/// The result of `run_typed` and `lead_typed`.
+pub(crate) fn flatten_typed<T, E: From<WorkError>>(ran: Nested<T, E>) -> Result<T, E> {
+    work_error_first(ran).map_err(WorkError::from)?
+}
+
+/// The result of `run_fallible` and `lead_fallible`.
+pub(crate) fn flatten_boxed<T>(ran: Nested<T, BoxError>) -> Result<T, WorkError> {
+    work_error_first(ran)?.map_err(WorkError::Failed)
 }
 
 #[cfg(test)]

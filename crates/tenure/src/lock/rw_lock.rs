@@ -67,7 +67,7 @@ impl RwLock {
 
     /// Turns a writer into a reader, with no other writer in between.
     ///
-    /// The reader has this handle's settings, a new lease and a larger fencing number. The writer's
+    /// The reader has this handle's settings, a new lease and a larger fencing token. The writer's
     /// [`Lease`](crate::Lease) ends as if it had been released.
     ///
     /// # Errors

@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, time::Duration};
 use tenure_core::{LockKey, Shown, Wait};
 
 use super::{
-    Lock, LockOptions, Missed, finish, flatten,
+    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed,
     patience::Patience,
     run::unless,
     set_guard::{LockSetGuard, Member},
 };
 use crate::{
     engine::{How, ONE_ATTEMPT},
-    error::{AcquireError, ConfigError, RunError},
+    error::{AcquireError, BoxError, ConfigError, RunError, WorkError},
     guard::Lease,
 };
 
@@ -77,6 +77,17 @@ impl LockSet {
     ///
     /// Cancel safe. Dropping the future ends the wait, and releases the locks that it has acquired
     /// in the background.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let guard = client.lock_all(["account:1", "account:2"]).acquire().await?;
+    /// assert_eq!(guard.leases().len(), 2);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
     pub async fn acquire(&self) -> Result<LockSetGuard, AcquireError> {
         self.acquire_waiting(self.wait()).await?.map_err(Missed::into_error)
     }
@@ -129,7 +140,54 @@ impl LockSet {
         }
     }
 
-    /// Runs work that can fail under all locks, and returns its result without nesting.
+    /// Runs work that may use `?` on any error under all locks.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::run_fallible`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::run`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let accounts = client.lock_all(["account:1", "account:2"]);
+    /// let moved = accounts.run_fallible(async |_leases| Ok("25".parse::<u32>()?)).await?;
+    /// assert_eq!(moved, 25);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub async fn run_fallible<T, F, W>(&self, work: F) -> Result<T, WorkError>
+    where
+        F: FnOnce(Vec<Lease>) -> W,
+        W: Future<Output = Result<T, BoxError>>,
+    {
+        flatten_boxed(self.run(work).await)
+    }
+
+    /// Runs work that returns your own error type under all locks.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::run_typed`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::run`].
+    pub async fn run_typed<T, E, F, W>(&self, work: F) -> Result<T, E>
+    where
+        F: FnOnce(Vec<Lease>) -> W,
+        W: Future<Output = Result<T, E>>,
+        E: From<WorkError>,
+    {
+        flatten_typed(self.run(work).await)
+    }
+
+    /// As [`LockSet::run_typed`], but an error of the locks keeps the work's output.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ use crate::{
 /// The held locks of a [`LockSet`](crate::LockSet). Dropping the guard releases them in the
 /// background.
 ///
-/// Each lock has its own lease and fencing number. The guard is lost with the first of them.
+/// Each lock has its own lease and fencing token. The guard is lost with the first of them.
 ///
 /// ```
 /// # smol::block_on(async {

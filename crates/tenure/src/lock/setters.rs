@@ -17,6 +17,13 @@ macro_rules! setters {
             self.with_options(self.options().clone().wait(wait))
         }
 
+        /// Limits how long `acquire` and `run` wait: see
+        /// [`LockOptions::max_wait`](crate::LockOptions::max_wait).
+        #[must_use]
+        pub fn max_wait(self, longest: std::time::Duration) -> Self {
+            self.with_options(self.options().clone().max_wait(longest))
+        }
+
         /// Sets whether the lease is renewed in the background: see
         /// [`LockOptions::renewal`](crate::LockOptions::renewal).
         #[must_use]

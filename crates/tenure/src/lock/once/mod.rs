@@ -24,6 +24,21 @@ use crate::{
 };
 
 /// What [`Lock::once`] found.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// use tenure::{Once, Period};
+///
+/// match client.lock("migrate").once(&Period::named("v7")).await? {
+///     Once::Due(run) => run.succeed().await?,
+///     Once::Done(run) => println!("{} has done it", run.holder),
+///     Once::Running(_) => println!("another client is doing it"),
+///     Once::Failed(run) => println!("attempt {} failed", run.attempt),
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "every caller must face every answer")]
 pub enum Once<R = PeriodRun> {
@@ -54,7 +69,7 @@ impl Lock {
     /// Acquires the lock if the job that it protects is due in this period. Then this client must
     /// run the job, and no other client runs it until the next period.
     ///
-    /// This method never waits; [`Lock::once_within`] does. The fencing number of the run is that of
+    /// This method never waits; [`Lock::once_within`] does. The fencing token of the run is that of
     /// the lock. The servers remember the period. If a single server loses its data, the job may
     /// run again. Of several servers, one that has lost data in this period cannot show that the
     /// job has not run; if too few others answer, the call fails.

@@ -8,10 +8,20 @@ use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, wire};
 use super::{Lock, PeriodRun};
 
 /// An earlier run of a periodic job.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// if let Some(run) = client.lock("report").last_run().await? {
+///     println!("attempt {} by {}: {:?}", run.attempt, run.holder, run.state);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PastRun {
-    /// The fencing number of the lease that the job ran under.
+    /// The fencing token of the lease that the job ran under.
     pub number: FencingToken,
     /// The number of the attempt in its period, from 1. Less by one if the job could not begin
     /// ([`PeriodRun::withdraw`]).

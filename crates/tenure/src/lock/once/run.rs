@@ -23,6 +23,22 @@ pub(super) struct Start {
 }
 
 /// The run of a periodic job. Dropping it without [`PeriodRun::succeed`] marks the job as failed.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// use tenure::{Once, Period};
+///
+/// let job = client.lock("migrate");
+/// let release = Period::named("v7");
+/// if let Once::Due(run) = job.once(&release).await? {
+///     println!("migrating with fencing token {}", run.guard().fencing_token());
+///     run.succeed().await?;
+/// }
+/// assert!(matches!(job.once(&release).await?, Once::Done(_)));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[clippy::has_significant_drop]
 #[must_use = "if unused, the job counts as failed"]
 #[derive(Debug)]

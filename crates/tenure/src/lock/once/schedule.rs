@@ -14,6 +14,16 @@ use crate::{
 };
 
 /// The schedule of a job that runs by a calendar: see [`Lock::schedule`].
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// if let Some(schedule) = client.lock("report").schedule().await? {
+///     println!("next run: {:?}, missed: {:?}", schedule.next, schedule.missed);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {

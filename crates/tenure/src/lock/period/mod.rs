@@ -14,6 +14,14 @@ use crate::error::ConfigError;
 /// The periods of a job that runs once in each: see [`Lock::once`].
 ///
 /// An invalid value is kept, and [`Lock::once`] returns the error before it sends anything.
+///
+/// ```
+/// use std::time::Duration;
+/// use tenure::Period;
+///
+/// let hourly = Period::every(Duration::from_secs(3600)).retries(2);
+/// let once_per_release = Period::named("v7");
+/// ```
 #[derive(Clone, Debug)]
 pub struct Period {
     which: Which,

@@ -6,7 +6,7 @@ use tenure::{
     AcquireError, Client, CloseError, ConfigError, ExtendError, FenceGate, FencingToken, Holder,
     HolderLabel, InspectError, Inspection, KeyError, LabelError, Lease, Lock, LockGuard, LockKey,
     LossReason, NodeError, NodeErrorKind, ReleaseError, Renewal, RunError, StaleToken, Token,
-    TokenError, TtlError, Wait, blocking,
+    TokenError, TtlError, Wait, WorkError, blocking,
 };
 
 use crate::LIMIT;
@@ -67,6 +67,7 @@ fn errors_are_send_sync_and_static() {
     an_error::<CloseError>();
     an_error::<ConfigError>();
     an_error::<RunError<NoTraits>>();
+    an_error::<WorkError>();
     an_error::<NodeError>();
     an_error::<LossReason>();
     an_error::<KeyError>();

@@ -15,7 +15,7 @@ pub(super) fn doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock(at: &P
     let (setup, guarantee, servers) = match (at.store, at.voters()) {
         (_, Some(voters)) => (Setup::Quorum, Guarantee::Quorum, voters),
         (Store::Memory, _) => (Setup::Memory, Guarantee::Memory, 1),
-        #[cfg(feature = "sqlite")]
+        #[cfg(all(feature = "sqlite", unix))]
         (Store::File, _) => (Setup::Store, Guarantee::Store, 1),
         (Store::Cluster, _) => (Setup::Cluster, Guarantee::Failover, 1),
         (Store::Shards(Form::Acknowledged), _) => (Setup::Cluster, Guarantee::Acknowledged, 3),

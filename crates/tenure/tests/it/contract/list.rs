@@ -8,7 +8,7 @@ use super::{
     place::{Place, Store},
     subject::Client,
 };
-use crate::{LIMIT, LONG, list::collected};
+use crate::{LIMIT, LONG, reports::collected};
 
 /// The locks in the order of their keys.
 pub(super) fn list(client: &Client, options: ListOptions) -> Result<Vec<ListedLock>, ListError> {

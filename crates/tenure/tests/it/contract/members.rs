@@ -44,6 +44,7 @@ handles! { Client:
     lock_all(keys: &[String]) -> LockSet;
     election(key: &str) -> Election;
     with_prefix(prefix: &str) -> Self;
+    with_options(options: LockOptions) -> Self;
 }
 handles! { Semaphore:
     with_options(options: LockOptions) -> Self;

@@ -49,6 +49,12 @@ macro_rules! cases {
 /// The contract in one place. The compiler reports a missing case as dead code.
 macro_rules! contract {
     ($($(#[$when:meta])? $module:ident: $store:ident $(($of:expr))?, $way:ident;)+) => {
+        /// The store of each place.
+        #[cfg(unix)]
+        #[expect(unused_qualifications, reason = "the modules below need the full paths")]
+        pub(crate) const STORES: &[place::Store] =
+            &[$($(#[$when])? place::Store::$store $(($of))?),+];
+
         $($(#[$when])? mod $module {
             cases! {
                 (
@@ -154,6 +160,7 @@ macro_rules! contract {
                     a_panic_in_the_work_releases,
                     work_does_not_begin_without_the_lock,
                     try_run_returns_the_result_of_the_work,
+                    run_fallible_tells_the_error_of_the_work_from_a_loss,
                     a_loss_during_fallible_work_is_reported,
                     fallible_work_does_not_begin_without_the_lock;
                 semaphores:
@@ -167,6 +174,7 @@ macro_rules! contract {
                     bad_input_for_shares_sets_leaders_and_prefixes_is_refused,
                     a_bad_setting_is_returned_by_each_first_call,
                     a_setting_at_its_bound_is_accepted,
+                    the_options_of_a_client_are_the_defaults_of_its_locks,
                     settings_of_one_lock_do_not_affect_another;
             }
         })+
@@ -176,8 +184,8 @@ macro_rules! contract {
 contract! {
     memory_async: Memory, Async;
     memory_blocking: Memory, Blocking;
-    #[cfg(feature = "sqlite")] file_async: File, Async;
-    #[cfg(feature = "sqlite")] file_blocking: File, Blocking;
+    #[cfg(all(feature = "sqlite", unix))] file_async: File, Async;
+    #[cfg(all(feature = "sqlite", unix))] file_blocking: File, Blocking;
     redis_7_0_async: Server(tenure_testkit::ServerKind::Redis70), Async;
     redis_7_0_blocking: Server(tenure_testkit::ServerKind::Redis70), Blocking;
     redis_8_8_async: Server(tenure_testkit::ServerKind::Redis88), Async;

@@ -1,13 +1,12 @@
 //! Where a case runs, and how it calls the library.
 
 use std::{
-    sync::Mutex,
     thread::{self, Scope, ScopedJoinHandle},
     time::Duration,
 };
 
 use tenure::{Inspection, Level, NodeReport};
-use tenure_testkit::{Proxy, Server, ServerKind, eventually, unique_key};
+use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
 use super::{
     members::refused_setting,
@@ -15,17 +14,17 @@ use super::{
 };
 use crate::{
     LIMIT,
-    levels::{self, Restriction},
-    ms,
-    nodes::no_one_is_late,
+    levels::Restriction,
+    reports::no_one_is_late,
     servers,
+    stage::{self, Stage},
 };
 
 /// The store behind the client.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Store {
     Memory,
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", unix))]
     File,
     Server(ServerKind),
     /// A server behind a proxy that refuses some of its commands.
@@ -75,13 +74,12 @@ pub(crate) struct Place {
     pub(crate) store: Store,
     pub(crate) way: Way,
     pub(crate) key: String,
-    /// The networks between clients and several servers.
-    networks: Mutex<Vec<Proxy>>,
+    stage: Stage,
 }
 
 impl Place {
     pub(crate) fn new(store: Store, way: Way) -> Self {
-        Self { store, way, key: unique_key("contract"), networks: Mutex::default() }
+        Self { store, way, key: unique_key("contract"), stage: Stage::default() }
     }
 
     /// A new client, with its own connection and thread.
@@ -93,36 +91,10 @@ impl Place {
         match self.store {
             // The table exists while a client has it open, and no other case knows its name.
             Store::Memory => format!("memory://{}", self.key),
-            #[cfg(feature = "sqlite")]
+            #[cfg(all(feature = "sqlite", unix))]
             Store::File => format!("file://{}/{}.db", stores().display(), self.key),
-            Store::Server(kind) => servers::shared(kind).url(),
-            Store::Refusing(restriction) => restriction.shared(ServerKind::Redis70).url(),
-            Store::Twemproxy => levels::twemproxy(),
-            Store::Sharded => servers::sharded(),
-            Store::Cluster => servers::cluster().url(),
-            Store::Shards(Form::Node) => servers::shards().servers()[0].url(),
-            Store::Shards(Form::Seeds) => servers::shards().url(),
-            Store::Shards(Form::Acknowledged) => servers::shards().url() + "?replicas=1",
-            Store::Sentinel(replicas) => format!("{}&replicas={replicas}", servers::group().url()),
-            Store::Quorum(nodes) => self.uneven(nodes),
-            #[cfg(feature = "tls")]
-            Store::Tls(nodes) => crate::tls::shared(nodes),
+            store => self.stage.address(store),
         }
-    }
-
-    /// The servers as one client sees them: a minority of them is slow, and another minority than
-    /// for the previous client. So each client gets its reply before all servers have finished, and
-    /// other clients may notice that.
-    fn uneven(&self, nodes: usize) -> String {
-        let mut networks = self.networks.lock().unwrap();
-        let clients = networks.len() / nodes;
-        let proxies: Vec<_> = servers::several(nodes).into_iter().map(Proxy::to).collect();
-        for far in 0..(nodes - 1) / 2 {
-            proxies[(clients + far) % nodes].delay(FAR);
-        }
-        let address = servers::behind(&proxies);
-        networks.extend(proxies);
-        address
     }
 
     /// Waits until every server has finished all requests of the lock's client. The client got its
@@ -137,20 +109,7 @@ impl Place {
     /// The server to inspect without the library. `None` for the table in memory, a file, and
     /// several servers.
     pub(crate) fn server(&self) -> Option<&'static Server> {
-        match self.store {
-            Store::Memory => None,
-            #[cfg(feature = "sqlite")]
-            Store::File => None,
-            Store::Server(kind) => Some(servers::shared(kind)),
-            Store::Refusing(_) | Store::Twemproxy => Some(servers::shared(ServerKind::Redis70)),
-            Store::Cluster => Some(servers::cluster()),
-            Store::Sentinel(_) => Some(servers::group().primary()),
-            Store::Sharded | Store::Shards(_) => None,
-            // A majority may have the key, but this server may not have it yet.
-            Store::Quorum(_) => None,
-            #[cfg(feature = "tls")]
-            Store::Tls(nodes) => (nodes == 1).then(servers::any),
-        }
+        stage::server(self.store)
     }
 
     /// The number of servers that vote, if there are several.
@@ -248,11 +207,8 @@ impl Place {
     }
 }
 
-/// A near server is always faster than this, and all TTLs here are much longer.
-const FAR: Duration = ms(15);
-
 /// The directory of the stores in files, which lives as long as the tests.
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 fn stores() -> &'static std::path::Path {
     static STORES: std::sync::OnceLock<tenure_testkit::TempDir> = std::sync::OnceLock::new();
     STORES.get_or_init(tenure_testkit::TempDir::new).path()

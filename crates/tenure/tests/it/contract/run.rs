@@ -5,7 +5,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use tenure::{AcquireError, LockOptions, LossReason, RunError, Wait};
+use tenure::{AcquireError, LockOptions, LossReason, RunError, Wait, WorkError};
 
 use super::{place::Place, subject::Way};
 use crate::{ms, secs};
@@ -119,4 +119,21 @@ pub(super) fn fallible_work_does_not_begin_without_the_lock(at: &Place) {
     let Err(SaleError::Lock(RunError::Acquire(error))) = refused else { panic!("acquired twice") };
     assert!(matches!(error, AcquireError::TimedOut { .. }), "{error:?}");
     guard.release().unwrap();
+}
+
+pub(super) fn run_fallible_tells_the_error_of_the_work_from_a_loss(at: &Place) {
+    let lock = at.client().lock(&at.key);
+    assert_eq!(lock.run_fallible(|_| Ok("42".parse::<u32>()?)).unwrap(), 42);
+    let parse_after_a_loss = |text: &str| {
+        lock.run_fallible(|_| {
+            at.client().lock(&at.key).force_release()?;
+            Ok(text.parse::<u32>()?)
+        })
+    };
+    let lost = parse_after_a_loss("42");
+    let has_finished =
+        matches!(lost, Err(WorkError::Lock(RunError::Lost { output: Some(()), .. })));
+    assert!(has_finished, "{lost:?}");
+    let failed = parse_after_a_loss("many");
+    assert!(matches!(failed, Err(WorkError::Failed(_))), "{failed:?}");
 }

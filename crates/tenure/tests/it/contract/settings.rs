@@ -188,3 +188,26 @@ pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Pla
     }
     assert_eq!(lock().inspect().unwrap().last_number, None, "something was sent");
 }
+
+pub(super) fn the_options_of_a_client_are_the_defaults_of_its_locks(at: &Place) {
+    let plain = at.client();
+    let options = LockOptions::new().label("billing").max_wait(ms(0));
+    let client = plain.with_options(options.clone());
+    assert_eq!(plain.lock(&at.key).options(), &LockOptions::new());
+    for lock in [
+        client.with_prefix("tenant:").lock(&at.key),
+        client.semaphore(&at.key, 2).permit(),
+        client.rw_lock(&at.key).read(),
+    ] {
+        assert_eq!(lock.options(), &options);
+    }
+
+    let guard = client.lock(&at.key).acquire_within(LIMIT).unwrap();
+    let refused = client.lock(&at.key).acquire();
+    let Err(AcquireError::TimedOut { holder, .. }) = refused else { panic!("{refused:?}") };
+    assert!(holder.to_string().contains("billing"), "{holder}");
+    guard.release().unwrap();
+
+    let bad = plain.with_options(LockOptions::new().ttl(ms(0)));
+    assert!(matches!(bad.nodes(), Err(InspectError::Config { .. })));
+}

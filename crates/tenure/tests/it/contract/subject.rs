@@ -8,7 +8,7 @@ use smol::block_on;
 use tenure::{
     AcquireError, CloseError, ExtendError, FencingToken, Holder, InspectError, Inspection,
     KeyError, Lease, LockKey, LockOptions, Loss, LossReason, NodeReport, Once, PastRun, Period,
-    ReleaseError, RevalidateError, RunError, Token, blocking,
+    ReleaseError, RevalidateError, RunError, Token, WorkError, blocking,
 };
 
 /// How a case calls the library.
@@ -180,6 +180,16 @@ impl Lock {
         match self {
             Self::Async(lock) => block_on(lock.try_run(async |lease| work(lease))),
             Self::Blocking(lock) => lock.try_run(work),
+        }
+    }
+
+    pub(crate) fn run_fallible<T>(
+        &self,
+        work: impl FnOnce(Lease) -> Result<T, Box<dyn std::error::Error + Send + Sync>>,
+    ) -> Result<T, WorkError> {
+        match self {
+            Self::Async(lock) => block_on(lock.run_fallible(async |lease| work(lease))),
+            Self::Blocking(lock) => lock.run_fallible(work),
         }
     }
 }

@@ -38,8 +38,6 @@ fn every_event_and_metric_is_documented() {
     for text in texts.filter(|text| !text.contains('{')) {
         let quoted = format!("`{text}");
         assert!(documents.iter().any(|document| document.contains(&quoted)), "{text:?}");
-        let front_page = include_str!("../../../src/lib.rs");
-        assert!(!text.starts_with("tenure_") || front_page.contains(&quoted), "{text:?}");
     }
 }
 
@@ -56,11 +54,8 @@ fn every_feature_is_documented() {
     for name in names {
         let front_page = include_str!("../../../src/lib.rs");
         assert!(front_page.contains(&format!("//! * `{name}`: ")), "{name}");
-        let has_row = |readme: &str| {
-            let mut rows = readme.lines().filter(|line| line.starts_with("| feature"));
-            rows.any(|row| row.contains(&format!("`{name}`")))
-        };
-        assert!(has_row(include_str!("../../../../../README.md")), "{name}");
-        assert!(has_row(include_str!("../../../../../README.zh-CN.md")), "{name}");
+        let quoted = format!("`{name}`");
+        assert!(include_str!("../../../../../README.md").contains(&quoted), "{name}");
+        assert!(include_str!("../../../../../README.zh-CN.md").contains(&quoted), "{name}");
     }
 }

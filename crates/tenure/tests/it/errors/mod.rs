@@ -3,6 +3,7 @@
 mod advice;
 mod complete;
 mod plain;
+mod programs;
 mod refusals;
 mod replica;
 mod rights;

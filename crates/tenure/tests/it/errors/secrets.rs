@@ -67,7 +67,7 @@ fn debug_of_client_and_lock_shows_servers_and_key_but_no_login() {
     for text in shown.iter().chain([&bad, &format!("{client:#?} {twin_lock:#?}")]) {
         assert!(!text.contains(PASSWORD) && !text.contains(user), "{text}");
     }
-    assert!(bad.starts_with("Lock { key: Empty, "), "{bad}");
+    assert!(bad.starts_with(&format!("Lock {{ key: {}, ", tenure::KeyError::Empty)), "{bad}");
     twin.close().unwrap();
     // The thread ends right after it has reported that.
     eventually(LIMIT, "its engine has stopped", || {

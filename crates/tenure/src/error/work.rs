@@ -1,0 +1,57 @@
+//! One error type for work that can fail, whatever its output is.
+
+use std::{error::Error, fmt, iter};
+
+use super::RunError;
+
+/// Any error of the work. `?` converts every error into it, `anyhow::Error` too.
+pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
+
+/// Why work that can fail did not succeed under its lock.
+///
+/// Unlike [`RunError`], it does not contain the work's output, so one `#[from]` serves every call.
+///
+/// ```
+/// use tenure::{RunError, WorkError};
+///
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// match client.lock("stock").run_fallible(|_| Ok("many".parse::<u32>()?)) {
+///     Ok(pieces) => println!("{pieces} pieces"),
+///     Err(WorkError::Failed(error)) => assert!(error.is::<std::num::ParseIntError>()),
+///     Err(WorkError::Lock(RunError::Acquire(error))) => eprintln!("safe to retry: {error}"),
+///     Err(error) => eprintln!("the work may have had an effect: {error}"),
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
+#[non_exhaustive]
+#[derive(thiserror::Error)]
+pub enum WorkError {
+    /// The lock was not acquired, the lease was lost, or the release was not confirmed. `()` stands
+    /// in for the output of work that finished.
+    #[error(transparent)]
+    Lock(RunError<()>),
+    /// The work returned this error. A method that returns the work's own error type, such as
+    /// [`Lock::run_typed`](crate::Lock::run_typed), never wraps it in this variant.
+    #[error(transparent)]
+    Failed(BoxError),
+}
+
+/// Drops the work's output.
+impl<T> From<RunError<T>> for WorkError {
+    fn from(error: RunError<T>) -> Self {
+        Self::Lock(match error {
+            RunError::Acquire(error) => RunError::Acquire(error),
+            RunError::Lost { loss, output } => RunError::Lost { loss, output: output.map(drop) },
+            RunError::Release { error, .. } => RunError::Release { error, output: () },
+        })
+    }
+}
+
+/// The message, followed by the causes that an error of the work may have.
+impl fmt::Debug for WorkError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")?;
+        let mut causes = iter::successors(self.source(), |&cause| cause.source());
+        causes.try_for_each(|cause| write!(f, ": {cause}"))
+    }
+}
