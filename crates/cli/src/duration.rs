@@ -2,18 +2,37 @@
 
 use std::time::Duration;
 
-/// Parses a duration: a number, optionally with a fraction and a unit. The default unit is seconds,
-/// as for `flock` and `timeout`.
+/// Parses a duration: numbers with units from the largest down, such as `1h30m`, or a number alone.
+/// That is in seconds, as for `flock` and `timeout`. A number may have a fraction.
 ///
 /// # Errors
 ///
 /// A description of the error, for people.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let Some((_, nanos_per_unit)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-        return Err(FORM.to_owned());
-    };
+    let is_of_number = |c: char| c.is_ascii_digit() || c == '.';
+    if text.chars().all(is_of_number) {
+        return term(text, NANOS);
+    }
+    let mut sum = Duration::ZERO;
+    let mut last_unit = u128::MAX;
+    let mut rest = text;
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|c| !is_of_number(c)).unwrap_or(rest.len()));
+        let (name, after) = after.split_at(after.find(is_of_number).unwrap_or(after.len()));
+        let unit = UNITS.iter().find(|(names, _)| names.contains(&name.trim_matches(' ')));
+        last_unit = match unit {
+            // `1m30m` is more likely a typo than 31 minutes.
+            Some((_, nanos)) if *nanos < last_unit => *nanos,
+            _ => return Err(FORM.to_owned()),
+        };
+        sum = sum.checked_add(term(number, last_unit)?).ok_or(TOO_LONG)?;
+        rest = after;
+    }
+    Ok(sum)
+}
+
+/// The duration of so many units. `number` has only digits and points.
+fn term(number: &str, nanos_per_unit: u128) -> Result<Duration, String> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if whole.len() + fraction.len() == 0 || fraction.contains('.') {
         return Err(FORM.to_owned());
@@ -23,13 +42,13 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let read = |digits: &str| if digits.is_empty() { Some(0) } else { digits.parse::<u128>().ok() };
     let scale = (0..fraction.len()).fold(1, |scale, _| scale * 10);
     let nanos = read(whole)
-        .and_then(|whole| whole.checked_mul(*nanos_per_unit))
+        .and_then(|whole| whole.checked_mul(nanos_per_unit))
         .zip(read(fraction).map(|fraction| fraction * nanos_per_unit / scale))
         .and_then(|(whole, fraction)| whole.checked_add(fraction));
     let seconds = nanos.and_then(|nanos| u64::try_from(nanos / NANOS).ok());
     match (seconds, nanos.map(|nanos| u32::try_from(nanos % NANOS))) {
         (Some(seconds), Some(Ok(nanos))) => Ok(Duration::new(seconds, nanos)),
-        _ => Err("longer than 2^64 seconds".to_owned()),
+        _ => Err(TOO_LONG.to_owned()),
     }
 }
 
@@ -69,18 +88,21 @@ const NANOS: u128 = 1_000_000_000;
 /// The number of decimal places that matter: nanoseconds in a second.
 const MAX_PLACES: usize = 9;
 
-/// The units, in nanoseconds.
-const UNITS: [(&str, u128); 6] = [
-    ("", NANOS),
-    ("ms", NANOS / 1_000),
-    ("s", NANOS),
-    ("m", 60 * NANOS),
-    ("h", 3_600 * NANOS),
-    ("d", 86_400 * NANOS),
+/// The names of each unit, and its nanoseconds. Capitals are refused, since `M` may mean months.
+const UNITS: [(&[&str], u128); 6] = [
+    (&["ms", "msec", "msecs", "millisecond", "milliseconds"], NANOS / 1_000),
+    (&["s", "sec", "secs", "second", "seconds"], NANOS),
+    (&["m", "min", "mins", "minute", "minutes"], 60 * NANOS),
+    (&["h", "hr", "hrs", "hour", "hours"], 3_600 * NANOS),
+    (&["d", "day", "days"], 86_400 * NANOS),
+    (&["w", "week", "weeks"], 604_800 * NANOS),
 ];
 
 /// Describes the format in errors.
-const FORM: &str = "a duration is a number of seconds, or a number with ms, s, m, h or d";
+const FORM: &str = "a duration is a number of seconds, or numbers with w, d, h, m, s or ms in this \
+                    order, such as 1h30m";
+
+const TOO_LONG: &str = "longer than 2^64 seconds";
 
 #[cfg(test)]
 mod tests {
@@ -99,6 +121,11 @@ mod tests {
             ("1.5m", 90_000),
             ("2h", 7_200_000),
             ("1d", 86_400_000),
+            ("1w", 604_800_000),
+            ("30sec", 30_000),
+            ("2 days", 172_800_000),
+            ("1h30m", 5_400_000),
+            ("1m 1.5s 5ms", 61_505),
         ] {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)), "{text}");
         }
@@ -118,13 +145,23 @@ mod tests {
             "NaN",
             "1.2.3",
             "0.719925474.5",
-            "1 s",
-            "5sec",
+            "1 5s",
+            "1h30",
+            "30m1h",
+            "1m30m",
+            "1h-5m",
+            "1,5s",
+            "1M",
+            "1month",
             "٣",
         ] {
             assert_eq!(parse(text), Err(FORM.to_owned()), "{text}");
         }
-        for text in ["18446744073709551616", "99999999999999999999999999999999999999999h"] {
+        for text in [
+            "18446744073709551616",
+            "1m18446744073709551615s",
+            "99999999999999999999999999999999999999999h",
+        ] {
             assert!(parse(text).unwrap_err().contains("2^64"), "{text}");
         }
     }

@@ -1,6 +1,7 @@
 //! Reads configuration files.
 
 use std::{
+    env,
     fs::{self, File},
     io::{self, Read as _},
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
@@ -21,12 +22,26 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     if !metadata.is_file() && !is_null() {
         return Err(unfit("it is not a regular file"));
     }
-    let mut text = String::new();
-    file.take(MAX_BYTES + 1).read_to_string(&mut text)?;
-    if u64::try_from(text.len()).unwrap_or(u64::MAX) > MAX_BYTES {
+    let mut bytes = Vec::new();
+    file.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > MAX_BYTES {
         return Err(unfit("it is longer than 64 KiB"));
     }
-    Ok(text)
+    String::from_utf8(bytes).map_err(|_| unfit("it has another encoding; save it as UTF-8"))
+}
+
+/// The file that a path in this configuration means: `~/` is the home directory, and a relative
+/// path starts beside the configuration. A file at the path as it is written comes first, since
+/// existing configurations rely on the working directory.
+pub(super) fn resolve(configuration: &Path, written: &str) -> String {
+    if Path::new(written).exists() {
+        return written.to_owned();
+    }
+    let path = match written.strip_prefix("~/") {
+        Some(rest) => env::home_dir().map(|home| home.join(rest)),
+        None => configuration.parent().map(|directory| directory.join(written)),
+    };
+    path.as_deref().and_then(Path::to_str).unwrap_or(written).to_owned()
 }
 
 /// All settings fit into a hundredth of it.

@@ -3,7 +3,7 @@
 use std::{
     env::{self, VarError},
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use clap::{
@@ -51,7 +51,9 @@ impl Defaults {
                 Ok(text) => {
                     let table =
                         text.parse::<Table>().map_err(|error| bad(&place(&error, &text)))?;
-                    defaults.add(&table, &shown).map_err(|what| bad(&what))?;
+                    let mut of_file = Self::default();
+                    of_file.add(&table, &shown).map_err(|what| bad(&what))?;
+                    defaults.0.extend(of_file.0.into_iter().map(|one| one.in_file(&path)));
                 }
                 // The home directory may belong to another user, as after `sudo`.
                 Err(error) if !must_exist && IGNORED.contains(&error.kind()) => {}
@@ -178,6 +180,16 @@ impl Defaults {
 }
 
 impl OptionDefault {
+    /// The same with its path, if it is one, as this configuration means it.
+    fn in_file(mut self, configuration: &Path) -> Self {
+        if self.option == "password-file" {
+            for path in &mut self.values {
+                *path = config_file::resolve(configuration, path);
+            }
+        }
+        self
+    }
+
     fn is_for(&self, verb: &str) -> bool {
         match &self.verb {
             Some(own) => own == verb,

@@ -94,7 +94,7 @@ impl ServerArgs {
 
     /// Whether there are several addresses.
     pub(crate) fn are_several(&self) -> bool {
-        self.parts().filter(|part| part.contains("://") || *part == "local:").count() > 1
+        self.parts().filter(|part| part.contains("://") || part == "local:").count() > 1
     }
 
     /// Whether one of the addresses is that of an embedded store.
@@ -102,9 +102,11 @@ impl ServerArgs {
         self.parts().any(|part| part == "local:" || part.starts_with("file://"))
     }
 
-    /// The addresses, and the further hosts of a cluster or of sentinels.
-    pub(crate) fn parts(&self) -> impl Iterator<Item = &str> {
-        self.addresses.split(|c: char| c == ',' || c.is_whitespace())
+    /// The addresses, and the further hosts of a cluster or of sentinels: without quotes, and in
+    /// lower case, as the library reads a scheme.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = String> {
+        let parts = self.addresses.split(|c: char| c == ',' || c.is_whitespace());
+        parts.map(|part| part.trim_matches(['"', '\'']).to_ascii_lowercase())
     }
 }
 
@@ -129,7 +131,9 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
         true => of_environment("TENURE_SERVERS")?,
     };
     if addresses.is_empty() {
-        return Err(Failure::new(exit::USAGE, "no server is given").hint(BOTH_WAYS));
+        let failure = Failure::new(exit::USAGE, "no server is given").hint(BOTH_WAYS);
+        let has_redis_url = env::var_os("REDIS_URL").is_some_and(|url| !url.is_empty());
+        return Err(if has_redis_url { failure.hint(NOT_REDIS_URL) } else { failure });
     }
     let file = match matches.get_one::<String>("password-file") {
         Some(path) => path.clone(),
@@ -142,6 +146,10 @@ pub(super) fn server(matches: &ArgMatches) -> Result<ServerArgs, Failure> {
 /// Explains both ways to name a server.
 const BOTH_WAYS: &str = "give --server URL or set TENURE_SERVERS=URL, such as \
                          redis://127.0.0.1:6379, or give --local to lock on this host alone";
+
+/// Explains why the variable of other clients is not a default.
+const NOT_REDIS_URL: &str = "REDIS_URL is not used, since it often names a cache that evicts keys, \
+                             and so locks; if yours does not, set TENURE_SERVERS=\"$REDIS_URL\"";
 
 /// The positional argument KEY.
 pub(super) fn key() -> Arg {
@@ -317,7 +325,7 @@ pub(super) fn given_key(matches: &ArgMatches) -> OsString {
 
 /// Whether an argument may be a token, or an address with a password.
 pub(super) fn may_be_secret(given: &str) -> bool {
-    given.contains('@') || given.contains("://")
+    given.contains('@') || given.contains("://") || given.to_lowercase().contains("password=")
 }
 
 /// Describes a misplaced argument.
@@ -328,5 +336,5 @@ pub(super) fn misplaced(word: &OsStr) -> String {
 
 /// Explains durations, for all help texts.
 pub(super) const DURATIONS: &str = "\
-A duration D is a number of seconds, or has a unit: ms, s, m, h or d (1.5, 1500ms).
+A duration D is a number of seconds, or has units: ms, s, m, h, d or w (1.5, 1h30m).
 ";

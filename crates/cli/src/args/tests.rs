@@ -141,6 +141,7 @@ fn an_argument_that_may_be_a_secret_is_not_repeated() {
         &["run", "--ttl", "redis://u:S3CRET@h", "k", "c"],
         &["run", "-E", "u:S3CRET@h", "k", "c"],
         &["redis://u:S3CRET@h", "k"],
+        &["status", "k", "h:6380,password=S3CRET,ssl=True"],
         &["status", "--redis://u:S3CRET@h", "k"],
         &["status", "--sever=redis://u:S3CRET@h", "k"],
         &["status", "-redis://u:S3CRET@h", "k"],

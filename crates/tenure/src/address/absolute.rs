@@ -5,25 +5,25 @@ use std::path;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    ServerSettings, decode,
+    ServerSettings, decode, dialect,
     pipes::Pipes,
     settings::{names_file, pairs},
     split,
 };
 
-/// The valid addresses in a text, with absolute paths of files. A server without a password gets
-/// the common password file.
+/// The valid addresses in a text, in our form and with absolute paths of files. A server without a
+/// password gets the common password file.
 pub(crate) fn absolute(text: &str, common: &ServerSettings) -> String {
     let all: Vec<_> = split(text).iter().map(|address| one(address, common)).collect();
     all.join(",")
 }
 
 fn one(address: &str, common: &ServerSettings) -> String {
-    let Some((scheme, rest)) = address.split_once("://") else { return address.to_owned() };
-    if ["file", "memory"].contains(&scheme) {
-        return address.to_owned();
+    let Ok((scheme, rest)) = dialect::translate(address) else { return address.to_owned() };
+    if ["file", "memory"].contains(&scheme.as_str()) {
+        return format!("{scheme}://{rest}");
     }
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (place, query) = rest.split_once('?').unwrap_or((&rest, ""));
     let mut settings: Vec<_> = pairs(query)
         .map(|(name, value)| match decode(value) {
             Ok(path) if names_file(name) => format!("{name}={}", encoded(&path, &common.pipes)),
@@ -31,7 +31,7 @@ fn one(address: &str, common: &ServerSettings) -> String {
         })
         .collect();
     let has_password = place.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'))
-        || pairs(query).any(|(name, _)| name == "password_file");
+        || pairs(query).any(|(name, _)| matches!(name, "password" | "password_file"));
     if !has_password && let Some(path) = &common.password_file {
         settings.push(format!("password_file={}", encoded(path, &common.pipes)));
     }

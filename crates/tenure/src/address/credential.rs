@@ -28,7 +28,15 @@ impl Credential {
 }
 
 /// The login with these parts, which reads files again whenever it is asked.
-pub(super) fn login(user: Option<Credential>, password: Credential) -> Result<Login, String> {
+pub(super) fn login(
+    user: Option<Credential>,
+    password: Credential,
+    warnings: &mut Vec<String>,
+) -> Result<Login, String> {
+    if let Credential::InFile(file) = &password {
+        warnings.extend(file.warning());
+        warnings.extend(password::warning_of_space(file));
+    }
     let may_change = password.may_change() || user.as_ref().is_some_and(Credential::may_change);
     let read = move || -> Result<Credentials, String> {
         let user = user.as_ref().map(Credential::read).transpose()?;

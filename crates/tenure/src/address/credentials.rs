@@ -17,6 +17,13 @@ use crate::clock;
 /// [`ClientBuilder::credentials`](crate::ClientBuilder::credentials).
 ///
 /// `Debug` shows neither.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// let login = tenure::Credentials::new("app", "secret").expires_in(Duration::from_secs(900));
+/// assert!(!format!("{login:?}").contains("secret"));
+/// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     pub(crate) user: Option<Secret>,

@@ -1,12 +1,14 @@
 //! Parses the addresses of servers as users write them.
 //!
-//! Errors never repeat any part of an address. If a password contains a raw `?`, `#`, `/` or `@`,
+//! Errors do not repeat the parts of an address. If a password contains a raw `?`, `#`, `/` or `@`,
 //! or if `@host` is missing after it, a part of it looks like a port, a database or a setting. So
-//! errors name the kind of part, and the position of the address in a list.
+//! errors name the kind of part, and the position of the address in a list. The exceptions are the
+//! path of a file, and the name of an unknown setting that follows a valid host.
 
 mod absolute;
 mod credential;
 mod credentials;
+mod dialect;
 mod extent;
 mod file;
 mod password;
@@ -32,7 +34,7 @@ pub(crate) use self::credentials::{CredentialSource, Login, SourceError};
 #[cfg(feature = "tls")]
 pub(crate) use self::tls::{Tls, Trust, without_resumption};
 pub(crate) use self::topology::{Origin, Sentinels, Topology};
-use self::{password::Secret, pipes::Pipes, server::Hosts};
+use self::{dialect::QUOTES, password::Secret, pipes::Pipes, server::Hosts};
 use crate::error::ConfigError;
 
 /// One address.
@@ -41,14 +43,14 @@ pub(crate) enum Address {
     /// `memory://`, private to a client, or `memory://NAME`, shared in this process.
     Memory(Option<String>),
     /// `local:`, or `file:///path`: the embedded store.
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", unix))]
     File(Location),
     /// A Redis or Valkey server.
     Server(Arc<ServerAddress>),
 }
 
 /// The place of a store.
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
     /// `local:`, the store of this user.
@@ -57,7 +59,7 @@ pub(crate) enum Location {
     At(PathBuf),
 }
 
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -192,7 +194,7 @@ impl fmt::Display for Address {
         match self {
             Self::Memory(None) => f.write_str("memory"),
             Self::Memory(Some(name)) => write!(f, "memory {}", Shown::new(name)),
-            #[cfg(feature = "sqlite")]
+            #[cfg(all(feature = "sqlite", unix))]
             Self::File(location) => location.fmt(f),
             Self::Server(server) => server.fmt(f),
         }
@@ -216,6 +218,10 @@ pub(crate) fn list(text: &str, common: &ServerSettings) -> Result<Vec<Address>, 
     let parts = split(text);
     for (part, number) in parts.iter().zip(1..) {
         let address = Address::read(part, common).and_then(|address| match &address {
+            Address::Server(_) if parts.len() > 1 && !part.contains("://") => {
+                let reason = "each address in a list needs its scheme, such as `redis://`";
+                Err(ConfigError::Address { reason: reason.into() })
+            }
             Address::Server(server) if parts.len() > 1 => {
                 topology::may_vote(server).map(|()| address)
             }
@@ -257,23 +263,23 @@ pub(crate) fn first_table(addresses: &[Address]) -> Option<Arc<str>> {
 
 fn split(text: &str) -> Vec<&str> {
     let is_gap = |c: char| c == ',' || c.is_whitespace();
-    let mut rest = text.trim_matches(is_gap);
+    let mut rest = dialect::unquoted(text.trim_matches(is_gap)).trim_matches(is_gap);
     let mut parts = Vec::new();
     while let Some((at, _)) = rest
         .char_indices()
         .find(|(at, c)| is_gap(*c) && rest.get(at + c.len_utf8()..).is_some_and(begins_address))
     {
         let (part, next) = rest.split_at(at);
-        parts.push(part.trim_end_matches(is_gap));
+        parts.push(dialect::unquoted(part.trim_end_matches(is_gap)));
         rest = next.trim_start_matches(is_gap);
     }
-    parts.push(rest);
+    parts.push(dialect::unquoted(rest));
     parts
 }
 
 fn begins_address(text: &str) -> bool {
     let is_of_scheme = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
-    let of_scheme = text.split_once("://").map(|(scheme, _)| scheme);
+    let of_scheme = text.split_once("://").map(|(scheme, _)| scheme.trim_start_matches(QUOTES));
     let is_local = text.strip_prefix("local:").is_some_and(|rest| {
         rest.is_empty() || rest.starts_with(|c: char| c == ',' || c.is_whitespace())
     });
@@ -295,11 +301,10 @@ impl Address {
         if text == "local:" {
             return own_store();
         }
-        let Some((scheme, rest)) = text.split_once("://") else {
-            return Err(bad(format!("it does not start with `scheme://`; {SCHEMES}")));
-        };
+        let (scheme, rest) = dialect::translate(text).map_err(bad)?;
+        let rest = rest.as_str();
         let plain = |hosts| server::tcp(rest, hosts, common).map(Self::server).map_err(bad);
-        match scheme {
+        match scheme.as_str() {
             "file" => store_at(rest).map_err(bad),
             "memory" => memory(rest).map_err(bad),
             "redis" | "valkey" => plain(Hosts::One),
@@ -360,7 +365,7 @@ const SCHEMES: &str = "this version knows `redis://`, `valkey://`, `rediss://`, 
 
 /// Schemes that users may try. Errors repeat an unknown scheme only if it is one of these.
 const OTHER_SCHEMES: [&str; 7] =
-    ["http", "https", "sentinel", "redis+sentinel", "redis+cluster", "tcp", "unix"];
+    ["http", "https", "sentinel", "redis+sentinel", "redis+cluster", "tcp", "tls"];
 
 #[cfg(feature = "tls")]
 fn encrypted(rest: &str, hosts: Hosts, common: &ServerSettings) -> Result<Address, String> {
@@ -384,12 +389,12 @@ fn memory(name: &str) -> Result<Address, String> {
     Ok(Address::Memory(Some(name).filter(|name| !name.is_empty())))
 }
 
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 fn own_store() -> Result<Address, ConfigError> {
     Ok(Address::File(Location::Own))
 }
 
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 fn store_at(path: &str) -> Result<Address, String> {
     if !path.starts_with('/') {
         return Err("the store needs an absolute path: `file:///var/lib/app/locks.db`".into());
@@ -401,18 +406,21 @@ fn store_at(path: &str) -> Result<Address, String> {
     Ok(Address::File(Location::At(decode(path)?.into())))
 }
 
-#[cfg(not(feature = "sqlite"))]
+#[cfg(not(all(feature = "sqlite", unix)))]
 fn own_store() -> Result<Address, ConfigError> {
     Err(ConfigError::Address { reason: WITHOUT_STORE.into() })
 }
 
-#[cfg(not(feature = "sqlite"))]
+#[cfg(not(all(feature = "sqlite", unix)))]
 fn store_at(_path: &str) -> Result<Address, String> {
     Err(WITHOUT_STORE.into())
 }
 
-#[cfg(not(feature = "sqlite"))]
+#[cfg(all(not(feature = "sqlite"), unix))]
 const WITHOUT_STORE: &str = "the embedded store needs the crate's feature `sqlite`";
+
+#[cfg(not(unix))]
+const WITHOUT_STORE: &str = "the embedded store needs Unix; use a server: `redis://host:6379`";
 
 fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();

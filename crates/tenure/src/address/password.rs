@@ -90,14 +90,28 @@ impl fmt::Debug for Secret {
 }
 
 /// Reads the first line of a file, since editors add a newline that is not part of the password.
+/// Some also begin the file with a byte order mark.
 pub(super) fn of_file(file: &NamedFile) -> Result<Secret, String> {
     let name = file.name();
     let bytes = file.read()?;
-    let text = str::from_utf8(&bytes).map_err(|error| format!("{name} cannot be read: {error}"))?;
-    match text.lines().next() {
+    let text = str::from_utf8(&bytes)
+        .map_err(|error| format!("{name} cannot be read: {error}; save it as UTF-8"))?;
+    match text.trim_start_matches('\u{feff}').lines().next() {
         None | Some("") => Err(format!("the first line of {name} is empty")),
         Some(password) => Ok(Secret(password.to_owned())),
     }
+}
+
+/// A warning if white space surrounds the password in a file. It may be meant, so it stays.
+pub(super) fn warning_of_space(file: &NamedFile) -> Option<String> {
+    let Secret(password) = of_file(file).ok()?;
+    let name = file.name();
+    (password.trim() != password).then(|| {
+        format!(
+            "the first line of {name} begins or ends with white space, which counts as a part of \
+             the password; remove it if the server rejects the password"
+        )
+    })
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::{
     decode,
     extent::Extent,
     file::NamedFile,
-    settings::{ENCODE, OF_SENTINELS, Settings, names_file, pairs},
+    settings::{ENCODE, OF_SENTINELS, Settings, names_file, needs_tls, pairs},
 };
 
 /// What the hosts in an address are.
@@ -53,6 +53,9 @@ pub(super) fn tls(
 
 /// Parses `[user[:password]@]/path/to/socket[?query]`.
 pub(super) fn unix(rest: &str, common: &ServerSettings) -> Result<ServerAddress, String> {
+    if cfg!(not(unix)) {
+        return Err("a Unix socket needs Unix; use a TCP port: `redis://host:6379`".into());
+    }
     let (rest, settings) = plain(rest)?;
     server(rest, &settings, common, Hosts::None)
 }
@@ -62,9 +65,7 @@ fn plain(rest: &str) -> Result<(&str, Settings<'_>), String> {
     let (rest, settings) = with_settings(rest)?;
     match settings.of_tls()?.first() {
         None => Ok((rest, settings)),
-        Some((name, _)) => {
-            Err(format!("`{name}` is a setting of TLS: write `rediss://` or leave it out"))
-        }
+        Some((name, _)) => Err(needs_tls(name)),
     }
 }
 
@@ -77,7 +78,15 @@ fn with_settings(rest: &str) -> Result<(&str, Settings<'_>), String> {
     if pairs(query).any(is_stray) {
         return Err(format!("an `@` after the `?`; {ENCODE}"));
     }
-    Ok((rest, Settings::read(query)?))
+    Ok((rest, Settings::read(query, ends_with_place(rest))?))
+}
+
+/// Whether the text ends with a socket, or with valid hosts and perhaps a database.
+fn ends_with_place(text: &str) -> bool {
+    let place = text.rsplit_once('@').map_or(text, |(_, place)| place);
+    let (authority, path) = place.split_once('/').unwrap_or((place, ""));
+    let is_host = |host: &str| host_and_port(host.trim_start(), DEFAULT_PORT).is_ok();
+    place.starts_with('/') || authority.split(',').all(is_host) && database_in(path).is_ok()
 }
 
 /// The parent module's documentation says what errors may repeat.
@@ -102,7 +111,7 @@ fn server(
     {
         return Err(format!("`{name}` is a setting for sentinels"));
     }
-    let in_path = if path.is_empty() { None } else { Some(database(path)?) };
+    let in_path = database_in(path)?;
     let in_setting = settings.get("db").map(database).transpose()?;
     let database = match (in_path, in_setting) {
         (Some(one), Some(other)) if one != other => {
@@ -149,11 +158,13 @@ fn login_of(
     warnings: &mut Vec<String>,
 ) -> Result<Option<Login>, String> {
     let (user, password) = text.split_once(':').map_or((text, None), |(u, p)| (u, Some(p)));
-    let user = Some(user).filter(|user| !user.is_empty());
+    let user = one_of("username", Some(user).filter(|user| !user.is_empty()), settings)?;
+    let user = user.filter(|user| !user.is_empty());
+    let password = one_of("password", password, settings)?;
     let user_file = settings.get("username_file");
     let password_file = settings.get("password_file");
     if user.is_some() && user_file.is_some() {
-        return Err("a user name before the `@`, and another one in `username_file`".into());
+        return Err("a user name in the address, and another one in `username_file`".into());
     }
     let fixed = |text| decode(text).map(Credential::fixed);
     let find = |what, path: &str| NamedFile::find(what, path, Extent::FirstLine, &common.pipes);
@@ -172,19 +183,27 @@ fn login_of(
         (None, None) => common.password_file.clone(),
     };
     let password = match file {
-        Some(path) => {
-            let file = find("the password file", &path)?;
-            warnings.extend(file.warning());
-            Some(Credential::InFile(file))
-        }
+        Some(path) => Some(Credential::InFile(find("the password file", &path)?)),
         None => password.map(fixed).transpose()?,
     };
     match (user, password) {
-        (user, Some(password)) => credential::login(user, password).map(Some),
-        (Some(_), None) => {
-            Err("a user without a password; write `user:password@` or `?password_file=`".into())
-        }
+        (user, Some(password)) => credential::login(user, password, warnings).map(Some),
+        (Some(_), None) => Err(NO_PASSWORD.into()),
         (None, None) => Ok(common.credentials.clone().map(|source| Login::new(None, Some(source)))),
+    }
+}
+
+/// A part of the login, from before the `@` or from the setting with this name.
+fn one_of<'a>(
+    name: &str,
+    before_host: Option<&'a str>,
+    settings: &Settings<'a>,
+) -> Result<Option<&'a str>, String> {
+    match (before_host, settings.get(name)) {
+        (Some(one), Some(other)) if !one.is_empty() && decode(one)? != decode(other)? => {
+            Err(format!("one {name} is before the `@`, and another one in `{name}`"))
+        }
+        (one, other) => Ok(other.or(one)),
     }
 }
 
@@ -239,8 +258,7 @@ fn login_of_sentinels(
     };
     let what = "the sentinels' password file";
     let file = NamedFile::find(what, &decode(path)?, Extent::FirstLine, &common.pipes)?;
-    warnings.extend(file.warning());
-    credential::login(user.map(Credential::fixed), Credential::InFile(file)).map(Some)
+    credential::login(user.map(Credential::fixed), Credential::InFile(file), warnings).map(Some)
 }
 
 fn host_and_port(authority: &str, default_port: u16) -> Result<HostPort, String> {
@@ -293,6 +311,17 @@ fn socket(place: &str) -> Result<Endpoint, String> {
     Ok(Endpoint::Unix(decode(place)?.into()))
 }
 
+/// Reads what follows the `/` after the hosts.
+fn database_in(path: &str) -> Result<Option<u32>, String> {
+    if path.contains('#') {
+        return Err(format!("a `#` after the host; the only fragment is `#insecure`; {ENCODE}"));
+    }
+    match path.strip_suffix('/').unwrap_or(path) {
+        "" => Ok(None),
+        number => database(number).map(Some),
+    }
+}
+
 fn database(text: &str) -> Result<u32, String> {
     match text.parse() {
         Ok(number) if number <= MAX_DATABASE => Ok(number),
@@ -301,7 +330,10 @@ fn database(text: &str) -> Result<u32, String> {
 }
 
 const UNUSED_PASSWORD: &str =
-    "an address has `password_file`, so the password before its `@` is not used: remove that one";
+    "an address has `password_file`, so the password in the address is not used: remove that one";
+
+const NO_PASSWORD: &str = "a user without a password; write `:password@` for a password alone, \
+                           `user:password@` for both, or add `?password_file=/path`";
 
 const SEVERAL_HOSTS: &str = "a list of hosts needs another scheme: `redis-cluster://h1,h2` for a \
                              cluster, `redis-sentinel://s1,s2,s3?master_name=NAME` for sentinels, \

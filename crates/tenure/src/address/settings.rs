@@ -6,20 +6,21 @@ use super::decode;
 pub(super) struct Settings<'a>(Vec<(&'static str, &'a str)>);
 
 impl<'a> Settings<'a> {
+    /// `follows_place`: whether a valid host or socket precedes the `?`. If not, the `?` may be in
+    /// a password.
+    ///
     /// # Errors
     ///
     /// If a setting is unknown, or has two values.
-    pub(super) fn read(query: &'a str) -> Result<Self, String> {
+    pub(super) fn read(query: &'a str, follows_place: bool) -> Result<Self, String> {
         let mut settings = Self(Vec::new());
         for (given, value) in pairs(query) {
-            let mut known = OF_SERVER.iter().chain(&OF_SENTINELS).chain(&OF_TLS);
-            let Some(name) = known.find(|known| **known == given) else {
-                return Err(format!(
-                    "an unknown setting after the `?`; the settings are {}, and for TLS {}; \
-                     {ENCODE}",
-                    OF_SERVER.map(|name| format!("`{name}`")).join(", "),
-                    OF_TLS.map(|name| format!("`{name}`")).join(", ")
-                ));
+            let Some(name) = all().find(|known| *known == given) else {
+                // After `password`, the `&` may be a part of it.
+                let is_no_secret = follows_place
+                    && settings.get("password").is_none()
+                    && looks_like_setting(given, value);
+                return Err(unknown(is_no_secret.then_some(given)));
             };
             match settings.get(name) {
                 None => settings.0.push((name, value)),
@@ -42,6 +43,39 @@ impl<'a> Settings<'a> {
     }
 }
 
+/// Generated passwords have digits or signs, and at most end with `=`.
+fn looks_like_setting(name: &str, value: &str) -> bool {
+    let is_word = name.chars().all(|c| c.is_ascii_alphabetic() || "_-.".contains(c));
+    is_word && (1..=MAX_NAME).contains(&name.len()) && !value.trim_matches('=').is_empty()
+}
+
+/// No client has a setting with a longer name.
+const MAX_NAME: usize = 40;
+
+fn unknown(name: Option<&str>) -> String {
+    let known = format!(
+        "the settings are {}, and for TLS {}",
+        OF_SERVER.map(|name| format!("`{name}`")).join(", "),
+        OF_TLS.map(|name| format!("`{name}`")).join(", ")
+    );
+    match name {
+        Some(name) => format!("an unknown setting `{name}`; {known}"),
+        None => format!(
+            "an unknown setting after the `?`, which may be a part of a password; {known}; {ENCODE}"
+        ),
+    }
+}
+
+/// The error for a setting of TLS in an address without TLS, whose user expects encryption.
+pub(super) fn needs_tls(name: &str) -> String {
+    format!("`{name}` is a setting of TLS: write `rediss://` or leave it out")
+}
+
+/// The names of our settings.
+pub(super) fn all() -> impl Iterator<Item = &'static str> {
+    OF_SERVER.into_iter().chain(OF_SENTINELS).chain(OF_TLS)
+}
+
 /// The names and values after the `?`.
 pub(super) fn pairs(query: &str) -> impl Iterator<Item = (&str, &str)> {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
@@ -54,13 +88,24 @@ pub(super) fn names_file(setting: &str) -> bool {
         .contains(&setting)
 }
 
-const OF_SERVER: [&str; 6] =
-    ["batch", "db", "durable", "password_file", "replicas", "username_file"];
+const OF_SERVER: [&str; 8] = [
+    "batch",
+    "db",
+    "durable",
+    "password",
+    "password_file",
+    "replicas",
+    "username",
+    "username_file",
+];
 
 pub(super) const OF_SENTINELS: [&str; 3] =
     ["master_name", "sentinel_username", "sentinel_password_file"];
 
 const OF_TLS: [&str; 5] = ["ca", "cert", "key", "server_name", "insecure"];
 
+/// The only value of `insecure`. It is long on purpose, so that nobody uses it by accident.
+pub(super) const INSECURE: &str = "accept_any_certificate";
+
 /// The advice if a login may have broken the address.
-pub(super) const ENCODE: &str = "in a user name or password, percent-encode ? # / @ : %";
+pub(super) const ENCODE: &str = "in a user name or password, percent-encode ? # / @ : % &";

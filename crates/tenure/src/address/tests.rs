@@ -11,11 +11,11 @@ fn read(text: &str) -> Result<Address, ConfigError> {
     Address::read(text, &ServerSettings::default())
 }
 
-fn list(text: &str) -> Result<Vec<Address>, ConfigError> {
+pub(super) fn list(text: &str) -> Result<Vec<Address>, ConfigError> {
     super::list(text, &ServerSettings::default())
 }
 
-fn shown(text: &str) -> String {
+pub(super) fn shown(text: &str) -> String {
     let address = read(text).unwrap();
     let Address::Server(server) = &address else { return address.to_string() };
     let login = server.credentials();
@@ -99,7 +99,7 @@ fn lists_are_split_where_a_scheme_follows() {
 #[test]
 fn bad_addresses_name_the_part_that_is_wrong_and_what_to_try() {
     for (text, words) in [
-        ("127.0.0.1:6379", "does not start with `scheme://`"),
+        ("127.0.0.1", "does not start with `scheme://`"),
         ("http://u:hunter2@h", "unknown scheme `http`"),
         ("hunter2://h", "unknown scheme;"),
         ("redis://u:hunter2@h:0", "the port after the host's colon"),
@@ -272,7 +272,7 @@ proptest! {
     /// unless the rest is a valid host name.
     #[test]
     fn no_error_repeats_any_part_of_a_login(
-        scheme in "(redis|valkey|redis\\+unix|valkey\\+unix|memory|http|file|rediss)://|",
+        scheme in "(redis|valkey|(redis\\+|valkey\\+|)unix|memory|http|file|rediss|REDIS)://|",
         before in "[?#/@:%&=,. a-z0-9\\[\\]\u{202e}]{0,3}",
         after in "[?#/@:%&=,. a-z0-9\\[\\]\n\u{1b}]{0,4}",
         behind in "(@host|@host:1/2|@/run/x\\.sock|@|)(\\?db=1|)",
@@ -326,17 +326,11 @@ proptest! {
 /// The marker stands for a password, wherever it ends up in an address.
 #[test]
 fn fuzz_addresses() {
-    tenure_testkit::fuzz("addresses", |input| {
-        let text = String::from_utf8_lossy(input);
-        match list(&text) {
-            Ok(addresses) => addresses.len().to_string(),
-            Err(error) => {
-                let message = format!("{error} {error:?}");
-                // The path of a file is not secret, and the user needs it.
-                let names_a_file = message.contains("cannot be read");
-                assert!(names_a_file || !message.contains("S3cretWord"), "{message}");
-                message.chars().filter(char::is_ascii_alphabetic).take(60).collect()
-            }
-        }
+    tenure_testkit::fuzz(tenure_testkit::check!(), "addresses", |input| {
+        let Err(error) = list(&String::from_utf8_lossy(input)) else { return };
+        let message = format!("{error} {error:?}");
+        // The path of a file is not secret, and the user needs it.
+        let names_a_file = message.contains("cannot be read");
+        assert!(names_a_file || !message.contains("S3cretWord"), "{message}");
     });
 }

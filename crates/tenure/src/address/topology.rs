@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use tenure_core::{Shown, topology::HostPort};
 
-use super::{Login, ServerAddress};
+use super::{Login, ServerAddress, settings::ENCODE};
 use crate::error::ConfigError;
 
 /// What an address leads to.
@@ -65,12 +65,20 @@ pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
     Err(ConfigError::Address { reason: reason.into() })
 }
 
-/// Adds our form to the error of an address that other clients would take for sentinels or a
-/// cluster.
+/// Adds our form to the error of an address that other clients would take for sentinels, a
+/// cluster or a connection string.
 pub(super) fn with_form(error: ConfigError, text: &str) -> ConfigError {
     let ConfigError::Address { reason } = error else { return error };
     let text = text.to_ascii_lowercase();
     let mentions = |words: &[&str]| words.iter().any(|word| text.contains(word));
+    if mentions(&[",password=", ",ssl=", ",abortconnect="]) {
+        // The parser has taken its options for hosts, so its reason would mislead.
+        let reason = format!(
+            "this is a connection string of Azure or StackExchange.Redis; write \
+             `rediss://:password@host:port`, or `redis://` if it has no `ssl=True`; {ENCODE}"
+        );
+        return ConfigError::Address { reason };
+    }
     let (what, form) = if mentions(&["sentinel:", "sentinel=", "sentinelservice", "master_name"]) {
         ("sentinels", "`redis-sentinel://s1,s2,s3?master_name=NAME`")
     } else if mentions(&["cluster:", "cluster=", "node=", "addr="]) {

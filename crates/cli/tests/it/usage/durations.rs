@@ -22,7 +22,15 @@ fn an_invalid_duration_exits_64_before_anything_is_sent() {
 
 #[test]
 fn a_bare_number_is_seconds_and_the_server_gets_milliseconds() {
-    for (ttl, ms) in [("40", 40_000), ("40s", 40_000), ("90.5", 90_500), ("2m", 120_000)] {
+    for (ttl, ms) in [
+        ("40", 40_000),
+        ("40s", 40_000),
+        ("90.5", 90_500),
+        ("2m", 120_000),
+        ("1h30m", 5_400_000),
+        ("1w", 604_800_000),
+        ("30sec", 30_000),
+    ] {
         let key = key();
         Tenure::to("acquire").server(shared()).args(["--ttl", ttl, &key]).run().code(0);
         let Value::Int(left) = shared().cmd(&["PTTL", &key]) else { panic!("no number") };

@@ -1,5 +1,6 @@
 //! The command line: arguments, durations and help.
 
+mod addresses;
 mod arguments;
 mod defaults;
 mod documents;

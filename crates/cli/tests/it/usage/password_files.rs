@@ -47,6 +47,46 @@ fn a_relative_name_leads_the_command_to_the_same_file_from_another_directory() {
     }
 }
 
+#[test]
+fn a_password_file_may_be_saved_by_any_editor() {
+    let server = with_password("s3cret");
+    let run = |file: &str| {
+        Tenure::new().url(&server.url()).args(["--password-file", file, &key(), "true"]).run()
+    };
+    let (_dir, file) = file_with("\u{feff}s3cret\r\n");
+    run(&file).code(0).silent();
+    fs::write(&file, "s3cret \n").unwrap();
+    let said = run(&file).code(69).stderr;
+    assert!(said.contains("ends with white space") && !said.contains("s3cret"), "{said}");
+    server.cmd(&["CONFIG", "SET", "requirepass", "s3cret "]);
+    run(&file).code(0);
+    fs::write(&file, b"\xff\xfes\x003\0").unwrap();
+    run(&file).code(64).mentions(&["save it as UTF-8"]);
+}
+
+#[test]
+fn a_configuration_names_a_password_file_beside_it_or_at_home() {
+    let server = with_password("s3cret");
+    let (with_file, _) = file_with("s3cret");
+    let with_file = with_file.path();
+    let without = TempDir::new();
+    let without = without.path();
+    let inner = format!("cd /; {TENURE} run {} echo inner", key());
+    for (written, beside, home, working) in [
+        ("password", with_file, without, without),
+        ("~/password", without, with_file, without),
+        ("password", without, without, with_file),
+    ] {
+        let configuration = beside.join("tenure.toml");
+        fs::write(&configuration, format!("\u{feff}password-file = {written:?}\r\n")).unwrap();
+        let mut run = Command::new(TENURE);
+        run.args(["run", "--server", &server.url(), &key(), "sh", "-c", &inner]);
+        run.env("TENURE_CONFIG", configuration).env("HOME", home).current_dir(working);
+        let ran = run.output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&ran.stdout), "inner\n", "{written}: {ran:?}");
+    }
+}
+
 /// A server that gets a password refuses it with other words than a missing one.
 #[test]
 fn the_command_sends_a_password_only_to_the_server_that_it_is_for() {

@@ -21,7 +21,7 @@ use tokio_rustls::rustls::{
 };
 
 use self::{authorities::Authorities, identity::Identity, renewal::Renewal, verifier::Verifier};
-use super::{ServerSettings, extent::Extent, file::NamedFile, pipes::Pipes};
+use super::{ServerSettings, extent::Extent, file::NamedFile, pipes::Pipes, settings::INSECURE};
 
 /// A setting of an address: its name and its value.
 type Setting = (&'static str, String);
@@ -255,8 +255,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The only value of `insecure`. It is long on purpose, so that nobody uses it by accident.
-const INSECURE: &str = "accept_any_certificate";
-
-const UNVERIFIED: &str = "the server's certificate is not verified, so anybody on the network path \
-                          can read the password and grant locks: use ca=/path/to/ca.pem instead";
+const UNVERIFIED: &str = "the address is insecure: the server's certificate is not verified, so \
+                          anybody on the network path can read the password and grant locks: use \
+                          ca=/path/to/ca.pem instead";

@@ -1,0 +1,75 @@
+//! Translates addresses as other clients write them into our form.
+//!
+//! An address in our form keeps its meaning. What has no translation stays as it is, for the parser
+//! to refuse.
+
+mod query;
+
+use self::query::Query;
+
+/// The text within a pair of quotes, which `docker --env-file` and `set` of Windows do not remove.
+pub(super) fn unquoted(text: &str) -> &str {
+    let within = |quote: char| {
+        let inner = text.strip_prefix(quote)?.strip_suffix(quote)?;
+        // Otherwise these are the quotes of the first and the last address in a list.
+        (!inner.contains(quote)).then_some(inner)
+    };
+    QUOTES.into_iter().find_map(within).unwrap_or(text)
+}
+
+pub(super) const QUOTES: [char; 2] = ['"', '\''];
+
+/// One address in our form: its scheme, and what follows the `://`.
+///
+/// # Errors
+///
+/// If it has no scheme and is not `host:port`, or if a setting cannot be obeyed.
+pub(super) fn translate(address: &str) -> Result<(String, String), String> {
+    if address.starts_with(QUOTES) {
+        return Err("it begins with a quote that has no partner; remove the quotes".into());
+    }
+    let (scheme, rest) = match address.split_once("://") {
+        Some((scheme, rest)) => (scheme.to_ascii_lowercase(), rest),
+        None if is_host_and_port(address) => ("redis".to_owned(), address),
+        None => return Err(NO_SCHEME.into()),
+    };
+    let scheme = match &*scheme {
+        "unix" | "redis+socket" => "redis+unix",
+        scheme => scheme,
+    };
+    let (product, kind) = scheme.split_at(scheme.find(['-', '+']).unwrap_or(scheme.len()));
+    let (product, has_tls) = match product {
+        "redis" | "valkey" => (product, false),
+        "rediss" => ("redis", true),
+        "valkeys" => ("valkey", true),
+        _ => return Ok((scheme.to_owned(), rest.to_owned())),
+    };
+    let is_socket = kind == "+unix";
+    let (place, query) = Query::split_off(rest, is_socket)?;
+    let is_encrypted = query.is_encrypted(has_tls)?;
+    if is_encrypted && is_socket {
+        return Err("a Unix socket has no TLS".into());
+    }
+    let tls = if is_encrypted { "s" } else { "" };
+    Ok((format!("{product}{tls}{kind}"), format!("{place}{query}")))
+}
+
+/// The port is required, so that a mistyped word is not looked up as a host. A list passes, since
+/// the parser has the better advice for it.
+fn is_host_and_port(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    let is_of_host = |c: char| c.is_alphanumeric() || "-._[]:%,".contains(c);
+    let is_scheme = NO_HOSTS.iter().any(|scheme| host.eq_ignore_ascii_case(scheme));
+    let is_port = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
+    is_port && !is_scheme && host.chars().all(is_of_host)
+}
+
+/// Schemes that have lost their slashes. `redis` and `valkey` are common names of containers.
+const NO_HOSTS: [&str; 6] = ["file", "local", "memory", "rediss", "unix", "valkeys"];
+
+const NO_SCHEME: &str = "it does not start with `scheme://`, and is not `host:port`; write \
+                         `redis://[user:password@]host[:port]` for a server, \
+                         `redis+unix:///path` for its socket, or `local:` for this host's store";
+
+#[cfg(test)]
+mod tests;

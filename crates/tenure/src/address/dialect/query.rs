@@ -1,0 +1,232 @@
+//! Translates the settings that other clients have after the `?`.
+
+use std::fmt;
+
+use crate::address::settings::{self, INSECURE, names_file, pairs};
+
+/// The settings of one address, with our names.
+#[derive(Default)]
+pub(super) struct Query {
+    /// Each is `name=value`.
+    kept: Vec<String>,
+    /// What `ssl` says.
+    encrypts: Option<bool>,
+    /// Whether to verify the server's certificate, and the setting that says so.
+    verifies: Option<(bool, &'static str)>,
+}
+
+/// What a setting of another client means here.
+#[derive(Clone, Copy)]
+enum Meaning {
+    /// The same as this setting of ours.
+    Ours(&'static str),
+    Encrypts,
+    SkipsVerification,
+    /// The `ssl.CERT_…` of Python.
+    CertificateRequirement,
+    ChecksHostName,
+    /// Ignoring it would lock another key than the user's other clients do.
+    Prefix,
+}
+
+impl Query {
+    /// Splits what follows the `://` into the part before the settings, and these.
+    pub(super) fn split_off(rest: &str, is_socket: bool) -> Result<(&str, Self), String> {
+        let mut query = Self::default();
+        let rest = match rest.strip_suffix(FRAGMENT) {
+            Some(before) if !is_socket && !ends_with_free_text(before) => {
+                query.verify(false, FRAGMENT)?;
+                before
+            }
+            _ => rest,
+        };
+        let (place, given) = rest.split_once('?').unwrap_or((rest, ""));
+        for (name, value) in pairs(given) {
+            query.add(name, value)?;
+        }
+        Ok((place, query))
+    }
+
+    /// Whether the connection has TLS, by the scheme and these settings.
+    pub(super) fn is_encrypted(&self, by_scheme: bool) -> Result<bool, String> {
+        if by_scheme && self.encrypts == Some(false) {
+            return Err("the scheme asks for TLS, and `ssl` or `tls` turns it off".into());
+        }
+        let is_encrypted = self.encrypts.unwrap_or(by_scheme);
+        match self.verifies {
+            Some((_, name)) if !is_encrypted => Err(settings::needs_tls(name)),
+            _ => Ok(is_encrypted),
+        }
+    }
+
+    fn add(&mut self, given: &str, value: &str) -> Result<(), String> {
+        // The parser refuses an `@`, since all before it may be a password.
+        let may_end_login = value.contains('@');
+        match meaning(given) {
+            Some((_, Meaning::Ours(name))) => self.keep(name, value)?,
+            _ if may_end_login => self.keep(given, value)?,
+            Some((name, Meaning::Encrypts)) => {
+                let encrypts = flag(name, value)?;
+                if self.encrypts.replace(encrypts) == Some(!encrypts) {
+                    return Err(format!("`{name}` is given twice, with different values"));
+                }
+            }
+            Some((name, Meaning::SkipsVerification)) => self.verify(!flag(name, value)?, name)?,
+            Some((name, Meaning::CertificateRequirement)) => {
+                self.verify(requires_certificate(value)?, name)?;
+            }
+            Some((name, Meaning::ChecksHostName)) if flag(name, value)? => {
+                self.verify(true, name)?;
+            }
+            Some((name, Meaning::ChecksHostName)) => {
+                return Err(format!(
+                    "`{name}` cannot be turned off; set `server_name=NAME` to the name in the \
+                     server's certificate"
+                ));
+            }
+            Some((name, Meaning::Prefix)) => {
+                return Err(format!(
+                    "`{name}` would change the key of each lock; set the prefix on the client, or \
+                     with `--prefix` of the command"
+                ));
+            }
+            None if WITHOUT_EFFECT.iter().any(|name| is_same(name, given)) => {}
+            None => self.keep(given, value)?,
+        }
+        Ok(())
+    }
+
+    fn keep(&mut self, name: &str, value: &str) -> Result<(), String> {
+        if name == "insecure" && value == INSECURE {
+            return self.verify(false, "insecure");
+        }
+        self.kept.push(format!("{name}={value}"));
+        Ok(())
+    }
+
+    fn verify(&mut self, verifies: bool, name: &'static str) -> Result<(), String> {
+        match self.verifies.replace((verifies, name)) {
+            Some((earlier, other)) if earlier != verifies => {
+                Err(format!("`{other}` and `{name}` contradict each other"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Nothing, or the `?` and the settings.
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut all = self.kept.clone();
+        if matches!(self.verifies, Some((false, _))) {
+            all.push(format!("insecure={INSECURE}"));
+        }
+        if all.is_empty() { Ok(()) } else { write!(f, "?{}", all.join("&")) }
+    }
+}
+
+/// The usual spelling of a setting, and its meaning.
+fn meaning(given: &str) -> Option<(&'static str, Meaning)> {
+    let ours = settings::all().map(|name| (name, Meaning::Ours(name)));
+    ours.chain(OF_OTHERS).find(|(name, _)| is_same(name, given))
+}
+
+/// Clients write `connect_timeout`, `connectTimeout` or `connect-timeout`.
+fn is_same(name: &str, given: &str) -> bool {
+    let letters = |text: &str| text.replace(['_', '-'], "");
+    letters(name).eq_ignore_ascii_case(&letters(given))
+}
+
+/// Whether the last setting is a path, a name or a password, any of which may contain a `#`.
+fn ends_with_free_text(rest: &str) -> bool {
+    let last = rest.split_once('?').and_then(|(_, query)| pairs(query).last());
+    let Some((_, Meaning::Ours(name))) = last.and_then(|(name, _)| meaning(name)) else {
+        return false;
+    };
+    names_file(name) || ["master_name", "password", "sentinel_username", "username"].contains(&name)
+}
+
+fn flag(name: &str, value: &str) -> Result<bool, String> {
+    match &*value.to_ascii_lowercase() {
+        "true" | "yes" | "1" => Ok(true),
+        "false" | "no" | "0" => Ok(false),
+        _ => Err(format!("`{name}` must be `true` or `false`")),
+    }
+}
+
+fn requires_certificate(value: &str) -> Result<bool, String> {
+    match value.to_ascii_lowercase().trim_start_matches("cert_") {
+        "none" => Ok(false),
+        // A server always sends a certificate, so Python verifies it in both cases.
+        "optional" | "required" => Ok(true),
+        _ => Err("`ssl_cert_reqs` must be `required`, `optional` or `none`".into()),
+    }
+}
+
+/// How redis-rs turns verification off.
+const FRAGMENT: &str = "#insecure";
+
+const OF_OTHERS: [(&str, Meaning); 15] = [
+    ("database", Meaning::Ours("db")),
+    ("virtual_host", Meaning::Ours("db")),
+    ("pass", Meaning::Ours("password")),
+    ("user", Meaning::Ours("username")),
+    ("ssl_ca_certs", Meaning::Ours("ca")),
+    ("ssl_certfile", Meaning::Ours("cert")),
+    ("ssl_keyfile", Meaning::Ours("key")),
+    ("ssl", Meaning::Encrypts),
+    ("tls", Meaning::Encrypts),
+    ("skip_verify", Meaning::SkipsVerification),
+    ("ssl_cert_reqs", Meaning::CertificateRequirement),
+    ("ssl_check_hostname", Meaning::ChecksHostName),
+    ("key_prefix", Meaning::Prefix),
+    ("namespace", Meaning::Prefix),
+    ("prefix", Meaning::Prefix),
+];
+
+/// These tune another client's connections. None says where a lock is, or who may take it.
+const WITHOUT_EFFECT: [&str; 27] = [
+    "client_name",
+    "conn_max_idle_time",
+    "conn_max_lifetime",
+    "connect_timeout",
+    "decode_responses",
+    "dial_timeout",
+    "family",
+    "health_check_interval",
+    "idle_timeout",
+    "max_active_conns",
+    "max_connections",
+    "max_idle_conns",
+    "max_retries",
+    "max_retry_backoff",
+    "min_idle_conns",
+    "min_retry_backoff",
+    "pool_fifo",
+    "pool_size",
+    "pool_timeout",
+    "protocol",
+    "read_timeout",
+    "retry_on_timeout",
+    "socket_connect_timeout",
+    "socket_keepalive",
+    "socket_timeout",
+    "timeout",
+    "write_timeout",
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_documents_name_each_setting_of_other_clients() {
+        for page in ["docs/addresses.md", "docs/zh-CN/addresses.md"] {
+            let text = std::fs::read_to_string(tenure_testkit::workspace_dir().join(page)).unwrap();
+            for name in OF_OTHERS.map(|(name, _)| name).into_iter().chain(WITHOUT_EFFECT) {
+                let is_named = ['`', '='].iter().any(|end| text.contains(&format!("`{name}{end}")));
+                assert!(is_named, "{page}: {name}");
+            }
+        }
+    }
+}
