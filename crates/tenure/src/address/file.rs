@@ -1,19 +1,18 @@
 //! Reads the files that an address names.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io::{self, BufReader},
-    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{self, Path, PathBuf},
 };
 
-use rustix::fs::OFlags;
 use tenure_core::Shown;
 
 use super::{
     extent::Extent,
     pipes::{self, Pipes},
 };
+use crate::platform;
 
 /// A file that an address names. Somebody may replace it while the client runs.
 pub(super) struct NamedFile {
@@ -47,11 +46,11 @@ impl NamedFile {
             return Ok(Self { name, content: Content::Kept(bytes), is_public: false });
         }
         let metadata = fs::metadata(&path).map_err(unread)?;
-        let is_public = metadata.is_file() && metadata.mode() & OTHERS_READ != 0;
+        let is_public = metadata.is_file() && platform::is_public(&metadata);
         let content = if metadata.is_file() && !pipes::names_descriptor(&path) {
             Content::InFile { path, extent }
         } else {
-            let read = || extent.read(pipes::open(&path)?);
+            let read = || extent.read(platform::open_pipe(&path)?);
             Content::Kept(pipes.read_once(&path, &metadata, extent, read).map_err(unread)?)
         };
         Ok(Self { name, content, is_public })
@@ -88,16 +87,12 @@ impl NamedFile {
 
 /// A pipe that has taken the place of the file must not block the reader.
 fn open_regular(path: &Path) -> io::Result<File> {
-    let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
-    let file = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
+    let file = platform::open_without_blocking(path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::other("it is no longer a regular file"));
     }
     Ok(file)
 }
-
-/// The permission of all other users to read a file.
-const OTHERS_READ: u32 = 0o004;
 
 #[cfg(test)]
 mod tests {

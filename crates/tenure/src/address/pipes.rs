@@ -1,17 +1,10 @@
 //! Files that can be read only once: pipes, terminals, and inherited descriptors.
 
 use std::{
-    fs::{File, Metadata, OpenOptions},
-    io::{self, IsTerminal as _},
-    os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _},
+    fs::{File, Metadata},
+    io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
-
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    fs::{OFlags, fcntl_setfl},
-    io::retry_on_intr,
 };
 
 use super::extent::Extent;
@@ -48,7 +41,7 @@ impl Pipes {
         extent: Extent,
         read: impl FnOnce() -> io::Result<Vec<u8>>,
     ) -> io::Result<Vec<u8>> {
-        let identity = (metadata.dev(), metadata.ino());
+        let identity = platform::file_identity(metadata);
         let mut pipes = self.lock();
         let known = pipes.iter().find(|pipe| pipe.identity == identity && pipe.extent == extent);
         let bytes = match known {
@@ -89,22 +82,3 @@ impl Pipes {
 pub(super) fn names_descriptor(path: &Path) -> bool {
     ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|place| path.starts_with(place))
 }
-
-/// Opens such a file. Reading blocks as long as a writer has it open, since that may be asking a
-/// person for a passphrase. A named pipe that gets no writer in time reads as empty.
-pub(super) fn open(path: &Path) -> io::Result<File> {
-    // Otherwise opening a pipe without a writer would block for ever.
-    let flags = (OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
-    let file = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
-    let kind = file.metadata()?.file_type();
-    if kind.is_fifo() {
-        retry_on_intr(|| poll(&mut [PollFd::new(&file, PollFlags::IN)], Some(&WRITER_LIMIT)))?;
-    } else if !kind.is_file() && !file.is_terminal() {
-        return Err(io::Error::other("it is not a regular file or a pipe"));
-    }
-    fcntl_setfl(&file, OFlags::empty())?;
-    Ok(file)
-}
-
-/// Enough for a writer that was started together with this process.
-const WRITER_LIMIT: Timespec = Timespec { tv_sec: 5, tv_nsec: 0 };

@@ -44,14 +44,17 @@ impl Zone {
     pub(super) fn of_host() -> Result<Self, ConfigError> {
         const SETTING: &str = "the host's time zone";
         let variable = env::var_os("TZ");
-        let source = variable.as_deref().unwrap_or_else(|| "/etc/localtime".as_ref());
+        let default = if cfg!(unix) { "/etc/localtime" } else { "the zone in Windows' settings" };
+        let source = variable.as_deref().unwrap_or_else(|| default.as_ref());
         match TimeZone::try_system() {
             Ok(rules) => Self::with_name(rules).ok_or_else(|| {
                 let bound = "it has summer time but no name, and other hosts need a named zone";
                 ConfigError::setting(SETTING, Shown::quoted(source.as_encoded_bytes()), bound)
             }),
             // The C library, and so cron, takes UTC where no zone is set.
-            Err(_) if variable.is_none() && !Path::new(source).exists() => Self::named("UTC"),
+            Err(_) if cfg!(unix) && variable.is_none() && !Path::new(source).exists() => {
+                Self::named("UTC")
+            }
             Err(_) => {
                 let named = source.to_str().and_then(|name| Self::named(name).ok());
                 named.ok_or_else(|| unknown(SETTING, source.as_encoded_bytes()))

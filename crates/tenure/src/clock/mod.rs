@@ -3,13 +3,14 @@
 mod pulse;
 mod timer;
 
-use rustix::time::ClockId;
+use std::time::SystemTime;
+
 use tenure_core::{NodeTime, Timestamp};
 
 pub(crate) use pulse::Pulse;
 pub(crate) use timer::{Sleep, Timers};
 
-use crate::platform::{LEASE_CLOCK, lease_time, read_clock};
+use crate::platform::lease_time;
 
 /// The current time on the lease clock.
 pub(crate) fn now() -> Timestamp {
@@ -26,8 +27,9 @@ pub(crate) fn node_time() -> NodeTime {
     if let Some(host) = crate::host::current() {
         return NodeTime { ttl_ms: host.now().as_nanos() / 1_000_000, wall_us: host.wall_us() };
     }
+    let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     NodeTime {
-        ttl_ms: read_clock(LEASE_CLOCK, 1_000_000),
-        wall_us: read_clock(ClockId::Realtime, 1_000),
+        ttl_ms: lease_time().as_nanos() / 1_000_000,
+        wall_us: u64::try_from(wall.as_micros()).unwrap_or(u64::MAX),
     }
 }

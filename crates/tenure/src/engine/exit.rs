@@ -1,7 +1,8 @@
 //! Writes the releases of handles in a `static` before the program exits.
 //!
 //! A `static` is never dropped, so the flush of the last handle does not happen. Instead the C
-//! library calls this one when `main` returns, or on [`std::process::exit`].
+//! library calls this one when `main` returns, or on [`std::process::exit`]. On Windows the latter
+//! ends the process without the C library, so the keys of such releases expire by their TTL.
 
 use std::{
     mem,

@@ -7,7 +7,7 @@
 pub(crate) mod batch;
 #[cfg(feature = "testing")]
 mod faulty;
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", unix))]
 mod file;
 mod instance;
 mod link;
@@ -143,7 +143,7 @@ pub(crate) fn open(
         Address::Memory(name) => {
             Rc::new(memory::MemoryNode::open(address.to_string(), name.as_deref(), work))
         }
-        #[cfg(feature = "sqlite")]
+        #[cfg(all(feature = "sqlite", unix))]
         Address::File(location) => {
             Rc::new(file::FileNode::open(address.to_string(), location.clone(), timers))
         }

@@ -1,6 +1,5 @@
 //! Replacements for what only Linux offers.
 
-mod alarm;
 #[cfg(feature = "sqlite")]
 mod store;
 
@@ -9,11 +8,11 @@ use std::{fs::File, io, path::PathBuf, time::Duration};
 use rustix::{net::sockopt, time::ClockId};
 use tokio::net::TcpStream;
 
-pub(crate) use self::alarm::SystemAlarm;
 #[cfg(feature = "sqlite")]
 pub(crate) use self::store::{
     BootUnknown, DIRECTORY, create, foreign_file_system, is_mount_point, read_boot, short_path,
 };
+pub(crate) use super::polling_alarm::PollingAlarm as SystemAlarm;
 
 /// The clock that leases run on. On macOS it continues while the machine is suspended. On other
 /// systems it may stop, so a lease may seem valid after a suspend.

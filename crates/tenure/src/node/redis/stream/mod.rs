@@ -17,10 +17,11 @@ use std::{
     time::Duration,
 };
 
-use rustix::net::sockopt;
+#[cfg(unix)]
+use tokio::net::UnixStream;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpStream, UnixStream},
+    net::TcpStream,
 };
 
 pub(super) use self::probe::{answers, expects_tls};
@@ -37,6 +38,7 @@ use crate::{
 #[derive(Debug)]
 pub(super) enum Stream {
     Tcp(TcpStream),
+    #[cfg(unix)]
     Unix(UnixStream),
     #[cfg(feature = "tls")]
     Tls(Box<TlsStream>),
@@ -52,6 +54,10 @@ impl Stream {
             return on.connect(host, *port).await.map(Self::Simulated);
         }
         let socket = match &address.place {
+            // The parser of addresses has refused it.
+            #[cfg(not(unix))]
+            Endpoint::Unix(_) => return Err(io::ErrorKind::Unsupported.into()),
+            #[cfg(unix)]
             Endpoint::Unix(path) => {
                 let stream = UnixStream::connect(path).await.map_err(|error| match error.kind() {
                     io::ErrorKind::WouldBlock => io::Error::other("too many wait to connect there"),
@@ -78,6 +84,7 @@ impl Stream {
     ) -> Poll<io::Result<()>> {
         match self {
             Self::Tcp(stream) => Pin::new(stream).poll_read(cx, buffer),
+            #[cfg(unix)]
             Self::Unix(stream) => Pin::new(stream).poll_read(cx, buffer),
             #[cfg(feature = "tls")]
             Self::Tls(stream) => tls::poll_read(stream, cx, buffer),
@@ -93,6 +100,7 @@ impl Stream {
     ) -> Poll<io::Result<usize>> {
         match self {
             Self::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
+            #[cfg(unix)]
             Self::Unix(stream) => Pin::new(stream).poll_write(cx, bytes),
             #[cfg(feature = "tls")]
             Self::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
@@ -113,6 +121,7 @@ impl Stream {
     /// Whether packets may be lost on the way without an error.
     pub(super) fn may_die_silently(&self) -> bool {
         match self {
+            #[cfg(unix)]
             Self::Unix(_) => false,
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => false,
@@ -126,6 +135,7 @@ impl Stream {
             Self::Tcp(socket) => discard(&socket),
             #[cfg(feature = "tls")]
             Self::Tls(stream) => discard(stream.get_ref().0),
+            #[cfg(unix)]
             Self::Unix(_) => {}
             #[cfg(feature = "simulation")]
             Self::Simulated(socket) => socket.abort(),
@@ -166,7 +176,7 @@ const ANNOUNCED: &str = "check that it is running, and that it announces an addr
 /// Makes the end of a socket discard what it has not sent. If that fails, unsent commands may still
 /// arrive, and are undone later.
 fn discard(socket: &TcpStream) {
-    _ = sockopt::set_socket_linger(socket, Some(Duration::ZERO));
+    _ = socket.set_zero_linger();
 }
 
 /// The error of a connection that failed: one of TLS, or else one of this kind.
