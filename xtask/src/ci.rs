@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
-use crate::{fuzz, page, programs, test, tidy};
+use crate::{cross, fuzz, page, programs, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -15,6 +15,11 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
 /// Runs the steps that need no server.
 pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     run_steps(CHECKS, args)
+}
+
+/// Runs the steps for other operating systems.
+pub(crate) fn cross(args: &[String]) -> Result<(), CommandFailure> {
+    run_steps(&[WINDOWS, MACOS], args)
 }
 
 /// Runs the steps in order, and stops at the first failure.
@@ -52,6 +57,8 @@ const CHECKS: &[(&str, CiStep)] = &[
     ("clippy", |_| complete(clippy(&["--workspace", "--all-features"]))),
     // The library and the command without features.
     ("plain", |_| complete(clippy(&["-p", "tenure", "-p", "tenure-cli", "--no-default-features"]))),
+    WINDOWS,
+    MACOS,
     ("doc", |_| {
         let args =
             ["doc", "--workspace", "--all-features", "--no-deps", "--document-private-items"];
@@ -59,8 +66,11 @@ const CHECKS: &[(&str, CiStep)] = &[
     }),
     ("deny", |args| dependencies::deny(InstallOptions::leading(args).0)),
     ("oldest", |args| dependencies::oldest_rust(InstallOptions::leading(args).0)),
-    ("fuzz", |_| complete(fuzz::run_for(fuzz::MINUTE, 1, ""))),
+    ("fuzz", |_| complete(fuzz::random(fuzz::IN_CHECK, ""))),
 ];
+
+const WINDOWS: (&str, CiStep) = ("windows", |args| cross::windows(InstallOptions::leading(args).0));
+const MACOS: (&str, CiStep) = ("macos", |args| cross::macos(InstallOptions::leading(args).0));
 
 /// The tests have installed the servers when `compat` begins.
 const WITH_SERVERS: &[(&str, CiStep)] =

@@ -4,6 +4,7 @@
 
 mod ci;
 mod command;
+mod cross;
 mod dependencies;
 mod dist;
 mod flakes;
@@ -26,6 +27,7 @@ fn main() -> ExitCode {
     let outcome = match task {
         "ci" => ci::run(rest),
         "check" => ci::check(rest),
+        "cross" => ci::cross(rest),
         "test" => test::run(rest),
         "compat" => programs::compat(rest),
         "fuzz" => fuzz::run(rest),
@@ -62,12 +64,16 @@ usage: cargo xtask TASK
 
   ci [--install]                 run all checks for a change, and print their times
   check [--install]              the same without the tests and compat
+  cross [--install]              only its type checks for Windows and macOS
   test [--install] [-- ARGS]     run the tests; ARGS are for `cargo test`
   test --portable [--install]    run them with the replacements for other Unix systems
+  test --windows [--install] [-- ARGS]
+                                 run the contract for Windows under Wine; ARGS are for the tests
   compat [--install] [FILTER]    check today's code against the releases
   compat freeze COMMIT           write the program that uses each public item of a release
-  fuzz [--seconds N] [--seed N] [TARGET]
-                                 fuzz the parsers (default: 60 s in total)
+  fuzz [--seconds N] [--guided] [TARGET]
+                                 fuzz the parsers (default: 60 s in total); --guided uses
+                                 libFuzzer, which needs a C++ compiler
   soak failover [--install] [ARGS]
                                  record and check holds while clusters and sentinels fail over
   soak family [--install] [--seconds N] [ARGS]

@@ -1,6 +1,7 @@
 //! `cargo xtask test`: checks the servers, then runs `cargo test`.
 
 mod portable;
+mod windows;
 
 use std::process::Command;
 use std::{env, thread};
@@ -10,10 +11,10 @@ use crate::install::{self, InstallOptions};
 
 /// Runs the tests of the workspace.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    if let Some((first, rest)) = args.split_first()
-        && first == "--portable"
-    {
-        return portable::run(rest);
+    match args.split_first() {
+        Some((first, rest)) if first == "--portable" => return portable::run(rest),
+        Some((first, rest)) if first == "--windows" => return windows::run(rest),
+        _ => {}
     }
     let (options, rest) = InstallOptions::parse(args)?;
     prepare(options)?;

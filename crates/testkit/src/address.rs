@@ -3,8 +3,11 @@
 use std::fmt;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpStream};
+#[cfg(unix)]
 use std::os::fd::{AsFd, BorrowedFd};
+#[cfg(unix)]
 use std::os::unix::net::UnixStream;
+#[cfg(unix)]
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,6 +15,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerEndpoint {
     /// A Unix socket.
+    #[cfg(unix)]
     Unix(PathBuf),
     /// A port of 127.0.0.1.
     Tcp(u16),
@@ -22,6 +26,7 @@ impl ServerEndpoint {
     #[must_use]
     pub fn url(&self) -> String {
         match self {
+            #[cfg(unix)]
             Self::Unix(path) => format!("redis+unix://{}", path.display()),
             Self::Tcp(port) => format!("redis://127.0.0.1:{port}"),
         }
@@ -33,6 +38,7 @@ impl ServerEndpoint {
     /// Those of the operating system.
     pub fn connect(&self) -> io::Result<SocketStream> {
         match self {
+            #[cfg(unix)]
             Self::Unix(path) => UnixStream::connect(path).map(SocketStream::Unix),
             Self::Tcp(port) => {
                 let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, *port))?;
@@ -53,6 +59,7 @@ impl fmt::Display for ServerEndpoint {
 #[derive(Debug)]
 pub enum SocketStream {
     /// A Unix socket.
+    #[cfg(unix)]
     Unix(UnixStream),
     /// A TCP connection.
     Tcp(TcpStream),
@@ -65,6 +72,7 @@ impl SocketStream {
     /// Those of the operating system.
     pub fn set_read_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
         match self {
+            #[cfg(unix)]
             Self::Unix(s) => s.set_read_timeout(limit),
             Self::Tcp(s) => s.set_read_timeout(limit),
         }
@@ -76,6 +84,7 @@ impl SocketStream {
     /// Those of the operating system.
     pub fn set_write_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
         match self {
+            #[cfg(unix)]
             Self::Unix(s) => s.set_write_timeout(limit),
             Self::Tcp(s) => s.set_write_timeout(limit),
         }
@@ -87,6 +96,7 @@ impl SocketStream {
     /// Those of the operating system.
     pub fn shutdown(&self, how: Shutdown) -> io::Result<()> {
         match self {
+            #[cfg(unix)]
             Self::Unix(s) => s.shutdown(how),
             Self::Tcp(s) => s.shutdown(how),
         }
@@ -99,15 +109,19 @@ impl From<TcpStream> for SocketStream {
     }
 }
 
+#[cfg(unix)]
 impl From<UnixStream> for SocketStream {
     fn from(stream: UnixStream) -> Self {
+        #[cfg(unix)]
         Self::Unix(stream)
     }
 }
 
+#[cfg(unix)]
 impl AsFd for SocketStream {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match self {
+            #[cfg(unix)]
             Self::Unix(s) => s.as_fd(),
             Self::Tcp(s) => s.as_fd(),
         }
@@ -117,6 +131,7 @@ impl AsFd for SocketStream {
 impl Read for &SocketStream {
     fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
         match self {
+            #[cfg(unix)]
             SocketStream::Unix(s) => (&*s).read(buf),
             SocketStream::Tcp(s) => (&*s).read(buf),
         }
@@ -126,6 +141,7 @@ impl Read for &SocketStream {
 impl Write for &SocketStream {
     fn write(&mut self, buf: &[u8]) -> io::Result<usize> {
         match self {
+            #[cfg(unix)]
             SocketStream::Unix(s) => (&*s).write(buf),
             SocketStream::Tcp(s) => (&*s).write(buf),
         }

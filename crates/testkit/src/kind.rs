@@ -74,6 +74,7 @@ impl ServerKind {
 
     /// Whether the environment variable names a Redis 6, which always permits `DEBUG`, and has no
     /// option for it.
+    #[cfg(unix)]
     pub(crate) fn is_redis_6(self) -> bool {
         env::var_os(self.variable()).is_some_and(|named| reports(Path::new(&named), " v=6."))
     }

@@ -16,8 +16,10 @@
 //! - [`on_small_disk`], [`with_mounts`], [`in_another_time`]: commands with a small disk, private
 //!   mounts, or a different clock.
 //! - [`lint`]: the rules by which some managed services check scripts.
-//! - [`fuzz()`]: calls a parser with many mutated inputs.
+//! - [`fuzz()`]: calls a parser with its seeds, and with mutations of them.
 //! - [`eventually`]: the only way to wait for a condition.
+//!
+//! On Windows the testkit starts nothing: it only waits, and inspects servers that run on Linux.
 
 #![expect(
     clippy::expect_used,
@@ -30,46 +32,85 @@
 )]
 
 mod address;
+#[cfg(unix)]
 mod certificates;
+#[cfg(unix)]
 mod clock;
+#[cfg(unix)]
 mod disk;
+#[cfg(unix)]
 mod fake;
+#[cfg(unix)]
 mod fuzz;
 mod kind;
+#[cfg(unix)]
 mod linter;
+#[cfg(unix)]
 mod monitor;
+#[cfg(unix)]
 mod proxy;
 mod raw;
+#[cfg(unix)]
 mod refusing_proxy;
+#[cfg(windows)]
+mod remote;
+#[cfg_attr(windows, expect(dead_code, reason = "only fakes and proxies read commands"))]
 mod resp;
+#[cfg(unix)]
 mod server;
+#[cfg(unix)]
 mod shim;
+#[cfg(unix)]
 mod skip;
+#[cfg(unix)]
 mod spawner;
+#[cfg(unix)]
 mod temp;
+#[cfg(unix)]
 mod tls_proxy;
+#[cfg(unix)]
 mod topology;
+#[cfg(unix)]
 mod twemproxy;
 mod value;
 mod wait;
 
 pub use address::{ServerEndpoint, SocketStream};
+#[cfg(unix)]
+pub use bolero::check;
+#[cfg(unix)]
 pub use certificates::{Authority, Certificate, Oddity};
+#[cfg(unix)]
 pub use clock::Clock;
+#[cfg(unix)]
 pub use disk::{in_another_time, on_small_disk, with_mounts};
+#[cfg(unix)]
 pub use fake::{FakeAnswer, FakeServer, Trick};
+#[cfg(unix)]
 pub use fuzz::fuzz;
 pub use kind::{Missing, ServerKind, servers_dir, workspace_dir};
+#[cfg(unix)]
 pub use linter::lint;
+#[cfg(unix)]
 pub use monitor::Monitor;
+#[cfg(unix)]
 pub use proxy::{Gated, Proxy};
 pub use raw::Raw;
+#[cfg(unix)]
 pub use refusing_proxy::{Refusal, RefusingProxy};
+#[cfg(windows)]
+pub use remote::Server;
+#[cfg(unix)]
 pub use server::{Builder, Frozen, Server};
+#[cfg(unix)]
 pub use skip::skipped;
+#[cfg(unix)]
 pub use temp::TempDir;
+#[cfg(unix)]
 pub use tls_proxy::TlsProxy;
+#[cfg(unix)]
 pub use topology::{Cluster, ClusterBuilder, Migration, SentinelBuilder, SentinelGroup};
+#[cfg(unix)]
 pub use twemproxy::Twemproxy;
 pub use value::Value;
 pub use wait::{eventually, raised_at_the_end, scale, unique_key};

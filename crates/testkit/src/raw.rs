@@ -1,6 +1,7 @@
 //! A plain connection for tests.
 
 use std::io::{self, BufReader, Write};
+#[cfg(unix)]
 use std::path::Path;
 use std::time::Duration;
 
@@ -32,6 +33,7 @@ impl Raw {
     }
 
     /// Connects to a Unix socket.
+    #[cfg(unix)]
     #[must_use]
     pub fn unix(path: &Path) -> Self {
         Self::connect(&ServerEndpoint::Unix(path.to_owned()))

@@ -2,6 +2,7 @@
 
 pub(crate) mod conda;
 mod debian;
+pub(crate) mod wine;
 
 use std::env;
 use std::path::Path;
@@ -95,6 +96,18 @@ pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
     let mut npm = Command::new("npm");
     npm.args(["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"]);
     run_quietly(npm.current_dir(dir)).map(drop)
+}
+
+/// Whether the standard library for a target is there, after installing it if that is permitted.
+pub(crate) fn rust_target(options: InstallOptions, target: &str) -> Result<bool, CommandFailure> {
+    let print = ["--print", "target-libdir", "--target", target];
+    if Path::new(run_quietly(Command::new("rustc").args(print))?.trim()).is_dir() {
+        return Ok(true);
+    }
+    if options.install {
+        run_quietly(Command::new("rustup").args(["target", "add", target]))?;
+    }
+    Ok(options.install)
 }
 
 /// Whether a program is in `PATH`.

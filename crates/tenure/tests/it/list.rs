@@ -15,16 +15,7 @@ use tenure_testkit::{
     Cluster, Monitor, Refusal, RefusingProxy, Server, ServerKind, raised_at_the_end, unique_key,
 };
 
-use crate::{LIMIT, LONG, nodes::all_catch_up, servers};
-
-/// The locks in the order of their keys.
-pub(crate) fn collected(
-    listing: impl Iterator<Item = Result<ListedLock, ListError>>,
-) -> Result<Vec<ListedLock>, ListError> {
-    let mut locks = listing.collect::<Result<Vec<_>, _>>()?;
-    locks.sort_by(|one, other| one.key.cmp(&other.key));
-    Ok(locks)
-}
+use crate::{LIMIT, LONG, nodes::all_catch_up, reports::collected, servers};
 
 fn connect(url: &str) -> Client {
     Client::connect(url).unwrap()

@@ -19,6 +19,7 @@
 //! - `store`: the embedded store's own: other processes, its file and its disk.
 //! - `tls`: encrypted connections.
 //! - `documents`: what README and `docs/` show: Rust and SQL.
+//! - [`windows`]: how the contract runs on Windows. The other subjects need Unix.
 //!
 //! The files beside the folders are what tests share: servers, programs and fakes. A limit in a
 //! test never says how fast something is, only how long to wait for what must come.
@@ -30,41 +31,75 @@
     reason = "the helpers of tests fail as the tests do"
 )]
 
+#[cfg(unix)]
 mod acquire;
+#[cfg(unix)]
 mod administration;
+#[cfg(unix)]
 mod batches;
+#[cfg_attr(windows, expect(dead_code, reason = "the contract needs only a part"))]
 mod by_hand;
+#[cfg(unix)]
 mod client;
+#[cfg_attr(windows, expect(dead_code, reason = "only Linux reads the details of a store"))]
 mod contract;
+#[cfg(unix)]
 mod doctor;
+#[cfg(unix)]
 mod documents;
+#[cfg(unix)]
 mod eligibility;
+#[cfg(unix)]
 mod errors;
+#[cfg(unix)]
 mod exclusion;
+#[cfg(unix)]
 mod fake;
+#[cfg(unix)]
 mod family;
+#[cfg(unix)]
 mod fencing;
+#[cfg(unix)]
 mod jobs;
+#[cfg_attr(windows, path = "windows/levels.rs")]
 mod levels;
+#[cfg(unix)]
 mod list;
+#[cfg(unix)]
 mod loss;
-#[cfg(feature = "cron")]
+#[cfg(all(feature = "cron", unix))]
 mod next_run;
+#[cfg(unix)]
 mod nodes;
+#[cfg(unix)]
 mod periods;
+#[cfg(unix)]
 mod program;
+#[cfg(unix)]
 mod quorum;
+#[cfg(unix)]
 mod release;
+#[cfg(unix)]
 mod renew;
+mod reports;
+#[cfg_attr(windows, expect(dead_code, reason = "the contract needs only a part"))]
 mod results;
+#[cfg_attr(windows, path = "windows/servers.rs")]
 mod servers;
+#[cfg(unix)]
 mod shards;
-#[cfg(feature = "sqlite")]
+#[cfg_attr(windows, path = "windows/stage.rs")]
+mod stage;
+#[cfg(all(feature = "sqlite", unix))]
 mod store;
-#[cfg(feature = "tls")]
+#[cfg(all(feature = "tls", unix))]
 mod tls;
+#[cfg(unix)]
 mod topology;
+#[cfg(unix)]
 mod wait;
+mod windows;
+#[cfg(unix)]
 mod wire;
 
 use std::time::Duration;

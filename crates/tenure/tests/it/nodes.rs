@@ -3,13 +3,14 @@
 use std::{convert::identity, thread, time::Duration};
 
 use tenure::{
-    AcquireError, NodeErrorKind, NodeReport,
+    AcquireError,
     blocking::{Client, Lock, LockGuard},
 };
 use tenure_testkit::{Builder, Proxy, Server, ServerKind, eventually, unique_key};
 
 use crate::{
     LIMIT,
+    reports::no_one_is_late,
     servers::{self, scripts},
 };
 
@@ -109,12 +110,6 @@ pub(crate) fn warm(proxies: &[Proxy]) -> Client {
 /// reply from a majority.
 pub(crate) fn all_catch_up(lock: &Lock) {
     eventually(LIMIT, "all servers have caught up", || no_one_is_late(&lock.nodes().unwrap()));
-}
-
-/// Whether each server has replied, or is known to be down.
-pub(crate) fn no_one_is_late(reports: &[NodeReport]) -> bool {
-    let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
-    troubles.all(|trouble| trouble.kind() != NodeErrorKind::TimedOut)
 }
 
 /// Waits until each of them votes on the lock, which meanwhile somebody holds or requests. A new

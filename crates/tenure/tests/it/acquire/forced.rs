@@ -9,7 +9,7 @@ use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use crate::{
     LIMIT, LONG,
-    nodes::no_one_is_late,
+    reports::no_one_is_late,
     servers::{any, behind, exists, get, open, pttl, quorum, scripts},
 };
 

@@ -1,0 +1,62 @@
+# Tests each change on Linux, macOS and Windows. docs/platforms.md says what each job covers.
+name: ci
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+env:
+  CARGO_INCREMENTAL: 0
+jobs:
+  linux:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: linux, command: .ci/run }
+          - { name: wine, command: cargo xtask test --windows --install }
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      # The tests expect the packages of Debian 12, and some need namespaces and mounts.
+      image: rust:1-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # `cargo xtask compat` builds the releases from their commits.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt
+      - run: ${{ matrix.command }}
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: brew install valkey
+      - name: the contract in memory and on one server
+        run: |
+          TENURE_TEST_VALKEY_9_1="$(command -v valkey-server)" \
+            cargo test -p tenure --features cron --test it -- contract::memory_ contract::valkey_
+      - name: the command holds a lock
+        run: |
+          cargo build -p tenure-cli
+          valkey-server --port 7399 --save "" --daemonize yes
+          until valkey-cli -p 7399 ping; do sleep 1; done
+          TENURE_SERVERS=redis://127.0.0.1:7399 target/debug/tenure run demo -- true
+
+  # Redis has no build for Windows, so the job `wine` has the tests with servers.
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - name: the contract in memory, and what differs on Windows
+        run: cargo test -p tenure --all-features --test it -- contract::memory_ windows::differences
