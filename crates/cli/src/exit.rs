@@ -90,7 +90,11 @@ const TABLE: [Meaning; 32] = [
     of(NO_RESOURCES, &[], "the system has run out of file descriptors, threads or memory"),
     of(NO_RESOURCES, &["dashboard"], "it cannot listen at the address"),
     of(NOT_WRITTEN, &["run", "once", "elect"], "the report cannot be written"),
-    of(NOT_WRITTEN, &["acquire", "steal"], "the token cannot be written, and the lock is released"),
+    of(
+        NOT_WRITTEN,
+        &["acquire", "steal"],
+        "the lock token cannot be written; the lock is released",
+    ),
     of(
         NOT_WRITTEN,
         &["status", "list", "leader", "ping", "doctor", "dashboard", "init"],
@@ -123,9 +127,14 @@ pub(crate) fn table_of(command: &str) -> String {
         "acquire" | "wait" => format!("  {OF_WAIT}\n"),
         _ => String::new(),
     };
-    rows.fold(format!("Exit codes:\n{first}"), |text, Meaning { code, text: meaning, .. }| {
-        text + &format!("  {code:<3} {meaning}\n")
-    })
+    let mut text = format!("Exit codes:\n{first}");
+    let mut last_code = None;
+    for Meaning { code, text: meaning, .. } in rows {
+        let is_further = last_code.replace(code) == Some(code);
+        let start = if is_further { "    or".to_owned() } else { format!("{code:<3}") };
+        text += &format!("  {start} {meaning}\n");
+    }
+    text
 }
 
 /// The codes of all commands.

@@ -69,7 +69,7 @@ pub(super) fn leader() -> Command {
          outage of a server that has answered before.\n\n\
          JSON: key (and key_hex if it is not text), prefix (if there is one), value and fence \
          (the\n\
-         number of the term). Both are null if there is no leader.\n",
+         fencing token of the term). Both are null if there is no leader.\n",
     )
     .arg(
         Arg::new("follow")
@@ -78,7 +78,7 @@ pub(super) fn leader() -> Command {
             .action(ArgAction::SetTrue)
             .help("Print a line for each change, an empty one if nobody leads"),
     )
-    .arg(script::json("Print value and fencing number as one line of JSON"))
+    .arg(script::json("Print value and fencing token as one line of JSON"))
 }
 
 /// Additional notes in the long help of `tenure elect`.

@@ -299,9 +299,9 @@ pub(super) fn needed_ttl(matches: &ArgMatches) -> Duration {
 /// `--token`.
 pub(super) fn token() -> Arg {
     let token = Arg::new("token").long("token").value_name("T");
-    token.help("Token that acquire printed (default: TENURE_TOKEN)").long_help(
-        "Token that acquire printed (default: TENURE_TOKEN, which other users cannot see in the \
-         process list)",
+    token.help("Lock token that acquire printed (default: TENURE_TOKEN)").long_help(
+        "Lock token that acquire printed (default: TENURE_TOKEN, which other users cannot see in \
+         the process list)",
     )
 }
 

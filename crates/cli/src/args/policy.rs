@@ -41,8 +41,8 @@ const DEFAULT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 /// `--fence-retention`.
 pub(super) fn fence_retention() -> Arg {
     options::span("fence-retention").hide_short_help(true).help(
-        "How long the server remembers the last fencing number after the lock has ended; \
-             numbers keep growing unless its clock steps back by more (default: 1d, minimum: 1s)",
+        "How long the server remembers the last fencing token after the lock has ended; fencing \
+         tokens keep growing unless its clock steps back by more (default: 1d, minimum: 1s)",
     )
 }
 

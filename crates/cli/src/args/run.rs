@@ -438,15 +438,15 @@ TTL: the lock is renewed every third of its TTL while CMD runs, however long tha
 tenure is stopped (Ctrl-Z, too) nothing is renewed: after a stop longer than the TTL the lock
 is lost, and CMD is ended as soon as tenure continues.
 
-Environment: CMD inherits it, with TENURE_KEY, TENURE_TOKEN (a secret: it can extend and
-release the lock), TENURE_FENCE (a number that grows with each acquisition: pass it to the
-resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server that --server or
---local names, with its password file), and TENURE_DEADLINES and TENURE_OUTER_FENCES for a
-tenure run inside CMD. Ignored and blocked signals are inherited, too. TENURE_PREFIX has the
+Environment: CMD inherits it, with TENURE_KEY, TENURE_TOKEN (the secret lock token, which can
+extend and release the lock), TENURE_FENCE (the fencing token, which grows with each acquisition:
+pass it to the resource that the lock protects), TENURE_TTL_MS, TENURE_SERVERS (the server that
+--server or --local names, with its password file), and TENURE_DEADLINES and TENURE_OUTER_FENCES
+for a tenure run inside CMD. Ignored and blocked signals are inherited, too. TENURE_PREFIX has the
 prefix, which TENURE_KEY does not contain. With --shared or --limit, TENURE_SLOT has the slots:
 one for each permit, counted from 0 and separated by commas. No other holder has the same, and
-numbers grow in each slot. The first --also has TENURE_KEY_2, TENURE_TOKEN_2, TENURE_FENCE_2 and
-TENURE_SLOT_2, and so on.
+fencing tokens grow in each slot. The first --also has TENURE_KEY_2, TENURE_TOKEN_2,
+TENURE_FENCE_2 and TENURE_SLOT_2, and so on.
 
 Signals: CMD runs in its own process group, which owns the terminal if tenure did. SIGTERM,
 SIGINT and every other standard signal that would end tenure are forwarded to that group,

@@ -186,13 +186,13 @@ pub(crate) const TOKEN: &str = "set TENURE_TOKEN, or give --token, to what acqui
 pub(super) fn acquire() -> Command {
     described(
         "acquire",
-        "Wait for the lock, acquire it, and print its token",
-        "The lock is not renewed: it ends with its TTL unless you extend or release it by the\n\
-         token. The token is a secret, so keep it in TENURE_TOKEN and off command lines:\n\n  \
+        "Wait for the lock, acquire it, and print its lock token",
+        "The lock is not renewed: it ends with its TTL unless you extend or release it with the\n\
+         lock token. That is a secret, so keep it in TENURE_TOKEN and off command lines:\n\n  \
          TENURE_TOKEN=$(tenure acquire --local --ttl 60 nightly) || exit\n  \
          export TENURE_TOKEN\n  \
          trap 'tenure release --local nightly' EXIT\n\n\
-         The token of a share says that it is one, so extend and release need no further option.\n\
+         The lock token of a share says that it is one, so extend and release need no option.\n\
          --json also prints its slots.\n",
     )
     .arg(options::ttl("TTL of the lock, which is not renewed").long_help(
@@ -204,14 +204,14 @@ pub(super) fn acquire() -> Command {
     .args(share::options())
     .args([policy::fence_retention(), policy::other_libraries()])
     .arg(options::label())
-    .arg(json("Print token, fencing number and TTL as one line of JSON"))
+    .arg(json("Print lock token, fencing token and TTL as JSON"))
     .arg(options::verbose())
 }
 
 pub(super) fn extend() -> Command {
     described(
         "extend",
-        "Extend the lock that the token holds",
+        "Extend the lock that the lock token holds",
         "A lock that is no longer held is not acquired again. The TTL is never shortened.\n",
     )
     .arg(options::token())
@@ -225,11 +225,11 @@ pub(super) fn extend() -> Command {
 pub(super) fn release() -> Command {
     described(
         "release",
-        "Release the lock that the token holds",
-        "The lock of another holder is never touched. A second release with the same token within\n\
-         a minute reports that the lock is already released, and exits with 0.\n\n\
-         --force releases the lock of any holder, or all its shares. A holder learns of that at \
-         its\nnext renewal, and works on until then: use it only if the holder is gone.\n",
+        "Release the lock that the lock token holds",
+        "The lock of another holder is never touched. A second release with the same lock token\n\
+         within a minute reports that the lock is already released, and exits with 0.\n\n\
+         --force releases the lock of any holder, or all its shares. A holder may keep working\n\
+         until its next renewal: use it only if the holder is gone.\n",
     )
     .arg(options::token())
     .arg(
@@ -276,10 +276,10 @@ pub(super) fn status() -> Command {
 pub(super) fn steal() -> Command {
     described(
         "steal",
-        "Take the lock from its holder, and print the new token",
-        "The holder learns of that at its next renewal, and works on until then: use this only if\n\
-         the holder is gone. The lock is not renewed: it ends with its TTL unless you extend or\n\
-         release it by the token.\n",
+        "Take the lock from its holder, and print the new lock token",
+        "The holder may keep working until its next renewal: use this only if the holder is gone.\n\
+         The lock is not renewed: it ends with its TTL unless you extend or release it with the\n\
+         lock token.\n",
     )
     .arg(options::ttl("TTL of the lock, which is not renewed").long_help(
         "TTL of the lock, which ends then unless it is extended or released (minimum: 10ms)",
@@ -289,7 +289,7 @@ pub(super) fn steal() -> Command {
     .arg(policy::fence_retention())
     .arg(options::label())
     .args(force::confirmation())
-    .arg(json("Print token, fencing number and TTL as one line of JSON"))
+    .arg(json("Print lock token, fencing token and TTL as JSON"))
     .arg(options::verbose())
 }
 

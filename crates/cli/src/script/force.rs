@@ -59,7 +59,7 @@ pub(super) fn release(args: &LockArgs, force: ForceArgs) -> Result<u8, Failure> 
                 None => format!("{holder}; the holder"),
             };
             print_message(&format!(
-                "released the lock {key}, which was held by {who} continues to work until its next \
+                "released the lock {key}, which was held by {who} may keep working until its next \
                  renewal"
             ));
             Ok(0)

@@ -97,5 +97,5 @@ fn a_forced_release_ends_a_minimum_hold_and_speaks_of_no_work() {
     Tenure::new().server(shared()).args(["--min-hold", "1m", &key, "true"]).run().code(0);
     let forced = Tenure::to("release").server(shared()).args(["--force", "--yes", &key]).run();
     let forced = forced.code(0).mentions(&["ended the minimum hold"]);
-    assert!(!forced.stderr.contains("continues to work"), "{forced:?}");
+    assert!(!forced.stderr.contains("may keep working"), "{forced:?}");
 }
