@@ -7,7 +7,7 @@ use tenure_core::{FencingToken, Token};
 /// A script for resources that live in Redis: sets a value unless the number is stale.
 ///
 /// `KEYS`: 1 the resource, 2 the key that stores its largest number with a digest of the token.
-/// `ARGV`: 1 the fencing number, 2 the token, 3 the value. Returns 1 if the value was set, 0 if the
+/// `ARGV`: 1 the fencing token, 2 the token, 3 the value. Returns 1 if the value was set, 0 if the
 /// number was stale.
 pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 
@@ -68,8 +68,16 @@ impl FenceGate {
 }
 
 /// The resource has admitted a larger number: this holder's lease has ended.
+///
+/// ```
+/// fn write(gate: &tenure::FenceGate, lease: &tenure::Lease) {
+///     if let Err(stale) = gate.admit(lease.fencing_token(), lease.token()) {
+///         eprintln!("refused {}: the holder of {} was here", stale.number, stale.seen);
+///     }
+/// }
+/// ```
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the fencing number {number} is stale: {seen} came earlier")]
 pub struct StaleToken {
     /// The refused number.
@@ -77,6 +85,8 @@ pub struct StaleToken {
     /// The largest number seen.
     pub seen: FencingToken,
 }
+
+tenure_core::debug_as_message!(StaleToken);
 
 #[cfg(test)]
 mod tests {

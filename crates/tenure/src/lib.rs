@@ -45,8 +45,8 @@
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
 //! write. Only the resource can refuse that write, by the [fencing token](Lease::fencing_token):
-//! each acquisition gets a larger one. [`FenceGate`] checks it in memory, [`FENCED_SET`]
-//! in Redis. `SAFETY.md` in the repository lists each promise with the tests that prove it.
+//! each acquisition gets a larger one. [`FenceGate`] checks it in memory, [`FENCED_SET`] in Redis.
+//! `SAFETY.md` in the repository lists each promise with the tests that prove it.
 //!
 //! # Features
 //!

@@ -6,6 +6,14 @@ use crate::error::NodeError;
 
 /// Whether one server of a client would vote on locks now. Returned by
 /// [`Client::nodes`](crate::Client::nodes) and [`Lock::nodes`](crate::Lock::nodes).
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for report in client.nodes()? {
+///     println!("{} votes: {}", report.node, report.trouble.is_none());
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct NodeReport {
@@ -27,8 +35,16 @@ pub struct NodeReport {
 }
 
 /// What a server offers to the locks of this user. The client finds it by trying, whatever the
-/// server's version. Exclusion, fencing numbers and the report of an expired lease are the same at
+/// server's version. Exclusion, fencing tokens and the report of an expired lease are the same at
 /// every level.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for level in client.nodes()?.iter().filter_map(|report| report.level) {
+///     println!("level {level:?} loses {}", level.lost().unwrap_or("nothing"));
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Level {

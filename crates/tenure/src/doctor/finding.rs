@@ -3,6 +3,14 @@
 use std::fmt;
 
 /// A threat to a setup's guarantee, or a check that could not be made.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for finding in client.doctor()?.findings {
+///     println!("{}: {}; {}", finding.id, finding.meaning, finding.remedy);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Finding {
@@ -22,6 +30,14 @@ pub struct Finding {
 }
 
 /// How grave a [`Finding`] is. A graver one is greater.
+///
+/// ```
+/// use tenure::doctor::{Report, Severity};
+///
+/// fn is_unfit(report: &Report) -> bool {
+///     report.findings.iter().any(|finding| finding.severity == Severity::Critical)
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Severity {
@@ -34,6 +50,16 @@ pub enum Severity {
 }
 
 /// A value in a [`Finding`].
+///
+/// ```
+/// use tenure::doctor::{Figure, Finding};
+///
+/// fn show_servers(finding: &Finding) {
+///     if let Some(Figure::Number(servers)) = finding.figure("servers") {
+///         println!("{servers} servers");
+///     }
+/// }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Figure {

@@ -1,6 +1,12 @@
 //! The kinds of setups, and what each guarantees.
 
 /// What the addresses of a client lead to.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// assert_eq!(client.doctor()?.setup, tenure::doctor::Setup::Memory);
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Setup {
@@ -20,6 +26,12 @@ pub enum Setup {
 
 /// A row of the table "By setup" in `SAFETY.md`. Where a server hides what a stronger row needs,
 /// the weaker one applies.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// println!("mutual exclusion: {}", client.doctor()?.guarantee.exclusion());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Guarantee {

@@ -6,6 +6,13 @@ use super::{Finding, Guarantee, Setup};
 use crate::{error::NodeError, report::Level};
 
 /// What a setup guarantees, and what threatens that. `Display` shows it in a few lines.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let report = client.doctor()?;
+/// println!("{}, with {} findings:\n{report}", report.verdict().id(), report.findings.len());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Report {
@@ -24,6 +31,14 @@ pub struct Report {
 }
 
 /// One server or store in a [`Report`]. A value is `None` if it is hidden, or does not apply.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for server in client.doctor()?.servers {
+///     println!("{} has version {:?}", server.name, server.version);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Server {
@@ -48,6 +63,14 @@ pub struct Server {
 }
 
 /// The sum of a [`Report`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// if client.doctor()?.verdict() == tenure::doctor::Verdict::Threatened {
+///     eprintln!("the servers may lose locks");
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Verdict {

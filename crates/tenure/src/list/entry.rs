@@ -7,6 +7,14 @@ use tenure_core::{Holder, Inspection, LockKey, Share, Sighting, wire};
 use crate::lock::PastRun;
 
 /// A lock that is held, has waiters, or belongs to a job. It contains no token.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let _guard = client.lock("order:7").acquire()?;
+/// let lock = client.list(tenure::ListOptions::new()).next().ok_or("no locks")??;
+/// assert_eq!(lock.key.as_bytes(), b"order:7");
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Debug)]
 pub struct ListedLock {
@@ -22,6 +30,10 @@ pub struct ListedLock {
 }
 
 /// What a lock is used as, judged by its holders and its records.
+///
+/// ```
+/// assert_eq!(tenure::LockKind::Semaphore.as_str(), "semaphore");
+/// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockKind {

@@ -28,6 +28,17 @@ use crate::{
 /// Call [`Listing::next`], or use it as a [`Stream`](futures_core::Stream). The search begins with
 /// the first call, stays only a few hundred locks ahead of the caller, and ends when this is
 /// dropped.
+///
+/// ```
+/// # smol::block_on(async {
+/// # let client = tenure::Client::connect("memory://")?;
+/// let mut locks = client.list(tenure::ListOptions::new());
+/// while let Some(lock) = locks.next().await {
+///     println!("{}", lock?.key);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
 #[must_use = "a listing does nothing until it is read"]
 pub struct Listing {
     engine: Engine,

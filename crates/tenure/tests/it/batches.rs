@@ -168,7 +168,7 @@ fn each_caller_of_a_batch_gets_its_own_answer() {
             };
             assert!(matches!(of_held, Ok(None)), "{of_held:?}");
             assert!(matches!(of_hash, Err(AcquireError::NotALock { .. })), "{of_hash:?}");
-            assert!(of_damaged.as_ref().is_err_and(|it| format!("{it:?}").contains("Fence")));
+            assert!(of_damaged.as_ref().is_err_and(|it| it.to_string().contains("fence key")));
             assert!(matches!((first, second), (Ok(Some(_)), Ok(None))), "{first:?}, {second:?}");
             for answer in forbidden {
                 let Err(AcquireError::NoQuorum(none)) = answer else { panic!("{answer:?}") };

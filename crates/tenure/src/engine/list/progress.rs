@@ -8,6 +8,14 @@ use std::sync::{
 /// How far a [`Listing`](crate::Listing) has come. Clones show the same listing, on any thread.
 ///
 /// The numbers are estimates, and count all keys, not only those of locks.
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// let locks = client.list(tenure::ListOptions::new());
+/// let progress = locks.progress();
+/// println!("{} locks among {} keys", locks.count(), progress.keys_scanned());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug)]
 pub struct ListProgress(Arc<KeyCounts>);
 

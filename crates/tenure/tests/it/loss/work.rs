@@ -64,7 +64,7 @@ fn an_unconfirmed_release_keeps_what_fallible_work_returned() {
     {
         let ended = run();
         let shown = format!("{ended:?}");
-        assert!(shown.contains("has_output: true") && !shown.contains("sold"), "{shown}");
+        assert!(shown.contains("the work is done") && !shown.contains("sold"), "{shown}");
         let Err(RunError::Release { error: ReleaseError::Unconfirmed(_), output }) = ended else {
             panic!("{ended:?}");
         };
