@@ -49,7 +49,11 @@ pub(crate) fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
             .env("BOLERO_RANDOM_TEST_TIME_MS", milliseconds.to_string())
             .env("BOLERO_RANDOM_ITERATIONS", usize::MAX.to_string()),
     )
+    .inspect_err(|_| eprintln!("`cargo test` repeats a failure with its {SEED}, as printed above"))
 }
+
+/// The variable with which bolero generates one input again.
+const SEED: &str = "BOLERO_RANDOM_SEED";
 
 /// Runs the targets under libFuzzer, `seconds` in total. It keeps the inputs that reach new code
 /// in `target/corpus`, and goes on from them the next time.
