@@ -327,6 +327,11 @@ fn systemd_times(event: &str, after: i64, count: usize) -> io::Result<Vec<System
     Ok(parsed.collect())
 }
 
+/// The values of a field, with commas between them.
+fn list(field: &Field) -> String {
+    Vec::from_iter(field.values.iter().map(i8::to_string)).join(",")
+}
+
 proptest! {
     #![proptest_config(seeded(24, 500))]
 
@@ -339,7 +344,6 @@ proptest! {
         const COUNT: usize = 12;
         // No clock changes after 4:00, so every day is ordinary from then on.
         fields[1].values = fields[1].values.iter().map(|hour| 4 + hour % 20).collect();
-        let list = |field: &Field| Vec::from_iter(field.values.iter().map(i8::to_string)).join(",");
         fields[1].text = list(&fields[1]);
         let [minute, hour, day, month, _] = fields.each_ref().map(list);
         let names = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
