@@ -5,10 +5,7 @@
 
 use crate::command::{CommandFailure, cargo, run};
 use crate::dependencies::Coverage;
-use crate::install::{self, InstallOptions};
-
-/// The target for Windows that Linux can build and Wine can run.
-pub(crate) const WINDOWS: &str = "x86_64-pc-windows-gnu";
+use crate::install::{self, InstallOptions, wine::WINDOWS};
 
 const MACOS: &str = "aarch64-apple-darwin";
 

@@ -6,7 +6,9 @@ use std::process::Command;
 
 use super::{InstallOptions, debian, has, rust_target};
 use crate::command::{CommandFailure, root, run_quietly};
-use crate::cross::WINDOWS;
+
+/// The target for Windows that Linux can build and Wine can run.
+pub(crate) const WINDOWS: &str = "x86_64-pc-windows-gnu";
 
 /// Checks that programs for Windows can be built and run.
 pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {

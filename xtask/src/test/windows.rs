@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::command::{self, CommandFailure, cargo, run_quietly};
-use crate::cross::WINDOWS;
 use crate::install::{self, InstallOptions, wine};
 
 /// Runs the tests, and names those of the contract that exist only on Linux.
@@ -18,7 +17,7 @@ pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
     wine::prepare(options)?;
 
     let mut for_windows = cargo(&["test", "-p", "tenure", "--features", "cron,sqlite,tls"]);
-    for_windows.args(["--target", WINDOWS, "--target-dir"]).arg(wine::dir());
+    for_windows.args(["--target", wine::WINDOWS, "--target-dir"]).arg(wine::dir());
     let windows = build(for_windows.env("CARGO_PROFILE_DEV_DEBUG", "0"))?;
     let linux = build(&mut cargo(&["test", "-p", "tenure", "-p", "tenure-cli", "--all-features"]))?;
 
@@ -28,7 +27,8 @@ pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let left_out = left_out?;
 
     let outcome = with_servers(&linux, |offer| {
-        let mut suite = super::many_at_once(wine::command(&windows));
+        // Not `many_at_once`: one process of Wine serves all sockets, and would delay the replies.
+        let mut suite = wine::command(&windows);
         command::run(suite.env("TENURE_TEST_OFFER", offer).args(rest))
     });
     println!("{}\n", left_out.join("\n"));
