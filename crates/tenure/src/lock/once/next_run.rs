@@ -89,7 +89,7 @@ impl Lock {
 
     fn slots_around(&self, period: &Period, wall_us: u64) -> Result<(Slot, Slot), AcquireError> {
         period.slots_around(wall_us).ok_or_else(|| {
-            let value = format_args!("at {:?} since 1970", Duration::from_micros(wall_us));
+            let value = format!("at {:?} since 1970", Duration::from_micros(wall_us));
             let bound = "no scheduled time is near that, so set the clock";
             self.bad_input(ConfigError::setting("the server's clock", value, bound))
         })
