@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
-use crate::{cross, fuzz, page, programs, test, tidy};
+use crate::{cross, page, programs, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -66,7 +66,6 @@ const CHECKS: &[(&str, CiStep)] = &[
     }),
     ("deny", |args| dependencies::deny(InstallOptions::leading(args).0)),
     ("oldest", |args| dependencies::oldest_rust(InstallOptions::leading(args).0)),
-    ("fuzz", |_| complete(fuzz::random(fuzz::IN_CHECK, ""))),
 ];
 
 const WINDOWS: (&str, CiStep) = ("windows", |args| cross::windows(InstallOptions::leading(args).0));

@@ -29,9 +29,6 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     if is_guided { guided(seconds, target) } else { random(seconds, target) }
 }
 
-/// The seconds for each change.
-pub(crate) const IN_CHECK: u64 = 15;
-
 /// The seconds in the soak.
 pub(crate) const IN_SOAK: u64 = 3_600;
 

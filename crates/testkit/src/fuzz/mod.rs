@@ -15,14 +15,15 @@
 mod mutate;
 
 use std::fs;
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bolero::{BorrowedInput, ByteSliceGenerator, DefaultEngine, TestTarget};
 use mutate::{Input, Mutations};
 
 use crate::workspace_dir;
 
-/// Calls a test with the seeds in the directory of `fuzz/` with this name.
+/// Calls a test with the seeds in the directory of `fuzz/` with this name, and with fixed
+/// mutations of them.
 ///
 /// A plain `cargo test` stops there, so it is quick and repeatable. `cargo xtask fuzz` has bolero
 /// go on with new inputs. If one fails, bolero shrinks and prints it, with the value of
@@ -44,14 +45,22 @@ pub fn fuzz(
     for seed in &seeds {
         (*test)(seed);
     }
+    let mutations = Mutations::of(seeds);
+    for number in 0..FIXED_MUTATIONS {
+        let input = Input(mutations.numbered(number));
+        let outcome = catch_unwind(AssertUnwindSafe(|| (*test)(&input.0)));
+        assert!(outcome.is_ok(), "the test fails for {input:?}");
+    }
     if cfg!(fuzzing) {
         // libFuzzer reads the seeds and mutates them itself, guided by coverage.
         target.for_each(|input: &[u8]| (*test)(input));
     } else {
         // Bolero's random bytes would hardly ever get past the first check of a parser.
-        target.with_generator(Mutations::of(seeds)).for_each(|input: &Input| (*test)(&input.0));
+        target.with_generator(mutations).for_each(|input: &Input| (*test)(&input.0));
     }
 }
+
+const FIXED_MUTATIONS: u32 = 2_000;
 
 /// The seeds in the repository, sorted by name.
 fn seeds(name: &str) -> Vec<Vec<u8>> {
@@ -65,6 +74,7 @@ fn seeds(name: &str) -> Vec<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
+    use std::collections::BTreeSet;
 
     use bolero::check;
 
@@ -75,6 +85,16 @@ mod tests {
         let tried = RefCell::new(Vec::new());
         fuzz(check!(), "wakes", |input| tried.borrow_mut().push(input.to_vec()));
         assert!(tried.borrow().starts_with(&seeds("wakes")));
+    }
+
+    #[test]
+    fn the_fixed_mutations_differ_from_each_other_and_not_between_runs() {
+        let all = || {
+            let mutations = Mutations::of(seeds("wakes"));
+            (0..100).map(|number| mutations.numbered(number)).collect::<BTreeSet<_>>()
+        };
+        assert!(all().len() > 50);
+        assert_eq!(all(), all());
     }
 
     /// No seed has the number, and random bytes would not have the form.

@@ -1,7 +1,9 @@
 //! Generates inputs for bolero by mutating seeds.
 
 use std::fmt;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+use bolero::generator::bolero_generator::driver::{ByteSliceDriver, Options};
 use bolero::{Driver, ValueGenerator};
 
 /// Generates mutations of seeds.
@@ -12,6 +14,15 @@ pub(super) struct Mutations {
 impl Mutations {
     pub(super) fn of(seeds: Vec<Vec<u8>>) -> Self {
         Self { seeds }
+    }
+
+    /// The mutation with this number, which is the same in every run.
+    pub(super) fn numbered(&self, number: u32) -> Vec<u8> {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let words = (0..128).map(|place| hasher.hash_one((number, place)));
+        let choices: Vec<u8> = words.flat_map(u64::to_le_bytes).collect();
+        let driver = &mut ByteSliceDriver::new(&choices, &Options::default());
+        Mutator { driver }.input(&self.seeds)
     }
 }
 
