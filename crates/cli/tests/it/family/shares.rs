@@ -85,7 +85,7 @@ fn status_lists_shares_and_waiting_shares() {
         ];
         assert_has(&json, &members);
         let forced = at(servers, &format!("release --force --yes {key}")).run().code(0);
-        forced.mentions(&["was held by 2 readers and permit holders; each continues"]);
+        forced.mentions(&["was held by 2 readers and permit holders; each may keep working"]);
         waiter.wait().code(0).silent();
     }
 }
