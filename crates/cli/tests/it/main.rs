@@ -1,7 +1,7 @@
 //! The command `tenure`, run as its users run it, against real servers.
 //!
-//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names the reports that
-//! tests come from.
+//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names
+//! the reports that tests come from.
 //!
 //! - [`usage`], [`output`]: what is typed, and what is printed.
 //! - [`run`]: the command under the lock. [`signals`]: who gets them. [`loss`]: how it ends then.

@@ -1,7 +1,7 @@
 //! The library's tests: against real servers, a network that misbehaves, and the table in memory.
 //!
-//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names the reports that
-//! tests come from.
+//! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names
+//! the reports that tests come from.
 //!
 //! - [`contract`]: one set of promises, which every store keeps in both ways of calling.
 //! - [`acquire`], [`renew`], [`release`], [`loss`]: the life of a lease.

@@ -1,7 +1,7 @@
 //! Lists locks: searches each server or table for their keys, and reads them in batches.
 //!
-//! A held lock has a fence key, a lock with waiters a queue, and a job a record. So the derived keys
-//! lead to all locks, and no index has to be written.
+//! A held lock has a fence key, a lock with waiters a queue, and a job a record. So the derived
+//! keys lead to all locks, and no index has to be written.
 
 mod progress;
 mod reader;

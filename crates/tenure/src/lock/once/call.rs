@@ -169,7 +169,7 @@ fn result_of(record: &JobRecord) -> Option<JobRecord> {
 }
 
 /// What replaces the start of a run that did not begin after all, and so does not count as an
-/// attempt. A forced run puts the earlier result back, under its own number, which is the newer one.
+/// attempt. A forced run puts the earlier result back, under its own number, which is newer.
 pub(super) fn withdrawn(start: &JobRecord, overridden: Option<&JobRecord>) -> JobRecord {
     let mut record = overridden.unwrap_or(start).clone();
     record.number = start.number;
