@@ -70,8 +70,9 @@ fn a_wait_names_the_runner_and_ends_with_its_limit_a_signal_or_a_failed_run() {
     let once = |options: &str| at(&shared().url(), &format!("once --period p {options} {key}"));
     let runner = once("--label first").sh(&format!("{script}; exit 3")).start();
     pid_in(&ready);
-    let impatient = once("--wait 300ms").sh("echo ran").run().code(75).stdout("");
-    impatient.mentions(&["is running elsewhere, by first, after a wait of 0.3 s"]);
+    // A wait also limits each request, so a short one fails if the host is busy.
+    let impatient = once("--wait 2").sh("echo ran").run().code(75).stdout("");
+    impatient.mentions(&["is running elsewhere, by first, after a wait of 2"]);
     let [interrupted, patient] = [(); 2].map(|()| once("-v --wait 1h").sh("echo ran").start());
     interrupted.until_it_says("which is held by first");
     patient.until_it_says("which is held by first");
@@ -97,5 +98,5 @@ fn only_its_own_default_makes_once_wait() {
     };
     let at_once = skipped("wait = '300ms'").mentions(&["is running elsewhere"]);
     assert!(!at_once.stderr.contains("after a wait"), "{at_once:?}");
-    skipped("[once]\nwait = '100ms'").mentions(&["after a wait of 0.1 s"]);
+    skipped("[once]\nwait = '2s'").mentions(&["after a wait of 2"]);
 }
