@@ -18,17 +18,8 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     }
     let (options, rest) = InstallOptions::parse(args)?;
     prepare(options)?;
-    if !rest.is_empty() {
-        return run_tests(&[], rest, &[]);
-    }
-    // Chromium keeps two cores so busy that the short leases of other tests expire beside it.
-    let others = run_tests(&["--", "--skip", IN_BROWSER], &[], &[]);
-    let in_browser = run_tests(&["--test", "it", "--", IN_BROWSER], &[], &[]);
-    others.and(in_browser)
+    run_tests(&[], rest, &[])
 }
-
-/// The tests that start a browser.
-const IN_BROWSER: &str = "dashboard::browser::";
 
 /// Checks that everything the tests need besides cargo is installed.
 pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {

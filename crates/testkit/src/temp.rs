@@ -78,8 +78,8 @@ impl Drop for TempDir {
 
 /// A directory in memory, unless `TMPDIR` names one or there is none.
 ///
-/// The embedded store syncs, and servers write logs. After a build, a disk can take many seconds
-/// for that, which is longer than a request may take.
+/// The embedded store syncs, and servers write logs. A busy disk can take longer for that than
+/// a request may take.
 pub(crate) fn base() -> PathBuf {
     if env::var_os("TMPDIR").is_none() && is_roomy_and_executable(IN_MEMORY) {
         return PathBuf::from(IN_MEMORY);

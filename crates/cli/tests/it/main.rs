@@ -10,7 +10,7 @@
 //! - [`family`]: shares, several keys, re-entry, prefixes and leaders.
 //! - [`servers`]: one server, several, and the store of this host.
 //!
-//! The files beside the folders are what tests share.
+//! Tests that keep all processors busy are in `tests/alone`. Both programs use `tests/support`.
 
 #![expect(
     clippy::expect_used,
@@ -33,5 +33,6 @@ mod script;
 mod servers;
 mod setups;
 mod signals;
+#[path = "../support/tool.rs"]
 mod tool;
 mod usage;

@@ -1,104 +1,15 @@
-//! `tenure dashboard`, as browsers and Prometheus use it.
+//! `tenure dashboard`, as Prometheus and the page's script use it.
 
 mod access;
-mod browser;
 mod locks;
 mod outage;
 mod process;
+#[path = "../../support/dashboard.rs"]
+mod support;
 
 use serde_json::Value;
-use tenure_testkit::{Server, eventually};
-use ureq::{
-    Agent,
-    http::{Request, Response},
-};
 
-use crate::tool::{PATIENCE, Ran, Running, Tenure};
-
-/// A dashboard at a free port of the loopback interface. Dropping it kills it.
-#[derive(Debug)]
-struct Dashboard {
-    running: Running,
-    url: String,
-    agent: Agent,
-}
-
-impl Dashboard {
-    fn start(server: &Server) -> Self {
-        Self::with(&server.url(), &[])
-    }
-
-    /// A dashboard of the servers at this address, with further arguments.
-    fn with(servers: &str, arguments: &[&str]) -> Self {
-        let tenure = Tenure::to("dashboard").url(servers).args(["--listen", "127.0.0.1:0"]);
-        let running = tenure.args(arguments).start();
-        let url = running.lines(1).remove(0);
-        assert!(url.starts_with("http://127.0.0.1:"), "{url}");
-        let config = Agent::config_builder().http_status_as_error(false).proxy(None);
-        Self { running, url, agent: config.timeout_global(Some(PATIENCE)).build().into() }
-    }
-
-    /// The address of the page, with a slash at its end.
-    fn url(&self) -> &str {
-        &self.url
-    }
-
-    fn request(&self, method: &str, path: &str, headers: &[(&str, &str)]) -> Response<String> {
-        let mut request = Request::builder().method(method).uri(format!("{}{path}", self.url));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        let response = self.agent.run(request.body(()).unwrap()).unwrap();
-        response.map(|mut body| body.read_to_string().unwrap())
-    }
-
-    #[track_caller]
-    fn text(&self, path: &str) -> String {
-        let response = self.request("GET", path, &[]);
-        assert_eq!(response.status(), 200, "{path}: {response:?}");
-        response.into_body()
-    }
-
-    #[track_caller]
-    fn json(&self, path: &str) -> Value {
-        serde_json::from_str(&self.text(path)).unwrap()
-    }
-
-    /// Asks until an answer satisfies the condition, and returns that answer.
-    fn until(&self, path: &str, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
-        let mut answer = Value::Null;
-        eventually(PATIENCE, what, || {
-            // Leaves the processor to the dashboard.
-            std::thread::sleep(std::time::Duration::from_millis(25));
-            answer = self.json(path);
-            condition(&answer)
-        });
-        answer
-    }
-
-    /// Waits until a whole scan is on the table, and returns the table.
-    fn until_complete(&self) -> Value {
-        self.until("api/locks", "the first scan ends", |table| {
-            table["status"] == "live" && table["scanning"] == false
-        })
-    }
-
-    /// Ends it with SIGTERM.
-    fn stop(self) -> Ran {
-        self.running.signal(rustix::process::Signal::TERM);
-        self.running.wait()
-    }
-}
-
-/// Acquires a lock that nobody renews, and returns its token.
-fn acquire(server: &Server, key: &str, label: &str, ttl: &str) -> String {
-    let tenure = Tenure::to("acquire").server(server).args(["--label", label, "--ttl", ttl]);
-    tenure.args(["--", key]).run().code(0).stdout.trim().to_owned()
-}
-
-fn release(server: &Server, key: &str, token: &str) {
-    Tenure::to("release").server(server).args(["--token", token, "--", key]).run().code(0);
-}
+use self::support::{Dashboard, acquire, release};
 
 /// The path of the details of a lock.
 fn details(key: &str) -> String {

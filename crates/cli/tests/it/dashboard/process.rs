@@ -8,7 +8,7 @@ use super::Dashboard;
 use crate::tool::{Tenure, key, shared};
 
 fn address(dashboard: &Dashboard) -> &str {
-    dashboard.url().trim_start_matches("http://").trim_end_matches('/')
+    dashboard.url.trim_start_matches("http://").trim_end_matches('/')
 }
 
 #[test]

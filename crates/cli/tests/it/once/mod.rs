@@ -4,7 +4,5 @@
 mod calendar;
 mod edges;
 mod faults;
-mod hosts;
-mod minute;
 mod outcomes;
 mod waiting;

@@ -4,7 +4,10 @@ use std::{fs, path::PathBuf};
 
 use tenure_testkit::{Clock, Server, ServerKind, TempDir, scale};
 
-use crate::tool::{Ran, Tenure, key, opened};
+use crate::{
+    alone,
+    tool::{Ran, Tenure, key, opened},
+};
 
 /// Ten hosts. Their clocks are up to 2 s ahead or behind.
 pub(super) struct Hosts {
@@ -68,12 +71,14 @@ fn runs_once_in_each_hour(hosts: &Hosts, servers: &str, clocks: &[Clock]) {
 
 #[test]
 fn ten_hosts_run_a_job_once_per_period_with_one_server() {
+    let _alone = alone();
     let server = Server::builder(ServerKind::Redis70).shim().start();
     runs_once_in_each_hour(&Hosts::new(), &server.url(), &[server.clock().clone()]);
 }
 
 #[test]
 fn ten_hosts_run_a_job_once_per_period_with_three_servers() {
+    let _alone = alone();
     let servers = ServerKind::ALL.map(|kind| Server::builder(kind).shim().start());
     opened(&servers);
     let urls = servers.each_ref().map(|server| server.url() + "?durable=yes").join(",");
@@ -84,6 +89,7 @@ fn ten_hosts_run_a_job_once_per_period_with_three_servers() {
 /// The store has no clock but those of its clients.
 #[test]
 fn ten_processes_run_a_job_once_per_period_with_the_store() {
+    let _alone = alone();
     let hosts = Hosts::new();
     runs_once_in_each_hour(&hosts, &hosts.store(), &hosts.clocks);
 }

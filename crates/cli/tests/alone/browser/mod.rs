@@ -1,4 +1,5 @@
-//! The page in Chromium. A browser is slow to start, so each test takes it through several steps.
+//! The dashboard's page in Chromium. A browser is slow to start, so each test takes it through
+//! several steps.
 
 mod driver;
 
@@ -8,14 +9,18 @@ use serde_json::{Value, json};
 use tenure_testkit::{Server, ServerKind};
 
 use self::driver::{Browser, CONTROL, DOWN, ENTER, ESCAPE};
-use super::{Dashboard, acquire, release};
-use crate::tool::{TENURE, Tenure};
+use crate::{
+    alone,
+    dashboard::{Dashboard, acquire, release},
+    tool::{TENURE, Tenure},
+};
 
 const KEYS: &str = "#locks td[data-column=key]";
 const HOLDERS: &str = "#locks td[data-column=holder]";
 
 #[test]
 fn the_page_shows_the_locks_as_they_change_and_nothing_old_when_the_server_is_gone() {
+    let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let token = acquire(&server, "invoice", "web-2", "10m");
     acquire(&server, "backup", "web-3", "10m");
@@ -23,7 +28,7 @@ fn the_page_shows_the_locks_as_they_change_and_nothing_old_when_the_server_is_go
     job.args(["--every", "1d", "--label", "cron-1", "report"]).sh("exit 3").run().code(3);
     let dashboard = Dashboard::start(&server);
     let browser = Browser::start();
-    browser.open(dashboard.url());
+    browser.open(&dashboard.url);
     browser.shows(KEYS, &["backup", "invoice", "report"]);
 
     sort_and_filter(&browser);
@@ -114,6 +119,7 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
 
 #[test]
 fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
+    let _alone = alone();
     const MARKUP: &str = "<img src=x onerror=alert(1)>";
     const LABEL: &str = "</td><script>alert(2)</script>";
     let server = Server::start(ServerKind::Redis70);
@@ -123,7 +129,7 @@ fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
     let tokens = keys.map(|key| acquire(&server, &format!("{prefix}{key}"), LABEL, "10m"));
     let dashboard = Dashboard::with(&server.url(), &["--prefix", prefix]);
     let browser = Browser::start();
-    browser.open(dashboard.url());
+    browser.open(&dashboard.url);
     browser.shows(HOLDERS, &[LABEL; 5]);
     let shown = browser.texts(KEYS);
     assert_eq!(shown[2], MARKUP);

@@ -10,7 +10,10 @@ use std::{
 use tenure_testkit::{Server, ServerKind, scale};
 
 use super::hosts::Hosts;
-use crate::tool::{Tenure, opened};
+use crate::{
+    alone,
+    tool::{Tenure, opened},
+};
 
 /// The number of the period at this time, in microseconds. A period is centered on a multiple of
 /// its length.
@@ -84,6 +87,7 @@ fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str
 
 #[test]
 fn ten_hosts_run_a_job_once_per_period_for_a_minute() {
+    let _alone = alone();
     let servers = ServerKind::ALL.map(Server::start);
     opened(&servers);
     let three = servers.each_ref().map(|server| server.url() + "?durable=yes").join(",");

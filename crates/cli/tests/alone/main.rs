@@ -1,0 +1,33 @@
+//! Tests of the command that keep all processors busy.
+//!
+//! Beside one of them, another test may wait for a processor longer than its lease or its request
+//! lasts: Linux can divide the time equally among sessions, and each run of the tool has its own.
+//! Cargo runs one test program at a time, and here each test begins with [`alone`].
+
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "a test reports trouble by failing"
+)]
+
+#[cfg(feature = "dashboard")]
+mod browser;
+#[cfg(feature = "dashboard")]
+#[expect(dead_code, reason = "`tests/it` uses the rest")]
+#[path = "../support/dashboard.rs"]
+mod dashboard;
+mod once;
+mod store;
+#[expect(dead_code, reason = "`tests/it` uses the rest")]
+#[path = "../support/tool.rs"]
+mod tool;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Waits until no other test runs, and keeps the others waiting until the guard is dropped.
+fn alone() -> MutexGuard<'static, ()> {
+    static HOST: Mutex<()> = Mutex::new(());
+    // A test that has failed must not fail the next one.
+    HOST.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,4 @@
+//! `tenure once` on many hosts at the same moment.
+
+mod hosts;
+mod minute;
