@@ -88,6 +88,7 @@ impl ClusterBuilder {
     pub fn start(self) -> Cluster {
         let servers = self.start_nodes();
         let (primaries, replicas) = servers.split_at(self.primaries);
+        give_epochs(primaries, replicas);
         share_slots(primaries);
         introduce(&servers, &servers);
         wait_until_all_know(&servers, "each other", servers.len(), |node| !node.has("handshake"));
@@ -126,12 +127,18 @@ impl ClusterBuilder {
     }
 }
 
+/// Nodes with equal epochs take new ones when they meet. A replica could then have the highest,
+/// and Redis would not raise it at a takeover, which the other nodes might ignore.
+fn give_epochs(primaries: &[Server], replicas: &[Server]) {
+    for (node, epoch) in replicas.iter().chain(primaries).zip(1_u32..) {
+        order(node, &["CLUSTER", "SET-CONFIG-EPOCH", &epoch.to_string()]);
+    }
+}
+
 fn share_slots(primaries: &[Server]) {
     for (index, primary) in primaries.iter().enumerate() {
         let first = index * SLOTS / primaries.len();
         let last = (index + 1) * SLOTS / primaries.len() - 1;
-        // Nodes with equal epochs would first have to settle that among themselves.
-        order(primary, &["CLUSTER", "SET-CONFIG-EPOCH", &(index + 1).to_string()]);
         order(primary, &["CLUSTER", "ADDSLOTSRANGE", &first.to_string(), &last.to_string()]);
     }
 }
