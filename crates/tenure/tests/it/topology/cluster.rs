@@ -1,7 +1,11 @@
 //! A cluster: finding the primary of a lock, and following its failover.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use tenure::{AcquireError, Level, LossReason, NodeErrorKind};
-use tenure_testkit::{Cluster, Server, ServerKind, TempDir, eventually, unique_key};
+use tenure_testkit::{
+    Cluster, Refusal, RefusingProxy, Server, ServerKind, TempDir, eventually, unique_key,
+};
 
 use super::{TTL, is_renewed, key_at, listen_at, lock, outlast};
 use crate::{
@@ -89,7 +93,8 @@ fn a_waiter_finds_the_successor_of_a_killed_or_frozen_primary() {
         let replica = cluster.replicas_of(&key)[0];
         let holder = lock(&cluster.url(), &key);
         let guard = holder.acquire_within(LIMIT).unwrap();
-        let mut line = Line::before(lock(&cluster.url(), &key));
+        // This client has its map already, so the next read is the waiter's.
+        let mut line = Line::before(holder);
         let reads = servers::calls(primary, "cluster|slots");
         line.join(&lock(&primary.url(), &key));
         eventually(LIMIT, "it has the map", || servers::calls(primary, "cluster|slots") > reads);
@@ -104,6 +109,19 @@ fn a_waiter_finds_the_successor_of_a_killed_or_frozen_primary() {
         line.next();
         drop(frozen);
     }
+}
+
+/// Without the map, the client could not find the successor of the only node that it knows.
+#[test]
+fn a_client_with_one_address_asks_until_it_has_the_map() {
+    let server = Server::builder(ServerKind::Redis70).cluster().start();
+    let reads = AtomicUsize::new(0);
+    let proxy = RefusingProxy::to(&server, move |command| {
+        let is_refused = command[0] == b"CLUSTER" && reads.fetch_add(1, Ordering::Relaxed) < 2;
+        is_refused.then(|| Refusal::Error("BUSY Redis is busy running a script".into()))
+    });
+    let _guard = lock(&proxy.url(), "idle").acquire_within(LIMIT).unwrap();
+    eventually(LIMIT, "it has the map", || servers::calls(&server, "cluster|slots") > 0);
 }
 
 /// Waits until the replica has all writes so far.

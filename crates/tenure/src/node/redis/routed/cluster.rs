@@ -60,15 +60,28 @@ impl MapReader {
     }
 
     async fn run(self: Rc<Self>) {
+        let timers = &self.surroundings.timers;
+        let mut must_retry = false;
         loop {
-            self.asked.notified().await;
+            if must_retry {
+                timers.timeout_at(clock::now() + RETRY_INTERVAL, self.asked.notified()).await;
+            } else {
+                self.asked.notified().await;
+            }
             let finding = self.read().await;
             if let Ok(Finding::Slots { map, .. }) = &finding {
                 self.nodes.replace(map.nodes().to_vec());
             }
+            must_retry =
+                self.knows_one_node() && finding.as_ref().is_err_and(NodeError::is_retryable);
             (self.report)(finding);
-            self.surroundings.timers.sleep_until(clock::now() + MIN_INTERVAL).await;
+            timers.sleep_until(clock::now() + MIN_INTERVAL).await;
         }
+    }
+
+    /// Whether nobody could name a successor if the node at the user's address failed.
+    fn knows_one_node(&self) -> bool {
+        matches!(self.address.topology, Topology::Single) && self.nodes.borrow().is_empty()
     }
 
     /// Asks one node after the other, without waiting long for any. The first map counts.
@@ -143,6 +156,9 @@ impl MapReader {
 
 /// At most ten reads a second.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Between reads that no request waits for. Each opens a connection.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A healthy node nearby answers within this time, so most reads ask only one.
 const HEAD_START: Duration = Duration::from_millis(100);
