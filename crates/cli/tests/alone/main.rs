@@ -1,8 +1,7 @@
 //! Tests of the command that keep all processors busy.
 //!
 //! Beside one of them, another test may wait for a processor longer than its lease or its request
-//! lasts: Linux can divide the time equally among sessions, and each run of the tool has its own.
-//! Cargo runs one test program at a time, and here each test begins with [`alone`].
+//! lasts. Cargo runs one test program at a time, and here each test begins with [`alone`].
 
 #![expect(
     clippy::expect_used,

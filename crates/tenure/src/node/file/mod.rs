@@ -15,7 +15,7 @@
 //! * *Waiting* (`sockets.rs`). A release notifies the next waiter after the commit.
 //! * *Load* (`turn.rs`). On a busy host a request may miss its time limit. A wait without a limit
 //!   goes on, and a release or an inspection is retried for 30 s, unless a stopped process holds
-//!   the file (`stopped.rs`). A lease that cannot be renewed ends as in an outage.
+//!   the file (`stall.rs`, `stopped.rs`). A lease that cannot be renewed ends as in an outage.
 //! * *Cleaning.* Each transaction that writes removes up to two expired rows, and converts up to
 //!   two of earlier boots, so even short-lived commands clean up. Dead waiters are removed when the
 //!   queue is listed or served.
@@ -31,6 +31,7 @@ mod opened;
 mod place;
 mod rows;
 mod sockets;
+mod stall;
 mod stopped;
 mod store;
 mod synced;

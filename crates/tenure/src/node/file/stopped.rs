@@ -17,7 +17,20 @@ use super::place::Identity;
 pub(super) struct Obstacle(Mutex<Option<StoppedHolder>>);
 
 impl Obstacle {
-    pub(super) fn set(&self, holder: Option<StoppedHolder>) {
+    /// Searches for a stopped process with a lock on one of these files, unless the one that was
+    /// found before is still stopped.
+    pub(super) fn search(&self, files: impl Iterator<Item = Identity>) {
+        if self.get().is_some_and(|known| stopped_name(known.pid).is_some()) {
+            return;
+        }
+        self.set(StoppedHolder::find(files));
+    }
+
+    pub(super) fn clear(&self) {
+        self.set(None);
+    }
+
+    fn set(&self, holder: Option<StoppedHolder>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = holder;
     }
 
@@ -39,17 +52,19 @@ pub(super) struct StoppedHolder {
 }
 
 impl StoppedHolder {
-    /// Finds the stopped process that holds a lock on this file or directory.
+    /// Finds the stopped process that holds a lock on one of these files or directories.
     ///
     /// On some file systems, `/proc/locks` and `stat` report different device numbers. So the
     /// device is compared through the open files of the process. If these cannot be read, as for
     /// other users' processes, no process is found.
-    pub(super) fn find(file: Identity) -> Option<Self> {
+    fn find(mut files: impl Iterator<Item = Identity>) -> Option<Self> {
         let locks = fs::read_to_string("/proc/locks").ok()?;
-        let mut holders = locks.lines().filter_map(|lock| holder(lock, file.1));
-        holders.find_map(|pid| {
-            let name = stopped_name(pid)?;
-            has_open(pid, file).then_some(Self { pid, name })
+        files.find_map(|file| {
+            let mut holders = locks.lines().filter_map(|lock| holder(lock, file.1));
+            holders.find_map(|pid| {
+                let name = stopped_name(pid)?;
+                has_open(pid, file).then_some(Self { pid, name })
+            })
         })
     }
 }

@@ -1,13 +1,21 @@
 //! Carries out ops on the store, and opens its file again when necessary.
 
-use std::{os::unix::net::UnixDatagram, path::Path, sync::Arc, thread, time::Duration};
+use std::{
+    fs,
+    os::unix::net::UnixDatagram,
+    path::Path,
+    sync::Arc,
+    thread,
+    time::{Duration, SystemTime},
+};
 
 use tenure_core::{Op, Place, Reply, Timestamp};
 use tokio::sync::mpsc;
 
 use super::{
     opened::{Opened, Unopened},
-    stopped::{Obstacle, StoppedHolder},
+    stall::Stall,
+    stopped::Obstacle,
     table::{Fault, StoredTable},
     turn::pauses,
 };
@@ -28,6 +36,7 @@ pub(super) struct Store {
     name: Arc<str>,
     location: Location,
     opened: Option<Opened>,
+    stall: Stall,
     obstacle: Arc<Obstacle>,
     /// Receives this client's sockets.
     listener: mpsc::UnboundedSender<UnixDatagram>,
@@ -40,7 +49,7 @@ impl Store {
         obstacle: Arc<Obstacle>,
         listener: mpsc::UnboundedSender<UnixDatagram>,
     ) -> Self {
-        Self { name, location, opened: None, obstacle, listener }
+        Self { name, location, opened: None, stall: Stall::default(), obstacle, listener }
     }
 
     /// Carries out one op in a transaction. While others are busy, it retries until the deadline,
@@ -48,8 +57,7 @@ impl Store {
     pub(super) fn apply(&mut self, mut op: Op, deadline: Timestamp) -> Result<Reply, NodeError> {
         let last = deadline + patience(&op);
         let mut pauses = pauses(&op);
-        let mut until_look = STOPPED_LOOK;
-        let mut look = deadline.min(clock::now() + until_look);
+        let limit = deadline.since(clock::now());
         let mut kept = None;
         loop {
             let opened = opened(&mut self.opened, &self.name, &self.location)?;
@@ -72,20 +80,18 @@ impl Store {
                         *place = kept.take();
                         continue;
                     }
-                    self.obstacle.set(None);
+                    self.stall = Stall::default();
+                    self.obstacle.clear();
                     return Ok(reply);
                 }
                 Err(fault) => fault,
             };
             let now = clock::now();
-            if fault.is_busy() && now >= look {
-                // Keeps a process that was found before, since `/proc/locks` may be incomplete
-                // while it changes.
-                if let Some(stopped) = opened.locked().find_map(StoppedHolder::find) {
-                    self.obstacle.set(Some(stopped));
+            if fault.is_busy() {
+                let modified = last_write(fault.database(opened.file()));
+                if self.stall.calls_for_search(now, modified, limit) {
+                    self.obstacle.search(opened.locked());
                 }
-                until_look *= 2;
-                look = now + until_look;
             }
             let stopped = self.obstacle.get().filter(|_| fault.is_busy());
             let is_over = now >= last || now >= deadline && stopped.is_some();
@@ -151,6 +157,10 @@ fn opened<'a>(
     }
 }
 
+fn last_write(database: &Path) -> Option<SystemTime> {
+    fs::metadata(database).and_then(|metadata| metadata.modified()).ok()
+}
+
 fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
     let error = |kind| NodeError::of_store(name, kind);
     match why {
@@ -193,6 +203,3 @@ const MAX_BUSY: Duration = Duration::from_millis(25);
 
 /// The minimum, so that the last attempt also retries.
 const MIN_BUSY: Duration = Duration::from_millis(5);
-
-/// When to look for a stopped process: a normal transaction takes only some 100 µs.
-const STOPPED_LOOK: Duration = Duration::from_millis(250);

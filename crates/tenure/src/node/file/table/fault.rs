@@ -79,6 +79,14 @@ impl Fault {
         self.kind() == NodeErrorKind::Busy
     }
 
+    /// The database that has the fault, given the store's file.
+    pub(in crate::node::file) fn database<'a>(&'a self, file: &'a Path) -> &'a Path {
+        match self {
+            Self::Synced(_, synced) => synced,
+            _ => file,
+        }
+    }
+
     pub(in crate::node::file) fn kind(&self) -> NodeErrorKind {
         match self {
             Self::Sql(_, kind) => *kind,

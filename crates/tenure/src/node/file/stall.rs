@@ -1,0 +1,87 @@
+//! Decides when a busy store is worth a search for a stopped process.
+//!
+//! The search reads `/proc/locks`, and Linux suspends all file locking on the host during each
+//! read. Hundreds of waiters that search again and again would delay their own store, and every
+//! other program, by seconds. So a client searches only while nobody writes, and ever more rarely.
+
+use std::time::{Duration, SystemTime};
+
+use tenure_core::Timestamp;
+
+/// A time in which this client has found a database busy, and nobody has written to it.
+#[derive(Debug, Default)]
+pub(super) struct Stall {
+    /// When it began, and the database's time of modification then.
+    start: Option<(Timestamp, Option<SystemTime>)>,
+    /// How long it had lasted at the last search.
+    searched_after: Duration,
+}
+
+impl Stall {
+    /// Notes that the database is busy. Returns whether to search now, which is early enough for
+    /// the error of an op with this time limit.
+    pub(super) fn calls_for_search(
+        &mut self,
+        now: Timestamp,
+        modified: Option<SystemTime>,
+        limit: Duration,
+    ) -> bool {
+        let began = match self.start {
+            Some((began, then)) if then == modified => began,
+            _ => {
+                *self = Self { start: Some((now, modified)), searched_after: Duration::ZERO };
+                return false;
+            }
+        };
+        let length = now.since(began);
+        let first = (limit / 4).clamp(MIN_FIRST_SEARCH, MAX_FIRST_SEARCH);
+        if length < first.max(GROWTH * self.searched_after) {
+            return false;
+        }
+        self.searched_after = length;
+        true
+    }
+}
+
+/// A transaction takes some 100 µs, and a busy host may preempt it for far longer.
+const MAX_FIRST_SEARCH: Duration = Duration::from_millis(500);
+
+/// An op that has waited behind others may have no time left.
+const MIN_FIRST_SEARCH: Duration = Duration::from_millis(50);
+
+/// Two searches fit into the usual time limit, since `/proc/locks` may be incomplete while it
+/// changes.
+const GROWTH: u32 = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The times of the searches in a minute, in milliseconds, if the file is written so often.
+    fn searches(limit_ms: u64, write_every_ms: u64) -> Vec<u64> {
+        let mut stall = Stall::default();
+        let is_due = |ms: &u64| {
+            let now = Timestamp::from_nanos(ms * 1_000_000);
+            let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(ms / write_every_ms);
+            stall.calls_for_search(now, Some(modified), Duration::from_millis(limit_ms))
+        };
+        (0..60_000).step_by(10).filter(is_due).collect()
+    }
+
+    #[test]
+    fn a_store_that_others_write_to_is_not_searched() {
+        assert_eq!(searches(2_000, 400), []);
+    }
+
+    #[test]
+    fn a_stall_is_searched_within_the_time_limit_and_then_ever_more_rarely() {
+        assert_eq!(searches(2_000, u64::MAX), [500, 1_500, 4_500, 13_500, 40_500]);
+        assert_eq!(searches(400, u64::MAX)[..2], [100, 300]);
+        assert_eq!(searches(0, u64::MAX)[..2], [50, 150]);
+    }
+
+    #[test]
+    fn a_write_begins_a_new_stall() {
+        assert_eq!(searches(2_000, 2_000)[..4], [500, 1_500, 2_500, 3_500]);
+    }
+}
