@@ -3,6 +3,7 @@
 use std::thread;
 
 use tenure::{ListError, ListOptions, ListedLock, LockKind, LockOptions, Once, Period};
+use tenure_testkit::eventually;
 
 use super::{
     place::{Place, Store},
@@ -81,6 +82,24 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
         let shares = pool.inspection.shares.as_ref().unwrap();
         assert_eq!((shares.count, shares.permits_in_use, shares.holders.len()), (1, 3, 1));
     }
+}
+
+pub(super) fn a_released_lock_is_listed_during_its_minimum_hold(at: &Place) {
+    if lacks_scan(at) {
+        return;
+    }
+    let client = at.client().with_prefix(&at.key);
+    let options = LockOptions::new().label("me").ttl(LONG).min_hold(LONG);
+    let lock = client.lock(":short").with_options(options);
+    let guard = lock.acquire().unwrap();
+    at.all_catch_up(&lock);
+    guard.release().unwrap();
+    // A release returns when a majority has answered, and the listing may hear from others.
+    eventually(LIMIT, "it is listed as cooling down", || {
+        let locks = list(&client, ListOptions::new()).unwrap();
+        let holders = locks.iter().filter_map(|lock| lock.inspection.held.as_ref());
+        holders.map(|held| held.holder.to_string()).eq(["me, cooling down"])
+    });
 }
 
 pub(super) fn a_prefix_a_pattern_and_given_keys_select_locks(at: &Place) {

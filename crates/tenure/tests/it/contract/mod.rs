@@ -110,6 +110,7 @@ macro_rules! contract {
                     labels_of_all_kinds_are_shown_as_written;
                 list:
                     each_kind_of_lock_is_listed_once_and_a_free_one_is_not,
+                    a_released_lock_is_listed_during_its_minimum_hold,
                     a_prefix_a_pattern_and_given_keys_select_locks;
                 loss:
                     max_hold_ends_the_lease_and_its_renewal,
@@ -133,6 +134,7 @@ macro_rules! contract {
                     a_job_is_not_begun_while_another_runs,
                     a_forced_job_runs_again_but_only_under_the_lock,
                     a_wait_ends_with_the_success_of_another_client,
+                    a_wait_that_ends_during_a_minimum_hold_finds_the_success,
                     a_waiter_takes_over_only_if_a_retry_is_permitted,
                     each_of_many_jobs_runs_once,
                     a_bad_period_is_refused;

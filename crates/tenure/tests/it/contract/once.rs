@@ -1,6 +1,6 @@
 //! Jobs that run once per period.
 
-use std::thread;
+use std::{thread, time::Instant};
 
 use tenure::{AcquireError, JobState, LockOptions, Once, Period};
 
@@ -113,6 +113,26 @@ pub(super) fn a_wait_ends_with_the_success_of_another_client(at: &Place) {
         let once = waiter.join().unwrap();
         assert!(matches!(once, Once::Done(_)), "{once:?}");
     });
+}
+
+/// The lock is not handed over, so the waiter learns of the success by its last attempt.
+pub(super) fn a_wait_that_ends_during_a_minimum_hold_finds_the_success(at: &Place) {
+    let wait = secs(1);
+    let options = LockOptions::new().min_hold(secs(120)).ttl(secs(120));
+    let lock = at.client().lock(&at.key).with_options(options);
+    let other = at.client().lock(&at.key);
+    let run = due(lock.once(&release_7()).unwrap());
+    at.all_catch_up(&lock);
+    let began = Instant::now();
+    thread::scope(|scope| {
+        let waiter = at.enqueue(scope, &lock, || other.once_within(&release_7(), wait).unwrap());
+        run.succeed().unwrap();
+        let is_late = began.elapsed() >= wait;
+        let once = waiter.join().unwrap();
+        assert!(is_late || matches!(once, Once::Done(_)), "{once:?}");
+    });
+    assert!(matches!(other.once_within(&release_7(), LIMIT).unwrap(), Once::Done(_)));
+    assert!(matches!(other.once(&Period::named("release 8")).unwrap(), Once::Running(_)));
 }
 
 pub(super) fn a_waiter_takes_over_only_if_a_retry_is_permitted(at: &Place) {
