@@ -4,36 +4,23 @@ use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 
-use super::{
-    options::{self, ServerArgs},
-    prefix::{self, Prefix},
-    run::DEFAULT_TTL,
-    script::json,
-};
+use super::{options, ping::PingArgs, prefix, run::DEFAULT_TTL, script::json};
 use crate::{exit, failure::Failure};
 
 /// The arguments of `tenure doctor`.
 #[derive(Debug)]
 pub(crate) struct DoctorArgs {
-    /// The addresses of the servers.
-    pub(crate) server: ServerArgs,
+    /// The servers, the key to try and the format, as for `tenure ping`.
+    pub(crate) trial: PingArgs,
     /// The TTL of the user's locks.
     pub(crate) ttl: Duration,
-    /// The key to try, if not the command's own.
-    pub(crate) key: Option<OsString>,
-    /// Applies only to a given key.
-    pub(crate) prefix: Prefix,
-    pub(crate) json: bool,
 }
 
 impl DoctorArgs {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Failure> {
         Ok(Self {
-            server: options::server(matches)?,
+            trial: PingArgs::read(matches)?,
             ttl: matches.get_one("ttl").copied().unwrap_or(DEFAULT_TTL),
-            key: matches.get_one("key").cloned(),
-            prefix: Prefix::read(matches),
-            json: matches.get_flag("json"),
         })
     }
 }

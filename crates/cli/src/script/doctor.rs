@@ -6,6 +6,7 @@ use tenure::{
     doctor::{Figure, Finding, Report, Server, Verdict},
 };
 
+use super::ping::trial_lock;
 use crate::{
     args::DoctorArgs,
     client::connect_silently,
@@ -22,17 +23,14 @@ use crate::{
 /// A [`Failure`] for bad input, and if no lock can be acquired.
 pub(crate) fn doctor(wanted: &DoctorArgs) -> Result<u8, Failure> {
     // Warnings about the addresses are among the findings.
-    let client = Client::from(connect_silently(&wanted.server)?);
-    let lock = match &wanted.key {
-        Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
-        None => client.lock(tenure::doctor::KEY),
-    };
+    let client = Client::from(connect_silently(&wanted.trial.server)?);
+    let lock = trial_lock(&client, &wanted.trial, tenure::doctor::KEY);
     let options = LockOptions::new().ttl(wanted.ttl);
     let report = lock.with_options(options).doctor().map_err(|error| match error {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot examine the servers", &error),
     })?;
-    show(&if wanted.json { json(&report).line() } else { format!("{report}\n") })?;
+    show(&if wanted.trial.json { json(&report).line() } else { format!("{report}\n") })?;
     match report.verdict() {
         Verdict::Unavailable => Err(unavailable(&report, wanted)),
         _ if report.findings.is_empty() => Ok(0),
@@ -44,7 +42,7 @@ fn unavailable(report: &Report, wanted: &DoctorArgs) -> Failure {
     let troubles = || report.servers.iter().filter_map(|server| server.trouble.as_ref());
     let code = if troubles().any(NodeError::is_bad_input) { exit::USAGE } else { exit::UNKNOWN };
     let failure = Failure::new(code, "no lock can be acquired");
-    if wanted.key.is_none() && troubles().any(|it| it.kind() == NodeErrorKind::NoPermission) {
+    if wanted.trial.key.is_none() && troubles().any(|it| it.kind() == NodeErrorKind::NoPermission) {
         return failure.hint("if this user has other keys, name one: `tenure doctor KEY`");
     }
     failure

@@ -1,6 +1,9 @@
 //! `tenure ping`.
 
-use tenure::{InspectError, NodeError, NodeErrorKind, NodeReport, blocking::Client};
+use tenure::{
+    InspectError, NodeError, NodeErrorKind, NodeReport,
+    blocking::{Client, Lock},
+};
 
 use super::node;
 use crate::{
@@ -20,11 +23,8 @@ use crate::{
 /// A [`Failure`] if too few servers vote, or if the given key cannot be tried because it is held.
 pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     let client = Client::from(connect(&wanted.server)?);
+    let lock = trial_lock(&client, wanted, OWN_KEY);
     let key = wanted.key.as_deref();
-    let lock = match key {
-        Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
-        None => client.lock(OWN_KEY),
-    };
     if let Some(key) = key
         && let Some(holder) = lock.inspect().ok().as_ref().and_then(described)
     {
@@ -59,6 +59,14 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
         return Err(failure.hint("if this user has other keys, name one: `tenure ping KEY`"));
     }
     Err(failure)
+}
+
+/// The lock with the user's key and prefix, or else with the subcommand's own key.
+pub(super) fn trial_lock(client: &Client, wanted: &PingArgs, own_key: &[u8]) -> Lock {
+    match &wanted.key {
+        Some(key) => client.with_prefix(wanted.prefix.as_str()).lock(key.as_encoded_bytes()),
+        None => client.lock(own_key),
+    }
 }
 
 /// Whether the user may have the permission for other keys.
