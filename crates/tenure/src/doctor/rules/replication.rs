@@ -116,7 +116,7 @@ pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -
 
 pub(super) fn silent_sentinel(sentinel: &SentinelFacts) -> Option<Finding> {
     let SentinelFacts::Silent { name, reason } = sentinel else { return None };
-    let meaning = format!("this sentinel cannot tell clients of a failover: {reason}");
+    let meaning = format!("this sentinel cannot notify clients of a failover: {reason}");
     let remedy = "check that it is running, and that its address and login are right";
     Some(Finding::warning("unreachable", meaning, remedy).text("reason", reason).at(name))
 }
