@@ -115,7 +115,11 @@ impl Terminal {
     pub(crate) fn take_back_from_ended(&self, by_signal: bool) -> bool {
         let had_it = self.handed_over.get();
         self.take_back();
-        if let Some(modes) = self.modes.as_ref().filter(|_| by_signal && had_it && self.is_ours()) {
+        if let Some(modes) = &self.modes
+            && by_signal
+            && had_it
+            && self.is_ours()
+        {
             // Fails if the terminal is gone.
             _ = tcsetattr(&self.tty, OptionalActions::Drain, modes);
         }

@@ -296,7 +296,7 @@ fn supervise(
 fn lost(key: &LockKey, reason: &LossReason, failure: Option<&RenewalFailure>) -> Failure {
     let key = failure::quoted(key.as_bytes());
     let mut what = format!("lost the lock {key} while the command ran: {reason}");
-    let failure = failure.filter(|_| *reason == LossReason::Expired);
+    let failure = if *reason == LossReason::Expired { failure } else { None };
     if let Some(failure) = failure {
         _ = write!(what, "; {failure}");
     }

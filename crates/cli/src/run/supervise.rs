@@ -93,7 +93,9 @@ impl<'a> Supervisor<'a> {
                         break end;
                     }
                     // Otherwise nobody would get Ctrl-C.
-                    if let Some(terminal) = self.terminal.filter(|_| !self.child.has_group()) {
+                    if let Some(terminal) = self.terminal
+                        && !self.child.has_group()
+                    {
                         terminal.take_back();
                     }
                 }
@@ -227,7 +229,10 @@ impl<'a> Supervisor<'a> {
 
     /// Forwards SIGTERM when it is due. Returns the due time if that is in the future.
     fn forward_when_due(&mut self) -> Option<Moment> {
-        let term = self.term.filter(|_| self.term_is_due)?;
+        if !self.term_is_due {
+            return None;
+        }
+        let term = self.term?;
         if Moment::now() < term {
             return Some(term);
         }

@@ -120,7 +120,10 @@ impl Attempt {
     /// at the moment.
     #[must_use]
     pub fn poll_confirm(&mut self) -> Option<(NodeId, FencingToken)> {
-        let number = self.confirming.filter(|_| self.outcome.is_none())?;
+        if self.outcome.is_some() {
+            return None;
+        }
+        let number = self.confirming?;
         let (index, node) = self.nodes.iter_mut().enumerate().find(|(_, node)| node.to_confirm)?;
         node.to_confirm = false;
         node.unanswered += 1;
@@ -147,7 +150,7 @@ impl Attempt {
     /// as long.
     #[must_use]
     pub fn poll_timer(&self) -> Option<Timestamp> {
-        let grace = self.grace.filter(|_| self.rounds == 0);
+        let grace = if self.rounds == 0 { self.grace } else { None };
         self.outcome.is_none().then(|| grace.unwrap_or(self.latest).min(self.latest))
     }
 

@@ -97,11 +97,10 @@ pub(super) fn parse(member: &[u8]) -> Option<Parsed<'_>> {
     let graphic = |word: &str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_graphic());
     let number = grant_ttl.bytes().all(|b| b.is_ascii_digit()) && !grant_ttl.starts_with('0');
     let ours = graphic(token) && graphic(channel) && number && words.next().is_none();
-    let grant_ttl = grant_ttl
-        .parse()
-        .ok()
-        .filter(|_| ours && grant_ttl.len() < 16)
-        .and_then(Ttl::from_millis)?;
+    if !ours || grant_ttl.len() >= 16 {
+        return None;
+    }
+    let grant_ttl = Ttl::from_millis(grant_ttl.parse().ok()?)?;
     Some(Parsed { token, channel: Channel::named(channel), grant_ttl })
 }
 

@@ -41,9 +41,9 @@ impl Parts {
             number.get_or_insert(FencingToken::MIN);
         }
         // One of several nodes may have forgotten the holder.
-        let max_ttl = max_ttl.filter(|_| {
-            self.nodes.sole().is_none() && matches!(op, Op::Inspect { allow_stale: false, .. })
-        });
+        let needs_check =
+            self.nodes.sole().is_none() && matches!(op, Op::Inspect { allow_stale: false, .. });
+        let max_ttl = if needs_check { max_ttl } else { None };
         let calls = self.nodes.iter().map(|(id, _)| self.ask_one(id, &op, max_ttl)).collect();
         let this = Rc::clone(self);
         let merge: Merge = match &op {
@@ -251,7 +251,7 @@ pub(super) fn inspected(quorum: Quorum, answers: Answers) -> Result<Reply, Optio
     let holder_of = |one: &Inspection| one.held.as_ref().map(|held| held.holder.clone());
     let (most, count) = most_frequent(inspections.iter().filter_map(holder_of));
     let silent = quorum.nodes() - inspections.len();
-    let holder = most.filter(|_| count >= quorum.needed());
+    let holder = if count >= quorum.needed() { most } else { None };
     if holder.is_none() && count + silent >= quorum.needed() {
         return Err(errors_of(answers));
     }

@@ -30,7 +30,7 @@ pub struct Loss {
 
 impl Loss {
     pub(crate) fn new(key: &LockKey, reason: LossReason, failure: Option<RenewalFailure>) -> Self {
-        let failure = failure.filter(|_| reason == LossReason::Expired).map(Box::new);
+        let failure = if reason == LossReason::Expired { failure.map(Box::new) } else { None };
         Self { key: key.clone(), reason, failure, was_provisional: false }
     }
 

@@ -181,7 +181,8 @@ impl Fields {
         let answer = |asked| match self.0.next()? {
             Answer::Array(fields) => {
                 let mut fields = Self::new(fields);
-                read(&mut fields, asked).filter(|_| fields.is_over())
+                let value = read(&mut fields, asked)?;
+                fields.is_over().then_some(value)
             }
             _ => None,
         };
@@ -373,7 +374,10 @@ fn fault(word: &str) -> Option<FenceFault> {
 fn whole(digits: &[u8]) -> Option<u64> {
     let is_plain =
         digits.iter().all(u8::is_ascii_digit) && (digits == b"0" || !digits.starts_with(b"0"));
-    std::str::from_utf8(digits).ok().filter(|_| is_plain)?.parse().ok()
+    if !is_plain {
+        return None;
+    }
+    std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
 /// Parses a waiter's entry and ticket.

@@ -169,7 +169,7 @@ impl<'a> QuorumRound<'a> {
         // The nodes whose answers were not awaited may be up, too.
         let open = if is_over { 0 } else { self.open().count() };
         let is_contended = granted < needed && granted + refused.len() + open >= needed;
-        let held = refused.into_iter().next().filter(|_| is_contended);
+        let held = if is_contended { refused.into_iter().next() } else { None };
         AttemptResult::Indeterminate(NoQuorum::new(granted, needed, failed), held)
     }
 
@@ -206,7 +206,7 @@ impl<'a> QuorumRound<'a> {
                 Ok(_) => (None, Some(nodes.error(id, NodeErrorKind::Protocol))),
                 Err(error) => (None, Some(error)),
             };
-            let answer = answer.filter(|_| node.ineligible.is_none());
+            let answer = if node.ineligible.is_none() { answer } else { None };
             self.attempt.handle_confirmed(now, id, answer);
             trouble
         } else {
@@ -243,7 +243,7 @@ impl<'a> QuorumRound<'a> {
             if node.granted_while_ineligible.is_some() {
                 return Some((id, Residue::default()));
             }
-            let trouble = node.trouble.as_ref().filter(|_| node.answered);
+            let trouble = if node.answered { node.trouble.as_ref() } else { None };
             let ambiguous = trouble.is_some_and(NodeError::may_be_applied);
             // A request that was never sent needs no undo.
             if trouble.is_none() || ambiguous || self.attempt.holds(id) {

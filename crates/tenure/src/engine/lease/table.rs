@@ -328,8 +328,10 @@ impl Leases {
     pub(in crate::engine) fn repairable(&self, id: LeaseId) -> Option<(Arc<LeaseCell>, Ttl, Ttl)> {
         let entries = self.entries.borrow();
         let entry = entries.get(&id)?;
-        let max_ttl = entry.max_ttl.filter(|_| entry.repair && entry.lease.lost().is_none())?;
-        Some((Arc::clone(&entry.cell), entry.lease.ttl(), max_ttl))
+        if !entry.repair || entry.lease.lost().is_some() {
+            return None;
+        }
+        Some((Arc::clone(&entry.cell), entry.lease.ttl(), entry.max_ttl?))
     }
 
     /// Sleeps until the first lease is due. Returns false if another has become due earlier.

@@ -186,9 +186,12 @@ impl Renewals {
             KeyState::Gone => lease.missing.push(node),
             _ => {}
         }
-        let ineligible = ineligible.filter(|_| matches!(state, KeyState::Ours)).cloned();
+        let is_ours = matches!(state, KeyState::Ours);
         let Some(counted) = self.leases.counted(id, node, state) else { return };
-        let counted = ineligible.map_or(counted, KeyState::Indeterminate);
+        let counted = match ineligible {
+            Some(why) if is_ours => KeyState::Indeterminate(why.clone()),
+            _ => counted,
+        };
         if let Some(result) = lease.majority.add(counted) {
             self.leases.answer(id, round.sent, round.purpose, &result);
             if let Some(asked) = round.asked.take() {

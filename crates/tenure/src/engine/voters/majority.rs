@@ -76,8 +76,11 @@ impl MajorityCount {
             KeyState::AlreadyReleased => self.already_released += 1,
             KeyState::Indeterminate(error) => self.failed.push(error),
         }
-        let result = self.result().filter(|_| !self.is_settled);
-        self.is_settled |= result.is_some();
+        if self.is_settled {
+            return None;
+        }
+        let result = self.result();
+        self.is_settled = result.is_some();
         result
     }
 
@@ -100,16 +103,20 @@ impl MajorityCount {
             return Some(QuorumResult::AlreadyReleased);
         }
         if against > nodes - needed {
-            let taken = self.others.first().filter(|_| self.others.len() >= self.gone);
-            return Some(
-                taken.map_or(QuorumResult::Gone, |holder| QuorumResult::Other(holder.clone())),
-            );
+            if let Some(holder) = self.others.first()
+                && self.others.len() >= self.gone
+            {
+                return Some(QuorumResult::Other(holder.clone()));
+            }
+            return Some(QuorumResult::Gone);
         }
         let is_certain = had_it + open < needed && against + open <= nodes - needed;
+        if !is_certain && open > 0 {
+            return None;
+        }
         // If all have answered, at least one failed: otherwise one of the results above would
         // apply.
-        let reasons = self.failed.iter().filter(|_| is_certain || open == 0);
-        NodeErrors::of(reasons.cloned()).map(QuorumResult::Indeterminate)
+        NodeErrors::of(self.failed.iter().cloned()).map(QuorumResult::Indeterminate)
     }
 }
 

@@ -87,13 +87,14 @@ impl Store {
                 Err(fault) => fault,
             };
             let now = clock::now();
+            let mut stopped = None;
             if fault.is_busy() {
                 let modified = last_write(fault.database(opened.file()));
                 if self.stall.calls_for_search(now, modified, limit) {
                     self.obstacle.search(opened.locked());
                 }
+                stopped = self.obstacle.get();
             }
-            let stopped = self.obstacle.get().filter(|_| fault.is_busy());
             let is_over = now >= last || now >= deadline && stopped.is_some();
             if !fault.is_busy() || is_over {
                 let file = opened.file().clone();

@@ -268,7 +268,10 @@ impl Connection {
     /// Ends a refused connection. If only `HELLO` was refused, the requests behind it are answered
     /// first.
     fn end_if_refused(&self) -> Result<(), NodeError> {
-        let Some(refusal) = self.greeting.refusal().filter(|_| self.greeting.is_over()) else {
+        if !self.greeting.is_over() {
+            return Ok(());
+        }
+        let Some(refusal) = self.greeting.refusal() else {
             return Ok(());
         };
         let is_done = self.in_flight.is_empty() || self.greeting.other_way(refusal).is_none();

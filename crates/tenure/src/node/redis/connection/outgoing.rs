@@ -146,7 +146,10 @@ impl Connection {
     /// proxy that sends reads to a replica, whose number would prove nothing.
     fn read_last_numbers(&mut self) {
         let stale = self.shared.stale_proofs.take();
-        for (key, waiter) in stale.into_iter().filter(|_| self.greeting.has_resp3()) {
+        if !self.greeting.has_resp3() {
+            return;
+        }
+        for (key, waiter) in stale {
             // A valid number has at most 16 digits, and this reads one more.
             resp::encode(&mut self.out, &[b"GETRANGE", &wire::fence_key(&key), b"0", b"16"]);
             self.in_flight.push(Expected::LastNumber { waiter, sent: clock::now() });
