@@ -44,7 +44,7 @@ impl Stall {
 }
 
 /// A transaction takes some 100 µs, and a busy host may preempt it for far longer.
-const MAX_FIRST_SEARCH: Duration = Duration::from_millis(500);
+const MAX_FIRST_SEARCH: Duration = Duration::from_millis(300);
 
 /// An op that has waited behind others may have no time left.
 const MIN_FIRST_SEARCH: Duration = Duration::from_millis(50);
@@ -70,18 +70,18 @@ mod tests {
 
     #[test]
     fn a_store_that_others_write_to_is_not_searched() {
-        assert_eq!(searches(2_000, 400), []);
+        assert_eq!(searches(2_000, 200), []);
     }
 
     #[test]
     fn a_stall_is_searched_within_the_time_limit_and_then_ever_more_rarely() {
-        assert_eq!(searches(2_000, u64::MAX), [500, 1_500, 4_500, 13_500, 40_500]);
+        assert_eq!(searches(2_000, u64::MAX), [300, 900, 2_700, 8_100, 24_300]);
         assert_eq!(searches(400, u64::MAX)[..2], [100, 300]);
         assert_eq!(searches(0, u64::MAX)[..2], [50, 150]);
     }
 
     #[test]
     fn a_write_begins_a_new_stall() {
-        assert_eq!(searches(2_000, 2_000)[..4], [500, 1_500, 2_500, 3_500]);
+        assert_eq!(searches(2_000, 2_000)[..4], [300, 900, 2_300, 2_900]);
     }
 }

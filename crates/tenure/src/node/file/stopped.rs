@@ -3,6 +3,7 @@
 use std::{
     error::Error,
     fmt, fs,
+    io::{self, Read as _},
     os::unix::fs::MetadataExt as _,
     sync::{Mutex, PoisonError},
 };
@@ -58,7 +59,7 @@ impl StoppedHolder {
     /// device is compared through the open files of the process. If these cannot be read, as for
     /// other users' processes, no process is found.
     fn find(mut files: impl Iterator<Item = Identity>) -> Option<Self> {
-        let locks = fs::read_to_string("/proc/locks").ok()?;
+        let locks = file_locks().ok()?;
         files.find_map(|file| {
             let mut holders = locks.lines().filter_map(|lock| holder(lock, file.1));
             holders.find_map(|pid| {
@@ -81,6 +82,14 @@ impl fmt::Display for StoppedHolder {
 }
 
 impl Error for StoppedHolder {}
+
+/// Reads `/proc/locks` with few calls, since each suspends all file locking, and lines can be
+/// skipped between two. Without a capacity, reading would begin with a few bytes at a time.
+fn file_locks() -> io::Result<String> {
+    let mut locks = String::with_capacity(16 * 1_024);
+    fs::File::open("/proc/locks")?.read_to_string(&mut locks)?;
+    Ok(locks)
+}
 
 /// The process in a line of `/proc/locks`, if the line is about this inode: `1: POSIX  ADVISORY
 /// WRITE 4711 fe:01:131072 0 EOF`.
