@@ -33,6 +33,7 @@ mod script;
 mod servers;
 mod setups;
 mod signals;
+#[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "`tests/alone` uses the rest"))]
 #[path = "../support/tool.rs"]
 mod tool;
 mod usage;
