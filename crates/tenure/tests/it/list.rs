@@ -12,7 +12,7 @@ use tenure::{
 };
 use tenure_core::wire;
 use tenure_testkit::{
-    Cluster, Monitor, Refusal, RefusingProxy, Server, ServerKind, raised_at_the_end, unique_key,
+    Cluster, Refusal, RefusingProxy, Server, ServerKind, raised_at_the_end, unique_key,
 };
 
 use crate::{LIMIT, LONG, nodes::all_catch_up, reports::collected, servers};
@@ -60,7 +60,7 @@ struct Failure {
 }
 
 /// Lists locks of odd names among other keys: first while locks come and go, and then as a user
-/// that may only read, with every command recorded.
+/// that may only read, whose commands the servers count.
 fn lists_odd_names_once_and_only_reads(url: &str, primaries: &[&Server]) {
     for server in primaries {
         let user = "ACL SETUSER viewer on >pw %R~* +@read +cluster|slots";
@@ -91,18 +91,26 @@ fn lists_odd_names_once_and_only_reads(url: &str, primaries: &[&Server]) {
     guards.into_iter().for_each(|guard| drop(guard.detach()));
     client.close().unwrap();
 
-    let monitors: Vec<_> = primaries.iter().map(|server| server.monitor()).collect();
+    // Not MONITOR: printing the long names would take a server most of a request's time limit.
+    for server in primaries {
+        assert!(server.cmd(&["CONFIG", "RESETSTAT"]).is_ok());
+    }
     let listing = connect(&url.replace("://", "://viewer:pw@")).list(ListOptions::new());
     let progress = listing.progress();
     let locks = collected(listing).unwrap();
     assert!(locks.iter().map(|lock| &lock.key).eq(&keys));
     assert!(locks.iter().all(|lock| lock.inspection.held_for().is_some()));
     assert!(progress.keys_total() > Some(5_000) && progress.keys_scanned() > 4_000, "{progress:?}");
-    let lines = monitors.into_iter().flat_map(Monitor::stop);
-    let mut commands: BTreeSet<_> =
-        lines.map(|line| line.split('"').nth(1).unwrap().to_uppercase()).collect();
-    commands.retain(|command| command != "HELLO" && command != "CLUSTER");
-    assert_eq!(Vec::from_iter(commands), ["DBSIZE", "EXISTS", "GETRANGE", "PTTL", "SCAN"]);
+    let mut commands: BTreeSet<_> = primaries.iter().copied().flat_map(commands_asked).collect();
+    commands.retain(|name| !["cluster|slots", "config|resetstat", "hello"].contains(&&**name));
+    assert_eq!(Vec::from_iter(commands), ["dbsize", "exists", "getrange", "pttl", "scan", "time"]);
+}
+
+/// The names of the commands in a server's statistics, including those that it has refused.
+fn commands_asked(server: &Server) -> Vec<String> {
+    let stats = server.cmd(&["INFO", "commandstats"]);
+    let name = |line: &str| Some(line.strip_prefix("cmdstat_")?.split_once(':')?.0.to_owned());
+    stats.text().unwrap().lines().filter_map(name).collect()
 }
 
 #[test]
