@@ -3,11 +3,11 @@
 use std::fs;
 
 use rustix::process::Signal;
-use tenure_testkit::{Server, ServerKind, TempDir};
+use tenure_testkit::{Server, ServerKind, TempDir, eventually};
 
 use crate::{
     setups::{Setups, lose},
-    tool::{TENURE, Tenure, is_free, is_running, key, pid_in, shared},
+    tool::{PATIENCE, TENURE, Tenure, is_free, is_running, key, pid_in, shared},
 };
 
 #[test]
@@ -31,14 +31,15 @@ fn inside_the_command_the_lock_is_busy_and_stays_held() {
 fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
     let key = key();
     let url = shared().url();
-    let inner = [&key, TENURE, "run", "--server", &url, &key, "echo", "ran"];
-    let running = Tenure::new().server(shared()).args(inner).start();
+    let inner = [TENURE, "run", "--ttl", "10m", "--server", &url, &key, "echo", "ran"];
+    let running = Tenure::new().server(shared()).args(["--ttl", "10m", &key]).args(inner).start();
     let message = running.first_words();
     assert!(message.contains("it waits for itself"), "{message}");
     running.signal(Signal::TERM);
     let ran = running.wait().code(143).stdout("");
     assert_eq!(ran.stderr, message);
-    assert!(is_free(shared(), &key));
+    // The inner tool waits only briefly to leave the queue, so it may get a provisional grant.
+    eventually(PATIENCE, "the lock is free", || is_free(shared(), &key));
 }
 
 #[test]
@@ -142,13 +143,13 @@ fn a_signal_passes_through_inner_runs_once_and_sets_no_deadline() {
     let outer = key();
     let inner = key();
     let dir = TempDir::new();
-    let script = "trap 'echo TERM >> $D/signals; sleep 1; exit 5' TERM; echo $$ > $D/pid.new; \
+    let script = "trap 'echo TERM >> $D/signals; sleep 3; exit 5' TERM; echo $$ > $D/pid.new; \
                   mv $D/pid.new $D/pid; while :; do sleep 0.02; done";
     fs::write(dir.path().join("innermost"), script).unwrap();
     let run = Tenure::new().env("TENURE_SERVERS", &shared().url()).env("T", TENURE);
     let run = run.env("D", dir.path().to_str().unwrap()).env("K", &inner);
-    let options = ["--ttl", "1", "--kill-after", "200ms", &outer];
-    let script = "exec 2>/dev/null; exec $T run --ttl 1 $K sh $D/innermost";
+    let options = ["--ttl", "3", "--kill-after", "200ms", &outer];
+    let script = "exec 2>/dev/null; exec $T run --ttl 3 $K sh $D/innermost";
     let running = run.args(options).sh(script).start();
     pid_in(&dir.path().join("pid"));
     running.signal(Signal::TERM);
