@@ -16,7 +16,11 @@ mod browser;
 #[expect(dead_code, reason = "`tests/it` uses the rest")]
 #[path = "../support/dashboard.rs"]
 mod dashboard;
+mod loss;
 mod once;
+#[expect(dead_code, reason = "`tests/it` uses the rest")]
+#[path = "../support/setups.rs"]
+mod setups;
 mod store;
 #[expect(dead_code, reason = "`tests/it` uses the rest")]
 #[path = "../support/tool.rs"]

@@ -16,7 +16,7 @@ fn wait_returns_once_the_lock_is_free_and_does_not_take_it() {
     wait().args([&key]).run().code(0).stdout("").silent();
     let acquire = Tenure::to("acquire").server(shared());
     let token = acquire.args(["--ttl", "60", "--label", "first", &key]).run().code(0).stdout;
-    wait().args(["--wait", "100ms", &key]).run().code(75).mentions(&["is held by first"]);
+    wait().args(["--wait", "1", &key]).run().code(75).mentions(&["is held by first"]);
     let waiting = wait().args([&key]).start();
     thread::scope(|scope| {
         let release = Tenure::to("release").server(shared()).args(["--token", token.trim(), &key]);

@@ -31,6 +31,7 @@ mod output;
 mod run;
 mod script;
 mod servers;
+#[path = "../support/setups.rs"]
 mod setups;
 mod signals;
 #[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "`tests/alone` uses the rest"))]

@@ -3,11 +3,11 @@
 use std::fs;
 
 use rustix::process::Pid;
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::TempDir;
 
 use crate::{
     setups::{Setups, lose},
-    tool::{PATIENCE, TENURE, Tenure, is_running, key, pid_in},
+    tool::{TENURE, Tenure, is_running, key, pid_in},
 };
 
 /// Writes its process id into the file `$1`, and ignores every signal but SIGKILL.
@@ -110,28 +110,4 @@ fn each_descendant_of_the_command_is_signalled_once() {
         let text = fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!(text.matches("TERM").count(), 1, "{name}: {text}");
     }
-}
-
-/// A process that forks without pause has children that no listing shows.
-#[test]
-fn processes_that_keep_forking_end_before_a_loss_is_reported() {
-    let setups = Setups::start();
-    let key = key();
-    let dir = TempDir::new();
-    // Each starts the next one in a new session, and exits.
-    let chain = "trap '' TERM; echo $$ > $D/new; mv $D/new $D/chain; \
-                 exec setsid -f sh $D/next";
-    fs::write(dir.path().join("next"), chain).unwrap();
-    let script = "setsid -f sh $D/next; echo $TENURE_TOKEN > $D/token; exec sleep 300";
-    let run = Tenure::new().env("TENURE_SERVERS", &setups.urls[0]);
-    let run = run.env("D", dir.path().to_str().unwrap());
-    let options = ["--ttl", "3", "--kill-after", "300ms", &key];
-    let running = run.args(options).sh(script).start();
-    eventually(PATIENCE, "the chain has begun", || dir.path().join("chain").exists());
-    lose(&setups.urls[0], &key, &dir.path().join("token"));
-    running.wait().code(70).mentions(&["lost the lock", &key]);
-    let last = fs::read_to_string(dir.path().join("chain")).unwrap();
-    // A surviving process would write another process id.
-    assert!(!is_running(pid_in(&dir.path().join("chain"))), "{last}");
-    assert_eq!(fs::read_to_string(dir.path().join("chain")).unwrap(), last);
 }

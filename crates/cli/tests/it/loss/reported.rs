@@ -15,16 +15,17 @@ use crate::tool::{
 /// A command that prints a line at SIGTERM and exits with success. The shell's message about the
 /// end of `sleep`, which gets the signal as well, is discarded.
 const OBEDIENT: &str =
-    "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; while :; do sleep 0.02; done";
+    "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.02; done";
 
 #[test]
 fn a_deleted_key_ends_the_command_and_is_not_recreated() {
     let key = key();
     let mut monitor = shared().monitor();
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(OBEDIENT);
-    let running = run.start().until_held(&key);
+    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(OBEDIENT);
+    let running = run.start();
+    running.lines(1);
     shared().cmd(&["DEL", &key]);
-    running.wait().code(70).stdout("TERM\n").mentions(&["lost the lock", &key, "gone"]);
+    running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "gone"]);
     assert!(is_free(shared(), &key));
     let grants = monitor.so_far();
     let grants = grants.iter().filter(|line| line.contains("lua") && line.contains("\"SET\""));
@@ -36,11 +37,12 @@ fn a_deleted_key_ends_the_command_and_is_not_recreated() {
 fn a_command_for_losses_runs_after_the_other_has_ended() {
     let key = key();
     let on_lost = "echo $TENURE_KEY: $TENURE_LOST";
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", "--on-lost", on_lost, &key]);
-    let running = run.sh(OBEDIENT).start().until_held(&key);
+    let run = Tenure::new().server(shared()).args(["--ttl", "3", "--on-lost", on_lost, &key]);
+    let running = run.sh(OBEDIENT).start();
+    running.lines(1);
     shared().cmd(&["DEL", &key]);
     let ran = running.wait().code(70);
-    assert!(ran.stdout.starts_with(&format!("TERM\n{key}: ")), "{}", ran.stdout);
+    assert!(ran.stdout.starts_with(&format!("ready\nTERM\n{key}: ")), "{}", ran.stdout);
 }
 
 /// The command takes its own lock away and ends, so there may be no time to notice the loss before
@@ -80,10 +82,11 @@ fn a_command_for_losses_blocks_no_lock_gets_signals_and_knows_the_server() {
 #[test]
 fn another_holder_is_named_and_left_alone() {
     let key = key();
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(OBEDIENT);
-    let running = run.start().until_held(&key);
+    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(OBEDIENT);
+    let running = run.start();
+    running.lines(1);
     shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
-    running.wait().code(70).stdout("TERM\n").mentions(&["lost the lock", &key, "somebody"]);
+    running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "somebody"]);
     assert!(!is_free(shared(), &key));
 }
 
@@ -108,7 +111,7 @@ fn the_whole_group_ends_before_the_tool_does() {
         stubborn.display()
     );
     let key = key();
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(&script).start();
+    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(&script).start();
     let left = [pid_in(&polite), pid_in(&stubborn)];
     eventually(PATIENCE, "the last of them sleeps", || {
         let line = fs::read(format!("/proc/{}/cmdline", left[1].as_raw_nonzero()));
@@ -126,7 +129,7 @@ fn a_pipeline_in_a_string_ends_before_the_tool_does() {
     let pids = ["first", "last"].map(|name| dir.path().join(name));
     let [first, last] =
         pids.each_ref().map(|pid| format!("sh -c 'echo $$ > {}; exec sleep 300'", pid.display()));
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", "-c"]);
+    let run = Tenure::new().server(shared()).args(["--ttl", "3", "-c"]);
     let run = run.args([&format!("{first} | {last}"), &key]).start();
     let left = pids.each_ref().map(|pid| pid_in(pid));
     shared().cmd(&["DEL", &key]);
@@ -137,8 +140,8 @@ fn a_pipeline_in_a_string_ends_before_the_tool_does() {
 #[test]
 fn max_hold_ends_the_command_and_frees_the_lock() {
     let key = key();
-    let run = Tenure::new().server(shared()).args(["--max-hold", "500ms", &key]).sh(OBEDIENT);
-    run.run().code(70).stdout("TERM\n").mentions(&[
+    let run = Tenure::new().server(shared()).args(["--max-hold", "2", &key]).sh(OBEDIENT);
+    run.run().code(70).stdout("ready\nTERM\n").mentions(&[
         "lost the lock",
         &key,
         "longest time",

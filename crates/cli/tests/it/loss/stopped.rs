@@ -1,50 +1,11 @@
 //! Tools and commands that are stopped, and continue too late.
 
-use std::thread;
-
 use rustix::process::{Signal, kill_process_group};
-use tenure_testkit::{TempDir, eventually, scale};
+use tenure_testkit::{TempDir, eventually};
 
 use crate::tool::{
     PATIENCE, Tenure, controlled_script, is_free, is_running, key, pid_in, shared, value,
 };
-
-#[test]
-fn a_group_stopped_past_its_lease_ends_and_disturbs_nobody() {
-    // Each test takes longer than its TTL, so several of them run at the same time.
-    thread::scope(|threads| {
-        for _ in 0..4 {
-            threads.spawn(|| (0..scale(5, 25)).for_each(|_| stopped_past_its_lease()));
-        }
-    });
-}
-
-fn stopped_past_its_lease() {
-    let key = key();
-    let dir = TempDir::new();
-    let ready = dir.path().join("ready");
-    // The command ignores SIGTERM. An expired lease requires SIGKILL at once.
-    let script =
-        format!("trap '' TERM; echo $$ > {}; while :; do sleep 0.02; done", ready.display());
-    let first = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(&script).start();
-    let child = pid_in(&ready);
-    first.signal(Signal::STOP);
-    kill_process_group(child, Signal::STOP).unwrap();
-    let done = dir.path().join("done");
-    let wait_for = format!("while [ ! -e {} ]; do sleep 0.02; done", done.display());
-    let next = Tenure::new().server(shared()).args(["--label", "next", &key]).sh(&wait_for).start();
-    eventually(PATIENCE, "the next one has the lock", || {
-        value(shared(), &key).bytes().is_some_and(|token| token.ends_with(b"@next"))
-    });
-    let token = value(shared(), &key);
-    kill_process_group(child, Signal::CONT).unwrap();
-    first.signal(Signal::CONT);
-    first.wait().code(70).mentions(&["lost the lock", &key]);
-    assert!(!is_running(child));
-    assert_eq!(value(shared(), &key), token, "the next one is left alone");
-    std::fs::write(done, "").unwrap();
-    next.wait().code(0).silent();
-}
 
 #[test]
 fn a_tool_that_resumes_after_its_lease_ends_the_command() {

@@ -82,8 +82,7 @@ fn only_the_host_that_runs_a_quiet_job_prints_warnings() {
 #[test]
 fn a_run_whose_process_died_is_not_said_to_go_on() {
     let key = key();
-    let once =
-        || Tenure::to("once").server(shared()).args(["--period", "p", "--ttl", "500ms", &key]);
+    let once = || Tenure::to("once").server(shared()).args(["--period", "p", "--ttl", "2", &key]);
     once().sh("kill -9 $PPID").run();
     Tenure::to("wait").server(shared()).args([&key]).run().code(0);
     once().sh("true").run().code(75).mentions(&["has failed", "its process died"]);

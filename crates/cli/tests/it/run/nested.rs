@@ -13,7 +13,7 @@ use crate::{
 #[test]
 fn inside_the_command_the_lock_is_busy_and_stays_held() {
     let socket = shared().socket().unwrap().display().to_string();
-    for options in ["-n", "--wait 300ms"] {
+    for options in ["-n", "--wait 1"] {
         let key = key();
         let url = shared().url();
         let script = format!(

@@ -10,9 +10,9 @@ use crate::tool::{Tenure, is_free, key, shared};
 fn a_wait_that_timed_out_is_busy_and_the_command_never_starts() {
     let key = key();
     shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
-    let run = Tenure::new().server(shared()).args(["--wait", "300ms", &key]).sh("echo ran");
+    let run = Tenure::new().server(shared()).args(["--wait", "1", &key]).sh("echo ran");
     run.run().code(75).stdout("").mentions(&["held by", "somebody", "after a wait of ", "s"]);
-    let acquire = Tenure::to("acquire").server(shared()).args(["--ttl", "9", "-w", "0.2", &key]);
+    let acquire = Tenure::to("acquire").server(shared()).args(["--ttl", "9", "-w", "0.9", &key]);
     acquire.run().code(75).stdout("").mentions(&["held by", "somebody"]);
 }
 

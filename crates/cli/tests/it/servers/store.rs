@@ -13,7 +13,7 @@ use crate::tool::{TENURE, Tenure};
 /// Runs the tool with every way of waiting, and expects an unknown outcome.
 fn is_indeterminate(file: &Path, mentions: &[&str]) {
     let url = format!("file://{}", file.display());
-    for options in [&[][..], &["-n"], &["--wait", "200ms"]] {
+    for options in [&[][..], &["-n"], &["--wait", "2"]] {
         let run = Tenure::new().url(&url).args(options).args(["k"]).sh("echo ran");
         run.run()
             .code(69)

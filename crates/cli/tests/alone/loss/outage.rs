@@ -4,10 +4,14 @@ use std::{fs, thread};
 
 use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Value, eventually, scale};
 
-use crate::tool::{PATIENCE, Tenure, is_running, key, pid_in};
+use crate::{
+    alone,
+    tool::{PATIENCE, Tenure, is_running, key, pid_in},
+};
 
 #[test]
 fn the_whole_group_has_ended_before_the_key_expires() {
+    let _alone = alone();
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     thread::scope(|threads| {
         for _ in 0..4 {

@@ -1,0 +1,5 @@
+//! The lock is lost while many commands run, or while one forks without pause.
+
+mod forking;
+mod outage;
+mod stopped;
