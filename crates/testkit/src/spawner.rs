@@ -17,6 +17,7 @@ pub(crate) struct Program {
     pub(crate) args: Vec<OsString>,
     pub(crate) variables: Vec<(&'static str, OsString)>,
     pub(crate) dir: PathBuf,
+    pub(crate) has_own_session: bool,
 }
 
 /// The file in the program's directory for its standard output and error.
@@ -55,7 +56,12 @@ fn command(program: &Program) -> Command {
     let mut command = match setpriv() {
         Some(setpriv) => {
             let mut command = Command::new(setpriv);
-            command.args(["--pdeathsig", "KILL", "--"]).arg(&program.binary);
+            command.args(["--pdeathsig", "KILL", "--"]);
+            // Only here, since Ctrl-C does not reach another session.
+            if program.has_own_session {
+                command.arg("setsid");
+            }
+            command.arg(&program.binary);
             command
         }
         None => Command::new(&program.binary),

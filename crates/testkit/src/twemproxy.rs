@@ -89,7 +89,7 @@ fn program(binary: PathBuf, dir: &Path) -> Program {
         format!("--stats-port={}", PORT.fetch_add(1, Ordering::Relaxed)),
     ];
     let args = args.map(Into::into).into();
-    Program { binary, args, variables: Vec::new(), dir: dir.to_owned() }
+    Program { binary, args, variables: Vec::new(), dir: dir.to_owned(), has_own_session: false }
 }
 
 /// Generous, since the machine may be compiling on all cores.

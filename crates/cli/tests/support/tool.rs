@@ -15,7 +15,8 @@ use tenure_testkit::{Clock, Server, ServerKind, TempDir, Value, eventually, uniq
 
 /// One server for all tests that do not disturb it. Each test uses its own keys.
 pub(crate) fn shared() -> &'static Server {
-    static SERVER: LazyLock<Server> = LazyLock::new(|| Server::start(ServerKind::Redis70));
+    static SERVER: LazyLock<Server> =
+        LazyLock::new(|| Server::builder(ServerKind::Redis70).own_session().start());
     &SERVER
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::Server;
 use super::process::{self, LOG, ServerProcess};
+use crate::spawner::Program;
 use crate::wait::poll;
 use crate::{Certificate, Clock, Raw, ServerEndpoint, ServerKind, TempDir};
 
@@ -20,6 +21,7 @@ pub struct Builder {
     kind: ServerKind,
     tcp: bool,
     durable: bool,
+    has_own_session: bool,
     mode: Mode,
     password: Option<String>,
     clock: Option<Clock>,
@@ -45,6 +47,7 @@ impl Builder {
             kind,
             tcp: false,
             durable: false,
+            has_own_session: false,
             mode: Mode::Standalone,
             password: None,
             clock: None,
@@ -56,6 +59,13 @@ impl Builder {
     /// Listens on a free port of 127.0.0.1 instead of a Unix socket.
     pub fn tcp(mut self) -> Self {
         self.tcp = true;
+        self
+    }
+
+    /// Runs it in a session of its own. Linux may divide the processors equally among sessions, so
+    /// a server in the test's session falls behind many clients that each have their own.
+    pub fn own_session(mut self) -> Self {
+        self.has_own_session = true;
         self
     }
 
@@ -138,12 +148,13 @@ impl Builder {
                 let file = dir.path().join(SENTINEL_FILE);
                 fs::write(file, configuration).expect("write the sentinel's configuration");
             }
-            let program = process::program(
-                binary.clone(),
-                self.command_line(&address, tls_port, dir.path()),
-                self.variables(),
-                dir.path(),
-            );
+            let program = Program {
+                binary: binary.clone(),
+                args: self.command_line(&address, tls_port, dir.path()),
+                variables: self.variables(),
+                dir: dir.path().to_owned(),
+                has_own_session: self.has_own_session,
+            };
             let mut process = ServerProcess::new(program);
             process.start().unwrap_or_else(|e| panic!("cannot start {}: {e}", self.kind));
             match wait_until_ready(&mut process, &address, self.password.as_deref()) {

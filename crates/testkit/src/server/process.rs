@@ -1,9 +1,8 @@
 //! The process of a server, over several runs.
 
-use std::ffi::OsString;
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, ExitStatus};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -64,16 +63,6 @@ impl Drop for ServerProcess {
 pub(super) fn log(dir: &Path) -> String {
     let read = |name: &str| fs::read(dir.join(name)).unwrap_or_default();
     String::from_utf8_lossy(&[read(OUTPUT), read(LOG)].concat()).into_owned()
-}
-
-/// The command line of a server, for [`ServerProcess::new`].
-pub(super) fn program(
-    binary: PathBuf,
-    args: Vec<OsString>,
-    variables: Vec<(&'static str, OsString)>,
-    dir: &Path,
-) -> Program {
-    Program { binary, args, variables, dir: dir.to_owned() }
 }
 
 /// The log file in the server's directory.

@@ -29,13 +29,13 @@ fn without_a_terminal_a_stopped_command_keeps_its_lock() {
     let key = key();
     let dir = TempDir::new();
     let (ready, done, script) = controlled_script(&dir);
-    let run = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(&script);
+    let run = Tenure::new().server(shared()).args(["--ttl", "2", &key]).sh(&script);
     let running = run.start();
     let child = pid_in(&ready);
     let token = value(shared(), &key);
     kill_process_group(child, Signal::STOP).unwrap();
     let stopped = std::time::Instant::now();
-    eventually(PATIENCE, "three TTLs have gone by", || stopped.elapsed().as_millis() > 3_000);
+    eventually(PATIENCE, "three TTLs have gone by", || stopped.elapsed().as_millis() > 6_000);
     assert_eq!(value(shared(), &key), token, "it was renewed all the time");
     std::fs::write(done, "").unwrap();
     // The tool forwards this signal: a caller that knows only the tool can resume the command.

@@ -11,11 +11,11 @@ fn a_command_longer_than_the_ttl_keeps_the_lock_until_it_ends() {
     let key = key();
     let dir = TempDir::new();
     let (ready, done, script) = controlled_script(&dir);
-    let running = Tenure::new().server(shared()).args(["--ttl", "1", &key]).sh(&script).start();
+    let running = Tenure::new().server(shared()).args(["--ttl", "2", &key]).sh(&script).start();
     pid_in(&ready);
     let began = Instant::now();
     let mut busy = 0;
-    while busy < 5 || began.elapsed().as_millis() < 3_000 {
+    while busy < 5 || began.elapsed().as_millis() < 6_000 {
         let other = Tenure::new().server(shared()).args(["-n", &key]).sh("echo ran");
         other.run().code(75).stdout("");
         busy += 1;

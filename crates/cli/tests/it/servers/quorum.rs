@@ -48,12 +48,13 @@ fn a_command_keeps_running_when_two_of_five_servers_are_killed() {
     let (ready, done, script) = controlled_script(&dir);
     let script = format!("{script}; exit 7");
     let status = || Tenure::to("status").env("TENURE_SERVERS", &urls).args([&key]).run();
-    let options = ["--ttl", "2", key.as_str()];
+    let options = ["--ttl", "3", key.as_str()];
     let running = Tenure::new().env("TENURE_SERVERS", &urls).args(options).sh(&script).start();
     let child = pid_in(&ready);
+    eventually(PATIENCE, "all have the key", || nodes.ends(&key).iter().all(|&end| end > 0));
     nodes.0.truncate(3);
     // This is three TTLs after the expiry that the key had when the two servers were killed.
-    let until = nodes.ends(&key).iter().max().unwrap() + 6_000;
+    let until = nodes.ends(&key).iter().max().unwrap() + 9_000;
     let renewed = || nodes.ends(&key).iter().all(|&end| end > until);
     eventually(PATIENCE, "the three others are renewed", renewed);
     assert!(is_running(child));
