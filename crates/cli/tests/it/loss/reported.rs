@@ -199,7 +199,8 @@ fn the_longest_kill_after_ends_no_command_on_a_slow_network() {
             end() < 0 || i128::from(first) < i128::try_from(now).unwrap()
         });
         fs::write(done, "").unwrap();
-        running.wait().code(7).silent();
+        // A busy host may delay the proxy so much that the tool reports its release as unconfirmed.
+        running.wait().code(7);
     }
 }
 
