@@ -119,9 +119,9 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
 
 #[test]
 fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
-    let _alone = alone();
     const MARKUP: &str = "<img src=x onerror=alert(1)>";
     const LABEL: &str = "</td><script>alert(2)</script>";
+    let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let prefix = "it's:";
     // In the order of the table.

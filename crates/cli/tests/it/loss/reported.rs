@@ -9,21 +9,27 @@ use rustix::process::Signal;
 use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Value, eventually, scale};
 
 use crate::tool::{
-    PATIENCE, TENURE, Tenure, controlled_script, is_free, is_running, key, pid_in, shared,
+    PATIENCE, Running, TENURE, Tenure, controlled_script, is_free, is_running, key, pid_in, shared,
 };
 
-/// A command that prints a line at SIGTERM and exits with success. The shell's message about the
-/// end of `sleep`, which gets the signal as well, is discarded.
+/// A command that prints a line once it handles SIGTERM. At that signal it prints another, and
+/// exits with success. The shell's message about the end of `sleep`, which gets the signal as well,
+/// is discarded.
 const OBEDIENT: &str =
     "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.02; done";
+
+/// Runs [`OBEDIENT`] under the lock, and waits until it handles SIGTERM.
+fn start_obedient(arguments: &[&str]) -> Running {
+    let running = Tenure::new().server(shared()).args(arguments).sh(OBEDIENT).start();
+    running.lines(1);
+    running
+}
 
 #[test]
 fn a_deleted_key_ends_the_command_and_is_not_recreated() {
     let key = key();
     let mut monitor = shared().monitor();
-    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(OBEDIENT);
-    let running = run.start();
-    running.lines(1);
+    let running = start_obedient(&["--ttl", "3", &key]);
     shared().cmd(&["DEL", &key]);
     running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "gone"]);
     assert!(is_free(shared(), &key));
@@ -37,9 +43,7 @@ fn a_deleted_key_ends_the_command_and_is_not_recreated() {
 fn a_command_for_losses_runs_after_the_other_has_ended() {
     let key = key();
     let on_lost = "echo $TENURE_KEY: $TENURE_LOST";
-    let run = Tenure::new().server(shared()).args(["--ttl", "3", "--on-lost", on_lost, &key]);
-    let running = run.sh(OBEDIENT).start();
-    running.lines(1);
+    let running = start_obedient(&["--ttl", "3", "--on-lost", on_lost, &key]);
     shared().cmd(&["DEL", &key]);
     let ran = running.wait().code(70);
     assert!(ran.stdout.starts_with(&format!("ready\nTERM\n{key}: ")), "{}", ran.stdout);
@@ -82,9 +86,7 @@ fn a_command_for_losses_blocks_no_lock_gets_signals_and_knows_the_server() {
 #[test]
 fn another_holder_is_named_and_left_alone() {
     let key = key();
-    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(OBEDIENT);
-    let running = run.start();
-    running.lines(1);
+    let running = start_obedient(&["--ttl", "3", &key]);
     shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
     running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "somebody"]);
     assert!(!is_free(shared(), &key));
@@ -226,7 +228,7 @@ fn kill_after_counts_suspended_time() {
 
 /// The clocks of the tool's timers, and the seconds that are left on each.
 #[cfg(target_os = "linux")]
-fn timers(running: &crate::tool::Running) -> Vec<(u32, u64)> {
+fn timers(running: &Running) -> Vec<(u32, u64)> {
     let all = fs::read_dir(format!("/proc/{}/fdinfo", running.id())).unwrap().flatten();
     let texts = all.filter_map(|one| fs::read_to_string(one.path()).ok());
     texts

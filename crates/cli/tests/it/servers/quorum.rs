@@ -37,6 +37,11 @@ impl Nodes {
         };
         self.0.iter().map(end).collect()
     }
+
+    /// A command begins as soon as a majority has its key.
+    fn until_all_have(&self, key: &str) {
+        eventually(PATIENCE, "all have the key", || self.ends(key).iter().all(|&end| end > 0));
+    }
 }
 
 #[test]
@@ -51,7 +56,7 @@ fn a_command_keeps_running_when_two_of_five_servers_are_killed() {
     let options = ["--ttl", "3", key.as_str()];
     let running = Tenure::new().env("TENURE_SERVERS", &urls).args(options).sh(&script).start();
     let child = pid_in(&ready);
-    eventually(PATIENCE, "all have the key", || nodes.ends(&key).iter().all(|&end| end > 0));
+    nodes.until_all_have(&key);
     nodes.0.truncate(3);
     // This is three TTLs after the expiry that the key had when the two servers were killed.
     let until = nodes.ends(&key).iter().max().unwrap() + 9_000;
@@ -143,7 +148,7 @@ fn lose_three() {
     let running = Tenure::new().env("TENURE_SERVERS", &urls).args(options).sh(&script).start();
     let child = pid_in(&pid);
     eventually(PATIENCE, "the command writes", || fs::exists(&alive).unwrap_or(false));
-    eventually(PATIENCE, "all have the key", || nodes.ends(&key).iter().all(|&end| end > 0));
+    nodes.until_all_have(&key);
     // No server has been killed yet, so the last renewal that a majority can grant begins later.
     let first = nodes.ends(&key);
     nodes.0.truncate(2);
