@@ -4,7 +4,9 @@ use std::env;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
+
+use crate::Suite;
 
 /// A server program of one version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -20,6 +22,41 @@ pub enum ServerKind {
 impl ServerKind {
     /// All versions.
     pub const ALL: [Self; 3] = [Self::Redis70, Self::Redis88, Self::Valkey91];
+
+    /// The one server that this host has, for tests that work with any.
+    ///
+    /// That is the program in `TENURE_TEST_SERVER`, which `cargo xtask test` sets. It may have any
+    /// version from 7 on, and stands for the kind that is closest to it. Without the variable, it
+    /// is the first kind that is installed.
+    #[must_use]
+    pub fn any() -> Self {
+        static ANY: LazyLock<ServerKind> = LazyLock::new(|| match env::var_os(ONE_SERVER) {
+            Some(program) => ServerKind::closest_to(Path::new(&program)),
+            None => {
+                let installed = ServerKind::ALL.into_iter().find(|kind| kind.binary().is_ok());
+                // Starting it then says what to install.
+                installed.unwrap_or(ServerKind::Redis70)
+            }
+        });
+        *ANY
+    }
+
+    /// The versions for a test that loops over them: only [`any`](Self::any) in [`Suite::Basic`],
+    /// and otherwise all.
+    #[must_use]
+    pub fn tested() -> Vec<Self> {
+        if Suite::current() == Suite::Basic { vec![Self::any()] } else { Self::ALL.into() }
+    }
+
+    fn closest_to(program: &Path) -> Self {
+        if reports(program, "Redis server v=7.") {
+            Self::Redis70
+        } else if reports(program, "Redis server") {
+            Self::Redis88
+        } else {
+            Self::Valkey91
+        }
+    }
 
     /// The name in directories and messages, such as `redis-8.8`.
     #[must_use]
@@ -46,8 +83,8 @@ impl ServerKind {
         Ok(slot.get_or_init(|| path).clone())
     }
 
-    /// The directory in `target/servers` where `cargo xtask test --install` puts the program, in
-    /// `bin`, and its libraries.
+    /// The directory in `target/servers` where `cargo xtask test --all --install` puts the
+    /// program, in `bin`, and its libraries.
     #[must_use]
     pub fn install_dir(self) -> PathBuf {
         servers_dir().join(self.name())
@@ -80,6 +117,11 @@ impl ServerKind {
     }
 
     fn find(self) -> Option<PathBuf> {
+        if let Some(program) = env::var_os(ONE_SERVER)
+            && self == Self::any()
+        {
+            return Some(program.into());
+        }
         if let Some(named) = env::var_os(self.variable()).map(PathBuf::from) {
             // A wrong path must fail, and not fall back to another program.
             return named.is_file().then_some(named);
@@ -102,6 +144,9 @@ impl ServerKind {
         reports(program, wanted)
     }
 }
+
+/// The variable that names the program of [`ServerKind::any`].
+const ONE_SERVER: &str = "TENURE_TEST_SERVER";
 
 /// Whether a server program reports this version.
 fn reports(program: &Path, version: &str) -> bool {
@@ -136,7 +181,7 @@ impl fmt::Display for Missing {
         };
         write!(
             f,
-            "the tests need {kind} ({package}): run `cargo xtask test --install`, or name a \
+            "the tests need {kind} ({package}): run `cargo xtask test --all --install`, or name a \
              {} in {}",
             kind.program(),
             kind.variable(),

@@ -10,13 +10,14 @@
 //! - [`RefusingProxy`]: a proxy that refuses commands, like those of many services.
 //! - [`Twemproxy`]: a real proxy of that kind, where it is installed.
 //! - [`FakeServer`]: a server whose replies are defined by the test, or corrupted by a [`Trick`].
-//! - [`Authority`]: signs certificates for a test.
-//! - [`TlsProxy`]: counts the TLS sessions that clients resume.
+//! - `Authority`: signs certificates for a test, with the feature `tls`.
+//! - `TlsProxy`: counts the TLS sessions that clients resume, with the feature `tls`.
 //! - [`Raw`]: a plain connection, to inspect a server independently of the library.
 //! - [`on_small_disk`], [`with_mounts`], [`in_another_time`]: commands with a small disk, private
 //!   mounts, or a different clock.
 //! - [`lint`]: the rules by which some managed services check scripts.
 //! - [`fuzz()`]: calls a parser with its seeds, and with mutations of them.
+//! - [`needs`]: names what a test needs besides [`ServerKind::any`], or leaves the test out.
 //! - [`eventually`]: the only way to wait for a condition.
 //!
 //! On Windows the testkit starts nothing: it only waits, and inspects servers that run on Linux.
@@ -32,8 +33,10 @@
 )]
 
 mod address;
+#[cfg(all(unix, feature = "tls"))]
+mod authority;
 #[cfg(unix)]
-mod certificates;
+mod certificate;
 #[cfg(unix)]
 mod clock;
 #[cfg(unix)]
@@ -47,6 +50,7 @@ mod kind;
 mod linter;
 #[cfg(unix)]
 mod monitor;
+mod need;
 #[cfg(unix)]
 mod proxy;
 mod raw;
@@ -61,12 +65,11 @@ mod server;
 #[cfg(unix)]
 mod shim;
 #[cfg(unix)]
-mod skip;
-#[cfg(unix)]
 mod spawner;
+mod suite;
 #[cfg(unix)]
 mod temp;
-#[cfg(unix)]
+#[cfg(all(unix, feature = "tls"))]
 mod tls_proxy;
 #[cfg(unix)]
 mod topology;
@@ -76,16 +79,20 @@ mod value;
 mod wait;
 
 pub use address::{ServerEndpoint, SocketStream};
-#[cfg(unix)]
+#[cfg(all(unix, feature = "tls"))]
+pub use authority::{Authority, Oddity};
+#[cfg(all(unix, feature = "fuzz"))]
 pub use bolero::check;
 #[cfg(unix)]
-pub use certificates::{Authority, Certificate, Oddity};
+pub use certificate::Certificate;
 #[cfg(unix)]
 pub use clock::Clock;
 #[cfg(unix)]
 pub use disk::{in_another_time, on_small_disk, with_mounts};
 #[cfg(unix)]
 pub use fake::{FakeAnswer, FakeServer, Trick};
+#[cfg(all(unix, not(feature = "fuzz")))]
+pub use fuzz::SeedsOnly;
 #[cfg(unix)]
 pub use fuzz::fuzz;
 pub use kind::{Missing, ServerKind, servers_dir, workspace_dir};
@@ -93,6 +100,7 @@ pub use kind::{Missing, ServerKind, servers_dir, workspace_dir};
 pub use linter::lint;
 #[cfg(unix)]
 pub use monitor::Monitor;
+pub use need::{Need, needs, postgres_dir, skipped};
 #[cfg(unix)]
 pub use proxy::{Gated, Proxy};
 pub use raw::Raw;
@@ -102,11 +110,10 @@ pub use refusing_proxy::{Refusal, RefusingProxy};
 pub use remote::Server;
 #[cfg(unix)]
 pub use server::{Builder, Frozen, Server};
-#[cfg(unix)]
-pub use skip::skipped;
+pub use suite::Suite;
 #[cfg(unix)]
 pub use temp::TempDir;
-#[cfg(unix)]
+#[cfg(all(unix, feature = "tls"))]
 pub use tls_proxy::TlsProxy;
 #[cfg(unix)]
 pub use topology::{Cluster, ClusterBuilder, Migration, SentinelBuilder, SentinelGroup};

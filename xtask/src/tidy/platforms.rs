@@ -13,8 +13,9 @@ pub(super) fn scattered(source: &SourceFile) -> Vec<Finding> {
     found.map(|(line, _)| source.finding(line, WHAT)).collect()
 }
 
-/// Each has the same items for Linux and for other systems.
-const HOMES: [&str; 3] = ["crates/tenure/src/platform/", "crates/cli/src/system/", "xtask/"];
+/// Each has the same items for Linux and for other systems, or is a tool for developers.
+const HOMES: [&str; 4] =
+    ["crates/tenure/src/platform/", "crates/cli/src/system/", "crates/testkit/", "xtask/"];
 
 const CONDITIONS: [&str; 3] = ["target_os", "target_vendor", "target_family"];
 

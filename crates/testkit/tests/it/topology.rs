@@ -3,7 +3,9 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use tenure_testkit::{Authority, Cluster, SentinelGroup, Server, ServerKind, eventually};
+#[cfg(feature = "tls")]
+use tenure_testkit::Authority;
+use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, eventually};
 
 use crate::LIMIT;
 
@@ -43,6 +45,7 @@ fn a_cluster_fails_over_by_hand_and_without_its_primary() {
 }
 
 #[test]
+#[cfg(feature = "tls")]
 fn a_slot_moves_in_both_ways_with_tls_and_a_password() {
     let authority = Authority::new();
     let certificate = authority.sign(&["127.0.0.1"]);
@@ -70,6 +73,7 @@ fn a_slot_moves_in_both_ways_with_tls_and_a_password() {
 }
 
 #[test]
+#[cfg(feature = "tls")]
 fn sentinels_fail_over_by_hand_with_tls_and_passwords() {
     let authority = Authority::new();
     let certificate = authority.sign(&["127.0.0.1"]);

@@ -10,7 +10,7 @@ use rcgen::{
     Issuer, KeyPair, PKCS_ECDSA_P256_SHA256, SigningKey as _, date_time_ymd,
 };
 
-use crate::TempDir;
+use crate::{Certificate, TempDir};
 
 /// An authority that signs certificates. Dropping it deletes all its files.
 #[derive(Debug)]
@@ -18,18 +18,6 @@ pub struct Authority {
     dir: TempDir,
     issuer: Issuer<'static, KeyPair>,
     signed: AtomicUsize,
-}
-
-/// A certificate and its private key, in PEM files.
-#[derive(Clone, Debug)]
-#[expect(clippy::exhaustive_structs, reason = "plain paths for tests")]
-pub struct Certificate {
-    /// The certificate.
-    pub cert: PathBuf,
-    /// Its private key.
-    pub key: PathBuf,
-    /// The certificate of the authority that signed it.
-    pub ca: PathBuf,
 }
 
 /// A way in which a certificate differs from a good one for servers.
