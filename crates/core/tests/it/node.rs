@@ -5,7 +5,7 @@ use std::fmt;
 
 use tenure_core::script::{self, Answer, Batch, Call, MemberReply, Script};
 use tenure_core::{LockKey, NodeTime, Op, Reply, ServerIdentity, wire};
-use tenure_testkit::{Raw, Server, ServerKind, Value};
+use tenure_testkit::{Need, Raw, Server, ServerKind, Value, needs};
 
 use crate::steps::Part;
 
@@ -48,6 +48,11 @@ pub(crate) struct Node {
 }
 
 impl Node {
+    /// The kinds of server to test. Where no server can get a clock, the test is left out.
+    pub(crate) fn kinds() -> Vec<ServerKind> {
+        if needs(Need::ClockShim) { ServerKind::tested() } else { Vec::new() }
+    }
+
     /// A server with the original scripts.
     pub(crate) fn start(kind: ServerKind) -> Self {
         let server = Server::builder(kind).shim().start();
@@ -90,6 +95,14 @@ impl Node {
             has_second_replid: field("master_replid2:").bytes().any(|b| b != b'0'),
             run_id: field("run_id:"),
         }
+    }
+
+    /// Asks the server, since a kind may stand for any version that is close to it.
+    pub(crate) fn is_older_than_7_2(&mut self) -> bool {
+        let info = self.cmd(&["INFO", "server"]);
+        ["redis_version:6.", "redis_version:7.0."]
+            .iter()
+            .any(|old| info.text().unwrap().contains(old))
     }
 
     /// Sets the clock to a time, in µs.

@@ -8,13 +8,28 @@ use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
-use tenure_testkit::{ServerKind, Value, scale};
+use tenure_testkit::{Need, ServerKind, Value, needs, scale};
 
 use crate::forms::{FORMS, FORMS_OF_SHARES, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
 use crate::node::{self, Command, Node};
 use crate::steps::{Listen, MarkerStep, Part, Step, locks, sequences, shares};
+
+/// Few enough for an unoptimized build. The long runs below also reach every rare form of reply.
+#[test]
+fn any_server_matches_the_model() {
+    if needs(Need::ClockShim) {
+        compare(ServerKind::any(), &sequences(), 200);
+    }
+}
+
+#[test]
+fn shares_match_the_model_on_any_server() {
+    if needs(Need::ClockShim) {
+        compare(ServerKind::any(), &shares::sequences(), 60);
+    }
+}
 
 #[test]
 fn redis_70_matches_the_model() {
@@ -33,7 +48,10 @@ fn valkey_91_matches_the_model() {
 
 #[test]
 fn shares_match_the_model() {
-    for kind in ServerKind::ALL {
+    if !needs(Need::LongRun) {
+        return;
+    }
+    for kind in Node::kinds() {
         compare(kind, &shares::sequences(), scale(700, 30_000))
             .assert_often(&FORMS_OF_SHARES, kind);
     }
@@ -41,6 +59,9 @@ fn shares_match_the_model() {
 
 /// 10,000 sequences over the three kinds.
 fn does_as_the_model(kind: ServerKind) {
+    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
+        return;
+    }
     compare(kind, &sequences(), scale(3_334, 100_000)).assert_often(&FORMS, kind);
 }
 

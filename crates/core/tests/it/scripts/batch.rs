@@ -20,7 +20,7 @@ fn at(name: &str, mut op: Op) -> Op {
 
 #[test]
 fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         node.cmd(&["HSET", "hash", "a", "b"]);
         // Only a value of another type needs this command.
@@ -38,7 +38,7 @@ fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
 
 #[test]
 fn a_replica_reports_no_lock_of_a_batch_as_free() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         // Nothing listens at port 0.
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "0"]).error().is_none());

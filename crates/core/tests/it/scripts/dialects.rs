@@ -1,7 +1,7 @@
 //! Servers that are nearly Redis, emulated by a wrapper around the commands of each script.
 
 use tenure_core::{Op, RecordName, Reply};
-use tenure_testkit::ServerKind;
+use tenure_testkit::{Need, ServerKind, needs};
 
 use super::{acquire, inspect, lock, release, renew};
 use crate::node::Node;
@@ -22,10 +22,13 @@ redis.error_reply, redis.REDIS_VERSION_NUM = real.error_reply, real.REDIS_VERSIO
 
 #[test]
 fn nil_for_a_missing_key_and_a_clock_in_numbers_change_no_reply() {
+    if !needs(Need::ClockShim) {
+        return;
+    }
     let read_record = Op::ReadRecord { key: lock(), name: RecordName::last() };
     let ops = [read_record, inspect(), renew(900), acquire(900), renew(900), release(), release()];
     let replies = |prefix: &str| -> Vec<Reply> {
-        let mut node = Node::start(ServerKind::Redis70);
+        let mut node = Node::start(ServerKind::any());
         node.load(|script| format!("{prefix}{}", script.text));
         ops.iter().chain(&ops).map(|op| node.ask(op).unwrap()).collect()
     };

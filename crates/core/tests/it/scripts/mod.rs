@@ -20,7 +20,6 @@ use tenure_core::{
     FencingToken, Held, Holder, HolderLabel, LockKey, Next, Op, OtherLibraries, Policy, Release,
     RenewRequest, Reply, Retention, Token, Ttl, TtlLeft,
 };
-use tenure_testkit::ServerKind;
 
 use crate::node::{Node, START_US, Seen};
 use crate::steps::{Scored, Write};
@@ -31,7 +30,7 @@ struct Case(&'static str, [Seen; 2], Op, Reply, [Seen; 2]);
 
 /// Checks the rows on every kind of server.
 fn check(cases: &[Case]) {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         for Case(name, before, op, reply, after) in cases {
             node.reset();

@@ -3,6 +3,7 @@
 use tenure_core::{
     FenceFault, JobRecord, NodeTime, RecordName, Recorded, RecordedCalendar, Table, wire,
 };
+use tenure_testkit::{Need, ServerKind, needs};
 
 use super::*;
 
@@ -89,7 +90,7 @@ fn difference(node: &mut Node) -> Option<String> {
 
 #[test]
 fn records_are_written_by_the_holder_alone() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         assert_eq!(difference(&mut Node::start(kind)), None, "{kind}");
     }
     let mut table = Table::default();
@@ -101,6 +102,9 @@ fn records_are_written_by_the_holder_alone() {
 
 #[test]
 fn every_broken_record_script_is_caught() {
+    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
+        return;
+    }
     let mut node = Node::start(ServerKind::Valkey91);
     for (script, sound, broken) in [
         ("write_record", "if value == token then", "if value then"),

@@ -8,7 +8,7 @@ use super::*;
 /// A key without an expiry would be held forever, so the script checks the TTL itself.
 #[test]
 fn an_invalid_ttl_is_refused_by_the_script() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let before = [token(&ours(), 500), fence(7, 500)];
         let invalid = ["0", "-1", "", "x", "nan", "-inf", "0x0", "1s", "1e3", "1.5", "inf"];
@@ -53,7 +53,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
 
 #[test]
 fn a_server_out_of_memory_grants_nothing_and_still_renews() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&ours(), 500), fence(7, 500)]);
         assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
@@ -79,7 +79,7 @@ fn a_server_out_of_memory_grants_nothing_and_still_renews() {
 
 #[test]
 fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         let free = [nothing(), nothing()];
@@ -106,9 +106,10 @@ fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
             assert!(node.cmd(&["ACL", "SETUSER", "default", "+@all"]).is_ok());
             let words = message.unwrap_err();
             // Inside a script, no server replies NOPERM.
-            let reason = match kind {
-                ServerKind::Redis70 => "The user executing the script can't run this command",
-                ServerKind::Redis88 | ServerKind::Valkey91 => "ERR ACL failure in script: ",
+            let reason = if node.is_older_than_7_2() {
+                "The user executing the script can't run this command"
+            } else {
+                "ERR ACL failure in script: "
             };
             assert!(words.contains(reason), "{kind}: {op:?} without {command}: {words}");
             assert_eq!(node.read_keys(&[lock()]).0, *before, "{kind}: {op:?} without {command}");
@@ -126,7 +127,7 @@ fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
 /// Permission for the lock's key alone is not enough, and one forbidden key refuses a whole batch.
 #[test]
 fn a_user_without_a_key_gets_an_error_before_anything_runs() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         put(&mut node, &held);
@@ -151,7 +152,7 @@ fn a_user_without_a_key_gets_an_error_before_anything_runs() {
 /// With `min-replicas-to-write`, an isolated primary refuses every write.
 #[test]
 fn a_primary_without_its_replicas_grants_nothing() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         for (before, op) in [
@@ -178,7 +179,7 @@ fn a_primary_without_its_replicas_grants_nothing() {
 /// Otherwise a replica could report a lock as free that was not replicated yet.
 #[test]
 fn a_replica_answers_nothing_that_may_be_stale() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         // No server listens there. The replica keeps its data, and waits.
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());
@@ -202,7 +203,7 @@ fn a_replica_answers_nothing_that_may_be_stale() {
 /// so that the script writes nothing, and the server refuses nothing.
 #[test]
 fn a_demoted_primary_confirms_no_lease() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&ours(), 1_000), fence(7, 90_000_000)]);
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());

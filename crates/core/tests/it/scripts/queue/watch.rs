@@ -1,6 +1,7 @@
 //! The search for a successor watch in long queues: below each of its limits, at it, and above it.
 
 use tenure_core::{NodeTime, Stored, StoredValue, Table};
+use tenure_testkit::{Need, ServerKind, needs};
 
 use super::*;
 
@@ -78,7 +79,7 @@ fn first_difference(node: &mut Node, listeners: &mut Listeners) -> Option<usize>
 
 #[test]
 fn the_scripts_find_a_successor_watch_within_their_limits_or_at_the_end() {
-    for kind in ServerKind::ALL {
+    for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         assert_eq!(first_difference(&mut node, &mut listeners), None, "{kind}");
@@ -105,6 +106,9 @@ fn the_model_finds_the_same_successor_watches() {
 
 #[test]
 fn every_broken_limit_is_caught() {
+    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
+        return;
+    }
     let mut node = Node::start(ServerKind::Valkey91);
     let mut listeners = Listeners::start(&node.server);
     for (sound, broken) in [
