@@ -21,6 +21,9 @@ fn a_forked_child_holds_nothing_and_releases_nothing() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_forked_child_with_the_pid_of_its_parent_holds_nothing_either() {
+    if !tenure_testkit::needs(tenure_testkit::Need::Namespaces) {
+        return;
+    }
     let key = unique_key("fork-namespace");
     let settings = [("SERVER", any().url()), ("KEY", key.clone()), ("NAMESPACE", "new".into())];
     let settings: Vec<_> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -44,6 +47,7 @@ pub(super) fn parent() {
     let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().ttl(secs(2)));
     let guard = lock.acquire().unwrap();
     program::print_line(guard.token().as_str());
+    #[cfg(target_os = "linux")]
     if has_namespace {
         assert_eq!(id, 1, "the first of its namespace");
         #[expect(unsafe_code, reason = "the safe one of rustix is for other flags, too")]

@@ -1,12 +1,13 @@
 //! A private database server for one test.
 
 use std::{
-    fs,
     io::Write as _,
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
+
+use tenure_testkit::{Need, needs, postgres_dir};
 
 /// A server with an empty database, on a Unix socket in its directory. Stops on drop.
 pub(super) struct Postgres {
@@ -15,9 +16,12 @@ pub(super) struct Postgres {
 }
 
 impl Postgres {
-    /// Starts a server in an empty directory, or returns `None` where it is not installed.
+    /// Starts a server in an empty directory, or returns `None` if the test is left out.
     pub(super) fn start(directory: &Path) -> Option<Self> {
-        let server = Self { programs: programs()?, directory: directory.to_owned() };
+        if !needs(Need::Postgres) {
+            return None;
+        }
+        let server = Self { programs: postgres_dir()?, directory: directory.to_owned() };
         if is_root() {
             chown(directory, Some(NOBODY), Some(NOBODY)).unwrap();
         }
@@ -71,17 +75,6 @@ const NOBODY: u32 = 65_534;
 
 fn is_root() -> bool {
     rustix::process::geteuid().is_root()
-}
-
-/// The directory of the programs. Debian has one for each version.
-fn programs() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let directories = versions.map(|version| version.path().join("bin"));
-    let mut directories = directories.chain(std::env::split_paths(&path));
-    directories.find(|directory| {
-        ["initdb", "pg_ctl", "psql"].iter().all(|name| directory.join(name).is_file())
-    })
 }
 
 fn succeed(command: &mut Command) {
