@@ -41,10 +41,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: brew install valkey
-      - name: the contract in memory and on one server
-        run: |
-          TENURE_TEST_VALKEY_9_1="$(command -v valkey-server)" \
-            cargo test -p tenure --features cron --test it -- contract::memory_ contract::valkey_
+      - run: cargo xtask test
       - name: the command holds a lock
         run: |
           cargo build -p tenure-cli

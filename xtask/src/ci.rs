@@ -72,8 +72,11 @@ const WINDOWS: (&str, CiStep) = ("windows", |args| cross::windows(InstallOptions
 const MACOS: (&str, CiStep) = ("macos", |args| cross::macos(InstallOptions::leading(args).0));
 
 /// The tests have installed the servers when `compat` begins.
-const WITH_SERVERS: &[(&str, CiStep)] =
-    &[("test", |args| complete(test::run(args))), ("compat", |_| complete(programs::compat(&[])))];
+const WITH_SERVERS: &[(&str, CiStep)] = &[
+    ("test", |args| complete(test::run(args))),
+    ("all", |args| complete(test::all(args))),
+    ("compat", |_| complete(programs::compat(&[]))),
+];
 
 fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFailure> {
     outcome.map(|()| Coverage::Complete)

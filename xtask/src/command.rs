@@ -2,6 +2,7 @@
 
 use std::env;
 use std::fmt;
+use std::io;
 use std::path::Path;
 use std::process::Command;
 
@@ -16,6 +17,11 @@ pub(crate) struct CommandFailure {
 impl CommandFailure {
     pub(crate) fn new(message: impl Into<String>) -> Self {
         Self { code: 1, message: message.into() }
+    }
+
+    /// An error with a file.
+    pub(crate) fn at(path: &Path, error: &io::Error) -> Self {
+        Self::new(format!("{}: {error}", path.display()))
     }
 
     /// Adds the name of the step that failed.

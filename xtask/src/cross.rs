@@ -9,14 +9,16 @@ use crate::install::{self, InstallOptions, wine::WINDOWS};
 
 const MACOS: &str = "aarch64-apple-darwin";
 
-/// Checks the library for Windows.
+/// Checks the library for Windows, with its integration tests. Its unit tests need Unix.
 pub(crate) fn windows(options: InstallOptions) -> Result<Coverage, CommandFailure> {
-    check(options, WINDOWS, &["-p", "tenure", "--features", "cron,sqlite"])
+    check(options, WINDOWS, &["-p", "tenure", "--features", "cron,sqlite", "--lib", "--test", "*"])
 }
 
-/// Checks the command for macOS, and with it the library.
+/// Checks the library and the command for macOS, with their tests, and xtask, which runs those.
 pub(crate) fn macos(options: InstallOptions) -> Result<Coverage, CommandFailure> {
-    check(options, MACOS, &["-p", "tenure-cli", "--features", "cron,sqlite"])
+    let packages = ["-p", "tenure-core", "-p", "tenure", "-p", "tenure-cli", "-p", "xtask"];
+    let targets = ["--features", "tenure-cli/cron,tenure-cli/sqlite", "--tests"];
+    check(options, MACOS, &[packages.as_slice(), &targets].concat())
 }
 
 fn check(options: InstallOptions, target: &str, what: &[&str]) -> Result<Coverage, CommandFailure> {

@@ -66,8 +66,10 @@ pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFa
     check.args(["check", "--locked", "-p", "tenure", "-p", "tenure-cli", "--all-features"]);
     // A directory of its own keeps the results of both versions.
     check.args(["--target-dir", "target/oldest"]);
-    // The C libraries are compiled, too, but never run.
+    // The cryptography is compiled, too, but never run.
     check.args(["--config", "profile.dev.debug=false"]);
+    // SQLite's bindings then expect a library of the system, and compile no C.
+    check.env("LIBSQLITE3_SYS_USE_PKG_CONFIG", "1");
     run(&mut check)?;
     Ok(Coverage::Complete)
 }

@@ -46,7 +46,9 @@ pub(crate) fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
             .env("BOLERO_RANDOM_TEST_TIME_MS", milliseconds.to_string())
             .env("BOLERO_RANDOM_ITERATIONS", usize::MAX.to_string()),
     )
-    .inspect_err(|_| eprintln!("`cargo test` repeats a failure with its {SEED}, as printed above"))
+    .inspect_err(|_| {
+        eprintln!("`cargo xtask test --all` repeats a failure with its {SEED}, as printed above");
+    })
 }
 
 /// The variable with which bolero generates one input again.
@@ -61,6 +63,7 @@ fn guided(seconds: u64, target: &str) -> Result<(), CommandFailure> {
     let tests = || {
         let mut tests = cargo(&["test", "--profile", "fuzz", "--all-features", "--lib", "--bins"]);
         tests.args(["-p", "tenure-core", "-p", "tenure", "-p", "tenure-cli"]);
+        tests.args(["--features", "tenure-testkit/fuzz"]);
         // With an explicit target, the flags do not apply to build scripts and macros.
         tests.args(["--target", host.trim()]).env("RUSTFLAGS", COVERAGE_FLAGS.join(" "));
         tests

@@ -65,8 +65,12 @@ usage: cargo xtask TASK
   ci [--install]                 run all checks for a change, and print their times
   check [--install]              the same without the tests and compat
   cross [--install]              only its type checks for Windows and macOS
-  test [--install] [-- ARGS]     run the tests; ARGS are for `cargo test`
-  test --portable [--install]    run them with the replacements for other Unix systems
+  test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
+                                 target/; ARGS are for the tests, such as a filter
+  test --all [--install] [-- ARGS]
+                                 run all tests, and fail if one is skipped; ARGS are for
+                                 `cargo test`
+  test --portable [--install]    run the tests with the replacements for other Unix systems
   test --windows [--install] [-- ARGS]
                                  run the contract for Windows under Wine; ARGS are for the tests
   compat [--install] [FILTER]    check today's code against the releases
@@ -78,7 +82,9 @@ usage: cargo xtask TASK
                                  record and check holds while clusters and sentinels fail over
   soak family [--install] [--seconds N] [ARGS]
                                  record and check shares, leaders and sets of keys under faults
-  soak flakes [--rounds N]       run the tests in rounds on a busy host
+  soak flakes [--install] [--basic] [--rounds N] [--busy N] [--stops]
+                                 repeat all tests, or the basic ones, beside N busy loops, or
+                                 with their programs and servers stopped at random moments
   soak [--install] [-- ARGS]     run the tests at their full size, optimized
   sim [--seed N] [--minutes N]   run the engine in simulated worlds; with only a seed, print
                                  what happens in its world

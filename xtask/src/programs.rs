@@ -21,7 +21,7 @@ pub(crate) fn compat(args: &[String]) -> Result<(), CommandFailure> {
 /// Runs the soak of this name with these arguments, except a leading `--install`.
 pub(crate) fn soak(name: &str, args: &[String]) -> Result<(), CommandFailure> {
     let (options, args) = InstallOptions::leading(args);
-    install::servers(options)?;
+    install::servers::all(options)?;
     // Not optimized: its clients mostly wait, and debug assertions may find more.
     command::run(cargo(&["run", "--quiet", "--package", "tenure-soak", "--", name]).args(args))
 }
@@ -34,7 +34,7 @@ pub(crate) fn interop(args: &[String]) -> Result<(), CommandFailure> {
 /// Prints what works at each service. The test `each_service_keeps_its_promises` does that.
 pub(crate) fn services(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
-    install::servers(options)?;
+    install::servers::all(options)?;
     let mut test = cargo(&["test", "--quiet", "-p", "tenure", "--all-features", "--test", "it"]);
     test.args(rest).args(["--", "--nocapture", "each_service_keeps_its_promises"]);
     command::run(&mut test)
@@ -42,16 +42,13 @@ pub(crate) fn services(args: &[String]) -> Result<(), CommandFailure> {
 
 /// Runs the simulator with these arguments.
 pub(crate) fn simulate(args: &[String]) -> Result<(), CommandFailure> {
-    run("tenure-sim", args)
+    let mut world = cargo(&["run", "--profile", "sim", "--package", "tenure-world", "--"]);
+    command::run(world.args(args))
 }
 
 fn run_with_servers(package: &str, args: &[String]) -> Result<(), CommandFailure> {
     let (options, args) = InstallOptions::leading(args);
-    install::servers(options)?;
-    run(package, args)
-}
-
-fn run(package: &str, args: &[String]) -> Result<(), CommandFailure> {
+    install::servers::all(options)?;
     let mut program = cargo(&["run", "--release", "--quiet", "--package", package, "--"]);
     command::run(program.args(args))
 }

@@ -9,7 +9,7 @@ use crate::{fuzz, test};
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
     test::prepare(options)?;
-    test::run_tests(&["--release"], rest, &[("TENURE_TIER", "soak")])?;
+    run_command(test::of_workspace(&["--release"], rest).env("TENURE_TIER", "soak"))?;
     if !rest.is_empty() {
         return Ok(());
     }

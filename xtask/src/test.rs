@@ -1,56 +1,79 @@
-//! `cargo xtask test`: checks the servers, then runs `cargo test`.
+//! `cargo xtask test`: finds the servers, then runs `cargo test`.
 
+pub(crate) mod basic;
 mod portable;
+pub(crate) mod report;
 mod windows;
 
 use std::process::Command;
 use std::{env, thread};
 
-use crate::command::{CommandFailure, cargo, run_quietly};
-use crate::install::{self, InstallOptions};
+use self::report::Report;
+use crate::command::{self, CommandFailure, cargo, run_quietly};
+use crate::install::{self, BROWSER, CRON, InstallOptions, POSTGRES, SYSTEMD};
 
-/// Runs the tests of the workspace.
+/// Runs the tests that the arguments select.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    match args.split_first() {
-        Some((first, rest)) if first == "--portable" => return portable::run(rest),
-        Some((first, rest)) if first == "--windows" => return windows::run(rest),
-        _ => {}
+    let mut args = args.to_vec();
+    if args.first().is_some_and(|first| first == "--install")
+        && args.get(1).is_some_and(|second| second != "--")
+    {
+        args.swap(0, 1);
     }
+    match args.split_first() {
+        Some((first, rest)) if first == "--all" => all(rest),
+        Some((first, rest)) if first == "--portable" => portable::run(rest),
+        Some((first, rest)) if first == "--windows" => windows::run(rest),
+        // These tests fetch their one server with or without `--install`.
+        _ => basic::run(InstallOptions::parse(&args)?.1),
+    }
+}
+
+/// Runs all tests of the workspace. A test fails if the host lacks what it needs.
+pub(crate) fn all(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
-    prepare(options)?;
-    run_tests(&[], rest, &[])
+    let mut report = Report::new()?;
+    report.phase("servers", || {
+        prepare(options)?;
+        install::programs(options, &[CRON, POSTGRES, SYSTEMD])
+    })?;
+    // Cargo refuses `--no-run` beside `--doc`.
+    if !rest.iter().any(|arg| arg == "--doc") {
+        report.phase("compiling", || command::run(&mut of_workspace(&["--no-run"], rest)))?;
+    }
+    report.tests("tests", of_workspace(&[], rest).env(SUITE, "all"))?;
+    report.finish("")
 }
 
-/// Checks that everything the tests need besides cargo is installed.
+/// The variable that tells the testkit which command runs the tests.
+const SUITE: &str = "TENURE_TEST_SUITE";
+
+/// Checks that the servers, the browser and a C compiler are installed.
 pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {
-    install::servers(options)?;
-    install::browser(options)?;
-    run_quietly(Command::new("cc").arg("--version")).map(drop).map_err(|failure| {
-        CommandFailure::new(format!(
-            "the tests need a C compiler named cc (package gcc): {failure}"
-        ))
-    })
+    install::servers::all(options)?;
+    install::programs(options, &[BROWSER])?;
+    check_c_compiler()
 }
 
-/// Runs `cargo test` for the workspace, or for the packages in the arguments. A crate with a failed
+fn check_c_compiler() -> Result<(), CommandFailure> {
+    let version = run_quietly(Command::new("cc").arg("--version"));
+    version.map(drop).map_err(|failure| failure.within("the tests need a C compiler named cc"))
+}
+
+/// `cargo test` for the workspace, or for the packages in the arguments. A crate with a failed
 /// test does not hide the results of the others.
-pub(crate) fn run_tests(
-    flags: &[&str],
-    rest: &[String],
-    variables: &[(&str, &str)],
-) -> Result<(), CommandFailure> {
-    let mut command = many_at_once(cargo(&["test", "--no-fail-fast"]));
+pub(crate) fn of_workspace(flags: &[&str], rest: &[String]) -> Command {
+    let mut command = many_at_once(cargo(&["test", "--no-fail-fast", "--all-features"]));
     if !names_packages(rest) {
         command.arg("--workspace");
     }
-    // The feature `metrics` has its own tests.
-    command.arg("--all-features").args(flags).args(rest).envs(variables.iter().copied());
-    crate::command::run(&mut command)
+    command.args(flags).args(rest);
+    command
 }
 
 /// Runs more tests at once than there are processors, unless the caller has set a number. Most
 /// tests wait for a server, a TTL or a time limit.
-pub(crate) fn many_at_once(mut suite: Command) -> Command {
+fn many_at_once(mut suite: Command) -> Command {
     const PER_PROCESSOR: usize = 4;
     if env::var_os(THREADS).is_none() {
         let processors = thread::available_parallelism().map_or(1, usize::from);

@@ -5,6 +5,7 @@ use std::process::Command;
 use crate::command::{CommandFailure, run_quietly};
 
 pub(super) fn install(packages: &[&str]) -> Result<(), CommandFailure> {
+    println!("installing {}", packages.join(", "));
     apt_get(&["update"])?;
     apt_get(&[&["install", "--yes", "--no-install-recommends"], packages].concat())
 }

@@ -2,15 +2,13 @@
 
 pub(crate) mod conda;
 mod debian;
+pub(crate) mod servers;
 pub(crate) mod wine;
 
 use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tenure_testkit::{ServerKind, Twemproxy};
-
-use self::conda::CondaPackage;
 use crate::command::{CommandFailure, run_quietly};
 
 /// Whether to install missing servers and tools.
@@ -42,50 +40,42 @@ impl InstallOptions {
     }
 }
 
-/// Checks that all servers are installed, and prints where.
-pub(crate) fn servers(options: InstallOptions) -> Result<(), CommandFailure> {
-    let mut missing = Vec::new();
-    for kind in ServerKind::ALL {
-        match kind.binary() {
-            Ok(path) => println!("{kind}: found {}", path.display()),
-            // If the user has named a program that does not exist, only the user can correct that.
-            Err(_) if options.install && env::var_os(kind.variable()).is_none() => {
-                let from = install(kind)?;
-                let path = kind.binary().map_err(|missing| {
-                    CommandFailure::new(format!("installed {from}, but {missing}"))
-                })?;
-                println!("{kind}: installed {} from {from}", path.display());
-            }
-            Err(what) => missing.push(what.to_string()),
-        }
-    }
-    if options.install && Twemproxy::program().is_none() {
-        debian::install(&["nutcracker"])?;
-    }
-    match Twemproxy::program() {
-        Some(path) => println!("twemproxy: found {}", path.display()),
-        None => missing.push(
-            "the tests need twemproxy (the Debian package nutcracker): run \
-             `cargo xtask test --install`, or put the program nutcracker into PATH"
-                .to_owned(),
-        ),
-    }
-    if missing.is_empty() { Ok(()) } else { Err(CommandFailure::new(missing.join("\n"))) }
+/// A program that tests need, and the packages of Debian that provide it.
+pub(crate) struct Program {
+    name: &'static str,
+    packages: &'static [&'static str],
 }
 
-/// Checks that the browser for the tests of the dashboard is installed.
-pub(crate) fn browser(options: InstallOptions) -> Result<(), CommandFailure> {
-    if has("chromedriver") {
+const TWEMPROXY: Program = Program { name: "nutcracker", packages: &["nutcracker"] };
+pub(crate) const BROWSER: Program =
+    Program { name: "chromedriver", packages: &["chromium", "chromium-driver"] };
+pub(crate) const CRON: Program = Program { name: "cron", packages: &["cron"] };
+pub(crate) const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
+pub(crate) const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
+
+/// Checks that the programs are installed.
+pub(crate) fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {
+    let missing: Vec<_> = all.iter().filter(|program| !is_installed(program.name)).collect();
+    if missing.is_empty() {
         return Ok(());
     }
+    let packages: Vec<_> = missing.iter().flat_map(|program| program.packages).copied().collect();
     if options.install {
-        return debian::install(&["chromium", "chromium-driver"]);
+        return debian::install(&packages);
     }
-    Err(CommandFailure::new(
-        "the tests need Chromium and its driver (the Debian packages chromium and \
-         chromium-driver): run `cargo xtask test --install`, or put the program chromedriver \
-         into PATH",
-    ))
+    let names: Vec<_> = missing.iter().map(|program| program.name).collect();
+    Err(CommandFailure::new(format!(
+        "the tests need {}: add --install, or install Debian's {}",
+        names.join(", "),
+        packages.join(", ")
+    )))
+}
+
+/// Whether a program is in `PATH`, or where Debian keeps daemons and each version of Postgres.
+fn is_installed(program: &str) -> bool {
+    let versions = Path::new("/usr/lib/postgresql").read_dir().into_iter().flatten().flatten();
+    let mut dirs = versions.map(|version| version.path().join("bin")).chain(["/usr/sbin".into()]);
+    has(program) || dirs.any(|dir| dir.join(program).is_file())
 }
 
 /// Installs the packages that the `package-lock.json` in a directory pins.
@@ -112,49 +102,14 @@ pub(crate) fn rust_target(options: InstallOptions, target: &str) -> Result<bool,
 
 /// Whether a program is in `PATH`.
 fn has(program: &str) -> bool {
-    let paths = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&paths).any(|dir| dir.join(program).is_file())
+    in_path(program).next().is_some()
 }
 
-/// Installs one server. Returns its package.
-fn install(kind: ServerKind) -> Result<&'static str, CommandFailure> {
-    match kind {
-        ServerKind::Redis70 => debian::install(&["redis-server"]).map(|()| "redis-server"),
-        ServerKind::Redis88 => server_from_conda(kind, &REDIS_88),
-        ServerKind::Valkey91 => server_from_conda(kind, &VALKEY_91),
-    }
+/// The programs of this name in `PATH`.
+fn in_path(program: &str) -> impl Iterator<Item = PathBuf> {
+    let dirs: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
+    dirs.into_iter().map(move |dir| dir.join(program)).filter(|path| path.is_file())
 }
-
-fn server_from_conda(
-    kind: ServerKind,
-    server: &CondaPackage,
-) -> Result<&'static str, CommandFailure> {
-    let advice = format!("set {} to a program", kind.variable());
-    conda::install(&[&OPENSSL, server], &kind.install_dir(), &advice)?;
-    Ok(server.name)
-}
-
-const REDIS_88: CondaPackage = CondaPackage {
-    platform: "linux-64",
-    name: "redis-server-8.8.0-h9a70dda_0",
-    sha256: "5b3e688329464e616cb933e24486ddb267390a742d37a4a72be98ddf586f51a7",
-    files: &["bin/redis-server"],
-};
-
-const VALKEY_91: CondaPackage = CondaPackage {
-    platform: "linux-64",
-    name: "valkey-server-9.1.0-h519b1b1_0",
-    sha256: "0246587170f378baf8f72175e680b049abe39cf5ce412b6f1635fa12f93a1806",
-    files: &["bin/valkey-server"],
-};
-
-/// Both servers look for these libraries in `../lib`.
-const OPENSSL: CondaPackage = CondaPackage {
-    platform: "linux-64",
-    name: "openssl-3.6.5-h781a0a9_0",
-    sha256: "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c",
-    files: &["lib/libssl.so.3", "lib/libcrypto.so.3"],
-};
 
 #[cfg(test)]
 mod tests {

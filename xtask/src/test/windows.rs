@@ -13,7 +13,7 @@ use crate::install::{self, InstallOptions, wine};
 /// Runs the tests, and names those of the contract that exist only on Linux.
 pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
-    install::servers(options)?;
+    install::servers::all(options)?;
     wine::prepare(options)?;
 
     let mut for_windows = cargo(&["test", "-p", "tenure", "--features", "cron,sqlite,tls"]);
