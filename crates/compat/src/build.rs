@@ -7,7 +7,7 @@ use std::{env, fs};
 use serde_json::Value;
 use tenure_testkit::workspace_dir;
 
-use crate::releases::{Release, work_dir};
+use crate::releases::{RELEASES, Release, work_dir};
 use crate::tool::Tool;
 
 /// Builds a release's command, unless an earlier run has.
@@ -15,14 +15,8 @@ pub(crate) fn released(release: &Release) -> Result<Tool, String> {
     let program = release.dir().join("tenure");
     if !program.is_file() || !release.source().is_dir() {
         extract(release)?;
-        let mut build = cargo(&release.source());
-        // No check needs TLS, which would take longer to compile than all the rest.
-        build.args(["build", "--locked", "-p", "tenure-cli", "--no-default-features"]);
-        build.args(["--features", release.store_feature]);
-        build.args(["--config", "profile.dev.debug=false"]);
-        build.args(["--config", "profile.dev.incremental=false"]);
-        build.args(["--config", "profile.dev.package.tenure-core.opt-level=0"]);
-        build.arg("--target-dir").arg(work_dir().join("build"));
+        let mut build = cheapest_build(&release.source(), release.features);
+        build.arg("--locked");
         keep(&executable(build)?, &program)?;
     }
     Ok(Tool::new(release.commit, program))
@@ -30,13 +24,27 @@ pub(crate) fn released(release: &Release) -> Result<Tool, String> {
 
 /// Builds the command of the working tree.
 pub(crate) fn today() -> Result<Tool, String> {
-    // Not in the target directory of the releases: cargo gives the crates of all three workspaces
-    // the same names there, and would take a release's build for a fresh one of older files.
-    let mut build = cargo(workspace_dir());
-    build.args(["build", "-p", "tenure-cli"]);
+    let [.., latest] = &RELEASES;
+    let mut build = cheapest_build(workspace_dir(), latest.features);
+    // Cargo gives the crates of all these workspaces the same file names, and would take a
+    // release's build for a fresh one of today's older files. Any setting of their own gives the
+    // core, and so the crates that depend on it, other names.
+    build.args(["--config", "profile.dev.package.tenure-core.codegen-units=15"]);
     let program = work_dir().join("today/tenure");
     keep(&executable(build)?, &program)?;
     Ok(Tool::new("today", program))
+}
+
+/// A build of the command without optimization or debug information. All versions share one target
+/// directory and these settings, so that their common dependencies compile once.
+fn cheapest_build(workspace: &Path, features: &str) -> Command {
+    let mut build = cargo(workspace);
+    build.args(["build", "-p", "tenure-cli", "--no-default-features", "--features", features]);
+    build.args(["--config", "profile.dev.debug=false"]);
+    build.args(["--config", "profile.dev.incremental=false"]);
+    build.args(["--config", "profile.dev.package.tenure-core.opt-level=0"]);
+    build.arg("--target-dir").arg(work_dir().join("build"));
+    build
 }
 
 /// The cargo that runs this program.

@@ -15,12 +15,19 @@ pub(crate) const KEY: &str = "order:7";
 #[derive(Debug)]
 pub(crate) struct Jobs {
     servers: String,
+    /// The options with which each job asks for a share; none for the whole lock.
+    share: &'static str,
     dir: TempDir,
 }
 
 impl Jobs {
     pub(crate) fn at(servers: &str) -> Self {
-        let jobs = Self { servers: servers.to_owned(), dir: TempDir::new() };
+        Self::with_share(servers, "")
+    }
+
+    /// Jobs that each ask for a share, such as `--limit 2`.
+    pub(crate) fn with_share(servers: &str, share: &'static str) -> Self {
+        let jobs = Self { servers: servers.to_owned(), share, dir: TempDir::new() };
         fs::write(jobs.journal(), "").expect("make the journal");
         jobs
     }
@@ -33,7 +40,8 @@ impl Jobs {
             echo "begin $0 $TENURE_FENCE" >>"$1"
             read -r line || true"#;
         let mut command = tool.command(&self.servers);
-        command.args(options.split_whitespace()).args(["--label", label, KEY]);
+        command.args(options.split_whitespace()).args(self.share.split_whitespace());
+        command.args(["--label", label, KEY]);
         command.args(["--", "sh", "-c", script, label]).arg(self.journal());
         command
     }

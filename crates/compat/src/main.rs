@@ -17,16 +17,14 @@ mod jobs;
 mod package;
 mod place;
 mod releases;
+mod runner;
 mod tool;
 mod versions;
 
+use std::env;
 use std::process::ExitCode;
-use std::time::Instant;
-use std::{env, thread};
 
-use crate::checks::CHECKS;
 use crate::releases::RELEASES;
-use crate::versions::Versions;
 
 fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
@@ -36,8 +34,8 @@ fn main() -> ExitCode {
             Some(release) => freeze::run(release),
             None => Err(format!("add {commit} to crates/compat/src/releases.rs first")),
         },
-        [] => check(""),
-        [filter] if *filter != "freeze" => check(filter),
+        [] => runner::run(""),
+        [filter] if *filter != "freeze" => runner::run(filter),
         _ => Err("usage: cargo xtask compat [--install] [FILTER | freeze COMMIT]".to_owned()),
     };
     match outcome {
@@ -47,45 +45,4 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Runs the checks whose names contain `filter`. A name begins with the release's commit.
-fn check(filter: &str) -> Result<(), String> {
-    let mut chosen = Vec::new();
-    for release in &RELEASES {
-        for check in CHECKS.iter().filter(|check| (check.applies)(release)) {
-            let name = format!("{} {}", release.commit, check.name);
-            if name.contains(filter) {
-                chosen.push((name, release, check));
-            }
-        }
-    }
-    if chosen.is_empty() {
-        return Err(format!("no check has {filter:?} in its name"));
-    }
-    let began = Instant::now();
-    println!("building the releases, and today's command");
-    for release in &RELEASES {
-        build::released(release)?;
-    }
-    let today = build::today()?;
-    println!("built in {:.1} s", began.elapsed().as_secs_f64());
-    let mut failed = Vec::new();
-    for (name, release, check) in &chosen {
-        let versions = Versions { release, old: build::released(release)?, today: today.clone() };
-        let began = Instant::now();
-        let run = check.run;
-        let thread = thread::Builder::new().name(name.clone()).spawn(move || run(&versions));
-        let passed = thread.expect("start a thread").join().is_ok();
-        let verdict = if passed { "ok" } else { "FAILED" };
-        println!("{verdict:<7}{:>6.1} s  {name}", began.elapsed().as_secs_f64());
-        if !passed {
-            failed.push(name.as_str());
-        }
-    }
-    if !failed.is_empty() {
-        return Err(format!("these checks failed:\n  {}", failed.join("\n  ")));
-    }
-    println!("compat: {} checks passed in {:.1} s", chosen.len(), began.elapsed().as_secs_f64());
-    Ok(())
 }

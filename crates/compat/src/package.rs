@@ -104,12 +104,21 @@ edition = "2024"
 
 [dependencies]
 tenure = {{ path = {library:?}, features = {features:?} }}
+anyhow = "1"
+futures-core = {{ version = "0.3", default-features = false }}
 redis = {{ version = "1", default-features = false }}
 rusqlite = {{ version = "*", default-features = false }}
-rustls = {{ version = "0.23", default-features = false }}
+# These features decide how `cc` is built. With others, SQLite would be compiled once more.
+rustls = {{ version = "0.23", default-features = false, features = ["aws_lc_rs", "std", "tls12"] }}
 serde_core = {{ version = "1", default-features = false }}
 sha1_smol = "1"
+thiserror = "2"
 tokio = {{ version = "1", features = ["macros", "rt-multi-thread", "time"] }}
+
+# The programs in the documents ask for the library's features as if they were their own.
+[features]
+default = ["cron"]
+cron = []
 
 [lints.rust]
 deprecated = "allow"

@@ -24,7 +24,7 @@ impl Place {
         Self { address: server.url(), servers: vec![server], dir: TempDir::new() }
     }
 
-    /// The same for a cluster of one shard, at which the releases can hold one lock.
+    /// The same for a cluster of one shard, at which every release can hold one lock.
     pub(crate) fn cluster(kind: ServerKind) -> Self {
         let server = Server::builder(kind).cluster().shim().start();
         server.clock().freeze();

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use tenure_testkit::workspace_dir;
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 2] = [
+pub(crate) const RELEASES: [Release; 3] = [
     Release {
         commit: "7f74ce7",
-        store_feature: "file",
+        features: "file",
         store_layout: 1,
         // CHANGELOG.md has an upgrade step for each of these.
         withdrawn: &[
@@ -48,7 +48,14 @@ pub(crate) const RELEASES: [Release; 2] = [
     },
     Release {
         commit: "cb1315d",
-        store_feature: "sqlite",
+        features: "sqlite",
+        store_layout: 2,
+        withdrawn: &[],
+        edits_of_examples: &[],
+    },
+    Release {
+        commit: "dde96b7d",
+        features: "cron,dashboard,sqlite",
         store_layout: 2,
         withdrawn: &[],
         edits_of_examples: &[],
@@ -62,8 +69,9 @@ const OLDEST_SHARED_STORE_LAYOUT: u32 = 2;
 #[derive(Debug)]
 pub(crate) struct Release {
     pub(crate) commit: &'static str,
-    /// The command's feature for the embedded store.
-    pub(crate) store_feature: &'static str,
+    /// The features with which its command is built. No check needs `tls`, which would take longer
+    /// to compile than all the rest.
+    pub(crate) features: &'static str,
     store_layout: u32,
     /// What today's version does not offer: items of the frozen program, metrics and events.
     pub(crate) withdrawn: &'static [&'static str],
@@ -81,6 +89,21 @@ impl Release {
     /// Whether it has `tenure once` and `tenure init`.
     pub(crate) fn has_once_and_init(&self) -> bool {
         self.is_at_least("cb1315d")
+    }
+
+    /// Whether it has semaphores and readers.
+    pub(crate) fn has_shares(&self) -> bool {
+        self.is_at_least("dde96b7d")
+    }
+
+    /// Whether it has `tenure once --cron`.
+    pub(crate) fn has_calendars(&self) -> bool {
+        self.is_at_least("dde96b7d")
+    }
+
+    /// Whether it has Sentinel, clusters of several shards and `?replicas=N`.
+    pub(crate) fn has_topologies(&self) -> bool {
+        self.is_at_least("dde96b7d")
     }
 
     pub(crate) fn shares_store(&self) -> bool {

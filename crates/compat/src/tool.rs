@@ -82,16 +82,26 @@ impl Ran {
     #[track_caller]
     pub(crate) fn of(command: &mut Command) -> Self {
         let dir = TempDir::new();
-        let file = |name| fs::File::create(dir.path().join(name)).expect("make a file");
-        command.stdin(Stdio::null()).stdout(file("stdout")).stderr(file("stderr"));
+        let stdout = dir.path().join("stdout");
+        let mut ran = Self::printing_to(&stdout, command);
+        ran.stdout = fs::read_to_string(stdout).expect("read the output");
+        ran
+    }
+
+    /// The same with the standard output in this file, which is not read.
+    #[track_caller]
+    pub(crate) fn printing_to(stdout: &Path, command: &mut Command) -> Self {
+        let dir = TempDir::new();
+        let stderr = dir.path().join("stderr");
+        let file = |path: &Path| fs::File::create(path).expect("make a file");
+        command.stdin(Stdio::null()).stdout(file(stdout)).stderr(file(&stderr));
         let mut process = Process::start(command);
         let code = process.wait();
-        let read = |name| fs::read_to_string(dir.path().join(name)).expect("read the output");
         Self {
             command: process.shown.clone(),
             code,
-            stdout: read("stdout"),
-            stderr: read("stderr"),
+            stdout: String::new(),
+            stderr: fs::read_to_string(stderr).expect("read the messages"),
         }
     }
 

@@ -19,16 +19,24 @@ pub(super) fn is_documented(release: &Release) -> bool {
 pub(super) fn is_enough(versions: &Versions) {
     let users = users(versions.release);
     let [full, ..] = users.as_slice() else { panic!("no ACL SETUSER in the release's documents") };
-    for user in &users {
-        for script in SCRIPTS {
-            let [old, today] = [&versions.old, &versions.today].map(|tool| run(tool, user, script));
-            assert!(old.code == Some(0) || user != full, "the script is wrong: {old}");
-            if old.code == Some(0)
-                && let Some(difference) = difference(&old, &today)
-            {
+    let mut scripts = SCRIPTS.to_vec();
+    if versions.release.is_at_least("dde96b7d") {
+        scripts.extend(SINCE_DDE96B7D);
+    }
+    for script in scripts {
+        let mut is_permitted = false;
+        for user in &users {
+            let old = run(&versions.old, user, script);
+            if old.code != Some(0) {
+                continue;
+            }
+            is_permitted = true;
+            let today = run(&versions.today, user, script);
+            if let Some(difference) = difference(&old, &today) {
                 panic!("for the user {}, {difference}\n{old}\n{today}", user[2]);
             }
         }
+        assert!(is_permitted, "the release fails this script for every user: {script}");
     }
     let place = Place::server(ServerKind::Redis70);
     let server = &place.servers[0];
@@ -48,6 +56,13 @@ const SCRIPTS: [&str; 7] = [
      tenure init --json && tenure once --period p order:7 -- true && tenure ping --json order:7",
 ];
 
+const SINCE_DDE96B7D: [&str; 4] = [
+    "tenure run --limit 2 order:7 -- tenure run -n --shared --also order:9 order:8 -- true",
+    "tenure elect --value v order:7 -- tenure leader --json order:7",
+    "tenure once --cron @yearly --tz UTC order:7 -- true",
+    "tenure list --json 'order:*'",
+];
+
 fn run(tool: &Tool, user: &[String], script: &str) -> Ran {
     let count = if script.contains("$THREE") { 3 } else { 1 };
     let servers: Vec<_> = ServerKind::ALL.into_iter().take(count).map(Server::start).collect();
@@ -63,7 +78,7 @@ fn address_for(user: &[String], server: &Server) -> String {
     server.url().replacen("://", &format!("://{}:{password}@", user[2]), 1)
 }
 
-/// The commands `ACL SETUSER` in the release's page on permissions; the first permits everything.
+/// The commands `ACL SETUSER` in the release's page on permissions; the first may hold locks.
 fn users(release: &Release) -> Vec<Vec<String>> {
     let page = release.source().join("docs/acl.md");
     let page = fs::read_to_string(page).expect("read the page on permissions");

@@ -82,13 +82,46 @@ const SINCE_CB1315D: &[&str] = &[
      tenure run --label ann k -- tenure status --json k",
 ];
 
+const SINCE_DDE96B7D: &[&str] = &[
+    "tenure acquire --ttl 1m --label ann --limit 3 --permits 2 --json k
+     tenure status --json k; tenure list --json k; tenure run -n --limit 3 --permits 2 k -- true",
+    "tenure run --label ann --shared k -- tenure list --json k",
+    "tenure run --report 1 --limit 2 k -- printenv TENURE_SLOT",
+    "tenure run --report 1 --also b a -- sh -c 'echo $TENURE_KEY_2; [ $TENURE_FENCE_2 -gt 0 ]'",
+    "tenure run --report 1 --also b a -- sh -c 'tenure release --force --yes b; exec sleep 60'",
+    "tenure run k -- tenure run -n --reentrant k -- true",
+    "tenure run --report 1 --prefix p: k -- printenv TENURE_PREFIX TENURE_KEY",
+    "tenure elect --report 1 --value v k -- tenure leader --json k",
+    "tenure leader --json k",
+    "export TENURE_TOKEN=$(tenure acquire --ttl 1m --label ann k)
+     tenure run --label bob k -- true &
+     until tenure status --json k | grep -q bob; do :; done
+     tenure list --json k; tenure release k && wait $!",
+    "tenure list --json foreign",
+    "tenure doctor --json",
+    "once() { tenure once --report 1 --label ann --cron $1 --tz UTC k -- printenv TENURE_PERIOD; }
+     once @yearly; tenure status --json k; tenure list --json k; once @monthly",
+    // Only the job's host knows its zone.
+    "mkdir -p zones/Made; cp /usr/share/zoneinfo/UTC zones/Made/Up
+     TZDIR=$PWD/zones tenure once --label ann --cron @yearly --tz Made/Up k -- true
+     tenure status --json k",
+];
+
+fn scripts(release: &Release) -> Vec<&'static str> {
+    let mut scripts = FOR_ALL.to_vec();
+    scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
+    if release.is_at_least("dde96b7d") {
+        scripts.extend(SINCE_DDE96B7D);
+    }
+    scripts
+}
+
 pub(super) fn are_the_same(versions: &Versions) {
     let release = versions.release;
-    let own = if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 };
     let mut faults = Vec::new();
     let mut codes = BTreeSet::new();
     let mut printed = String::new();
-    for script in FOR_ALL.iter().chain(own) {
+    for script in scripts(release) {
         let [old, today] = [&versions.old, &versions.today].map(|tool| run(versions, tool, script));
         faults.extend(difference(&old, &today).map(|fault| format!("{fault}\n{old}\n{today}")));
         codes.extend(old.code);
@@ -147,8 +180,22 @@ pub(super) fn difference(old: &Ran, today: &Ran) -> Option<String> {
 }
 
 /// Members whose values differ from run to run, or are sentences. So do those that end in `_ms`.
-const VARYING: [&str; 8] =
-    ["began_ms_ago", "fault", "fence", "last_fence", "last_run_error", "node", "reason", "token"];
+const VARYING: &[&str] = &[
+    "began_ms_ago",
+    "exclusion",
+    "fault",
+    "fence",
+    "last_fence",
+    "last_run_error",
+    "meaning",
+    "node",
+    "numbers",
+    "reason",
+    "remedy",
+    "schedule_error",
+    "token",
+    "used_memory",
+];
 
 /// Members may be added, and one that was `null` may be absent or known.
 fn changed(name: &str, old: &Value, today: &Value) -> Option<String> {

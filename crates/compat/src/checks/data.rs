@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use rustix::process::{Pid, Signal, WaitOptions, geteuid, kill_process, waitpid};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tenure_testkit::{ServerKind, TempDir, eventually, with_mounts};
 
 use crate::jobs::{Jobs, KEY, waiters};
@@ -50,12 +50,14 @@ fn opens_whole(versions: &Versions, place: &Place) {
     data.assert_usable();
 }
 
-/// Held locks, waiters, numbers and records of runs, which a release wrote.
+/// Held locks, shares, waiters, numbers and records of runs, which a release wrote.
 pub(super) struct Written<'a> {
     versions: &'a Versions,
     address: &'a str,
     /// What `acquire --json` printed for each held lock.
     held: Vec<(&'static str, Value)>,
+    /// The same for each of [`SHARES`]; none if the release or the place has no shares.
+    shares: Vec<Value>,
     /// The number of the lock [`RELEASED`].
     last_number: Value,
     /// The waiters for [`KEY`]. They are stopped, so that they change nothing.
@@ -63,6 +65,12 @@ pub(super) struct Written<'a> {
 }
 
 const RELEASED: &str = "released";
+
+/// The key and the options of each share.
+const SHARES: [(&str, &str); 2] = [("permits", "--limit 3 --permits 2"), ("readers", "--shared")];
+
+/// A job with a calendar, which has the record `run.cron`.
+const SCHEDULED: &str = "--cron @yearly --tz UTC scheduled";
 
 impl<'a> Written<'a> {
     pub(super) fn by_the_release(versions: &'a Versions, place: &'a Place) -> Self {
@@ -77,15 +85,26 @@ impl<'a> Written<'a> {
             old.run(address, "once --every 366d --label bob succeeded -- true").code(0);
             old.run(address, "once --period v1 --label bob failed -- false").code(1);
         }
+        if versions.release.has_calendars() {
+            old.run(address, &format!("once --label bob {SCHEDULED} -- true")).code(0);
+        }
+        // A quorum has neither shares nor a queue.
+        let is_quorum = place.servers.len() > 1;
+        let mut shares = Vec::new();
+        if versions.release.has_shares() && !is_quorum {
+            for (key, options) in SHARES {
+                let arguments = format!("acquire {options} --ttl 1h --label ann --json {key}");
+                shares.push(old.run(address, &arguments).code(0).json());
+            }
+        }
         let mut waiters = Vec::new();
-        let has_queue = place.servers.len() <= 1;
-        if has_queue {
+        if !is_quorum {
             let jobs = Jobs::at(address);
             waiters.extend(["first", "second"].map(|label| (label, jobs.queue(old, label))));
             waiters.iter().for_each(|(_, waiter)| stop_outside_of_a_transaction(waiter));
         }
         let last_number = released["fence"].clone();
-        Self { versions, address, held: held.into(), last_number, waiters }
+        Self { versions, address, held: held.into(), shares, last_number, waiters }
     }
 
     /// Reads everything with today's command, and changes nothing.
@@ -112,6 +131,16 @@ impl<'a> Written<'a> {
                 assert!(run["state"] == state && run["holder"] == "bob", "{run}");
             }
         }
+        if self.versions.release.has_calendars() {
+            let job = status("scheduled");
+            assert_eq!(job["last_run"]["state"], "succeeded", "{job}");
+            assert_eq!(job["schedule"]["cron"], "@yearly", "{job}");
+            assert_eq!(job["schedule"]["tz"], "UTC", "{job}");
+        }
+        if !self.shares.is_empty() {
+            assert_one_share(&status("permits"), 2, Some(3));
+            assert_one_share(&status("readers"), 1, None);
+        }
     }
 
     /// Goes on with today's command where the release has left off.
@@ -130,7 +159,29 @@ impl<'a> Written<'a> {
             run("once --every 366d succeeded -- false").code(0);
             run("once --period v1 failed -- true").code(75);
         }
+        if self.versions.release.has_calendars() {
+            run(&format!("once {SCHEDULED} -- false")).code(0);
+            run("once --cron @monthly --tz UTC scheduled -- true").code(78);
+        }
+        for ((key, options), acquired) in SHARES.iter().zip(&self.shares) {
+            let token = token(acquired);
+            run(&format!("run -n {key} -- true")).code(75);
+            run(&format!("extend --ttl 1h --token {token} {key}")).code(0);
+            run(&format!("release --token {token} {key}")).code(0);
+            let next = run(&format!("acquire -n {options} --ttl 1m --json {key}")).code(0).json();
+            assert_eq!(next["slots"], acquired["slots"], "{next} after {acquired}");
+            assert!(next["fence"].as_u64() > acquired["fence"].as_u64(), "{next} after {acquired}");
+        }
     }
+}
+
+#[track_caller]
+fn assert_one_share(status: &Value, permits: u32, limit: Option<u32>) {
+    assert_eq!(status["share_count"], 1, "{status}");
+    let share = &status["shares"][0];
+    assert_eq!(share["holder"], "ann", "{status}");
+    assert_eq!(share["permits"], permits, "{status}");
+    assert_eq!(share["limit"], json!(limit), "{status}");
 }
 
 fn token(acquired: &Value) -> &str {
@@ -140,15 +191,25 @@ fn token(acquired: &Value) -> &str {
 /// Stops a process at a moment at which it has locked no file, since it would block a store.
 fn stop_outside_of_a_transaction(process: &Process) {
     let pid = Pid::from_child(&process.child);
-    let number = process.child.id().to_string();
     eventually(PATIENCE, "a waiter is outside of a transaction", || {
         kill_process(pid, Signal::STOP).expect("stop a child");
         waitpid(Some(pid), WaitOptions::UNTRACED).expect("wait until a child has stopped");
-        let locks = fs::read_to_string("/proc/locks").expect("read the locks on files");
-        let is_inside = locks.split_whitespace().any(|word| word == number);
+        let is_inside = has_locked_a_file(process.child.id());
         if is_inside {
             kill_process(pid, Signal::CONT).expect("continue a child");
         }
         !is_inside
     });
+}
+
+/// Asks the descriptors of a stopped process. A read of `/proc/locks` can miss a line while other
+/// checks lock files.
+fn has_locked_a_file(pid: u32) -> bool {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fdinfo")).expect("list the descriptors");
+    let number = pid.to_string();
+    descriptors.flatten().any(|descriptor| {
+        let info = fs::read_to_string(descriptor.path()).expect("read about a descriptor");
+        let locks = info.lines().filter(|line| line.starts_with("lock:"));
+        locks.flat_map(str::split_whitespace).any(|word| word == number)
+    })
 }

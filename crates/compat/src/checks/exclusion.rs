@@ -33,6 +33,15 @@ pub(super) fn jobs_take_turns(versions: &Versions) {
     }
 }
 
+/// Shows that each version is refused while a job of the other one runs.
+pub(super) fn assert_refusals(versions: &Versions, jobs: &Jobs) {
+    for [holder, other] in versions.both_ways() {
+        let job = jobs.hold(holder, &holder.to_string());
+        Ran::of(&mut jobs.command(other, "run -n --ttl 1h", "intruder")).code(75);
+        end(job);
+    }
+}
+
 const TURNS: usize = 10;
 
 /// Runs short jobs. It does not wait in the queue, which not every release shares.

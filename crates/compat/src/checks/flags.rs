@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 
 use tenure_testkit::{Server, ServerKind, TempDir, unique_key};
 
@@ -13,24 +14,42 @@ use crate::versions::Versions;
 const REFUSED: Option<i32> = Some(64);
 
 /// For each verb, the rest of a valid command line. Each flag must fit one of them.
-const CALLS: [(&str, &[&str]); 11] = [
-    ("run", &["KEY -- true", "KEY", "-- true"]),
-    ("once", &["--period p KEY -- true", "KEY -- true", "--period p KEY", "--period p -- true"]),
-    ("acquire", &["--ttl 1m KEY", "KEY", "--ttl 1m"]),
+const CALLS: &[(&str, &[&str])] = &[
+    ("run", &["KEY -- true", "KEY", "-- true", "--limit 3 KEY -- true"]),
+    (
+        "once",
+        &[
+            "--period p KEY -- true",
+            "KEY -- true",
+            "--period p KEY",
+            "--period p -- true",
+            "--cron @yearly KEY -- true",
+        ],
+    ),
+    ("elect", &["KEY -- true", "KEY", "-- true"]),
+    ("leader", &["KEY", ""]),
+    ("acquire", &["--ttl 1m KEY", "KEY", "--ttl 1m", "--ttl 1m --limit 3 KEY"]),
     ("extend", &["--ttl 1m KEY", "KEY", "--ttl 1m"]),
     ("release", &["KEY", "", "--yes KEY", "--force KEY", "--force --yes KEY"]),
     ("status", &["KEY", ""]),
     ("wait", &["KEY", ""]),
     ("steal", &["--yes --ttl 1m KEY", "--yes KEY", "--ttl 1m KEY", "--yes --ttl 1m"]),
     ("ping", &[""]),
+    ("list", &["KEY"]),
+    ("doctor", &[""]),
+    ("dashboard", &["KEY"]),
     ("init", &["--server URL --server OTHER_URL", "--server OTHER_URL"]),
     ("completions", &["bash"]),
 ];
 
-/// Values for each placeholder in the help. Each flag must accept one of them.
-const VALUES: [(&str, &[&str]); 9] = [
-    ("D", &["100ms", "1m"]),
+/// Values for each placeholder in the help, or for one flag. Each flag must accept one of them.
+const VALUES: &[(&str, &[&str])] = &[
+    // The longest first, since a busy host can outlast a short lease.
+    ("D", &["1m", "5s", "100ms"]),
+    // The command sleeps for up to this long.
+    ("--jitter", &["100ms"]),
     ("N", &["3"]),
+    ("K", &["2"]),
     ("L", &["ann"]),
     ("T", &[TOKEN]),
     ("URL", &["URL"]),
@@ -38,7 +57,16 @@ const VALUES: [(&str, &[&str]); 9] = [
     ("NAME", &["p"]),
     ("STRING", &["true"]),
     ("FILE", &["file"]),
+    ("KEY", &["KEY"]),
+    ("TEXT", &["p"]),
+    ("WORD", &["present"]),
+    ("OPTION", &["password-file"]),
+    ("EXPR", &["@yearly"]),
+    ("ZONE", &["UTC"]),
+    ("IP:PORT", &[FREE_PORT]),
 ];
+
+const FREE_PORT: &str = "127.0.0.1:0";
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef@ann";
 
@@ -91,8 +119,9 @@ impl<'a> Trial<'a> {
 
     /// A value, and the rest of a command line, with which the release accepts a flag.
     fn accepted_use(&self, verb: &str, flag: &Flag) -> Option<(&'static str, &'static str)> {
+        let values_for = |word: &str| VALUES.iter().find(|(name, _)| *name == word);
         let values = match &flag.placeholder {
-            Some(placeholder) => VALUES.iter().find(|(name, _)| name == placeholder)?.1,
+            Some(placeholder) => values_for(&flag.name).or_else(|| values_for(placeholder))?.1,
             None => &[""],
         };
         let (_, calls) = CALLS.iter().find(|(name, _)| *name == verb)?;
@@ -136,12 +165,15 @@ impl<'a> Trial<'a> {
         let dir = TempDir::new();
         let write =
             |name: &str, text: &str| fs::write(dir.path().join(name), text).expect("write a file");
-        write("file", "secret");
+        write("file", "a-secret-that-is-long-enough-for-a-token");
         let url = self.servers[0].url();
         let mut command =
             if line.contains("--local") { at_home(tool, &dir, &url) } else { tool.command(&url) };
         command.current_dir(dir.path()).env("TENURE_TOKEN", TOKEN);
         command.args(line.split_whitespace().map(|word| self.expanded(word)));
+        if line.starts_with("dashboard ") && !line.contains("--listen") {
+            command.args(["--listen", FREE_PORT]);
+        }
         match preset {
             Some(Preset::Variable { name, value }) => {
                 command.env(name, self.expanded(value));
@@ -151,6 +183,9 @@ impl<'a> Trial<'a> {
                 command.env("TENURE_CONFIG", "settings");
             }
             None => {}
+        }
+        if is_endless(line) {
+            return Ran::printing_to(Path::new("/dev/full"), &mut command);
         }
         Ran::of(&mut command)
     }
@@ -164,6 +199,11 @@ impl<'a> Trial<'a> {
             _ => word.to_owned(),
         }
     }
+}
+
+/// Whether a command runs until a signal arrives, or until it cannot print.
+fn is_endless(line: &str) -> bool {
+    ["dashboard ", "leader -f ", "leader --follow "].iter().any(|start| line.starts_with(start))
 }
 
 /// One spelling of a flag, short or long.

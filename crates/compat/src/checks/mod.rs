@@ -11,6 +11,8 @@ mod once;
 mod queue;
 mod quorum;
 mod readers;
+mod semaphore;
+mod topologies;
 
 use crate::releases::Release;
 use crate::versions::Versions;
@@ -38,6 +40,20 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: order at a store", Release::shares_store, queue::order_at_a_store),
     check("together: between readers at a server", always, readers::at_a_server),
     check("together: between readers at a store", Release::shares_store, readers::at_a_store),
+    check("together: a semaphore at a server", Release::has_shares, semaphore::at_a_server),
+    check("together: a semaphore at a store", Release::has_shares, semaphore::at_a_store),
+    check("together: under Sentinel", Release::has_topologies, topologies::under_sentinel),
+    check("together: at three shards", Release::has_topologies, topologies::at_three_shards),
+    check(
+        "together: with replicas under Sentinel",
+        Release::has_topologies,
+        topologies::with_replicas_under_sentinel,
+    ),
+    check(
+        "together: with replicas at three shards",
+        Release::has_topologies,
+        topologies::with_replicas_at_three_shards,
+    ),
     check("together: waiters of a quorum", always, quorum::a_release_wakes_the_other_version),
     check("together: markers", Release::has_once_and_init, quorum::markers_mean_the_same),
     check("together: once", Release::has_once_and_init, once::a_job_runs_once),

@@ -16,13 +16,16 @@ pub(super) fn a_job_runs_once(versions: &Versions) {
             for period in ["--every 366d", "--period success"] {
                 a_success_is_not_repeated(first, second, place, period);
             }
+            if versions.release.has_calendars() {
+                a_success_is_not_repeated(first, second, place, "--cron @yearly --tz UTC");
+            }
             a_failure_is_repeated_on_request(first, second, place);
             one_of_many_runs(versions, place);
         }
     }
 }
 
-/// A release knows no calendars, and refuses a record that has one.
+/// A release without calendars refuses a record that has one.
 pub(super) fn a_calendar_disturbs_no_release(versions: &Versions) {
     let Versions { old: release, today, .. } = versions;
     for place in &places(versions, today) {

@@ -79,22 +79,26 @@ pub(super) fn hand_overs_at_a_store(versions: &Versions) {
 
 pub(super) fn order_at_a_server(versions: &Versions) {
     for kind in ServerKind::ALL {
-        assert_order(versions, &Place::server(kind));
+        let place = Place::server(kind);
+        assert_order(versions, &Jobs::at(&place.address));
     }
 }
 
-/// The scripts of the releases know no sharded channels.
+/// The scripts of the first two releases know no sharded channels.
 pub(super) fn order_at_a_cluster(versions: &Versions) {
-    assert_order(versions, &Place::cluster(ServerKind::Redis88));
+    let place = Place::cluster(ServerKind::Redis88);
+    assert_order(versions, &Jobs::at(&place.address));
 }
 
 pub(super) fn order_at_a_store(versions: &Versions) {
-    assert_order(versions, &Place::store());
+    let place = Place::store();
+    assert_order(versions, &Jobs::at(&place.address));
 }
 
-fn assert_order(versions: &Versions, place: &Place) {
+/// Queues jobs of both versions. Their journal must be empty; it shows an overlap, and a fencing
+/// token that has not grown.
+pub(super) fn assert_order(versions: &Versions, jobs: &Jobs) {
     let Versions { old, today, .. } = versions;
-    let jobs = Jobs::at(&place.address);
     let mut running = vec![("holder".to_owned(), jobs.hold(old, "holder"))];
     // Each version follows each.
     for (position, tool) in [today, old, old, today, today, old].into_iter().enumerate() {

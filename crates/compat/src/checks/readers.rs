@@ -1,4 +1,4 @@
-//! A release knows no shares. To today's readers, its command is a writer.
+//! A release's command queues as a writer between today's readers, even if it knows no shares.
 
 use tenure_testkit::ServerKind;
 
