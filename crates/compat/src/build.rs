@@ -27,9 +27,11 @@ pub(crate) fn today() -> Result<Tool, String> {
     let [.., latest] = &RELEASES;
     let mut build = cheapest_build(workspace_dir(), latest.features);
     // Cargo gives the crates of all these workspaces the same file names, and would take a
-    // release's build for a fresh one of today's older files. Any setting of their own gives the
-    // core, and so the crates that depend on it, other names.
-    build.args(["--config", "profile.dev.package.tenure-core.codegen-units=15"]);
+    // release's build for a fresh one of today's older files. Any setting of their own gives
+    // today's crates and build scripts other names.
+    for package in ["tenure-core", "tenure", "tenure-cli"] {
+        build.arg("--config").arg(format!("profile.dev.package.{package}.codegen-units=15"));
+    }
     let program = work_dir().join("today/tenure");
     keep(&executable(build)?, &program)?;
     Ok(Tool::new("today", program))
