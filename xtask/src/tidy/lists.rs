@@ -26,7 +26,7 @@ const ARCHITECTURE: &str = "ARCHITECTURE.md";
 fn dependencies(table: &SourceFile, manifest: &SourceFile) -> Vec<Finding> {
     let section = manifest.text.split("[workspace.dependencies]").nth(1).unwrap_or_default();
     let entries = section.lines().skip(1).take_while(|line| !line.starts_with('['));
-    let ours = |line: &&str| !line.contains("path =");
+    let ours = |line: &&str| !line.contains("path =") && !line.starts_with('#');
     let used: Vec<&str> = entries.filter(ours).filter_map(|l| l.split([' ', '.']).next()).collect();
     let mut in_section = false;
     let mut heading = 1;
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn the_dependency_table_is_the_manifests() {
-        let manifest = "[workspace.dependencies]\nours = { path = \"a\" }\na = \"1\"\n\
+        let manifest = "[workspace.dependencies]\nours = { path = \"a\" }\n# Why.\na = \"1\"\n\
             b = { version = \"2\" }\nc.version = \"1\"\n\n[profile.dev]\nd = 1\n";
         let table = "# A\n\n## Dependencies, and why\n\n| crate | for |\n|---|---|\n\
             | `a`, `b` (cli) | `x` |\n| `old` | y |\n\n## After\n\n| `d` | z |\n";

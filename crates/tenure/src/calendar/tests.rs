@@ -5,7 +5,7 @@ use jiff::{
     tz::{Offset, TimeZone},
 };
 use proptest::{prelude::*, sample::select, test_runner::RngSeed};
-use tenure_testkit::{scale, skipped};
+use tenure_testkit::{Need, needs, scale};
 
 use super::*;
 
@@ -342,6 +342,9 @@ proptest! {
         after in 1_767_225_600..2_100_000_000_i64,
     ) {
         const COUNT: usize = 12;
+        if !needs(Need::Systemd) {
+            return Ok(());
+        }
         // No clock changes after 4:00, so every day is ordinary from then on.
         fields[1].values = fields[1].values.iter().map(|hour| 4 + hour % 20).collect();
         fields[1].text = list(&fields[1]);
@@ -356,13 +359,8 @@ proptest! {
         };
         let mut expected = BTreeSet::new();
         for date in dates {
-            match systemd_times(&format!("{date} {hour}:{minute} {zone}"), after, COUNT) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    skipped("systemd is not installed (apt-get install systemd)");
-                    return Ok(());
-                }
-                times => expected.extend(times.unwrap()),
-            }
+            let event = format!("{date} {hour}:{minute} {zone}");
+            expected.extend(systemd_times(&event, after, COUNT).unwrap());
         }
         let calendar = calendar(&text(&fields), zone);
         let ours = times_after(&calendar, system_time(after).unwrap()).take(COUNT);
