@@ -75,7 +75,6 @@ mod attempt;
 mod check;
 mod client;
 mod config;
-mod engine;
 mod fair;
 mod forgetting;
 mod grant;
@@ -104,7 +103,6 @@ mod walk;
 mod world;
 
 pub use config::{Config, Faults, Flaw, HandOver};
-pub use engine::{Breach, EngineRun, Scenario, run_engine, shrunk};
 pub use forgetting::{ForgettingConfig, ForgettingFault, ForgettingRule, search_forgetting};
 pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
 pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};

@@ -13,6 +13,9 @@ use tokio::io::ReadBuf;
 
 /// What an engine needs from the operating system.
 pub trait Host {
+    /// The default label of its holders.
+    fn name(&self) -> &str;
+
     /// The lease clock.
     fn now(&self) -> Timestamp;
 
@@ -30,6 +33,9 @@ pub trait Host {
 
     /// Connects to a server.
     fn connect(&self, host: &str, port: u16) -> Connecting;
+
+    /// Runs a new engine, where a real host would start a thread.
+    fn spawn(&self, engine: Running);
 }
 
 /// A pending connection.
@@ -52,10 +58,9 @@ thread_local! {
     static CURRENT: RefCell<Option<Rc<dyn Host>>> = const { RefCell::new(None) };
 }
 
-/// Runs code of a client on its host.
-pub fn enter<T>(host: &Rc<dyn Host>, code: impl FnOnce() -> T) -> T {
-    let _back = Back(CURRENT.replace(Some(Rc::clone(host))));
-    code()
+/// Makes this the host of the code on this thread, until the result is dropped.
+pub fn enter(host: Rc<dyn Host>) -> Entered {
+    Entered(CURRENT.replace(Some(host)))
 }
 
 /// The host of the code that is running.
@@ -63,9 +68,17 @@ pub(crate) fn current() -> Option<Rc<dyn Host>> {
     CURRENT.with_borrow(Clone::clone)
 }
 
-struct Back(Option<Rc<dyn Host>>);
+/// Restores the thread's earlier host when it is dropped.
+#[must_use = "the host is left at once"]
+pub struct Entered(Option<Rc<dyn Host>>);
 
-impl Drop for Back {
+impl fmt::Debug for Entered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Entered").finish_non_exhaustive()
+    }
+}
+
+impl Drop for Entered {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
     }

@@ -32,10 +32,11 @@ pub(super) fn wrong_way(source: &SourceFile) -> Vec<Finding> {
 }
 
 /// Crates that are not listed may use none.
-const MAY_USE: [(&str, &[&str]); 10] = [
+const MAY_USE: [(&str, &[&str]); 11] = [
     ("crates/tenure", &["tenure-core"]),
     ("crates/cli", &["tenure", "tenure-core"]),
-    ("crates/sim", &["tenure", "tenure-core"]),
+    ("crates/sim", &["tenure-core"]),
+    ("crates/world", &["tenure", "tenure-core"]),
     ("crates/bench", &["tenure", "tenure-core", "tenure-interop", "tenure-testkit"]),
     ("crates/compat", &["tenure-testkit"]),
     ("crates/interop", &["tenure", "tenure-testkit"]),

@@ -7,7 +7,6 @@
 )]
 
 mod broken_protocols;
-mod engine;
 mod forgetting;
 mod numbered_grants;
 mod numbers;

@@ -168,16 +168,6 @@ impl Client {
         &self.engine
     }
 
-    /// Like [`Client::connect`], but returns the engine as a future.
-    #[cfg(feature = "simulation")]
-    pub(crate) fn without_thread(
-        address: &str,
-    ) -> Result<(Self, crate::host::Running), ConfigError> {
-        let addresses = crate::address::list(address, &crate::address::ServerSettings::default())?;
-        let (engine, run) = Engine::without_thread(addresses);
-        Ok((Self::of(engine, Vec::new(), None), run))
-    }
-
     /// Warnings about the addresses, for people: for example, every user of the host can read a
     /// password file or a private key, or a server's certificate is not verified. They are logged
     /// too. Sends nothing.
@@ -441,6 +431,10 @@ impl fmt::Debug for Client {
 
 /// `host/pid`. A long host name is cut; the process id still distinguishes holders.
 fn default_label() -> HolderLabel {
+    #[cfg(feature = "simulation")]
+    if let Some(host) = crate::host::current() {
+        return HolderLabel::new(host.name()).unwrap_or_default();
+    }
     let host: String =
         crate::platform::host_name().chars().filter(char::is_ascii).take(MAX_HOST).collect();
     let label = HolderLabel::new(&format!("{host}/{}", std::process::id()));

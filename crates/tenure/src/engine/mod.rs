@@ -97,6 +97,10 @@ impl Engine {
     ///
     /// [`ConfigError::Engine`] if the operating system refuses a thread or another resource.
     pub(crate) fn start(nodes: Vec<Address>) -> Result<Self, ConfigError> {
+        #[cfg(feature = "simulation")]
+        if let Some(host) = crate::host::current() {
+            return Ok(Self::start_on(&*host, nodes));
+        }
         let failed = |error: io::Error| ConfigError::Engine { reason: error.to_string() };
         let status = EngineStatus::begin(Work::of(&nodes));
         let (mut inner, setup) = Inner::new(nodes, status);
@@ -114,17 +118,22 @@ impl Engine {
         Arc::as_ptr(&self.0).addr()
     }
 
-    /// Like [`Engine::start`], but the engine runs where the future is polled, inside a `LocalSet`.
+    /// Has a simulated host run the engine, instead of a thread.
     #[cfg(feature = "simulation")]
-    pub(crate) fn without_thread(nodes: Vec<Address>) -> (Self, crate::host::Running) {
+    fn start_on(host: &dyn crate::host::Host, nodes: Vec<Address>) -> Self {
         let (inner, setup) = Inner::new(nodes, EngineStatus::begin(None));
-        let run = Box::pin(async move {
+        host.spawn(Box::pin(async move {
+            // Dropped last, as on a thread, so that the engine has ended before its leases do.
+            let tasks = tokio::task::LocalSet::new();
             let Setup { nodes, commands, inbox, end: _end } = setup;
-            if let Ok(parts) = Parts::new(&nodes, inbox) {
-                parts.run(commands).await;
-            }
-        });
-        (Self(Arc::new(inner)), run)
+            let run = async {
+                if let Ok(parts) = Parts::new(&nodes, inbox) {
+                    parts.run(commands).await;
+                }
+            };
+            tasks.run_until(run).await;
+        }));
+        Self(Arc::new(inner))
     }
 
     /// Adds the servers, and whether the engine runs, to a handle's `Debug` output.

@@ -1,0 +1,65 @@
+//! Spreads the result of a failover among sentinels, and has them reconfigure their servers.
+
+use super::Datacenter;
+use crate::{
+    agenda::Nanos,
+    server::{ServerId, sentinel::Opinion},
+};
+
+/// Sentinels, and the servers that they monitor.
+#[derive(Debug)]
+pub(crate) struct GroupState {
+    /// The result of the last failover. A sentinel with a lower epoch takes it after its lag.
+    pub(crate) newest: Opinion,
+    pub(crate) changed_at: Nanos,
+    pub(crate) sentinels: Vec<ServerId>,
+    /// The primary and its replicas.
+    pub(crate) servers: Vec<ServerId>,
+}
+
+/// Sentinels leave a former primary alone for about this long, and it takes writes meanwhile.
+const DEMOTION_DELAY: Nanos = 10_000_000_000;
+
+impl Datacenter {
+    pub(super) fn inform_sentinel(&mut self, id: ServerId) {
+        let Some(node) = &self.servers[id].sentinel else { return };
+        let group = &self.groups[node.group];
+        let is_in_contact = self.is_in_contact(id);
+        let is_behind = node.opinion.epoch < group.newest.epoch;
+        let mut peers = Vec::new();
+        for other in group.sentinels.iter().filter(|other| **other != id) {
+            let is_up = is_in_contact && self.is_in_contact(*other);
+            peers.push((self.servers[*other].address.clone(), is_up));
+        }
+        let mut primary = node.opinion.primary;
+        if is_in_contact
+            && is_behind
+            && self.is_due(group.changed_at + self.servers[id].settings.lag)
+        {
+            primary = group.newest.primary;
+            self.servers[id].switch_to(group.newest.clone());
+        }
+        let sees_down = !is_in_contact || !self.is_in_contact(primary);
+        if let Some(node) = &mut self.servers[id].sentinel {
+            node.sees_down = sees_down;
+            node.peers = peers;
+        }
+    }
+
+    /// Lets the servers of a group replicate its primary. Sentinels end the connections of each
+    /// server that they reconfigure.
+    pub(super) fn reconfigure(&mut self, group: usize) {
+        let primary = self.groups[group].newest.primary;
+        for index in 0..self.groups[group].servers.len() {
+            let id = self.groups[group].servers[index];
+            let follows = self.servers[id].replication.primary;
+            if id == primary || follows == Some(primary) || !self.is_in_contact(id) {
+                continue;
+            }
+            if follows.is_some() || self.is_due(self.groups[group].changed_at + DEMOTION_DELAY) {
+                self.set_primary(id, Some(primary));
+                self.servers[id].hang_up_all();
+            }
+        }
+    }
+}

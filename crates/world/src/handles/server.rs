@@ -1,0 +1,366 @@
+//! One server: its life, its settings, and its keys.
+
+use std::{cell::Ref, rc::Rc, time::Duration};
+
+use tenure_core::{LockKey, wire};
+
+use crate::{
+    Instead, Received, Trouble, Value, World,
+    agenda::nanos,
+    datacenter::Datacenter,
+    network::Peer,
+    server::{
+        Interceptor, OPERATOR, Redis, ServerId, Settings, keys,
+        keyspace::{Data, Databases},
+    },
+    world::WorldState,
+};
+
+/// A server, which may be a replica, a node of a cluster, or a sentinel.
+#[derive(Clone, Debug)]
+pub struct Server {
+    pub(super) world: Rc<WorldState>,
+    pub(crate) id: ServerId,
+}
+
+impl World {
+    /// Starts a primary.
+    #[must_use]
+    pub fn server(&self) -> Server {
+        Server::add(&self.state, "redis", 6379)
+    }
+}
+
+/// Where it is.
+impl Server {
+    pub(super) fn add(world: &Rc<WorldState>, purpose: &str, port: u16) -> Self {
+        Self::of(world, world.administer(|it| it.add_server(purpose, port)))
+    }
+
+    pub(super) fn of(world: &Rc<WorldState>, id: ServerId) -> Self {
+        Self { world: Rc::clone(world), id }
+    }
+
+    /// Its host and port, by which errors name it.
+    #[must_use]
+    pub fn address(&self) -> String {
+        self.state().address.to_string()
+    }
+
+    /// Its URL, without a password.
+    #[must_use]
+    pub fn url(&self) -> String {
+        format!("redis://{}", self.address())
+    }
+
+    /// Lets new connections to the address of another server lead here, as when a pod gets the
+    /// address of a dead one, or a name is moved. Existing connections stay where they are.
+    pub fn take_address_of(&self, other: &Self) {
+        self.administer(&format!("takes the address {}", other.address()), |datacenter| {
+            let address = datacenter.servers[other.id].address.clone();
+            let mut network = datacenter.network.borrow_mut();
+            network.listeners.insert(address.clone(), Peer::Server(self.id));
+            datacenter.servers[self.id].address = address;
+        });
+    }
+}
+
+/// Its life.
+impl Server {
+    /// Kills its process. Its host closes the connections, and refuses new ones.
+    pub fn kill(&self) {
+        self.administer("is killed", |it| it.kill(self.id));
+    }
+
+    /// Starts a killed server with all the data that it had.
+    pub fn start_again(&self) {
+        self.administer("starts with its data", |it| it.start(self.id));
+    }
+
+    /// Starts a killed server without any data.
+    pub fn start_empty(&self) {
+        self.administer("starts empty", |datacenter| {
+            datacenter.servers[self.id].keyspace.replace(Databases::new());
+            datacenter.start(self.id);
+            datacenter.servers[self.id].propagate(OPERATOR);
+        });
+    }
+
+    /// Kills it, and starts it again at once with its data.
+    pub fn restart(&self) {
+        self.kill();
+        self.start_again();
+    }
+
+    /// Kills it, and starts it again at once without its data.
+    pub fn restart_empty(&self) {
+        self.kill();
+        self.start_empty();
+    }
+
+    /// Whether its process exists.
+    #[must_use]
+    pub fn is_up(&self) -> bool {
+        self.state().is_up
+    }
+
+    /// Stops its process. Its host accepts connections and data, and nothing answers.
+    pub fn freeze(&self) {
+        self.administer("is frozen", |it| it.servers[self.id].is_frozen = true);
+    }
+
+    /// Lets a frozen server go on. It carries out what has arrived meanwhile.
+    pub fn thaw(&self) {
+        self.administer("is thawed", |it| it.servers[self.id].is_frozen = false);
+    }
+
+    /// Holds scripts and writes back for this long, as `CLIENT PAUSE … WRITE` does.
+    pub fn pause_writes(&self, span: Duration) {
+        let until = self.world.clock.now() + nanos(span);
+        let words = format!("pauses writes for {span:?}");
+        self.administer(&words, |it| it.servers[self.id].pause_writes(until));
+    }
+
+    /// Cuts its host off from clients and servers. Nobody is told.
+    pub fn unplug(&self) {
+        let peer = Peer::Server(self.id);
+        self.administer("is unplugged", |it| it.network.borrow_mut().unplug(peer));
+    }
+
+    /// Connects its host again. What was sent meanwhile arrives.
+    pub fn plug_in(&self) {
+        let peer = Peer::Server(self.id);
+        self.administer("is plugged in", |it| it.network.borrow_mut().plug_in(peer));
+    }
+
+    /// Ends the connections of all clients, as `CLIENT KILL` does.
+    pub fn kill_clients(&self) {
+        self.administer("ends all connections", |it| it.servers[self.id].hang_up_all());
+    }
+
+    /// Steps its wall clock, forward or back.
+    pub fn step_clock_ms(&self, ms: i64) {
+        let words = format!("has its clock stepped by {ms} ms");
+        self.administer(&words, |it| it.servers[self.id].step_clock(ms * 1_000));
+    }
+}
+
+/// Its contact with other servers.
+impl Server {
+    /// Starts a replica of this server. It has no lag until [`Server::set_lag`].
+    #[must_use]
+    pub fn add_replica(&self) -> Self {
+        let replica = Self::add(&self.world, "redis", 6379);
+        replica.replicate(self);
+        replica
+    }
+
+    /// `REPLICAOF`: it gives up its data for that of the primary.
+    pub fn replicate(&self, primary: &Self) {
+        self.world.administer(|it| it.set_primary(self.id, Some(primary.id)));
+    }
+
+    /// `REPLICAOF NO ONE`: it becomes a primary, with the writes that it has.
+    pub fn promote(&self) {
+        self.world.administer(|it| it.set_primary(self.id, None));
+    }
+
+    /// Whether it takes itself for a primary.
+    #[must_use]
+    pub fn is_primary(&self) -> bool {
+        self.state().replication.primary.is_none()
+    }
+
+    /// Sets how long the writes of its primary, and news of its cluster or its fellow sentinels,
+    /// take to reach it.
+    pub fn set_lag(&self, lag: Duration) {
+        self.configure(&format!("lags by {lag:?}"), |it| it.lag = nanos(lag));
+    }
+
+    /// Cuts it off from other servers. Clients still reach it, and it keeps its view.
+    pub fn isolate(&self) {
+        self.configure("is cut off from its peers", |it| it.is_isolated = true);
+    }
+
+    /// Ends its isolation.
+    pub fn rejoin(&self) {
+        self.configure("reaches its peers again", |it| it.is_isolated = false);
+    }
+}
+
+/// Its settings, which outlast a restart.
+impl Server {
+    /// Lets it refuse commands for this reason, or with `None` work again.
+    pub fn set_trouble(&self, trouble: Option<Trouble>) {
+        self.configure(&format!("has the trouble {trouble:?}"), |it| it.trouble = trouble);
+    }
+
+    /// Demands this password of new connections.
+    pub fn require_password(&self, password: &str) {
+        self.configure("requires a password", |it| it.password = Some(password.to_owned()));
+    }
+
+    /// Takes a permission away, also inside scripts. The name is as in an ACL: `publish` or
+    /// `client|kill`.
+    pub fn deny(&self, command: &str) {
+        self.configure(&format!("denies {command}"), |it| _ = it.denied.insert(command.to_owned()));
+    }
+
+    /// Gives the permission back.
+    pub fn permit(&self, command: &str) {
+        self.configure(&format!("permits {command}"), |it| _ = it.denied.remove(command));
+    }
+
+    /// Lets it not know a command. Without `hello`, clients speak RESP2.
+    pub fn remove_command(&self, command: &str) {
+        self.configure(&format!("lacks {command}"), |it| _ = it.removed.insert(command.to_owned()));
+    }
+
+    /// `replica-read-only no`.
+    pub fn accept_writes_as_replica(&self) {
+        self.configure("accepts writes as a replica", |it| it.is_writable_replica = true);
+    }
+
+    /// Asks `instead` before each command of a client. If that returns `None`, the command runs.
+    /// It replaces the last interceptor, and must not use the world's handles.
+    pub fn intercept(&self, instead: impl FnMut(&Received) -> Option<Instead> + 'static) {
+        let interceptor = Interceptor(Box::new(instead));
+        self.configure("is intercepted", |it| it.interceptor = Some(interceptor));
+    }
+}
+
+/// Its data, and what it was sent. All but [`Server::cmd`] work in any state, and change nothing.
+impl Server {
+    /// Carries out a command at once, as an operator with all permissions.
+    pub fn cmd<A: AsRef<[u8]>>(&self, words: &[A]) -> Value {
+        let words: Vec<_> = words.iter().map(|word| word.as_ref().to_vec()).collect();
+        assert!(self.is_up(), "{} is dead", self.name());
+        let reply = self.world.administer(|it| it.servers[self.id].answer(OPERATOR, &words));
+        self.world.story.tell(|| {
+            let command = Value::Array(words.into_iter().map(Value::Bulk).collect());
+            format!("** {} is sent {command} → {reply}", self.name())
+        });
+        reply
+    }
+
+    /// The string at a key.
+    #[must_use]
+    pub fn get(&self, key: impl AsRef<[u8]>) -> Option<String> {
+        match &self.state().entry(key.as_ref())?.data {
+            Data::String(bytes) => Some(String::from_utf8_lossy(bytes).into_owned()),
+            other => panic!("the key holds {other:?}"),
+        }
+    }
+
+    /// Whether a key exists.
+    #[must_use]
+    pub fn exists(&self, key: impl AsRef<[u8]>) -> bool {
+        self.state().entry(key.as_ref()).is_some()
+    }
+
+    /// The remaining milliseconds of a key: -1 without a TTL, -2 without a key.
+    #[must_use]
+    pub fn pttl(&self, key: impl AsRef<[u8]>) -> i64 {
+        let state = self.state();
+        keys::pttl(state.wall_us() / 1_000, state.entry(key.as_ref()))
+    }
+
+    /// All keys, in order.
+    #[must_use]
+    pub fn keys(&self) -> Vec<String> {
+        let state = self.state();
+        let keys = state.keyspace.keys(0, state.wall_us() / 1_000);
+        keys.iter().map(|key| String::from_utf8_lossy(key).into_owned()).collect()
+    }
+
+    /// The members of a sorted set, in order, with their scores.
+    #[must_use]
+    pub fn members(&self, key: impl AsRef<[u8]>) -> Vec<(f64, String)> {
+        let text =
+            |(score, member): &(f64, Vec<u8>)| (*score, String::from_utf8_lossy(member).into());
+        match self.state().entry(key.as_ref()).map(|entry| &entry.data) {
+            Some(Data::Sorted(members)) => members.iter().map(text).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The lock tokens in the queue of a lock, in order.
+    #[must_use]
+    pub fn waiters(&self, lock: impl AsRef<[u8]>) -> Vec<String> {
+        let members = self.members(wire::queue_key(&lock_key(lock))).into_iter();
+        let entries = members.filter(|(_, it)| !it.starts_with('!') && it != wire::OTHERS);
+        entries.filter_map(|(_, entry)| Some(entry.split_once(' ')?.0.to_owned())).collect()
+    }
+
+    /// The lock tokens that hold a lock: one, or those of its shares that have not ended.
+    #[must_use]
+    pub fn holders(&self, lock: impl AsRef<[u8]>) -> Vec<String> {
+        /// `lib/shares.lua` adds this to the end of a share, in milliseconds.
+        const ENDS: f64 = 2e10;
+        let value = self.get(&lock);
+        if value.as_deref() != Some(wire::SHARED) {
+            return value.into_iter().collect();
+        }
+        let now = ENDS + (self.state().wall_us() / 1_000) as f64;
+        let members = self.members(wire::shares_key(&lock_key(lock))).into_iter();
+        members.filter(|(ends, _)| *ends >= now).map(|(_, token)| token).collect()
+    }
+
+    /// Returns the commands that clients have sent since the last call.
+    #[expect(clippy::must_use_candidate, reason = "a scenario may only want to forget them")]
+    pub fn take_received(&self) -> Vec<Received> {
+        std::mem::take(&mut self.world.datacenter.borrow_mut().servers[self.id].journal)
+    }
+
+    /// Whether a command since the last [`Server::take_received`] was of this kind.
+    pub fn has_received(&self, is_meant: impl FnMut(&Received) -> bool) -> bool {
+        self.state().journal.iter().any(is_meant)
+    }
+
+    /// How often clients and their scripts have called a command, by its name in an ACL.
+    #[must_use]
+    pub fn calls(&self, command: &str) -> usize {
+        self.state().calls.get(command).copied().unwrap_or(0)
+    }
+
+    /// How many scripts it has run.
+    #[must_use]
+    pub fn scripts(&self) -> usize {
+        self.calls("eval") + self.calls("evalsha")
+    }
+
+    /// The number of connections that it takes for open.
+    #[must_use]
+    pub fn connections(&self) -> usize {
+        self.state().connections()
+    }
+}
+
+impl Server {
+    pub(crate) fn name(&self) -> String {
+        self.state().name.clone()
+    }
+
+    pub(crate) fn state(&self) -> Ref<'_, Redis> {
+        Ref::map(self.world.datacenter.borrow(), |it| &it.servers[self.id])
+    }
+
+    pub(crate) fn configure(&self, words: &str, change: impl FnOnce(&mut Settings)) {
+        self.administer(words, |it| change(&mut it.servers[self.id].settings));
+    }
+
+    pub(super) fn administer(&self, words: &str, change: impl FnOnce(&mut Datacenter)) {
+        self.world.story.tell(|| format!("** {} {words}", self.name()));
+        self.world.administer(change);
+    }
+}
+
+impl PartialEq for Server {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
+}
+
+fn lock_key(lock: impl AsRef<[u8]>) -> LockKey {
+    LockKey::new(lock.as_ref()).expect("the key of a lock")
+}

@@ -1,0 +1,74 @@
+//! The order in which waiters joined a lock's queue.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Received, Value};
+
+/// A waiter may change its token between two requests, and keeps its place by its ticket. If its
+/// connection ends before it has learned its ticket, it joins again.
+#[derive(Debug, Default)]
+pub(super) struct Arrivals {
+    tokens: BTreeMap<Vec<u8>, usize>,
+    tickets: BTreeMap<(Vec<u8>, Vec<u8>), usize>,
+    /// Tokens whose connection has ended, so that the queue took them for dead or they left it.
+    disconnected: BTreeSet<Vec<u8>>,
+    requests: usize,
+}
+
+impl Arrivals {
+    /// The place of a token in the order of arrivals.
+    pub(super) fn order_of(&self, token: &[u8]) -> Option<usize> {
+        self.tokens.get(token).copied()
+    }
+
+    /// The same, unless the queue may have skipped the token.
+    pub(super) fn promised_order_of(&self, token: &[u8]) -> Option<usize> {
+        self.order_of(token).filter(|_| !self.disconnected.contains(token))
+    }
+
+    /// Records the acquisitions in a command. The headers of their scripts define the arguments.
+    pub(super) fn record(&mut self, command: &Received, is_heard: impl Fn(&[u8]) -> bool) {
+        let argument = |index: usize| command.arguments.get(index).map_or(&[][..], Vec::as_slice);
+        if command.runs("acquire") || command.runs("share_acquire") {
+            let token = argument(1);
+            let channel = argument(4).split(|byte| *byte == b' ').nth(1);
+            if !argument(8).is_empty() || channel.is_some_and(|channel| !is_heard(channel)) {
+                self.disconnected.insert(token.to_vec());
+            }
+            self.add(&command.keys[0], token, argument(7), ticket_in(&command.reply));
+        }
+        if let (true, Value::Array(replies)) = (command.runs("acquire_batch"), &command.reply) {
+            for (index, token) in command.arguments[6..].iter().enumerate() {
+                let position = Value::bulk((index + 1).to_string());
+                let is_own =
+                    |reply: &&Value| matches!(reply, Value::Array(it) if it[0] == position);
+                let given = replies.iter().find(is_own).and_then(ticket_in);
+                self.add(&command.keys[index], token, b"", given);
+            }
+        }
+    }
+
+    /// `shown` is the ticket in the request, or empty. `given` is the one in the reply.
+    fn add(&mut self, key: &[u8], token: &[u8], shown: &[u8], given: Option<&[u8]>) {
+        self.requests += 1;
+        // A waiter that returns with a new token has not been in the queue in between.
+        if !shown.is_empty() && self.order_of(token).is_none() {
+            self.disconnected.insert(token.to_vec());
+        }
+        let ticket = |ticket: &[u8]| self.tickets.get(&(key.to_vec(), ticket.to_vec())).copied();
+        // A repeated request of a holder is no arrival, nor that of a waiter that kept its place.
+        // A ticket alone shows nothing: an empty queue may give it again within a microsecond.
+        let is_repeated = |order: &usize| given.is_none_or(|given| ticket(given) == Some(*order));
+        let repeated = self.order_of(token).filter(is_repeated);
+        let order = ticket(shown).or(repeated).unwrap_or(self.requests);
+        self.tokens.insert(token.to_vec(), order);
+        if let Some(ticket) = given {
+            self.tickets.insert((key.to_vec(), ticket.to_vec()), order);
+        }
+    }
+}
+
+fn ticket_in(reply: &Value) -> Option<&[u8]> {
+    let Value::Array(fields) = reply else { return None };
+    if fields.get(1)?.text()? == "queued" { fields[5].bytes() } else { None }
+}

@@ -1,0 +1,64 @@
+//! Carries out the faults of a plan.
+
+use std::{cell::RefCell, rc::Rc, time::Duration};
+
+use super::{
+    plan::{PlannedFault, PlannedFaultKind},
+    program::{Claims, key_name},
+};
+use crate::{Client, Server, agenda::nanos, now, sleep};
+
+/// The value that another library writes.
+pub(super) const FOREIGN: &str = "another-library";
+
+/// What faults can hit.
+pub(super) struct Targets {
+    pub(super) clients: Vec<Client>,
+    pub(super) servers: Vec<Server>,
+    pub(super) claims: Rc<RefCell<Claims>>,
+}
+
+impl Targets {
+    /// Waits for the time of a fault, causes it, and ends it.
+    pub(super) async fn suffer(self: Rc<Self>, fault: PlannedFault) {
+        let ms = Duration::from_millis;
+        let Self { clients, servers, claims } = &*self;
+        sleep(ms(fault.at_ms)).await;
+        match fault.kind {
+            PlannedFaultKind::Cut { client, server, late_ms } => {
+                clients[client].route_to(&servers[server]).cut_late(ms(late_ms));
+            }
+            PlannedFaultKind::Silence { client, server, ms: length } => {
+                clients[client].route_to(&servers[server]).stall(ms(length));
+            }
+            PlannedFaultKind::Restart { server, down_ms, keeps } => {
+                servers[server].kill();
+                sleep(ms(down_ms)).await;
+                match (servers[server].is_up(), keeps) {
+                    // Two restarts have overlapped.
+                    (true, _) => {}
+                    (false, true) => servers[server].start_again(),
+                    (false, false) => servers[server].start_empty(),
+                }
+            }
+            PlannedFaultKind::Freeze { server, ms: length } => {
+                servers[server].freeze();
+                sleep(ms(length)).await;
+                servers[server].thaw();
+            }
+            PlannedFaultKind::StepClock { server, ms: step } => servers[server].step_clock_ms(step),
+            PlannedFaultKind::Pause { client, ms: length } => {
+                clients[client].stop();
+                sleep(ms(length)).await;
+                clients[client].go_on();
+            }
+            PlannedFaultKind::Crash { client } => clients[client].kill(),
+            PlannedFaultKind::Foreign { key, ttl_ms } => {
+                let set = ["SET", &key_name(key), FOREIGN, "NX", "PX", &ttl_ms.to_string()];
+                if servers[0].is_up() && servers[0].cmd(&set).is_ok() {
+                    claims.borrow_mut().foreign.push((key, nanos(now() + ms(ttl_ms))));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! While a lease is valid, a majority of the servers has its key.
+
+use super::exclusion::is_valid;
+use crate::runs::{program::key_name, stage::Stage};
+
+pub(super) fn breach(stage: &Stage) -> Option<String> {
+    if !stage.plan.servers_are_sound() {
+        return None;
+    }
+    let claims = stage.claims.borrow();
+    claims.all.iter().filter(|claim| is_valid(stage, claim)).find_map(|claim| {
+        let key = key_name(claim.key);
+        let token = claim.lease.token().as_str().to_owned();
+        let has = stage.servers.iter().filter(|server| server.holders(&key).contains(&token));
+        let has = has.count();
+        let all = stage.servers.len();
+        (2 * has <= all).then(|| {
+            format!(
+                "the lease of client {} is valid, and {has} of {all} servers have the key job{}",
+                claim.client, claim.key
+            )
+        })
+    })
+}

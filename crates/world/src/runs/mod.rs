@@ -1,0 +1,25 @@
+//! Random runs: callers, faults and administration that follow from a seed.
+//!
+//! The network delays, cuts, drops and delivers late. Servers stop, restart with or without their
+//! data, and have their clocks stepped. Clients are stopped and killed, and callers give up at any
+//! time.
+//!
+//! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
+//! a plan that breaks a rule can be reduced part by part, and its story can be told.
+
+mod arrivals;
+mod crossings;
+mod faults;
+mod invariants;
+mod meeting;
+mod plan;
+mod program;
+mod run;
+mod sharing;
+mod shrink;
+mod stage;
+
+pub use self::{invariants::Breach, plan::Plan, run::Run};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,185 @@
+//! Plans that have broken an invariant before.
+
+use tenure_core::Share;
+
+use super::{
+    crossings,
+    plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
+    sharing,
+};
+use crate::random::Draw;
+
+/// A client that has held the lock before is stopped at about the time of its next grant. Its
+/// caller has given up by the time it continues, and closes the client.
+fn stopped_at_a_grant(seed: u64) -> Plan {
+    let hold = PlannedHold { ttl_ms: 2_000, ..PlannedHold::BRIEF };
+    let given_up = PlannedHold { cancelled_after_ms: Some(100), ..hold };
+    let kind = PlannedFaultKind::Pause { client: 0, ms: 300 };
+    Plan {
+        seed,
+        servers: 3,
+        is_slow: false,
+        permits_kill: true,
+        has_resp3: true,
+        clients: vec![ClientPlan { drift_ppm: 0, tasks: 1, holds: vec![hold, given_up] }],
+        faults: vec![PlannedFault { at_ms: 8 + seed % 4, kind }],
+        end_ms: Plan::LATEST_END_MS,
+    }
+}
+
+#[test]
+fn a_grant_that_nobody_waits_for_is_released_before_a_client_closes() {
+    for seed in 0..400 {
+        let run = stopped_at_a_grant(seed).run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+}
+
+/// The first reply is slow, so the client measures the distance. Meanwhile it is stopped.
+#[test]
+fn a_wait_continues_if_its_grant_expires_while_the_distance_is_measured() {
+    for seed in 0..400 {
+        let holds = vec![PlannedHold { ttl_ms: 800, ..PlannedHold::BRIEF }];
+        let freeze = PlannedFaultKind::Freeze { server: 0, ms: 450 };
+        let pause = PlannedFaultKind::Pause { client: 0, ms: 500 };
+        let faults = [(0, freeze), (450 + seed % 4, pause)];
+        let plan = Plan {
+            servers: 1,
+            clients: vec![ClientPlan { drift_ppm: 0, tasks: 1, holds }],
+            faults: faults.map(|(at_ms, kind)| PlannedFault { at_ms, kind }).into(),
+            ..stopped_at_a_grant(seed)
+        };
+        let run = plan.run_with_story();
+        assert!(run.holds == 1 && run.breach.is_none(), "{seed}:\n{}", run.story.join("\n"));
+    }
+}
+
+#[test]
+fn all_waiters_of_a_stopped_process_get_the_lock_soon_after_it_continues() {
+    for seed in 0..2_000 {
+        let run = stopped_waiters(seed, &mut Draw::new(seed)).run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+}
+
+/// Two tasks of a process take turns, so that only one of them is parked at a time. When the
+/// process is stopped, the other one is a successor watch.
+#[test]
+fn a_stop_is_noticed_if_only_one_of_several_waiters_is_parked() {
+    for seed in 0..500 {
+        let hold = |pause_ms, hold_ms| PlannedHold { pause_ms, hold_ms, ..PlannedHold::BRIEF };
+        let client = |tasks, holds| ClientPlan { drift_ppm: 0, tasks, holds };
+        let mut clients = vec![client(2, vec![hold(30, 20), hold(1, 20)])];
+        let others = [hold(1, 230 + seed % 40), hold(100, 320), hold(350, 5)];
+        clients.extend(others.map(|hold| client(1, vec![hold])));
+        let kind = PlannedFaultKind::Pause { client: 0, ms: 1_700 };
+        let plan = Plan {
+            servers: 1,
+            clients,
+            faults: vec![PlannedFault { at_ms: 330, kind }],
+            end_ms: 3_000,
+            ..stopped_at_a_grant(seed)
+        };
+        let run = plan.run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+}
+
+fn none_breaks_a_rule(seeds: u64, plan: fn(u64, &mut Draw) -> Plan) {
+    for seed in 0..seeds {
+        let run = plan(seed, &mut Draw::new(seed)).run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        assert!(run.holds > 0, "{seed}:\n{}", run.story.join("\n"));
+    }
+}
+
+#[test]
+fn a_lease_that_is_detached_after_a_hand_over_keeps_its_ttl() {
+    none_breaks_a_rule(300, crossings::detached_after_hand_over);
+}
+
+#[test]
+fn a_long_queue_of_a_stopped_or_killed_process_delays_the_next_waiter_briefly() {
+    none_breaks_a_rule(100, crossings::long_queue);
+}
+
+#[test]
+fn a_server_that_lost_its_data_does_not_make_a_job_run_again() {
+    none_breaks_a_rule(100, crossings::job_after_a_loss);
+}
+
+#[test]
+fn one_of_the_hosts_that_start_together_runs_the_job() {
+    none_breaks_a_rule(500, crossings::jobs_together);
+}
+
+#[test]
+fn callers_that_share_scripts_break_no_rule() {
+    let mut batches = 0;
+    for seed in 0..100 {
+        let run = crossings::batches_under_faults(seed, &mut Draw::new(seed)).run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        batches += run.batches;
+    }
+    assert!(batches > 300, "{batches}");
+}
+
+#[test]
+fn readers_writers_and_permits_break_no_rule_under_faults() {
+    let mut holds = 0;
+    // The last two have found a fault of a rule, and one of the engine.
+    for seed in (0..250).chain([3_335, 3_552]) {
+        let plan = sharing::shares_under_faults(seed, &mut Draw::new(seed));
+        let run = plan.run();
+        if let Some(breach) = run.breach {
+            let smallest = plan.shrunk().run_with_story();
+            panic!("{seed}: {breach}\n{}", smallest.story.join("\n"));
+        }
+        holds += run.holds;
+    }
+    assert!(holds > 1_000, "{holds}");
+}
+
+#[test]
+fn the_shares_of_a_stopped_or_killed_process_delay_the_next_share_briefly() {
+    none_breaks_a_rule(50, sharing::stopped_shares);
+}
+
+/// The successor watch is stopped too, so the share behind them asks half a second after the lease
+/// that it has read. From then on, each stopped process costs it a provisional grant.
+#[test]
+fn several_stopped_processes_delay_a_share_by_a_lease_and_a_provisional_grant_each() {
+    const STOPPED: usize = 4;
+    let permit = PlannedHold { share: Share::new(1, 1), ..PlannedHold::BRIEF };
+    let due_ms = Some(permit.ttl_ms + 500 + (STOPPED as u64 - 1) * 1_000 + 500);
+    let mut holds = vec![PlannedHold { hold_ms: 500, ..permit }];
+    holds.extend([PlannedHold { pause_ms: 50, ..permit }; STOPPED]);
+    holds.push(PlannedHold { pause_ms: 150, due_ms, ..permit });
+    let stop =
+        |client| PlannedFault { at_ms: 300, kind: PlannedFaultKind::Pause { client, ms: 20_000 } };
+    for seed in 0..20 {
+        let clients = holds.iter().map(|hold| ClientPlan::once(1, *hold)).collect();
+        let faults = (1..=STOPPED).map(stop).collect();
+        let plan = Plan { faults, ..Plan::calm(seed, 1, clients, &mut Draw::new(seed)) };
+        let run = plan.run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        assert_eq!(run.holds, holds.len(), "{seed}");
+    }
+}
+
+/// The other client's reader watches a hand-over between two writers, and a reader of their client
+/// waits behind it. Both readers must enter when the second writer releases.
+#[test]
+fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
+    let writer = PlannedHold { hold_ms: 300, ..PlannedHold::BRIEF };
+    let reader =
+        PlannedHold { share: Some(Share::READER), due_ms: Some(1_200), ..PlannedHold::BRIEF };
+    for seed in 0..20 {
+        let clients = vec![
+            ClientPlan { drift_ppm: 0, tasks: 2, holds: vec![writer, reader] },
+            ClientPlan::once(1, PlannedHold { pause_ms: 100, ..reader }),
+        ];
+        let run = Plan::calm(seed, 1, clients, &mut Draw::new(seed)).run_with_story();
+        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    }
+}

@@ -1,0 +1,54 @@
+//! What a server says about itself.
+
+use tenure_core::ServerIdentity;
+
+use super::{Redis, Value, arguments::has};
+
+/// The version whose behaviour and words the server imitates.
+pub(super) const VERSION: &str = "7.0.15";
+
+impl Redis {
+    pub(super) const fn mode(&self) -> &'static str {
+        match (&self.cluster, &self.sentinel) {
+            (Some(_), _) => "cluster",
+            (_, Some(_)) => "sentinel",
+            _ => "standalone",
+        }
+    }
+
+    /// What a quorum's marker records of the server.
+    pub(crate) fn identity(&self) -> ServerIdentity {
+        ServerIdentity {
+            replid: self.replication.id.clone(),
+            has_second_replid: !self.replication.former_id.is_empty(),
+            run_id: self.run_id.clone(),
+        }
+    }
+
+    /// The reply to `INFO`, with the fields that the client and its scripts read.
+    pub(super) fn info(&self, sections: &[Vec<u8>]) -> Value {
+        let wants = |section| sections.is_empty() || has(sections, section);
+        let replication = &self.replication;
+        let mut lines = Vec::new();
+        if wants("server") {
+            lines.push(format!("redis_version:{VERSION}"));
+            lines.push(format!("redis_mode:{}", self.mode()));
+            lines.push(format!("run_id:{}", self.run_id));
+        }
+        if wants("memory") {
+            lines.push("maxmemory:0".to_owned());
+            lines.push("maxmemory_policy:noeviction".to_owned());
+        }
+        if wants("stats") {
+            lines.push(format!("total_net_repl_input_bytes:{}", replication.received));
+        }
+        if wants("replication") {
+            let role = if replication.primary.is_some() { "slave" } else { "master" };
+            lines.push(format!("role:{role}"));
+            lines.push(format!("connected_slaves:{}", replication.replicas.len()));
+            lines.push(format!("master_replid:{}", replication.id));
+            lines.push(format!("master_replid2:{:0>40}", replication.former_id));
+        }
+        Value::bulk(lines.join("\r\n") + "\r\n")
+    }
+}

@@ -1,0 +1,1 @@
+//! The promises about time that every setup keeps.

@@ -1,0 +1,1 @@
+//! Sets, shares, elections, owners and jobs.

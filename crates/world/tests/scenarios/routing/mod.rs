@@ -1,0 +1,1 @@
+//! Requests that follow a cluster or sentinels.

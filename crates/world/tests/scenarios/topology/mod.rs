@@ -1,0 +1,3 @@
+//! Clusters, sentinels, replicas and proxies.
+
+mod healthy;

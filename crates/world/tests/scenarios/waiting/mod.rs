@@ -1,0 +1,1 @@
+//! The queue, and callers that wait.
