@@ -1,6 +1,6 @@
 //! `cargo xtask test --windows`: runs the contract for Windows under Wine, against Linux servers.
 //!
-//! `crates/tenure/tests/it/windows/mod.rs` says how the two test programs work together.
+//! `crates/tenure/tests/contract/windows/mod.rs` says how the two test programs work together.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead as _, BufReader};
@@ -41,13 +41,13 @@ pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
     outcome
 }
 
-/// Builds the library's integration tests, and returns their program.
+/// Builds the contract, and returns its program.
 fn build(test: &mut Command) -> Result<PathBuf, CommandFailure> {
-    test.args(["--test", "it", "--no-run", "--message-format", "json-render-diagnostics"]);
+    test.args(["--test", "contract", "--no-run", "--message-format", "json-render-diagnostics"]);
     let messages = run_quietly(test.stderr(Stdio::inherit()))?;
     let program = messages
         .lines()
-        .filter(|message| message.contains("crates/tenure/tests/it/main.rs"))
+        .filter(|message| message.contains("crates/tenure/tests/contract/main.rs"))
         .find_map(|message| message.split_once(r#""executable":""#)?.1.split('"').next());
     program.map(PathBuf::from).ok_or_else(|| CommandFailure::new("cargo has named no test program"))
 }
@@ -56,12 +56,12 @@ fn build(test: &mut Command) -> Result<PathBuf, CommandFailure> {
 fn contract(mut program: Command) -> Result<BTreeSet<String>, CommandFailure> {
     let list = run_quietly(program.arg("--list"))?;
     let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
-    Ok(names.filter(|name| name.starts_with("contract::")).map(str::to_owned).collect())
+    Ok(names.filter(|name| !name.starts_with("windows::")).map(str::to_owned).collect())
 }
 
 /// A line that says why Windows lacks a test. No test may be missing without a reason.
 fn why(test: &str) -> Result<String, CommandFailure> {
-    if test.starts_with("contract::file_") {
+    if test.starts_with("file_") {
         return Ok(format!("left out {test}: the embedded store needs Unix"));
     }
     Err(CommandFailure::new(format!("{test} is missing on Windows, and no reason is known")))
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn only_the_store_may_be_missing_on_windows() {
-        assert!(why("contract::file_async::run::a_case").unwrap().contains("needs Unix"));
-        assert!(why("contract::tls_async::run::a_case").is_err());
+        assert!(why("file_async::run::a_case").unwrap().contains("needs Unix"));
+        assert!(why("tls_async::run::a_case").is_err());
     }
 }

@@ -1,17 +1,15 @@
 //! Servers and proxies that offer less than Redis: what still works there, and what does not.
 
 mod found;
-mod restrictions;
 mod services;
 mod waiting;
 
-use std::{sync::OnceLock, time::Duration};
+use std::time::Duration;
 
 use tenure::{LockOptions, blocking::Client};
-use tenure_testkit::Twemproxy;
 
-pub(crate) use self::restrictions::Restriction;
-use crate::{secs, servers};
+pub(crate) use crate::restrictions::Restriction;
+use crate::secs;
 
 /// The locks are held for longer, and a busy machine must not lose them.
 const TTL: Duration = secs(2);
@@ -22,10 +20,4 @@ fn connect(url: &str) -> Client {
 
 fn options() -> LockOptions {
     LockOptions::new().ttl(TTL)
-}
-
-/// The address of the shared server behind twemproxy.
-pub(crate) fn twemproxy() -> String {
-    static PROGRAM: OnceLock<Twemproxy> = OnceLock::new();
-    PROGRAM.get_or_init(|| Twemproxy::before(servers::any()).expect(servers::NO_TWEMPROXY)).url()
 }

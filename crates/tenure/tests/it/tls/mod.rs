@@ -6,10 +6,7 @@ mod rotation;
 mod settings;
 mod trust;
 
-use std::{
-    path::Path,
-    sync::{Arc, LazyLock},
-};
+use std::{path::Path, sync::Arc};
 
 use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore,
@@ -18,27 +15,13 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 use tenure::{AcquireError, NodeError, blocking::Client};
-use tenure_testkit::{Authority, Builder, Certificate, Server, ServerKind, unique_key};
+use tenure_testkit::{Builder, Certificate, Server, ServerKind, unique_key};
 
-use crate::{LIMIT, servers};
-
-/// The authority that signs the certificates of all servers here, unless a test says otherwise.
-static AUTHORITY: LazyLock<Authority> = LazyLock::new(Authority::new);
-
-/// The certificate of these servers.
-pub(crate) static CERTIFICATE: LazyLock<Certificate> =
-    LazyLock::new(|| AUTHORITY.sign(&["localhost", "127.0.0.1"]));
-
-/// The address of shared servers, three at most, over TLS.
-pub(crate) fn shared(nodes: usize) -> String {
-    let address = |server: &Server| trusted(server.tls_port().unwrap()) + "&durable=yes";
-    servers::several(nodes).into_iter().map(address).collect::<Vec<_>>().join(",")
-}
-
-/// The address of a server whose authority is trusted.
-fn trusted(port: u16) -> String {
-    format!("rediss://127.0.0.1:{port}?ca={}", AUTHORITY.ca().display())
-}
+pub(crate) use crate::certificates::CERTIFICATE;
+use crate::{
+    LIMIT,
+    certificates::{AUTHORITY, shared, trusted},
+};
 
 /// A server with TLS, which a test may disturb.
 fn private(certificate: &Certificate) -> Builder {

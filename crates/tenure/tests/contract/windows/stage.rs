@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tenure_testkit::Server;
 
 use crate::{
-    contract::place::Store,
+    place::Store,
     windows::{offered, offered_servers},
 };
 

@@ -17,7 +17,7 @@ pub(crate) fn shared(kind: ServerKind) -> &'static Server {
     SERVERS[kind as usize].get_or_init(|| {
         let server = Server::builder(kind);
         #[cfg(feature = "tls")]
-        let server = server.tls(&crate::tls::CERTIFICATE);
+        let server = server.tls(&crate::certificates::CERTIFICATE);
         opened(server.start())
     })
 }

@@ -5,8 +5,8 @@ use std::{env, io};
 use tenure_testkit::{Proxy, ServerEndpoint, unique_key};
 
 use crate::{
-    LIMIT,
-    contract::{STORES, place::Store},
+    LIMIT, STORES,
+    place::Store,
     servers,
     stage::{self, Stage},
 };

@@ -4,8 +4,7 @@ use std::{fmt::Debug, future::ready, time::Duration};
 
 use smol::{block_on, channel::Receiver, future::or};
 use tenure::{
-    AcquireError, ConfigError, InspectError, Leader, Lease, LockOptions, ReleaseError, RunError,
-    blocking,
+    AcquireError, InspectError, Leader, Lease, LockOptions, ReleaseError, RunError, blocking,
 };
 
 use super::subject::{Client, Guard, Lock, Way};
@@ -245,13 +244,5 @@ impl ReentrantGuard {
             Self::Async(guard) => block_on(guard.release()),
             Self::Blocking(guard) => guard.release(),
         }
-    }
-}
-
-/// The name of the setting that an acquisition refuses as bad input.
-pub(super) fn refused_setting<T: Debug>(result: Result<T, AcquireError>) -> &'static str {
-    match result {
-        Err(AcquireError::Config { error: ConfigError::Setting { setting, .. }, .. }) => setting,
-        other => panic!("not a bad setting: {other:?}"),
     }
 }

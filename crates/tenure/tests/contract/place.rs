@@ -1,24 +1,19 @@
 //! Where a case runs, and how it calls the library.
 
 use std::{
+    fmt::Debug,
     thread::{self, Scope, ScopedJoinHandle},
     time::Duration,
 };
 
-use tenure::{Inspection, Level, NodeReport};
+use tenure::{AcquireError, ConfigError, Inspection, Level, NodeReport};
 use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
 use super::{
-    members::refused_setting,
+    stage::{self, Stage},
     subject::{Client, Guard, Lock, Way},
 };
-use crate::{
-    LIMIT,
-    levels::Restriction,
-    reports::no_one_is_late,
-    servers,
-    stage::{self, Stage},
-};
+use crate::{LIMIT, reports::no_one_is_late, restrictions::Restriction, servers};
 
 /// The store behind the client.
 #[derive(Clone, Copy, Debug)]
@@ -212,4 +207,12 @@ impl Place {
 fn stores() -> &'static std::path::Path {
     static STORES: std::sync::OnceLock<tenure_testkit::TempDir> = std::sync::OnceLock::new();
     STORES.get_or_init(tenure_testkit::TempDir::new).path()
+}
+
+/// The name of the setting that an acquisition refuses as bad input.
+pub(crate) fn refused_setting<T: Debug>(result: Result<T, AcquireError>) -> &'static str {
+    match result {
+        Err(AcquireError::Config { error: ConfigError::Setting { setting, .. }, .. }) => setting,
+        other => panic!("not a bad setting: {other:?}"),
+    }
 }

@@ -8,8 +8,8 @@ use tenure::{
 };
 
 use super::{
-    members::{LockSet, refused_setting},
-    place::Place,
+    members::LockSet,
+    place::{Place, refused_setting},
     subject::Lock,
 };
 use crate::{LIMIT, ms, secs};

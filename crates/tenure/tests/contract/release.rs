@@ -1,11 +1,11 @@
 //! Releasing: by a call, by a drop, and too late.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tenure::{AcquireError, LockOptions, Loss, LossReason, ReleaseError, Renewal, Token};
 
 use super::place::Place;
-use crate::{Duration, LIMIT, ms, secs};
+use crate::{LIMIT, ms, secs};
 
 pub(super) fn a_dropped_guard_releases(at: &Place) {
     // The client stays open, so its end does not cause the release.

@@ -1,11 +1,11 @@
 //! What a holder does with a lock is the same whether the lock was free or was handed over.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tenure::{AcquireError, LockOptions, LossReason, Once, Period, Renewal};
 
 use super::place::{Grant, Place};
-use crate::{Duration, LIMIT, ms, secs};
+use crate::{LIMIT, ms, secs};
 
 pub(super) fn a_detached_lease_keeps_its_ttl_after_its_client_is_closed(at: &Place) {
     // The table in memory exists as long as one of its clients.

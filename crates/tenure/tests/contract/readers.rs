@@ -6,8 +6,7 @@ use tenure::{LockOptions, Renewal, Share};
 use tenure_testkit::eventually;
 
 use super::{
-    members::refused_setting,
-    place::{Place, Store},
+    place::{Place, Store, refused_setting},
     subject::Guard,
 };
 use crate::{LIMIT, LONG, by_hand, ms, results::ran_out, secs};

@@ -1,13 +1,14 @@
 //! The servers behind each place of the contract. `windows/stage.rs` replaces this on Windows.
 
-use std::{sync::Mutex, time::Duration};
-
-use tenure_testkit::{Proxy, Server, ServerKind};
-
-use crate::{
-    contract::place::{Form, Store},
-    levels, ms, servers,
+use std::{
+    sync::{Mutex, OnceLock},
+    time::Duration,
 };
+
+use tenure_testkit::{Proxy, Server, ServerKind, Twemproxy};
+
+use super::place::{Form, Store};
+use crate::{ms, servers};
 
 /// What one case needs besides the shared servers.
 #[derive(Debug, Default)]
@@ -22,7 +23,7 @@ impl Stage {
         match store {
             Store::Server(kind) => servers::shared(kind).url(),
             Store::Refusing(restriction) => restriction.shared(ServerKind::Redis70).url(),
-            Store::Twemproxy => levels::twemproxy(),
+            Store::Twemproxy => twemproxy(),
             Store::Sharded => servers::sharded(),
             Store::Cluster => servers::cluster().url(),
             Store::Shards(Form::Node) => servers::shards().servers()[0].url(),
@@ -31,7 +32,7 @@ impl Stage {
             Store::Sentinel(replicas) => format!("{}&replicas={replicas}", servers::group().url()),
             Store::Quorum(nodes) => self.uneven(nodes),
             #[cfg(feature = "tls")]
-            Store::Tls(nodes) => crate::tls::shared(nodes),
+            Store::Tls(nodes) => crate::certificates::shared(nodes),
             Store::Memory => unreachable!("a table in memory has no server"),
             #[cfg(feature = "sqlite")]
             Store::File => unreachable!("a file has no server"),
@@ -70,6 +71,12 @@ pub(crate) fn server(store: Store) -> Option<&'static Server> {
         #[cfg(feature = "tls")]
         Store::Tls(nodes) => (nodes == 1).then(servers::any),
     }
+}
+
+/// The address of the shared server behind twemproxy.
+fn twemproxy() -> String {
+    static PROGRAM: OnceLock<Twemproxy> = OnceLock::new();
+    PROGRAM.get_or_init(|| Twemproxy::before(servers::any()).expect(servers::NO_TWEMPROXY)).url()
 }
 
 /// A near server is always faster than this, and all TTLs here are much longer.

@@ -58,7 +58,7 @@ impl Restriction {
         PROXIES[index].get_or_init(|| self.before(servers::shared(kind)))
     }
 
-    pub(super) fn refusal(self, command: &[Vec<u8>]) -> Option<Refusal> {
+    pub(crate) fn refusal(self, command: &[Vec<u8>]) -> Option<Refusal> {
         let word = |index: usize| {
             let word = command.get(index).map_or(&b""[..], Vec::as_slice);
             String::from_utf8_lossy(word).to_uppercase()

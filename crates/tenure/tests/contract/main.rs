@@ -1,0 +1,251 @@
+//! The contract: one set of promises that every store keeps, async and blocking.
+//!
+//! Each case is written once, for a [`Place`](place::Place), and runs in all of them: in memory, in
+//! a file, on each kind of server, behind proxies that refuse commands or divide the keys, in a
+//! cluster, under sentinels, on three and five servers that vote, and over TLS. A promise that holds in all places
+//! belongs here. The other folders test the special features of one place, and faults.
+
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "the helpers of tests fail as the tests do"
+)]
+
+mod acquire;
+#[cfg(feature = "cron")]
+mod calendars;
+mod crowds;
+mod doctor;
+mod elections;
+mod extend;
+mod force;
+mod grants;
+mod handover;
+mod keys;
+mod labels;
+mod list;
+mod loss;
+mod members;
+mod nodes;
+mod numbers;
+mod once;
+mod owners;
+#[cfg_attr(windows, expect(dead_code, reason = "only Linux reads the details of a store"))]
+mod place;
+mod readers;
+mod release;
+mod revalidate;
+mod run;
+mod semaphores;
+mod sets;
+mod settings;
+#[cfg_attr(windows, path = "windows/stage.rs")]
+mod stage;
+mod subject;
+mod windows;
+
+#[expect(dead_code, reason = "the contract needs only a part")]
+#[path = "../support/by_hand.rs"]
+mod by_hand;
+#[cfg(all(feature = "tls", unix))]
+#[path = "../support/certificates.rs"]
+mod certificates;
+#[path = "../support/reports.rs"]
+mod reports;
+#[cfg_attr(unix, expect(dead_code, reason = "the contract needs only a part"))]
+#[cfg_attr(unix, path = "../support/restrictions.rs")]
+#[cfg_attr(windows, path = "windows/restrictions.rs")]
+mod restrictions;
+#[expect(dead_code, reason = "the contract needs only a part")]
+#[path = "../it/results.rs"]
+mod results;
+#[cfg_attr(unix, expect(dead_code, reason = "the contract needs only a part"))]
+#[cfg_attr(unix, path = "../support/servers.rs")]
+#[cfg_attr(windows, path = "windows/servers.rs")]
+mod servers;
+#[path = "../support/times.rs"]
+mod times;
+
+use self::times::{LIMIT, LONG, ms, secs};
+
+/// One test per case, in one place.
+macro_rules! cases {
+    (($store:expr, $way:expr) $($(#[$when:meta])? $group:ident: $($case:ident),+;)+) => {
+        $($(#[$when])? mod $group {
+            $(#[test]
+            fn $case() {
+                crate::$group::$case(&crate::place::Place::new($store, $way));
+            })+
+        })+
+    };
+}
+
+/// The contract in one place. The compiler reports a missing case as dead code.
+macro_rules! contract {
+    ($($(#[$when:meta])? $module:ident: $store:ident $(($of:expr))?, $way:ident;)+) => {
+        /// The store of each place.
+        #[cfg(unix)]
+        #[expect(unused_qualifications, reason = "the modules below need the full paths")]
+        pub(crate) const STORES: &[place::Store] =
+            &[$($(#[$when])? place::Store::$store $(($of))?),+];
+
+        $($(#[$when])? mod $module {
+            cases! {
+                (
+                    crate::place::Store::$store $(($of))?,
+                    crate::subject::Way::$way
+                )
+                acquire:
+                    a_free_lock_is_acquired_and_a_released_one_again,
+                    a_busy_lock_is_a_result_and_not_an_error,
+                    a_lock_is_not_reentrant,
+                    a_lock_released_during_the_wait_is_acquired,
+                    a_lock_free_at_the_last_moment_is_acquired_and_none_later,
+                    a_wait_of_zero_is_one_try,
+                    an_unlimited_wait_ends_with_the_release,
+                    a_wait_that_timed_out_reports_its_length_and_the_holder;
+                #[cfg(feature = "cron")]
+                calendars:
+                    a_scheduled_time_runs_once_and_the_next_is_shown,
+                    another_calendar_is_refused_unless_it_is_forced;
+                crowds:
+                    callers_at_the_same_moment_each_get_their_own_answer,
+                    a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
+                doctor:
+                    doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock;
+                elections:
+                    leaders_follow_each_other_and_an_observer_follows_them;
+                extend:
+                    an_extension_raises_the_ttl,
+                    an_extension_never_shortens,
+                    a_lease_extended_briefly_is_renewed_in_time,
+                    an_invalid_ttl_is_refused_before_anything_is_sent,
+                    a_lost_lease_is_neither_extended_nor_recreated;
+                force:
+                    a_stolen_lock_is_lost_to_its_new_holder,
+                    a_lock_released_by_force_is_lost_to_its_holder,
+                    force_release_names_the_holder;
+                grants:
+                    a_detached_lease_keeps_its_ttl_after_its_client_is_closed,
+                    a_minimum_hold_does_not_depend_on_how_the_lock_came,
+                    many_leases_are_all_renewed_and_a_loss_concerns_only_its_own,
+                    a_job_hands_its_lock_over_and_stays_done;
+                handover:
+                    a_detached_lease_is_resumed_by_another_client,
+                    a_lease_is_resumed_while_its_guard_lives,
+                    a_lease_that_has_ended_is_not_resumed,
+                    a_token_that_holds_nothing_resumes_nothing;
+                keys:
+                    odd_keys_are_used_exactly_as_given,
+                    similar_names_are_separate_locks_behind_a_prefix,
+                    inspect_reports_what_is_at_the_key;
+                labels:
+                    the_label_is_host_and_process_unless_set,
+                    labels_of_all_kinds_are_shown_as_written;
+                list:
+                    each_kind_of_lock_is_listed_once_and_a_free_one_is_not,
+                    a_released_lock_is_listed_during_its_minimum_hold,
+                    a_prefix_a_pattern_and_given_keys_select_locks;
+                loss:
+                    max_hold_ends_the_lease_and_its_renewal,
+                    a_lease_is_renewed_for_as_long_as_it_is_held,
+                    a_lease_without_renewal_is_lost_before_its_ttl_ends,
+                    all_callers_that_await_the_loss_get_the_same_reason,
+                    the_handle_of_the_work_ends_with_the_release,
+                    a_closed_client_holds_nothing_and_says_so;
+                nodes:
+                    every_healthy_node_votes,
+                    a_new_client_finds_that_every_node_grants_locks;
+                numbers:
+                    each_grant_has_a_larger_number,
+                    an_extension_and_a_resumption_keep_the_number,
+                    the_last_number_is_forgotten_after_its_retention;
+                once:
+                    a_job_that_succeeded_is_done_for_its_period,
+                    a_job_that_failed_runs_again_only_if_it_may,
+                    a_client_that_dies_has_failed,
+                    a_job_that_cannot_begin_is_left_to_others,
+                    a_job_is_not_begun_while_another_runs,
+                    a_forced_job_runs_again_but_only_under_the_lock,
+                    a_wait_ends_with_the_success_of_another_client,
+                    a_wait_that_ends_during_a_minimum_hold_finds_the_success,
+                    a_waiter_takes_over_only_if_a_retry_is_permitted,
+                    each_of_many_jobs_runs_once,
+                    a_bad_period_is_refused;
+                owners:
+                    an_owner_enters_again_and_its_last_guard_releases;
+                readers:
+                    readers_hold_together_and_a_writer_alone,
+                    waiting_readers_enter_together_however_the_writer_before_them_ends,
+                    each_reader_has_a_ttl_of_its_own,
+                    a_downgrade_lets_readers_in_and_keeps_writers_out;
+                release:
+                    a_dropped_guard_releases,
+                    a_minimum_hold_outlasts_the_release,
+                    a_second_release_by_token_is_neither_a_loss_nor_contention,
+                    releasing_an_expired_lease_is_reported,
+                    a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alone;
+                revalidate:
+                    an_expired_lease_that_kept_its_key_is_revalidated,
+                    an_expired_lease_that_lost_its_key_is_not_revalidated,
+                    a_lease_lost_for_another_reason_is_not_revalidated,
+                    revalidating_a_held_lease_keeps_it;
+                run:
+                    run_returns_the_output_of_the_work,
+                    a_loss_during_the_work_is_reported,
+                    a_panic_in_the_work_releases,
+                    work_does_not_begin_without_the_lock,
+                    try_run_returns_the_result_of_the_work,
+                    run_fallible_tells_the_error_of_the_work_from_a_loss,
+                    a_loss_during_fallible_work_is_reported,
+                    fallible_work_does_not_begin_without_the_lock;
+                semaphores:
+                    permits_are_counted_and_take_the_lowest_free_slots,
+                    a_share_that_is_dropped_or_expires_frees_only_its_own_permit,
+                    a_share_is_resumed_and_released_only_by_its_token,
+                    the_smallest_limit_among_the_holders_is_reached_and_never_exceeded;
+                sets:
+                    a_set_is_held_whole_or_not_at_all;
+                settings:
+                    bad_input_for_shares_sets_leaders_and_prefixes_is_refused,
+                    a_bad_setting_is_returned_by_each_first_call,
+                    a_setting_at_its_bound_is_accepted,
+                    the_options_of_a_client_are_the_defaults_of_its_locks,
+                    settings_of_one_lock_do_not_affect_another;
+            }
+        })+
+    };
+}
+
+contract! {
+    memory_async: Memory, Async;
+    memory_blocking: Memory, Blocking;
+    #[cfg(all(feature = "sqlite", unix))] file_async: File, Async;
+    #[cfg(all(feature = "sqlite", unix))] file_blocking: File, Blocking;
+    redis_7_0_async: Server(tenure_testkit::ServerKind::Redis70), Async;
+    redis_7_0_blocking: Server(tenure_testkit::ServerKind::Redis70), Blocking;
+    redis_8_8_async: Server(tenure_testkit::ServerKind::Redis88), Async;
+    redis_8_8_blocking: Server(tenure_testkit::ServerKind::Redis88), Blocking;
+    valkey_9_1_async: Server(tenure_testkit::ServerKind::Valkey91), Async;
+    valkey_9_1_blocking: Server(tenure_testkit::ServerKind::Valkey91), Blocking;
+    old_protocol_async: Refusing(crate::restrictions::Restriction::OldProtocol), Async;
+    resp2_answers_blocking: Refusing(crate::restrictions::Restriction::AnswersInResp2), Blocking;
+    no_channels_async: Refusing(crate::restrictions::Restriction::NoChannels), Async;
+    checked_scripts_blocking: Refusing(crate::restrictions::Restriction::ChecksScripts), Blocking;
+    twemproxy_blocking: Twemproxy, Blocking;
+    sharded_proxy_async: Sharded, Async;
+    cluster_blocking: Cluster, Blocking;
+    shards_async: Shards(crate::place::Form::Node), Async;
+    shards_blocking: Shards(crate::place::Form::Seeds), Blocking;
+    acknowledged_shards_async: Shards(crate::place::Form::Acknowledged), Async;
+    sentinel_async: Sentinel(0), Async;
+    sentinel_blocking: Sentinel(0), Blocking;
+    acknowledged_sentinel_blocking: Sentinel(2), Blocking;
+    three_nodes_async: Quorum(3), Async;
+    three_nodes_blocking: Quorum(3), Blocking;
+    five_nodes_async: Quorum(5), Async;
+    five_nodes_blocking: Quorum(5), Blocking;
+    #[cfg(feature = "tls")] tls_async: Tls(1), Async;
+    #[cfg(feature = "tls")] tls_three_nodes_blocking: Tls(3), Blocking;
+}
