@@ -14,6 +14,7 @@ use std::{
 use tenure::simulation::Entered;
 
 use crate::{
+    Setup,
     agenda::{Clock, EPOCH_US, Event, Nanos, nanos},
     datacenter::Datacenter,
     host::{SCENARIO, SimulatedHost},
@@ -46,6 +47,8 @@ pub(crate) struct WorldState {
     /// The index of the process whose code runs.
     running: Cell<usize>,
     logs: RefCell<Vec<Logged>>,
+    /// What was deployed last, for the report of a failure.
+    pub(crate) setup: Cell<Option<Setup>>,
     /// Identical for identical runs.
     pub(crate) fingerprint: Cell<u64>,
 }
@@ -91,6 +94,7 @@ impl World {
             processes: RefCell::default(),
             running: Cell::new(SCENARIO),
             logs: RefCell::default(),
+            setup: Cell::new(None),
             fingerprint: Cell::new(seed),
         });
         let host = state.add_process("scenario", 0).enter();
@@ -266,9 +270,10 @@ impl Drop for World {
             let lines = self.state.story.lines();
             let skipped = lines.len().saturating_sub(MAX_LINES);
             let story = lines[skipped..].join("\n");
+            let place = self.state.setup.get().map(|it| format!(" in {it:?}")).unwrap_or_default();
             #[expect(clippy::print_stderr, reason = "the harness shows it with the failure")]
             {
-                eprintln!("The story, without its first {skipped} lines:\n{story}");
+                eprintln!("The story{place}, without its first {skipped} lines:\n{story}");
             }
         }
         // Tasks own handles of this world, which would otherwise keep it alive.

@@ -8,7 +8,7 @@ mod sentinels;
 mod server;
 mod setup;
 
-pub(crate) use self::setup::open;
+pub(crate) use self::setup::{Parts, open};
 pub use self::{
     client::Client,
     cluster::{Cluster, Migration},

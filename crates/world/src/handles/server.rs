@@ -29,6 +29,13 @@ impl World {
     pub fn server(&self) -> Server {
         Server::add(&self.state, "redis", 6379)
     }
+
+    /// All servers, whatever their role, also dead ones.
+    #[must_use]
+    pub fn servers(&self) -> Vec<Server> {
+        let count = self.state.datacenter.borrow().servers.len();
+        (0..count).map(|id| Server::of(&self.state, id)).collect()
+    }
 }
 
 /// Where it is.

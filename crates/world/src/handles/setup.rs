@@ -135,7 +135,7 @@ impl World {
     /// Starts the servers of a setup.
     #[must_use]
     pub fn deploy(&self, setup: Setup) -> Deployment {
-        self.note(&format!("** the setup is {setup:?}"));
+        self.state.setup.set(Some(setup));
         let (url, parts) = match setup {
             Setup::Memory => {
                 // All worlds of this process share the names of tables.

@@ -22,6 +22,7 @@ impl Plan {
             5 | 8 | 15 | 18 | 55 | 58 => jobs_under_faults(seed, draw),
             9 | 19 | 29 | 39 | 59 | 69 | 79 | 89 => sharing::shares_under_faults(seed, draw),
             49 => sharing::stopped_shares(seed, draw),
+            60.. => Self::with_maintenance(seed),
             _ => Self::random(seed),
         }
     }

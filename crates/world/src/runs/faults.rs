@@ -3,8 +3,9 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use super::{
+    claims::Claims,
     plan::{PlannedFault, PlannedFaultKind},
-    program::{Claims, key_name},
+    program::key_name,
 };
 use crate::{Client, Server, agenda::nanos, now, sleep};
 

@@ -8,9 +8,12 @@
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
 
 mod arrivals;
+mod claims;
 mod crossings;
 mod faults;
 mod invariants;
+mod known;
+mod maintenance;
 mod meeting;
 mod plan;
 mod program;

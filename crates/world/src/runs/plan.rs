@@ -2,6 +2,7 @@
 
 use tenure_core::Share;
 
+use super::maintenance::Maintenance;
 use crate::random::Draw;
 
 /// The plan of one run. Times are in milliseconds since its beginning.
@@ -17,6 +18,8 @@ pub struct Plan {
     pub(super) has_resp3: bool,
     pub(super) clients: Vec<ClientPlan>,
     pub(super) faults: Vec<PlannedFault>,
+    /// If there is any, its setup replaces `servers`.
+    pub(super) maintenance: Option<Maintenance>,
     /// When all clients must have finished.
     pub(super) end_ms: u64,
 }
@@ -46,14 +49,21 @@ pub(super) struct PlannedHold {
     pub(super) key: usize,
     /// Whether the tasks of the client ask at the same moment, half of them for the other lock.
     pub(super) is_burst: bool,
+    pub(super) handle: Handle,
     /// `None` for the exclusive lock.
     pub(super) share: Option<Share>,
     pub(super) ttl_ms: u64,
     pub(super) is_renewed: bool,
+    /// The minimum hold is as long as the TTL.
+    pub(super) has_min_hold: bool,
     /// `None` for a wait without a limit.
     pub(super) wait_ms: Option<u64>,
     /// When the caller gives up, whatever happens.
     pub(super) cancelled_after_ms: Option<u64>,
+    /// The point at which the caller drops its acquisition; see [`drop_at`](crate::drop_at).
+    pub(super) dropped_at: Option<usize>,
+    /// The same for its later calls.
+    pub(super) end_dropped_at: Option<usize>,
     /// When the caller must have the lock, since the beginning of the run.
     pub(super) due_ms: Option<u64>,
     pub(super) hold_ms: u64,
@@ -67,7 +77,11 @@ impl PlannedHold {
         stagger_ms: 0,
         key: 0,
         is_burst: false,
+        handle: Handle::Lock,
         share: None,
+        has_min_hold: false,
+        dropped_at: None,
+        end_dropped_at: None,
         ttl_ms: Plan::MAX_TTL_MS,
         is_renewed: true,
         wait_ms: None,
@@ -76,6 +90,17 @@ impl PlannedHold {
         hold_ms: 5,
         end: HoldEnd::Release,
     };
+}
+
+/// What a caller acquires through.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Handle {
+    Lock,
+    /// Both locks together.
+    Set,
+    Election,
+    /// A re-entrant owner, twice.
+    Owner,
 }
 
 /// How a hold ends.
@@ -178,7 +203,17 @@ impl Plan {
         let has_resp3 = draw.chance(75);
         let clients = clients_plans;
         let end_ms = Self::LATEST_END_MS;
-        Self { seed, servers, is_slow, permits_kill, has_resp3, clients, faults, end_ms }
+        Self {
+            seed,
+            servers,
+            is_slow,
+            permits_kill,
+            has_resp3,
+            clients,
+            faults,
+            maintenance: None,
+            end_ms,
+        }
     }
 
     /// A plan without faults or slow messages.
@@ -196,6 +231,7 @@ impl Plan {
             has_resp3: draw.chance(75),
             clients,
             faults: Vec::new(),
+            maintenance: None,
             end_ms: Self::LATEST_END_MS,
         }
     }
@@ -250,6 +286,11 @@ impl Plan {
             less.faults.remove(fault);
             smaller.push(less);
         }
+        for step in 0..self.maintenance.as_ref().map_or(0, |it| it.steps.len()) {
+            let mut less = self.clone();
+            less.maintenance.iter_mut().for_each(|it| _ = it.steps.remove(step));
+            smaller.push(less);
+        }
         for client in 0..self.clients.len() {
             for hold in 0..self.clients[client].holds.len() {
                 let mut less = self.clone();
@@ -263,7 +304,12 @@ impl Plan {
     /// Whether waiters must be served in the order of their arrival. One that confirms its grant
     /// too slowly is skipped once.
     pub(super) fn promises_order(&self) -> bool {
-        self.servers == 1 && self.faults.is_empty() && !self.is_slow
+        self.servers == 1 && self.faults.is_empty() && self.maintenance.is_none() && !self.is_slow
+    }
+
+    /// Whether no fault can give a lock to a second holder.
+    pub(super) fn promises_one_holder(&self) -> bool {
+        self.maintenance.as_ref().is_none_or(Maintenance::promises_one_holder)
     }
 
     /// Whether servers keep their data, and their clocks run evenly.
@@ -324,7 +370,17 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Plan {
     let is_slow = draw.chance(50);
     let permits_kill = draw.chance(30);
     let end_ms = Plan::LATEST_END_MS;
-    Plan { seed, servers, is_slow, permits_kill, has_resp3: true, clients, faults, end_ms }
+    Plan {
+        seed,
+        servers,
+        is_slow,
+        permits_kill,
+        has_resp3: true,
+        clients,
+        faults,
+        maintenance: None,
+        end_ms,
+    }
 }
 
 /// A process with several waiters is stopped during its turn, so the queue skips all of them. They
@@ -347,6 +403,7 @@ pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Plan {
         has_resp3: draw.chance(75),
         clients: vec![client(1, 1, 320), stopped, other, client(1, 100, 5)],
         faults: vec![PlannedFault { at_ms, kind: PlannedFaultKind::Pause { client: 1, ms } }],
+        maintenance: None,
         end_ms: at_ms + ms + 2_000,
     }
 }

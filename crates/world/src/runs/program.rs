@@ -3,78 +3,30 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use tenure::{
-    Client, Lease, Lock, LockGuard, LockOptions, LossReason, Once, Period, Renewal, Token, Wait,
+    AcquireError, Client, Lease, Lock, LockGuard, LockOptions, LockSetGuard, LossReason, Once,
+    Owner, Period, ReleaseError, Renewal, Wait,
 };
 use tenure_core::Share;
 use tokio::task::JoinSet;
 
 use super::{
+    claims::{Claim, Claims, Detached},
+    invariants::PATIENCE,
     meeting::Meeting,
-    plan::{ClientPlan, HoldEnd, Plan, PlannedHold},
+    plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
 };
-use crate::{agenda::nanos, story::Story};
+use crate::{agenda::nanos, drop_at, story::Story, timeout};
 
 /// The name of the period of every job.
 const PERIOD: &str = "today";
-
-/// What clients report about their holds, for the invariants.
-#[derive(Debug, Default)]
-pub(super) struct Claims {
-    pub(super) all: Vec<Claim>,
-    /// A client knows that one of its keys may remain until its TTL ends.
-    pub(super) may_stay: bool,
-    /// The clients that began the job, in order.
-    pub(super) runs: Vec<usize>,
-    pub(super) detached: Vec<Detached>,
-    /// The locks that another library has taken, and until when.
-    pub(super) foreign: Vec<(usize, u64)>,
-    /// A client that got the lock later than its plan permits, and by how many milliseconds.
-    pub(super) late: Option<(usize, u64)>,
-}
-
-/// A lease, as its holder sees it.
-#[derive(Debug)]
-pub(super) struct Claim {
-    pub(super) client: usize,
-    pub(super) key: usize,
-    pub(super) lease: Lease,
-    /// `None` for an exclusive lease.
-    pub(super) share: Option<Share>,
-    /// When the call began, and when it returned.
-    pub(super) began: u64,
-    pub(super) acquired: u64,
-    /// The lease had not expired when the call returned. A stopped client may see its grant late.
-    pub(super) was_valid: bool,
-    /// When the servers proved that the client had held the lock throughout.
-    pub(super) proved: Option<u64>,
-    /// The holder has released the lock, or has stopped because of a loss.
-    pub(super) is_over: bool,
-}
-
-impl Claim {
-    /// Whether the two must not be held together: one is exclusive, or they have a slot in common.
-    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
-        let is_exclusive = self.share.is_none() || other.share.is_none();
-        let is_taken = |slot| other.lease.slots().contains(slot);
-        self.key == other.key && (is_exclusive || self.lease.slots().iter().any(is_taken))
-    }
-}
-
-/// A lease that its holder has left to its TTL.
-#[derive(Debug)]
-pub(super) struct Detached {
-    pub(super) client: usize,
-    pub(super) key: usize,
-    pub(super) token: Token,
-    /// Its TTL ends no earlier, since it counts from a moment within the call.
-    pub(super) until: u64,
-}
 
 /// The program of one client.
 pub(super) struct ClientProgram {
     pub(super) index: usize,
     pub(super) client: Client,
     pub(super) story: Story,
+    /// All trouble passes, so an unlimited wait must outlast it.
+    pub(super) must_be_patient: bool,
     pub(super) claims: Rc<RefCell<Claims>>,
 }
 
@@ -87,13 +39,21 @@ fn options(hold: &PlannedHold) -> LockOptions {
     let ms = Duration::from_millis;
     let wait = hold.wait_ms.map_or(Wait::Forever, |wait| Wait::Within(ms(wait)));
     let renewal = if hold.is_renewed { Renewal::Background } else { Renewal::Manual };
-    let options = LockOptions::new().ttl(ms(hold.ttl_ms)).max_ttl(ms(Plan::MAX_TTL_MS));
+    let max_ttl = ms(Plan::MAX_TTL_MS.max(hold.ttl_ms));
+    let mut options = LockOptions::new().ttl(ms(hold.ttl_ms)).max_ttl(max_ttl);
+    if hold.has_min_hold {
+        options = options.min_hold(ms(hold.ttl_ms));
+    }
     options.wait(wait).renewal(renewal)
 }
 
 impl ClientProgram {
     /// Holds all planned locks, and closes the client.
     pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
+        if self.must_be_patient {
+            // A client that begins after its only seed has died could find no other server.
+            _ = self.client.lock(key_name(0)).inspect().await;
+        }
         let mut others = JoinSet::new();
         let meeting = Rc::new(Meeting::new(plan.tasks));
         for task in 1..plan.tasks as u64 {
@@ -102,6 +62,10 @@ impl ClientProgram {
         }
         Rc::clone(&self).hold_all(0, plan.holds, meeting).await;
         others.join_all().await;
+        self.claims.borrow_mut().finished += 1;
+        while !self.claims.borrow().may_close {
+            self.sleep(1_000).await;
+        }
         match self.client.clone().close().await {
             Ok(()) => self.log(|| "has ended".to_owned()),
             Err(error) => self.stays(|| format!("has ended: {error}")),
@@ -121,32 +85,88 @@ impl ClientProgram {
 
     async fn hold(&self, hold: &PlannedHold) {
         let name = key_name(hold.key);
-        let lock = match hold.share {
-            None => self.client.lock(&name),
-            Some(Share::READER) => self.client.rw_lock(&name).read(),
-            Some(share) => self.client.semaphore(&name, share.limit()).permits(share.permits()),
+        let lock = match (hold.handle, hold.share) {
+            (Handle::Election, _) => self.client.election(&name).candidate("leader"),
+            (_, None) => self.client.lock(&name),
+            (_, Some(Share::READER)) => self.client.rw_lock(&name).read(),
+            (_, Some(share)) => {
+                self.client.semaphore(&name, share.limit()).permits(share.permits())
+            }
         };
         let lock = lock.with_options(options(hold));
         let began = self.now();
-        self.log(|| format!("wants {name}{}", terms(hold.share)));
-        if hold.end == HoldEnd::Job {
-            return self.job(hold, &lock, began).await;
-        }
-        let acquired = match hold.cancelled_after_ms {
-            Some(limit) => {
-                tokio::select! {
-                    biased;
-                    acquired = lock.acquire() => Some(acquired),
-                    () = self.sleep(limit) => None,
+        self.log(|| format!("wants {name}{}, through {:?}", terms(hold.share), hold.handle));
+        match hold.handle {
+            Handle::Lock if hold.end == HoldEnd::Job => self.job(hold, &lock, began).await,
+            Handle::Lock | Handle::Election => {
+                if let Some(guard) = self.acquired(hold, lock.acquire()).await {
+                    self.held(hold, &lock, guard, began).await;
                 }
             }
-            None => Some(lock.acquire().await),
+            Handle::Set => {
+                let set = self.client.lock_all([0, 1].map(key_name)).with_options(options(hold));
+                if let Some(guard) = self.acquired(hold, set.acquire()).await {
+                    self.held_set(hold, guard, began).await;
+                }
+            }
+            Handle::Owner => self.reenter(hold, &lock, began).await,
+        }
+    }
+
+    /// Awaits an acquisition, unless the plan gives up on it first.
+    async fn acquired<G>(
+        &self,
+        hold: &PlannedHold,
+        acquisition: impl Future<Output = Result<G, AcquireError>>,
+    ) -> Option<G> {
+        let acquisition = unless_dropped(hold.dropped_at, acquisition);
+        let acquired = match hold.cancelled_after_ms {
+            Some(limit) => timeout(Duration::from_millis(limit), acquisition).await.flatten(),
+            None => acquisition.await,
         };
         match acquired {
-            Some(Ok(guard)) => self.held(hold, &lock, guard, began).await,
+            Some(Ok(guard)) => return Some(guard),
+            Some(Err(error)) if self.must_be_patient && hold.wait_ms.is_none() => {
+                let words = format!("an unlimited wait of client{} has ended: {error}", self.index);
+                self.claims.borrow_mut().notice(PATIENCE, words);
+            }
             Some(Err(error)) => self.log(|| format!("did not acquire it: {error}")),
             None => self.log(|| "gives up".to_owned()),
         }
+        None
+    }
+
+    async fn held_set(&self, hold: &PlannedHold, guard: LockSetGuard, began: u64) {
+        let leases = guard.leases().into_iter().enumerate();
+        let claims: Vec<_> = leases.map(|(key, lease)| self.claim(key, lease, began)).collect();
+        timeout(Duration::from_millis(hold.hold_ms), guard.lost()).await;
+        claims.into_iter().for_each(|claim| self.claims.borrow_mut().all[claim].is_over = true);
+        self.log(|| "releases the set".to_owned());
+        if !hold.has_min_hold {
+            unless_dropped(hold.end_dropped_at, guard.release()).await;
+            return;
+        }
+        // Only a release by the lock token ends a minimum hold, and nothing repeats that one.
+        for guard in guard.into_guards() {
+            let lock = self.client.lock(guard.key().as_bytes());
+            let token = guard.detach();
+            while let Err(ReleaseError::Unconfirmed { .. }) = lock.release(&token).await {
+                self.sleep(200).await;
+            }
+        }
+    }
+
+    /// Holds the lock twice for one owner.
+    async fn reenter(&self, hold: &PlannedHold, lock: &Lock, began: u64) {
+        let owner = Owner::new();
+        let Some(outer) = self.acquired(hold, owner.acquire(lock)).await else { return };
+        let claim = self.claim(hold.key, outer.lease(), began);
+        let inner = unless_dropped(hold.end_dropped_at, owner.acquire(lock)).await;
+        timeout(Duration::from_millis(hold.hold_ms), outer.lease().lost()).await;
+        drop(inner);
+        self.claims.borrow_mut().all[claim].is_over = true;
+        self.log(|| "releases".to_owned());
+        unless_dropped(hold.end_dropped_at, outer.release()).await;
     }
 
     async fn job(&self, hold: &PlannedHold, lock: &Lock, began: u64) {
@@ -175,7 +195,8 @@ impl ClientProgram {
         }
         let claim = self.claim(hold.key, guard.lease(), began);
         if hold.end == HoldEnd::Extend
-            && let Err(error) = guard.extend(Duration::from_millis(Plan::MAX_TTL_MS)).await
+            && let extension = guard.extend(Duration::from_millis(Plan::MAX_TTL_MS))
+            && let Some(Err(error)) = unless_dropped(hold.end_dropped_at, extension).await
         {
             self.log(|| format!("did not extend it: {error}"));
         }
@@ -207,9 +228,10 @@ impl ClientProgram {
             (None, HoldEnd::Downgrade) => {
                 let began = self.now();
                 let both = self.client.rw_lock(key_name(hold.key)).with_options(options(hold));
-                match both.downgrade(guard).await {
-                    Ok(guard) => self.held_again(hold, guard, began).await,
-                    Err(error) => self.stays(|| format!("did not downgrade it: {error}")),
+                match unless_dropped(hold.end_dropped_at, both.downgrade(guard)).await {
+                    Some(Ok(guard)) => self.held_again(hold, guard, began).await,
+                    Some(Err(error)) => self.stays(|| format!("did not downgrade it: {error}")),
+                    None => self.log(|| "gives up its downgrade".to_owned()),
                 }
             }
             (None, HoldEnd::ReleaseByToken) => {
@@ -228,7 +250,7 @@ impl ClientProgram {
                 self.stays(|| "has detached it".to_owned());
             }
             (None, HoldEnd::Release | HoldEnd::Extend | HoldEnd::Revalidate | HoldEnd::Job) => {
-                self.released(guard).await;
+                self.released(hold, guard).await;
             }
         }
     }
@@ -237,15 +259,16 @@ impl ClientProgram {
         let claim = self.claim(hold.key, guard.lease(), began);
         _ = self.until_lost(&guard, hold.hold_ms / 2).await;
         self.claims.borrow_mut().all[claim].is_over = true;
-        self.released(guard).await;
+        self.released(hold, guard).await;
     }
 
-    async fn released(&self, guard: LockGuard) {
+    async fn released(&self, hold: &PlannedHold, guard: LockGuard) {
         self.log(|| "releases".to_owned());
-        let released = guard.release().await;
+        let released = unless_dropped(hold.end_dropped_at, guard.release()).await;
         self.log(|| match released {
-            Ok(()) => "has released".to_owned(),
-            Err(error) => format!("did not release it: {error}"),
+            Some(Ok(())) => "has released".to_owned(),
+            Some(Err(error)) => format!("did not release it: {error}"),
+            None => "does not wait for its release".to_owned(),
         });
     }
 
@@ -270,11 +293,7 @@ impl ClientProgram {
 
     /// Works for this long, or until the lease is lost.
     async fn until_lost(&self, guard: &LockGuard, ms: u64) -> Option<LossReason> {
-        tokio::select! {
-            biased;
-            reason = guard.lost() => Some(reason),
-            () = self.sleep(ms) => None,
-        }
+        timeout(Duration::from_millis(ms), guard.lost()).await
     }
 
     fn now(&self) -> u64 {
@@ -301,5 +320,13 @@ fn terms(share: Option<Share>) -> String {
         None => String::new(),
         Some(Share::READER) => " as a reader".to_owned(),
         Some(share) => format!(", {} of {} permits", share.permits(), share.limit()),
+    }
+}
+
+/// Awaits a future, or drops it at this point; see [`drop_at`].
+async fn unless_dropped<F: Future>(point: Option<usize>, future: F) -> Option<F::Output> {
+    match point {
+        Some(point) => drop_at(point, future).await,
+        None => Some(future.await),
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{
     invariants::{self, Breach},
+    known,
     plan::Plan,
     stage::{Caller, Stage},
 };
@@ -14,6 +15,8 @@ use super::{
 pub struct Run {
     /// The broken invariant, if any.
     pub breach: Option<Breach>,
+    /// The name of the known failure that explains it, if there is one.
+    pub known_failure: Option<&'static str>,
     /// Identical for identical runs.
     pub fingerprint: u64,
     /// The number of acquired locks.
@@ -43,7 +46,15 @@ fn run(mut stage: Stage) -> Run {
     let holds = stage.claims.borrow().all.len();
     let state = &stage.world.state;
     let fingerprint = state.fingerprint.get();
-    Run { breach, fingerprint, holds, batches: stage.batches, story: state.story.lines() }
+    let known_failure = breach.as_ref().and_then(|breach| known::cause_of(&stage.plan, breach));
+    Run {
+        breach,
+        known_failure,
+        fingerprint,
+        holds,
+        batches: stage.batches,
+        story: state.story.lines(),
+    }
 }
 
 /// Runs until nothing is left to do, or an invariant is broken.

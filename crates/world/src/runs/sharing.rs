@@ -40,7 +40,7 @@ pub(super) fn stopped_shares(seed: u64, draw: &mut Draw) -> Plan {
 }
 
 /// A writer's, a reader's, or those of up to three permits.
-fn terms(draw: &mut Draw) -> Option<Share> {
+pub(super) fn terms(draw: &mut Draw) -> Option<Share> {
     let limit = draw.between(1, 4);
     let permits = if draw.chance(70) { 1 } else { draw.between(1, limit.min(3)) };
     let [permits, limit] = [permits, limit].map(|it| u32::try_from(it).expect("small"));

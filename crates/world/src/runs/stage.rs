@@ -1,16 +1,18 @@
 //! The world of a plan, with its servers and the programs of its clients.
 
-use std::{cell::RefCell, rc::Rc};
+use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use super::{
     arrivals::Arrivals,
+    claims::Claims,
     faults::Targets,
+    maintenance::{Maintenance, Operator, Procedure},
     plan::Plan,
-    program::{Claims, ClientProgram},
+    program::ClientProgram,
 };
 use crate::{
-    Server, Task, World,
-    handles::open,
+    Deployment, Server, Task, World,
+    handles::{Parts, open},
     network::{Latency, Tail},
     process::Process,
     random::Draw,
@@ -19,7 +21,10 @@ use crate::{
 /// A run in progress.
 pub(super) struct Stage {
     pub(super) plan: Plan,
+    /// The servers of a plan without maintenance.
     pub(super) servers: Vec<Server>,
+    /// Those of a plan with it.
+    deployment: Option<Deployment>,
     pub(super) clients: Vec<Caller>,
     pub(super) claims: Rc<RefCell<Claims>>,
     pub(super) arrivals: Arrivals,
@@ -44,14 +49,13 @@ impl Caller {
 impl Stage {
     pub(super) fn new(plan: &Plan, tells_story: bool) -> Self {
         let world = World::with(plan.seed, Latency::Seeded(plan.seed, tail(plan)), tells_story);
-        let servers: Vec<_> = (0..plan.servers).map(|_| world.server()).collect();
-        let mut draw = Draw::new(plan.seed ^ 0x5e7);
-        for server in &servers {
-            configure(server, plan, &mut draw);
-            open(server);
-        }
-        let url = servers.iter().map(Server::url).collect::<Vec<_>>().join(",");
-        let claims = Rc::<RefCell<Claims>>::default();
+        let deployment = plan.maintenance.as_ref().map(|it| deploy(&world, it));
+        let (servers, url) = match (&plan.maintenance, &deployment) {
+            (Some(maintenance), Some(deployment)) => (Vec::new(), address(maintenance, deployment)),
+            _ => independent_servers(&world, plan),
+        };
+        let claims = Claims { may_close: deployment.is_none(), ..Claims::default() };
+        let claims = Rc::new(RefCell::new(claims));
         let mut targets =
             Targets { clients: Vec::new(), servers: servers.clone(), claims: Rc::clone(&claims) };
         let mut clients = Vec::new();
@@ -63,22 +67,47 @@ impl Stage {
                 index,
                 client: tenure::Client::clone(&client),
                 story: world.state.story.clone(),
+                must_be_patient: deployment.is_some(),
                 claims: Rc::clone(&claims),
             });
             let program = client.start(program.run(its_plan.clone()));
             clients.push(Caller { process: Rc::clone(&client.process), program });
             targets.clients.push(client);
         }
+        if let (Some(maintenance), Some(deployment)) = (&plan.maintenance, &deployment) {
+            let reuses = maintenance.steps.iter().any(|it| it.procedure == Procedure::ReuseAddress);
+            let operator = Operator {
+                deployment: deployment.clone(),
+                stranger: reuses.then(|| world.cluster(1, 0)),
+                clients: targets.clients.clone(),
+                claims: Rc::clone(&claims),
+            };
+            world.start(operator.run(plan.clone(), maintenance.clone()));
+        }
         let targets = Rc::new(targets);
         for fault in &plan.faults {
             world.start(Rc::clone(&targets).suffer(fault.clone()));
         }
         let arrivals = Arrivals::default();
-        Self { plan: plan.clone(), servers, clients, claims, arrivals, batches: 0, world }
+        Self {
+            plan: plan.clone(),
+            servers,
+            deployment,
+            clients,
+            claims,
+            arrivals,
+            batches: 0,
+            world,
+        }
     }
 
     pub(super) fn now(&self) -> u64 {
         self.world.state.clock.now()
+    }
+
+    /// The primaries that have a lock.
+    pub(super) fn servers_of(&self, key: &str) -> Vec<Server> {
+        self.deployment.as_ref().map_or_else(|| self.servers.clone(), |it| it.servers_of(key))
     }
 
     /// Runs the clients until none has anything to do, and reads what the servers have received.
@@ -109,6 +138,42 @@ impl Stage {
     pub(super) fn as_client<T>(&self, client: usize, code: impl FnOnce() -> T) -> T {
         let _host = self.clients[client].process.enter();
         code()
+    }
+}
+
+/// Starts the servers of a plan without maintenance. Also returns their address.
+fn independent_servers(world: &World, plan: &Plan) -> (Vec<Server>, String) {
+    let servers: Vec<_> = (0..plan.servers).map(|_| world.server()).collect();
+    let mut draw = Draw::new(plan.seed ^ 0x5e7);
+    for server in &servers {
+        configure(server, plan, &mut draw);
+        open(server);
+    }
+    let url = servers.iter().map(Server::url).collect::<Vec<_>>().join(",");
+    (servers, url)
+}
+
+fn deploy(world: &World, maintenance: &Maintenance) -> Deployment {
+    let deployment = world.deploy(maintenance.setup);
+    if maintenance.lag_ms > 0 {
+        world.servers().iter().for_each(|it| it.set_lag(Duration::from_millis(maintenance.lag_ms)));
+    }
+    if let Parts::Proxy(proxy) = &deployment.parts {
+        // What twemproxy's documentation recommends.
+        proxy.set_time_limit(Duration::from_millis(400));
+    }
+    deployment
+}
+
+/// The address of a deployment, perhaps with only the first of its seeds.
+fn address(maintenance: &Maintenance, deployment: &Deployment) -> String {
+    let url = deployment.url();
+    let has_seeds = matches!(deployment.parts, Parts::Cluster(_) | Parts::Sentinels(_));
+    match url.split_once(',') {
+        Some((first, others)) if has_seeds && maintenance.has_one_seed => {
+            first.to_owned() + others.find('?').map_or("", |query| &others[query..])
+        }
+        _ => url.to_owned(),
     }
 }
 

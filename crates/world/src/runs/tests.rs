@@ -23,6 +23,7 @@ fn stopped_at_a_grant(seed: u64) -> Plan {
         has_resp3: true,
         clients: vec![ClientPlan { drift_ppm: 0, tasks: 1, holds: vec![hold, given_up] }],
         faults: vec![PlannedFault { at_ms: 8 + seed % 4, kind }],
+        maintenance: None,
         end_ms: Plan::LATEST_END_MS,
     }
 }

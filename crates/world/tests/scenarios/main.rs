@@ -8,6 +8,7 @@
 mod connection;
 mod contract;
 mod handles;
+mod known_failures;
 mod lease;
 mod quorum;
 mod routing;
@@ -32,7 +33,6 @@ const fn secs(secs: u64) -> Duration {
 /// Tells a story in each of these setups, each time in a new world.
 fn in_each(setups: impl IntoIterator<Item = Setup>, story: impl Fn(&World, &Deployment)) {
     for setup in setups {
-        println!("in {setup:?}");
         let world = World::new();
         story(&world, &world.deploy(setup));
     }

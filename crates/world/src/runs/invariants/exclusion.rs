@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::runs::{program::Claim, stage::Stage};
+use crate::runs::{claims::Claim, stage::Stage};
 
 pub(super) fn breach(stage: &Stage) -> Option<String> {
     let claims = stage.claims.borrow();

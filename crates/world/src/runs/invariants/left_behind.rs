@@ -31,7 +31,7 @@ pub(super) fn breach(stage: &Stage) -> Option<String> {
 }
 
 /// What remains of a lock, but no key that would have expired without a step back of the clock.
-pub(super) fn left_at(server: &Server, key: &str, stepped_back_ms: i64) -> Option<String> {
+pub(in crate::runs) fn left_at(server: &Server, key: &str, stepped_back_ms: i64) -> Option<String> {
     let lock = LockKey::new(key).expect("a key");
     let remains = |key: &[u8]| server.pttl(key) == -1 || server.pttl(key) >= stepped_back_ms;
     let name = server.name();

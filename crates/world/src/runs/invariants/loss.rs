@@ -7,13 +7,15 @@ pub(super) fn breach(stage: &Stage) -> Option<String> {
     if !stage.plan.servers_are_sound() {
         return None;
     }
+    // A migration or a failover takes a key to another server.
+    let servers = stage.world.servers();
     let claims = stage.claims.borrow();
     claims.all.iter().filter(|claim| is_valid(stage, claim)).find_map(|claim| {
         let key = key_name(claim.key);
         let token = claim.lease.token().as_str().to_owned();
-        let has = stage.servers.iter().filter(|server| server.holders(&key).contains(&token));
+        let has = servers.iter().filter(|server| server.holders(&key).contains(&token));
         let has = has.count();
-        let all = stage.servers.len();
+        let all = stage.plan.servers;
         (2 * has <= all).then(|| {
             format!(
                 "the lease of client {} is valid, and {has} of {all} servers have the key job{}",

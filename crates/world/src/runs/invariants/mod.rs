@@ -12,10 +12,11 @@ mod own_keys;
 mod permits;
 mod prompt;
 mod proof;
+mod queue;
 
 use std::fmt;
 
-pub(super) use exclusion::left;
+pub(super) use self::{exclusion::left, left_behind::left_at};
 
 use super::stage::Stage;
 
@@ -26,7 +27,19 @@ pub struct Breach {
     words: String,
 }
 
+/// Once the servers are healthy, each client works again within a bound.
+pub(super) const RECOVERY: &str = "recovery";
+/// An unlimited wait outlasts trouble that passes.
+pub(super) const PATIENCE: &str = "patience";
+pub(super) const NOTHING_LEFT: &str = "nothing left behind";
+pub(super) const QUEUED_ONCE: &str = "queued once";
+pub(super) const EXCLUSION: &str = "exclusion";
+
 impl Breach {
+    pub(super) const fn new(rule: &'static str, words: String) -> Self {
+        Self { rule, words }
+    }
+
     /// The name of the invariant.
     #[must_use]
     pub const fn rule(&self) -> &'static str {
@@ -42,12 +55,17 @@ impl fmt::Display for Breach {
 
 type Rule = (&'static str, fn(&Stage) -> Option<String>);
 
-/// Checked after every event.
-const AT_EACH_MOMENT: [Rule; 9] = [
-    ("exclusion", exclusion::breach),
+/// Checked after every event, unless a failover may lose a grant.
+const WITHOUT_LOST_WRITES: [Rule; 4] = [
+    (EXCLUSION, exclusion::breach),
     ("permits", permits::breach),
     ("numbers", numbers::breach),
     ("loss in time", loss::breach),
+];
+
+/// Checked after every event.
+const AT_EACH_MOMENT: [Rule; 6] = [
+    (QUEUED_ONCE, queue::breach),
     ("only own keys", own_keys::breach),
     ("order", order::breach),
     ("proof", proof::breach),
@@ -56,7 +74,9 @@ const AT_EACH_MOMENT: [Rule; 9] = [
 ];
 
 pub(super) fn at_each_moment(stage: &Stage) -> Option<Breach> {
-    first(&AT_EACH_MOMENT, stage)
+    let rules = if stage.plan.promises_one_holder() { &WITHOUT_LOST_WRITES[..] } else { &[] };
+    let noticed = stage.claims.borrow().noticed.clone();
+    first(rules, stage).or_else(|| first(&AT_EACH_MOMENT, stage)).or(noticed)
 }
 
 const AT_THE_END: [Rule; 3] = [
@@ -72,7 +92,7 @@ pub(super) fn at_the_end(stage: &Stage) -> Option<Breach> {
 
 /// Checked when everything on its way has arrived.
 pub(super) fn at_rest(stage: &Stage) -> Option<Breach> {
-    first(&[("nothing left behind", left_behind::breach)], stage)
+    first(&[(NOTHING_LEFT, left_behind::breach)], stage)
 }
 
 fn first(rules: &[Rule], stage: &Stage) -> Option<Breach> {

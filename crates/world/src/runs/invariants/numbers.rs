@@ -1,7 +1,7 @@
 //! An acquisition that began after another had returned has a larger number. So has a
 //! share after a writer or another share of its slot, and a writer after a share.
 
-use crate::runs::{program::Claim, stage::Stage};
+use crate::runs::{claims::Claim, stage::Stage};
 
 pub(super) fn breach(stage: &Stage) -> Option<String> {
     let claims = stage.claims.borrow();

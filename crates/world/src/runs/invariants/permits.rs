@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::exclusion::is_valid;
-use crate::runs::{program::Claim, stage::Stage};
+use crate::runs::{claims::Claim, stage::Stage};
 
 pub(super) fn breach(stage: &Stage) -> Option<String> {
     let claims = stage.claims.borrow();

@@ -1,0 +1,71 @@
+//! What the callers of a run report, for its invariants.
+
+use tenure::{Lease, Token};
+use tenure_core::Share;
+
+use super::invariants::Breach;
+
+/// What clients report about their holds, for the invariants.
+#[derive(Debug, Default)]
+pub(super) struct Claims {
+    pub(super) all: Vec<Claim>,
+    /// A client knows that one of its keys may remain until its TTL ends.
+    pub(super) may_stay: bool,
+    /// The clients that began the job, in order.
+    pub(super) runs: Vec<usize>,
+    pub(super) detached: Vec<Detached>,
+    /// The locks that another library has taken, and until when.
+    pub(super) foreign: Vec<(usize, u64)>,
+    /// A client that got the lock later than its plan permits, and by how many milliseconds.
+    pub(super) late: Option<(usize, u64)>,
+    /// The number of clients that have made all their holds.
+    pub(super) finished: usize,
+    /// Whether the operator has checked the clients, or there is none.
+    pub(super) may_close: bool,
+    /// The first broken rule that a caller or the operator has met.
+    pub(super) noticed: Option<Breach>,
+}
+
+impl Claims {
+    pub(super) fn notice(&mut self, rule: &'static str, words: String) {
+        self.noticed.get_or_insert(Breach::new(rule, words));
+    }
+}
+
+/// A lease, as its holder sees it.
+#[derive(Debug)]
+pub(super) struct Claim {
+    pub(super) client: usize,
+    pub(super) key: usize,
+    pub(super) lease: Lease,
+    /// `None` for an exclusive lease.
+    pub(super) share: Option<Share>,
+    /// When the call began, and when it returned.
+    pub(super) began: u64,
+    pub(super) acquired: u64,
+    /// The lease had not expired when the call returned. A stopped client may see its grant late.
+    pub(super) was_valid: bool,
+    /// When the servers proved that the client had held the lock throughout.
+    pub(super) proved: Option<u64>,
+    /// The holder has released the lock, or has stopped because of a loss.
+    pub(super) is_over: bool,
+}
+
+impl Claim {
+    /// Whether the two must not be held together: one is exclusive, or they have a slot in common.
+    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
+        let is_exclusive = self.share.is_none() || other.share.is_none();
+        let is_taken = |slot| other.lease.slots().contains(slot);
+        self.key == other.key && (is_exclusive || self.lease.slots().iter().any(is_taken))
+    }
+}
+
+/// A lease that its holder has left to its TTL.
+#[derive(Debug)]
+pub(super) struct Detached {
+    pub(super) client: usize,
+    pub(super) key: usize,
+    pub(super) token: Token,
+    /// Its TTL ends no earlier, since it counts from a moment within the call.
+    pub(super) until: u64,
+}

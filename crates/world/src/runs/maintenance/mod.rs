@@ -1,0 +1,132 @@
+//! Plans in which an operator works on the servers, while callers use every kind of handle and
+//! drop their futures at any await.
+//!
+//! Each procedure leaves the deployment healthy. After the last one, the callers must finish, no
+//! key may remain, and the first try of each client must get a free lock.
+
+mod operator;
+mod procedure;
+
+pub(super) use self::{operator::Operator, procedure::Procedure};
+use super::plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold};
+use crate::{Setup, random::Draw};
+
+/// A deployment, and what is done to it.
+#[derive(Clone, Debug)]
+pub(super) struct Maintenance {
+    pub(super) setup: Setup,
+    /// The address names only the first node or sentinel.
+    pub(super) has_one_seed: bool,
+    /// The lag of each server, for writes and for news.
+    pub(super) lag_ms: u64,
+    pub(super) steps: Vec<Step>,
+}
+
+/// A procedure, for the servers of one lock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) pause_ms: u64,
+    pub(super) key: usize,
+    pub(super) procedure: Procedure,
+}
+
+impl Maintenance {
+    /// Whether SAFETY promises one holder at a time: no failover can lose a grant.
+    pub(super) fn promises_one_holder(&self) -> bool {
+        let is_acknowledged =
+            matches!(self.setup, Setup::AcknowledgedCluster | Setup::AcknowledgedSentinel);
+        is_acknowledged || !self.steps.iter().any(|it| it.procedure.may_lose_writes(self.lag_ms))
+    }
+}
+
+/// A key that outlives its guard blocks its lock for longer than any plan permits.
+const LONG_TTL_MS: u64 = 600_000;
+
+impl Plan {
+    /// Draws a plan with an operator.
+    #[must_use]
+    pub fn with_maintenance(seed: u64) -> Self {
+        let draw = &mut Draw::new(seed);
+        let setup = draw.one_of(&[
+            Setup::Server,
+            Setup::Quorum(3),
+            Setup::Proxy,
+            Setup::Cluster,
+            Setup::Cluster,
+            Setup::Cluster,
+            Setup::AcknowledgedCluster,
+            Setup::Sentinel,
+            Setup::Sentinel,
+            Setup::AcknowledgedSentinel,
+        ]);
+        let step = |draw: &mut Draw| Step {
+            pause_ms: draw.spread(8_000),
+            key: draw.below(2),
+            procedure: Procedure::draw(draw, setup),
+        };
+        let maintenance = Maintenance {
+            setup,
+            has_one_seed: draw.chance(30),
+            lag_ms: if draw.chance(50) { draw.spread(300) } else { 0 },
+            steps: (0..draw.between(1, 3)).map(|_| step(draw)).collect(),
+        };
+        let ttl_ms = draw.one_of(&[3_000, 10_000, LONG_TTL_MS]);
+        let client = |draw: &mut Draw| ClientPlan {
+            drift_ppm: 0,
+            tasks: draw.one_of(&[1, 1, 2]),
+            holds: (0..draw.between(1, 4)).map(|_| hold(draw, setup, ttl_ms)).collect(),
+        };
+        let clients = (0..draw.between(2, 4)).map(|_| client(draw)).collect();
+        Self {
+            maintenance: Some(maintenance),
+            permits_kill: true,
+            has_resp3: true,
+            end_ms: LONG_TTL_MS,
+            ..Self::calm(seed, if setup == Setup::Quorum(3) { 3 } else { 1 }, clients, draw)
+        }
+    }
+
+    /// How long the callers may take from the end of the maintenance: their pauses and holds, one
+    /// after the other, and a time to recover.
+    fn allowed_ms(&self) -> u64 {
+        const RECOVERY_MS: u64 = 15_000;
+        let mut allowed = RECOVERY_MS;
+        for client in &self.clients {
+            for hold in &client.holds {
+                // A lease may be lost, and its key then remains until its TTL ends.
+                let expiry = if hold.ttl_ms == LONG_TTL_MS { 0 } else { hold.ttl_ms };
+                allowed += client.tasks as u64 * (hold.pause_ms + 2 * hold.hold_ms + expiry);
+            }
+        }
+        allowed
+    }
+}
+
+fn hold(draw: &mut Draw, setup: Setup, ttl_ms: u64) -> PlannedHold {
+    // A quorum has no shares.
+    let has_shares = !matches!(setup, Setup::Quorum(_));
+    let handle =
+        draw.one_of(&[Handle::Lock, Handle::Lock, Handle::Set, Handle::Election, Handle::Owner]);
+    let is_lock = handle == Handle::Lock;
+    let share = if is_lock && has_shares { super::sharing::terms(draw) } else { None };
+    let mut end =
+        draw.one_of(&[HoldEnd::Release, HoldEnd::Release, HoldEnd::Drop, HoldEnd::Extend]);
+    if is_lock && has_shares && share.is_none() && draw.chance(60) {
+        end = HoldEnd::Downgrade;
+    }
+    let point = |draw: &mut Draw| draw.chance(25).then(|| draw.below(6));
+    PlannedHold {
+        pause_ms: draw.spread(6_000),
+        key: draw.below(2),
+        handle,
+        share,
+        ttl_ms,
+        has_min_hold: handle == Handle::Set && draw.chance(30),
+        wait_ms: draw.chance(25).then(|| draw.spread(4_000)),
+        dropped_at: point(draw),
+        end_dropped_at: point(draw),
+        hold_ms: draw.spread(3_000),
+        end,
+        ..PlannedHold::BRIEF
+    }
+}

@@ -1,0 +1,258 @@
+//! Carries out the procedures of a plan, and then checks that the clients have recovered.
+
+use std::{cell::RefCell, rc::Rc, time::Duration};
+
+use super::{Maintenance, Procedure, Step};
+use crate::{
+    Client, Cluster, Deployment, SentinelGroup, Server, Trouble,
+    handles::Parts,
+    now,
+    runs::{
+        claims::Claims,
+        invariants::{self, NOTHING_LEFT, RECOVERY},
+        plan::Plan,
+        program::key_name,
+    },
+};
+
+pub(in crate::runs) struct Operator {
+    pub(in crate::runs) deployment: Deployment,
+    /// Another cluster, whose nodes get the addresses of dead ones.
+    pub(in crate::runs) stranger: Option<Cluster>,
+    pub(in crate::runs) clients: Vec<Client>,
+    pub(in crate::runs) claims: Rc<RefCell<Claims>>,
+}
+
+async fn sleep(ms: u64) {
+    crate::sleep(Duration::from_millis(ms)).await;
+}
+
+impl Operator {
+    pub(in crate::runs) async fn run(self, plan: Plan, maintenance: Maintenance) {
+        // The clients meet their servers first.
+        sleep(1_000).await;
+        for Step { pause_ms, key, procedure } in maintenance.steps {
+            sleep(pause_ms).await;
+            self.carry_out(procedure, &key_name(key)).await;
+            // News and writes reach all servers before the next procedure begins.
+            sleep(maintenance.lag_ms).await;
+        }
+        let deadline = now() + Duration::from_millis(plan.allowed_ms());
+        while self.claims.borrow().finished < self.clients.len() {
+            if now() > deadline {
+                let words = "a caller still waits, long after the servers became healthy";
+                return self.claims.borrow_mut().notice(RECOVERY, words.to_owned());
+            }
+            sleep(500).await;
+        }
+        sleep(IDLE_MS).await;
+        self.check_keys();
+        self.probe().await;
+        self.claims.borrow_mut().may_close = true;
+    }
+
+    /// No guard exists any more, so no lock may be held or waited for.
+    fn check_keys(&self) {
+        for key in [0, 1].map(key_name) {
+            for server in self.deployment.servers_of(&key) {
+                if let Some(words) = invariants::left_at(&server, &key, 0) {
+                    self.claims.borrow_mut().notice(NOTHING_LEFT, words);
+                }
+            }
+        }
+    }
+
+    /// The first try of each idle client must get a free lock, from the server that has its slot.
+    async fn probe(&self) {
+        for (index, client) in self.clients.iter().enumerate() {
+            for key in [0, 1].map(|key| format!("{{{}}}probe{index}", key_name(key))) {
+                let words = match client.lock(&key).try_acquire().await {
+                    Ok(Some(_))
+                        if self.deployment.servers_of(&key).iter().any(|it| it.exists(&key)) =>
+                    {
+                        continue;
+                    }
+                    Ok(Some(_)) => "it got the lock from the wrong server".to_owned(),
+                    Ok(None) => "it found the lock held".to_owned(),
+                    Err(error) => error.to_string(),
+                };
+                let words = format!("client{index} has tried {key} at healthy servers: {words}");
+                self.claims.borrow_mut().notice(RECOVERY, words);
+            }
+        }
+    }
+
+    async fn carry_out(&self, procedure: Procedure, key: &str) {
+        let primary = self.deployment.servers_of(key).remove(0);
+        match (procedure, &self.deployment.parts) {
+            (Procedure::Restart { down_ms }, _) => {
+                primary.kill();
+                sleep(down_ms).await;
+                primary.set_trouble(Some(Trouble::Loading));
+                primary.start_again();
+                sleep(down_ms / 4).await;
+                primary.set_trouble(None);
+            }
+            (Procedure::Freeze { ms }, _) => {
+                primary.freeze();
+                sleep(ms).await;
+                primary.thaw();
+            }
+            (Procedure::Refuse { trouble, ms }, _) => {
+                primary.set_trouble(Some(trouble));
+                sleep(ms).await;
+                primary.set_trouble(None);
+            }
+            (Procedure::KillClients, _) => primary.kill_clients(),
+            (Procedure::LoseReplies, _) => {
+                let routes = self.clients.iter().flat_map(|it| self.deployment.routes_of(it, key));
+                let routes: Vec<_> = routes.collect();
+                routes.iter().for_each(|route| route.drop_next_replies_then_cut(1));
+                sleep(3_000).await;
+                routes.iter().for_each(crate::Route::heal);
+            }
+            (_, Parts::Cluster(cluster)) => self.in_cluster(cluster, procedure, key).await,
+            (_, Parts::Sentinels(group)) => under_sentinels(group, procedure).await,
+            _ => unreachable!("{procedure:?} needs replicas"),
+        }
+    }
+
+    async fn in_cluster(&self, cluster: &Cluster, procedure: Procedure, key: &str) {
+        let primary = cluster.primary_of(key);
+        let replica = cluster.replicas_of(&primary).remove(0);
+        match procedure {
+            Procedure::RestartReplica { down_ms } => restart_empty(&replica, down_ms).await,
+            Procedure::FailOver { .. } => cluster.fail_over_to(&replica),
+            Procedure::Crash { noticed_ms, loses_host } => {
+                crash(&primary, loses_host);
+                sleep(noticed_ms).await;
+                replace_dead(cluster, &primary, &replica).await;
+            }
+            Procedure::Migrate { pause_ms } => {
+                let target = cluster.primaries().into_iter().find(|it| *it != primary);
+                let migration = cluster.begin_migration(key, &target.expect("another primary"));
+                for key in migration.keys_left() {
+                    sleep(pause_ms).await;
+                    migration.move_key(key);
+                }
+                sleep(pause_ms).await;
+                migration.finish();
+            }
+            Procedure::ReuseAddress => {
+                primary.kill();
+                replace_dead(cluster, &primary, &replica).await;
+                let stranger = self.stranger.as_ref().expect("another cluster");
+                let heir = stranger.add_replica(&stranger.primary_of(key));
+                heir.take_address_of(&primary);
+                stranger.meet(&heir);
+                stranger.fail_over_to(&heir);
+            }
+            Procedure::MoveName => {
+                replica.take_address_of(&primary);
+                cluster.meet(&replica);
+                cluster.fail_over_to(&replica);
+            }
+            Procedure::ReplaceAllNodes => {
+                for old in cluster.primaries() {
+                    let successor = cluster.add_replica(&old);
+                    sleep(SHARD_MS).await;
+                    cluster.fail_over_to(&successor);
+                    let retired = cluster.replicas_of(&successor);
+                    _ = cluster.add_replica(&successor);
+                    sleep(SHARD_MS).await;
+                    for node in retired {
+                        cluster.forget(&node);
+                        node.kill();
+                    }
+                }
+            }
+            Procedure::StrandNode => {
+                replica.isolate();
+                cluster.forget(&replica);
+                let successor = cluster.add_replica(&primary);
+                primary.kill();
+                replace_dead(cluster, &primary, &successor).await;
+            }
+            _ => unreachable!("{procedure:?} is not for a cluster"),
+        }
+    }
+}
+
+async fn under_sentinels(group: &SentinelGroup, procedure: Procedure) {
+    let primary = group.primary();
+    let is_replica = |server: &Server| server.is_up() && !server.is_primary();
+    let replica = group.replicas().into_iter().find(is_replica).expect("a replica");
+    match procedure {
+        Procedure::RestartReplica { down_ms } => restart_empty(&replica, down_ms).await,
+        Procedure::FailOver { .. } => {
+            group.fail_over_to(&replica);
+            while primary.is_primary() {
+                sleep(500).await;
+            }
+        }
+        Procedure::Crash { noticed_ms, loses_host } => {
+            crash(&primary, loses_host);
+            sleep(noticed_ms).await;
+            group.fail_over_to(&replica);
+            _ = group.add_replica();
+        }
+        Procedure::RestartSentinels => {
+            let mut sentinels = group.sentinels();
+            sentinels.retain(Server::is_up);
+            for sentinel in &sentinels {
+                sentinel.kill();
+                sleep(1_000).await;
+                sentinel.start_again();
+                sleep(1_000).await;
+            }
+            // A failover needs a majority of them.
+            if sentinels.len() == 3 {
+                sentinels[0].kill();
+            }
+            primary.kill();
+            sleep(2_000).await;
+            group.fail_over_to(&replica);
+            _ = group.add_replica();
+        }
+        Procedure::MonitorAnew => {
+            let successor = primary.add_replica();
+            let mut sentinels = group.sentinels();
+            sentinels.retain(Server::is_up);
+            group.monitor(&primary, &group.sentinels());
+            successor.promote();
+            let told = if sentinels.len() == 3 { &sentinels[..2] } else { &sentinels };
+            group.monitor(&successor, told);
+            _ = [group.add_replica(), group.add_replica()];
+        }
+        _ => unreachable!("{procedure:?} is not for sentinels"),
+    }
+}
+
+fn crash(server: &Server, loses_host: bool) {
+    if loses_host {
+        server.unplug();
+    }
+    server.kill();
+}
+
+async fn restart_empty(server: &Server, down_ms: u64) {
+    server.kill();
+    sleep(down_ms).await;
+    server.start_empty();
+}
+
+/// The cluster elects a replica, and the operator gives that a replica of its own.
+async fn replace_dead(cluster: &Cluster, dead: &Server, successor: &Server) {
+    cluster.declare_failed(dead);
+    // A replica waits at least half a second before it asks for votes.
+    sleep(700).await;
+    cluster.elect(successor);
+    cluster.forget(dead);
+    _ = cluster.add_replica(successor);
+}
+
+/// How long the clients are idle before they are probed. It is longer than their short TTLs.
+const IDLE_MS: u64 = 12_000;
+
+/// Each half of the replacement of a shard.
+const SHARD_MS: u64 = 8_000;

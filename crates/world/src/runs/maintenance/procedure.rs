@@ -1,0 +1,106 @@
+//! What operators and ordinary failures do to a deployment.
+
+use crate::{Setup, Trouble, random::Draw};
+
+/// One piece of administration. Times are in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::runs) enum Procedure {
+    /// The primary restarts with its data, and loads it for a while.
+    Restart {
+        down_ms: u64,
+    },
+    Freeze {
+        ms: u64,
+    },
+    Refuse {
+        trouble: Trouble,
+        ms: u64,
+    },
+    KillClients,
+    /// The next reply to each client is lost, with its connection.
+    LoseReplies,
+    /// A replica restarts without its data.
+    RestartReplica {
+        down_ms: u64,
+    },
+    /// `CLUSTER FAILOVER` or `SENTINEL FAILOVER`.
+    FailOver {
+        is_by_sentinels: bool,
+    },
+    /// The primary dies, a replica is promoted, and a new replica is added.
+    Crash {
+        noticed_ms: u64,
+        loses_host: bool,
+    },
+    /// The slot moves to another primary, with a pause before each key.
+    Migrate {
+        pause_ms: u64,
+    },
+    /// The primary dies, and a node of another cluster gets its address.
+    ReuseAddress,
+    /// A successor takes over the primary's name, and the old node stays as its replica.
+    MoveName,
+    /// Each node is replaced by one with a new address, a shard at a time.
+    ReplaceAllNodes,
+    /// A replica loses contact for ever, and keeps a map that a failover makes wrong.
+    StrandNode,
+    /// The sentinels restart, one after the other. Then the host of the first one and of the
+    /// primary dies.
+    RestartSentinels,
+    /// The locks move to a new server, and all but one of the sentinels are told by `MONITOR`.
+    MonitorAnew,
+}
+
+impl Procedure {
+    pub(super) fn draw(draw: &mut Draw, setup: Setup) -> Self {
+        let trouble = draw.one_of(&[
+            Trouble::Busy,
+            Trouble::OutOfMemory,
+            Trouble::CannotSave,
+            Trouble::NoReplicas,
+        ]);
+        let mut choices = vec![
+            Self::Restart { down_ms: draw.spread(4_000) },
+            Self::Freeze { ms: draw.spread(6_000) },
+            Self::Refuse { trouble, ms: draw.spread(4_000) },
+            Self::KillClients,
+            Self::LoseReplies,
+        ];
+        let is_by_sentinels = matches!(setup, Setup::Sentinel | Setup::AcknowledgedSentinel);
+        let is_cluster = matches!(setup, Setup::Cluster | Setup::AcknowledgedCluster);
+        if is_by_sentinels || is_cluster {
+            let crash = Self::Crash { noticed_ms: draw.spread(8_000), loses_host: draw.chance(50) };
+            let fail_over = Self::FailOver { is_by_sentinels };
+            choices.extend([crash, crash, fail_over, fail_over]);
+            choices.push(Self::RestartReplica { down_ms: draw.spread(5_000) });
+        }
+        if is_cluster {
+            let migrate = Self::Migrate { pause_ms: draw.spread(2_000) };
+            choices.extend([migrate, migrate, migrate]);
+            choices.extend([
+                Self::ReuseAddress,
+                Self::MoveName,
+                Self::ReplaceAllNodes,
+                Self::StrandNode,
+            ]);
+        }
+        if is_by_sentinels {
+            choices.push(Self::RestartSentinels);
+        }
+        if setup == Setup::Sentinel {
+            choices.push(Self::MonitorAnew);
+        }
+        draw.one_of(&choices)
+    }
+
+    /// Whether a write that a primary has acknowledged may be missing at its successor.
+    pub(super) const fn may_lose_writes(self, lag_ms: u64) -> bool {
+        match self {
+            // The old primary goes on taking writes.
+            Self::FailOver { is_by_sentinels } => is_by_sentinels,
+            Self::MonitorAnew => true,
+            Self::Crash { .. } | Self::ReuseAddress | Self::RestartSentinels => lag_ms > 0,
+            _ => false,
+        }
+    }
+}

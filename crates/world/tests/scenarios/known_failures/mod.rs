@@ -1,0 +1,10 @@
+//! Faults of the client that are not fixed yet.
+//!
+//! Each scenario asserts the right behaviour, and must fail with the words in its attribute. So a
+//! fix turns it red: remove the attribute then, and move the scenario to its subject.
+
+mod cancellations;
+mod failovers;
+mod passing_errors;
+mod stale_map;
+mod stale_sources;
