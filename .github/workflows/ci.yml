@@ -56,4 +56,4 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: the contract in memory, and what differs on Windows
-        run: cargo test -p tenure --all-features --test it -- contract::memory_ windows::differences
+        run: cargo test -p tenure --all-features --test contract -- memory_ windows::differences

@@ -9,9 +9,13 @@ use crate::install::{self, InstallOptions, wine::WINDOWS};
 
 const MACOS: &str = "aarch64-apple-darwin";
 
-/// Checks the library for Windows, with its integration tests. Its unit tests need Unix.
+/// Checks the library for Windows, with the contract. Its other tests need Unix.
 pub(crate) fn windows(options: InstallOptions) -> Result<Coverage, CommandFailure> {
-    check(options, WINDOWS, &["-p", "tenure", "--features", "cron,sqlite", "--lib", "--test", "*"])
+    check(
+        options,
+        WINDOWS,
+        &["-p", "tenure", "--features", "cron,sqlite", "--lib", "--test", "contract"],
+    )
 }
 
 /// Checks the library and the command for macOS, with their tests, and xtask, which runs those.

@@ -41,11 +41,7 @@ pub(crate) fn commands(server: &Path) -> [(&'static str, Command); 2] {
 fn cargo_test() -> Command {
     let mut test = cargo(&["test", "--profile", "basic", "--no-default-features"]);
     test.args(["--features", FEATURES]);
-    for package in PACKAGES {
-        if package != "tenure-world" || has_target("scenarios") {
-            test.args(["--package", package]);
-        }
-    }
+    test.args(PACKAGES.iter().flat_map(|package| ["--package", package]));
     test
 }
 

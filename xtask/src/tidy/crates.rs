@@ -32,7 +32,7 @@ pub(super) fn wrong_way(source: &SourceFile) -> Vec<Finding> {
 }
 
 /// Crates that are not listed may use none.
-const MAY_USE: [(&str, &[&str]); 11] = [
+const MAY_USE: [(&str, &[&str]); 10] = [
     ("crates/tenure", &["tenure-core"]),
     ("crates/cli", &["tenure", "tenure-core"]),
     ("crates/sim", &["tenure-core"]),
@@ -43,7 +43,6 @@ const MAY_USE: [(&str, &[&str]); 11] = [
     ("crates/soak", &["tenure", "tenure-testkit"]),
     ("examples/postgres", &["tenure"]),
     ("examples/service", &["tenure"]),
-    ("xtask", &["tenure-testkit"]),
 ];
 
 #[cfg(test)]
