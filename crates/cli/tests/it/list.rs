@@ -2,11 +2,11 @@
 
 use std::{fs::File, process::Stdio};
 
-use serde_json::{Value, json};
 use tenure_testkit::{Server, ServerKind};
 
 use crate::{
-    setups::{acquired, assert_has, at, everywhere, routed, until_status},
+    listed::{objects, rows},
+    setups::{acquired, at, everywhere, routed, until_status},
     tool::{TENURE, in_a_session, key, opened, shared},
 };
 
@@ -15,36 +15,15 @@ fn all_setups() -> impl Iterator<Item = &'static str> {
     everywhere().into_iter().chain(routed())
 }
 
-/// The rows below the headings, as their cells.
-fn rows(servers: &str, options: &str) -> Vec<Vec<String>> {
-    let table = at(servers, &format!("list {options}")).run().code(0).silent().stdout;
-    let cells = |line: &str| {
-        line.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).map(str::to_owned).collect()
-    };
-    table.lines().skip(1).map(cells).collect()
-}
-
-/// The objects, sorted by their keys.
-fn objects(servers: &str, options: &str) -> Vec<Value> {
-    let lines = at(servers, &format!("list --json {options}")).run().code(0).silent().stdout;
-    let mut objects: Vec<Value> =
-        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    objects.sort_by_key(|object| object["id"].to_string());
-    objects
-}
-
 #[test]
-fn a_lock_and_a_job_are_listed_and_a_released_lock_is_not() {
-    for servers in all_setups() {
+fn several_servers_list_a_lock_and_a_job() {
+    let [_, quorum, _] = everywhere();
+    let [cluster, sentinels] = routed();
+    for servers in [quorum, cluster, sentinels] {
         let prefix = format!("--prefix {}:", key());
-        at(servers, &format!("list {prefix}")).run().code(0).stdout("").silent();
         acquired(servers, &format!("{prefix} --label web-1 order"));
         at(servers, &format!("run {prefix} released true")).run().code(0);
         at(servers, &format!("once {prefix} --period x report")).sh("exit 3").run().code(3);
-        let [order, report] = &rows(servers, &prefix)[..] else { panic!("{servers}") };
-        assert_eq!(order[..3], ["order", "lock", "web-1"], "{servers}");
-        assert_eq!(report[..2], ["report", "job"], "{servers}");
-        assert_has(&report[7], &["failed with code 3, began ", " ago"]);
         let [order, report] = &objects(servers, &prefix)[..] else { panic!("{servers}") };
         assert!(order["key"] == "order" && order["holder"] == "web-1", "{order}");
         assert!(order["held_ms"].is_u64() && order["last_run"].is_null(), "{order}");
@@ -90,24 +69,6 @@ fn every_printed_name_can_be_given_to_status() {
         assert_eq!(objects.len(), names.len(), "{servers}");
         assert!(objects.iter().all(|object| object["id"] == object["holder"]), "{objects:?}");
     }
-}
-
-#[test]
-fn shares_and_waiters_are_counted() {
-    let [servers, ..] = everywhere();
-    let key = key();
-    for options in ["-s a", "-s a", "--limit 3 --permits 2 b"] {
-        acquired(servers, &format!("--prefix {key} {options}"));
-    }
-    let _writer = at(servers, &format!("run --label writer {key}a true")).start();
-    until_status(servers, &format!("{key}a"), "writer waits");
-    let [a, b] = &rows(servers, &format!("--prefix {key}"))[..] else { panic!("not two rows") };
-    assert_eq!([&a[1], &a[2], &a[5]], ["readers", "2 readers", "1"]);
-    assert_ne!(a[6], "-");
-    assert_eq!([&b[1], &b[2], &b[5], &b[6]], ["semaphore", "1 permit holder", "0", "-"]);
-    let a = objects(servers, &format!("--prefix {key}")).remove(0);
-    assert_eq!([&a["share_count"], &a["waiting"]], [&json!(2), &json!(1)]);
-    assert!(a["longest_wait_ms"].is_u64() && a["waiters"][0]["holder"] == "writer", "{a}");
 }
 
 #[test]

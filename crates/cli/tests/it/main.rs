@@ -5,12 +5,13 @@
 //!
 //! - [`usage`], [`output`]: what is typed, and what is printed.
 //! - [`run`]: the command under the lock. [`signals`]: who gets them. [`loss`]: how it ends then.
-//! - [`script`]: `acquire`, `extend`, `release` and `status`.
+//! - [`script`]: `status`, and the example script.
 //! - [`list`]: all locks at once.
 //! - [`family`]: shares, several keys, re-entry, prefixes and leaders.
 //! - [`servers`]: one server, several, and the store of this host.
 //!
-//! Tests that keep all processors busy are in `tests/alone`. Both programs use `tests/support`.
+//! The main paths are in `tests/main_paths`. Tests that meet real deadlines, or keep all processors
+//! busy, are in `tests/alone`. All three programs use `tests/support`.
 
 #![expect(
     clippy::expect_used,
@@ -25,16 +26,19 @@ mod family;
 mod force;
 mod free;
 mod list;
+#[path = "../support/listed.rs"]
+mod listed;
 mod loss;
 mod once;
 mod output;
 mod run;
 mod script;
 mod servers;
+#[expect(dead_code, reason = "the other test programs use the rest")]
 #[path = "../support/setups.rs"]
 mod setups;
 mod signals;
-#[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "`tests/alone` uses the rest"))]
+#[expect(dead_code, reason = "the other test programs use the rest")]
 #[path = "../support/tool.rs"]
 mod tool;
 mod usage;

@@ -33,6 +33,16 @@ pub(crate) fn everywhere() -> [&'static str; 3] {
     SETUPS.urls.each_ref().map(String::as_str)
 }
 
+/// The shared server and, where the system has one, a shared store.
+pub(crate) fn server_and_store() -> Vec<String> {
+    static DIR: LazyLock<TempDir> = LazyLock::new(TempDir::new);
+    let mut urls = vec![shared().url()];
+    if cfg!(all(target_os = "linux", not(tenure_portable))) {
+        urls.push(format!("file://{}", DIR.path().join("locks.db").display()));
+    }
+    urls
+}
+
 /// A cluster and a group of sentinels, which tests share.
 pub(crate) fn routed() -> [&'static str; 2] {
     static CLUSTER: LazyLock<Cluster> =

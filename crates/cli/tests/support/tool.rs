@@ -3,6 +3,7 @@
 use std::{
     ffi::OsString,
     io::{Read, Write},
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::{Arc, LazyLock, Mutex},
@@ -10,13 +11,13 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getsid, kill_process, setsid};
 use tenure_testkit::{Clock, Server, ServerKind, TempDir, Value, eventually, unique_key};
 
 /// One server for all tests that do not disturb it. Each test uses its own keys.
 pub(crate) fn shared() -> &'static Server {
     static SERVER: LazyLock<Server> =
-        LazyLock::new(|| Server::builder(ServerKind::Redis70).own_session().start());
+        LazyLock::new(|| Server::builder(ServerKind::any()).own_session().start());
     &SERVER
 }
 
@@ -38,8 +39,9 @@ impl Tenure {
 
     /// Another subcommand, without servers.
     pub(crate) fn to(name: &str) -> Self {
-        let mut command = in_a_session();
-        command.arg(TENURE).arg(name);
+        let mut command = Command::new(TENURE);
+        detach(&mut command);
+        command.arg(name);
         for variable in ["TENURE_SERVERS", "TENURE_TOKEN", "TENURE_KEY", "TENURE_PREFIX"] {
             command.env_remove(variable);
         }
@@ -103,12 +105,29 @@ impl Tenure {
     }
 }
 
+/// The beginning of a command line that runs as [`detach`] says. The program is its next argument.
+pub(crate) fn in_a_session() -> Command {
+    let mut command = Command::new("env");
+    detach(&mut command);
+    command
+}
+
 /// Starts the command in a new session, since the terminal belongs to the user who runs the tests.
 /// Every signal has its default action, even if the shell ignores some, as after `nohup` and `&`.
-pub(crate) fn in_a_session() -> Command {
-    let mut command = Command::new("setsid");
-    command.args(["env", "--default-signal"]);
-    command
+#[expect(unsafe_code, reason = "macOS has neither `setsid` nor `env --default-signal`")]
+fn detach(command: &mut Command) {
+    /// The highest number of a signal on Linux. Other systems have fewer, and refuse the rest.
+    const LAST_SIGNAL: i32 = 64;
+    let prepare = || {
+        for signal in 1..=LAST_SIGNAL {
+            // SAFETY: the default action runs no code of this program.
+            unsafe { libc::signal(signal, libc::SIG_DFL) };
+        }
+        setsid()?;
+        Ok(())
+    };
+    // SAFETY: `signal` and `setsid` are async-signal-safe, and nothing allocates.
+    unsafe { command.pre_exec(prepare) };
 }
 
 /// Collects the output of a pipe while it arrives.
@@ -220,10 +239,23 @@ impl Drop for Running {
 
 /// Kills the remaining processes of a session, in whatever groups they are.
 pub(crate) fn end_session(leader: Pid) {
-    for (pid, _) in session(leader) {
+    let members = if cfg!(target_os = "linux") {
+        session(leader).map(|(pid, _)| pid).collect()
+    } else {
+        session_by_ps(leader)
+    };
+    for pid in members {
         // It may have exited just now.
         _ = kill_process(pid, Signal::KILL);
     }
+}
+
+/// The processes of a session, on a system without `/proc`.
+fn session_by_ps(leader: Pid) -> Vec<Pid> {
+    let listed = Command::new("ps").args(["-A", "-o", "pid="]).output().expect("run ps");
+    let listed = String::from_utf8_lossy(&listed.stdout);
+    let all = listed.split_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().ok()?));
+    all.filter(|pid| getsid(Some(*pid)) == Ok(leader)).collect()
 }
 
 /// The processes of a session, each with its line in `/proc/PID/stat`.
@@ -314,7 +346,13 @@ pub(crate) fn value(server: &Server, key: &str) -> Value {
     server.cmd(&["GET", key])
 }
 
-/// Whether a process exists and has not ended.
+/// The TTL that the key has left. Negative if it has none, or is missing.
+pub(crate) fn ttl_ms(server: &Server, key: &str) -> i64 {
+    let Value::Int(left) = server.cmd(&["PTTL", key]) else { panic!("no number") };
+    left
+}
+
+/// Whether a process exists and has not ended. It needs `/proc`.
 pub(crate) fn is_running(pid: Pid) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero()));
     // The name in parentheses may contain any character. The state follows the last parenthesis.
@@ -345,3 +383,9 @@ pub(crate) fn controlled_script(dir: &TempDir) -> (PathBuf, PathBuf, String) {
     );
     (ready, done, script)
 }
+
+/// A command that prints a line once it handles SIGTERM. At that signal it prints another, and
+/// exits with success. The shell's message about the end of `sleep`, which gets the signal as well,
+/// is discarded.
+pub(crate) const OBEDIENT: &str =
+    "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.02; done";

@@ -6,7 +6,7 @@ mod driver;
 use std::{env, path::Path, process::Command};
 
 use serde_json::{Value, json};
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::{Need, Server, ServerKind, needs};
 
 use self::driver::{Browser, CONTROL, DOWN, ENTER, ESCAPE};
 use crate::{
@@ -20,6 +20,9 @@ const HOLDERS: &str = "#locks td[data-column=holder]";
 
 #[test]
 fn the_page_shows_the_locks_as_they_change_and_nothing_old_when_the_server_is_gone() {
+    if !needs(Need::Browser) {
+        return;
+    }
     let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let token = acquire(&server, "invoice", "web-2", "10m");
@@ -121,6 +124,9 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
 fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
     const MARKUP: &str = "<img src=x onerror=alert(1)>";
     const LABEL: &str = "</td><script>alert(2)</script>";
+    if !needs(Need::Browser) {
+        return;
+    }
     let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let prefix = "it's:";

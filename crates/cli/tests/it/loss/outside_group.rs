@@ -6,8 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rustix::process::{Pid, Signal, geteuid, getpgrp, setpgid};
-use tenure_testkit::{Server, ServerKind, TempDir, eventually, skipped};
+use rustix::process::{Pid, Signal, getpgrp, setpgid};
+use tenure_testkit::{Need, Server, ServerKind, TempDir, eventually, needs};
 
 use crate::tool::{
     PATIENCE, TENURE, Tenure, copy_program, is_free, is_running, key, pid_in, shared,
@@ -21,7 +21,7 @@ const LEAVE: &str = "TENURE_TEST_LEAVES_ITS_GROUP";
 #[ignore = "no test, but the command that the tests beside it run"] // tidy: allow
 fn leave() {
     use std::os::unix::process::CommandExt as _;
-    let Some(ready) = std::env::var_os(LEAVE) else { return skipped("only tests start it") };
+    let ready = std::env::var_os(LEAVE).expect("only the tests beside it start it");
     let mut child = Command::new("sleep");
     // The child outlives the command, and must not delay readers of the command's output.
     let child = child.arg("300").stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
@@ -71,8 +71,8 @@ fn a_command_that_left_its_group_is_killed_when_the_lock_is_lost() {
 /// can create one: the user namespace of any other user has a single user id.
 #[test]
 fn a_command_that_cannot_be_signalled_is_named_at_once() {
-    if !geteuid().is_root() {
-        return skipped("it needs two users; run it as root");
+    if !needs(Need::Root) {
+        return;
     }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();

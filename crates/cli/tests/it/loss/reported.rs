@@ -9,45 +9,9 @@ use rustix::process::Signal;
 use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Value, eventually, scale};
 
 use crate::tool::{
-    PATIENCE, Running, TENURE, Tenure, controlled_script, is_free, is_running, key, pid_in, shared,
+    OBEDIENT, PATIENCE, Running, TENURE, Tenure, controlled_script, is_free, is_running, key,
+    pid_in, shared,
 };
-
-/// A command that prints a line once it handles SIGTERM. At that signal it prints another, and
-/// exits with success. The shell's message about the end of `sleep`, which gets the signal as well,
-/// is discarded.
-const OBEDIENT: &str =
-    "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.02; done";
-
-/// Runs [`OBEDIENT`] under the lock, and waits until it handles SIGTERM.
-fn start_obedient(arguments: &[&str]) -> Running {
-    let running = Tenure::new().server(shared()).args(arguments).sh(OBEDIENT).start();
-    running.lines(1);
-    running
-}
-
-#[test]
-fn a_deleted_key_ends_the_command_and_is_not_recreated() {
-    let key = key();
-    let mut monitor = shared().monitor();
-    let running = start_obedient(&["--ttl", "3", &key]);
-    shared().cmd(&["DEL", &key]);
-    running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "gone"]);
-    assert!(is_free(shared(), &key));
-    let grants = monitor.so_far();
-    let grants = grants.iter().filter(|line| line.contains("lua") && line.contains("\"SET\""));
-    let ours = grants.filter(|line| line.contains(&format!("\"{key}\""))).count();
-    assert_eq!(ours, 1, "it was granted once");
-}
-
-#[test]
-fn a_command_for_losses_runs_after_the_other_has_ended() {
-    let key = key();
-    let on_lost = "echo $TENURE_KEY: $TENURE_LOST";
-    let running = start_obedient(&["--ttl", "3", "--on-lost", on_lost, &key]);
-    shared().cmd(&["DEL", &key]);
-    let ran = running.wait().code(70);
-    assert!(ran.stdout.starts_with(&format!("ready\nTERM\n{key}: ")), "{}", ran.stdout);
-}
 
 /// The command takes its own lock away and ends, so there may be no time to notice the loss before
 /// the release.
@@ -81,15 +45,6 @@ fn a_command_for_losses_blocks_no_lock_gets_signals_and_knows_the_server() {
     running.signal(Signal::TERM);
     let ran = running.wait().code(70).stdout("TERM\nfree\n");
     assert!(ran.stderr.contains("--on-lost failed with code 1"), "{ran:?}");
-}
-
-#[test]
-fn another_holder_is_named_and_left_alone() {
-    let key = key();
-    let running = start_obedient(&["--ttl", "3", &key]);
-    shared().cmd(&["SET", &key, "somebody", "PX", "60000"]);
-    running.wait().code(70).stdout("ready\nTERM\n").mentions(&["lost the lock", &key, "somebody"]);
-    assert!(!is_free(shared(), &key));
 }
 
 #[test]
@@ -239,15 +194,4 @@ fn timers(running: &Running) -> Vec<(u32, u64)> {
             Some((clock, left.split_once(',')?.0.parse().ok()?))
         })
         .collect()
-}
-
-/// The work continued without the lock, and the releasing program had the token. With a store, the
-/// tool notices only when it releases the lock itself.
-#[test]
-fn a_command_that_releases_its_own_lock_is_reported() {
-    let dir = TempDir::new();
-    let store = format!("file://{}", dir.path().join("locks.db").display());
-    let script = format!("{TENURE} release --server {store} $TENURE_KEY");
-    let run = Tenure::new().url(&store).args(["--ttl", "10m", "k"]).sh(&script).run();
-    run.code(70).mentions(&["lost the lock \"k\"", "the lock was released", "TENURE_TOKEN"]);
 }

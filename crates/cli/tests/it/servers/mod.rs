@@ -7,4 +7,5 @@ mod level;
 mod ping;
 mod quorum;
 mod store;
+#[cfg(feature = "tls")]
 mod tls;

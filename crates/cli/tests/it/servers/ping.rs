@@ -2,20 +2,10 @@
 
 use tenure_testkit::{Server, ServerKind, Value};
 
-use crate::tool::{Tenure, is_free, key, opened, shared};
+use crate::tool::{Tenure, is_free, key, opened};
 
 fn ping(url: &str) -> Tenure {
     Tenure::to("ping").url(url)
-}
-
-#[test]
-fn ping_says_whether_locks_can_be_acquired() {
-    ping(&shared().url()).run().code(0).silent();
-    let json = ping(&shared().url()).args(["--json"]).run().code(0).stdout;
-    assert!(json.starts_with("{\"available\":true,\"nodes\":[{\"node\":"), "{json}");
-    let gone = ping("redis://127.0.0.1:1").run().code(69);
-    assert!(gone.stdout.contains("127.0.0.1:1 cannot be reached"), "{gone:?}");
-    gone.mentions(&["the server grants no locks"]);
 }
 
 #[test]

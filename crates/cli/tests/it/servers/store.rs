@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use tenure_testkit::TempDir;
+use tenure_testkit::{Need, TempDir, needs};
 
 use crate::tool::{TENURE, Tenure};
 
@@ -31,6 +31,9 @@ fn set_mode(path: &Path, mode: u32) {
 
 #[test]
 fn a_store_on_a_full_disk_exits_69_and_is_not_busy() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let dir = TempDir::new();
     let at = dir.path().display();
     let script = format!(
@@ -55,6 +58,9 @@ fn a_store_on_a_full_disk_exits_69_and_is_not_busy() {
 /// depends on nothing else.
 #[test]
 fn an_unusable_local_store_exits_69() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let dir = TempDir::new();
     let home = dir.path().display();
     let run = format!("{TENURE} run --local -n k echo ran; echo $?");
@@ -97,6 +103,9 @@ fn at_home(dir: &TempDir, script: &str) -> (String, String) {
 /// The umask has no effect, even if it masks everything.
 #[test]
 fn the_local_store_is_accessible_to_this_user_only() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     for umask in ["777", "000", "077", "277"] {
         let dir = TempDir::new();
         let modes =
@@ -120,6 +129,9 @@ fn the_local_store_is_accessible_to_this_user_only() {
 /// With two stores, two processes would hold the same lock.
 #[test]
 fn no_other_variable_and_no_shortage_leads_to_another_local_store() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let dir = TempDir::new();
     let at = dir.path().display();
     // The name is in Latin-1.
@@ -139,6 +151,9 @@ fn no_other_variable_and_no_shortage_leads_to_another_local_store() {
 /// The place of the store would depend on the working directory.
 #[test]
 fn a_relative_home_exits_69_and_creates_nothing() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let dir = TempDir::new();
     let at = dir.path().display();
     // The user's account has no home directory, so the variable decides.
@@ -157,6 +172,9 @@ fn a_relative_home_exits_69_and_creates_nothing() {
 /// Its journal would be at the other path.
 #[test]
 fn a_store_that_is_a_mount_point_exits_69() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let dir = TempDir::new();
     let at = dir.path().display();
     let script = format!(
@@ -170,12 +188,10 @@ fn a_store_that_is_a_mount_point_exits_69() {
     assert!(errors.contains("mount its directory instead"), "{errors}");
 }
 
-/// User 4242 is another user. Only root can change the owner of a file. Other users test with a
-/// file of root.
+/// User 4242 is another user. Only root can change the owner of a file.
 #[test]
 fn a_store_of_another_user_exits_69_and_names_file_and_user() {
-    if !rustix::process::geteuid().is_root() {
-        is_indeterminate(Path::new("/etc/passwd"), &["belongs to another user (uid 0)"]);
+    if !needs(Need::Root) {
         return;
     }
     let dir = TempDir::new();

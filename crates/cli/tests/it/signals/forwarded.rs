@@ -33,29 +33,6 @@ fn handed_on() -> impl Iterator<Item = Signal> {
     (1..32).filter_map(Signal::from_named_raw).filter(move |signal| !kept.contains(signal))
 }
 
-#[test]
-fn the_command_gets_sigterm_once_and_cleans_up_under_the_lock() {
-    let key = key();
-    let dir = TempDir::new();
-    let file = |name: &str| dir.path().join(name).display().to_string();
-    let ready = file("ready");
-    let reported = file("signals");
-    let clean = file("clean");
-    let script = format!(
-        "exec 2>/dev/null; trap 'echo TERM >> {reported}; sleep 0.5; : > {clean}; exit 5' TERM; \
-         : > {ready}; while :; do sleep 0.02; done"
-    );
-    let first = Tenure::new().server(shared()).args([&key]).sh(&script).start();
-    eventually(PATIENCE, "the command is ready", || fs::exists(&ready).unwrap());
-    // The second command may start only after the first has cleaned up.
-    let next = Tenure::new().server(shared()).args(["--wait", "30s", &key]);
-    let next = next.sh(&format!("test -e {clean}")).start();
-    first.signal(Signal::TERM);
-    first.wait().code(5).stdout("").silent();
-    next.wait().code(0).silent();
-    assert_eq!(fs::read_to_string(&reported).unwrap(), "TERM\n");
-}
-
 /// A command that records SIGTERM and SIGUSR1. It handles both before it checks whether it may
 /// exit.
 fn recorder(dir: &TempDir) -> String {
@@ -144,28 +121,6 @@ fn every_signal_is_forwarded_and_the_lock_released_after_the_command() {
         running.wait().code(5).stdout("1\n").silent();
         assert!(is_free(shared(), &key), "after {signal:?}");
     }
-}
-
-#[test]
-fn a_signal_that_the_command_handles_ends_nothing() {
-    let key = key();
-    let dir = TempDir::new();
-    let file = |name: &str| dir.path().join(name).display().to_string();
-    let ready = file("ready");
-    let first = file("first");
-    let second = file("second");
-    let script = format!(
-        "exec 2>/dev/null; trap ': > {first}' USR1; trap ': > {second}; exit 0' USR2; : > {ready}; \
-         while :; do sleep 0.02; done"
-    );
-    let running = Tenure::new().server(shared()).args([&key]).sh(&script).start();
-    eventually(PATIENCE, "the command is ready", || fs::exists(&ready).unwrap());
-    running.signal(Signal::USR1);
-    eventually(PATIENCE, "the first has come", || fs::exists(&first).unwrap());
-    assert!(!is_free(shared(), &key));
-    running.signal(Signal::USR2);
-    running.wait().code(0).silent();
-    assert!(fs::exists(&second).unwrap());
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! A PID namespace that began inside a job of a shell: the leaders of the job's group and of the
 //! session are outside, so they have no process id there.
 
+use tenure_testkit::{Need, needs};
+
 use super::shell::{CTRL_C, CTRL_Z, Shell};
 use crate::tool::{is_free, key, shared};
 
@@ -11,6 +13,9 @@ const READER: &str = "echo started; read x; echo \"read $x\"\n";
 
 #[test]
 fn a_command_reads_a_terminal_that_belongs_to_an_outer_job() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("reader", READER);
@@ -35,6 +40,9 @@ fn a_command_reads_a_terminal_that_belongs_to_an_outer_job() {
 
 #[test]
 fn ctrl_c_reaches_the_command_once() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let mut shell = Shell::start();
     let key = key();
     shell.script(
@@ -53,6 +61,9 @@ fn ctrl_c_reaches_the_command_once() {
 /// The inner shell gives the job a group of its own, and the terminal.
 #[test]
 fn a_job_of_an_inner_shell_reads_the_terminal() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("reader", READER);
@@ -67,6 +78,9 @@ fn a_job_of_an_inner_shell_reads_the_terminal() {
 /// The kernel discards signals that the first process of a namespace does not handle.
 #[test]
 fn ctrl_c_ends_a_prompt_of_process_1() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let mut shell = Shell::start();
     shell.types(&format!("{INSIDE} $T steal --ttl 9 {}; echo code $?\n", key()));
     shell.shows("type yes:");

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::{Need, TempDir, eventually, needs};
 
 use crate::{
     setups::Setups,
@@ -23,6 +23,9 @@ fn in_a_container() -> Command {
 
 #[test]
 fn as_pid_1_the_tool_reaps_orphans_and_exits_normally() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let setups = Setups::start();
     for servers in &setups.urls {
         // Each orphan exits after its parent. When it has disappeared from `/proc`, it was reaped.
@@ -48,6 +51,9 @@ fn as_pid_1_the_tool_reaps_orphans_and_exits_normally() {
 
 #[test]
 fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
@@ -82,6 +88,9 @@ fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
 /// A `/proc` of another namespace shows unrelated processes under the tool's process ids.
 #[test]
 fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
@@ -108,6 +117,9 @@ fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
 
 #[test]
 fn as_pid_1_every_wait_ends_by_a_signal() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
     let key = key();
     shared().cmd(&["SET", &key, "theirs"]);
     for arguments in [&["wait"][..], &["acquire", "--ttl", "9"], &["run"]] {

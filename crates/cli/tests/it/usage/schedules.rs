@@ -1,15 +1,14 @@
 //! What docs/schedules.md shows for cron, systemd and containers.
 
 use std::{
-    fs, io,
+    fs,
     os::unix::fs::{PermissionsExt, symlink},
-    path::Path,
     process::{Child, Command, Output, Stdio},
     time::Duration,
 };
 
 use rustix::process::Pid;
-use tenure_testkit::{Server, ServerKind, TempDir, eventually, scale, skipped, with_mounts};
+use tenure_testkit::{Need, Server, ServerKind, TempDir, eventually, needs, scale, with_mounts};
 
 use crate::tool::{PATIENCE, TENURE, Tenure, in_a_session, is_running};
 
@@ -118,11 +117,9 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
 /// minute. Nobody else sees its files. What it mails is written to a file.
 #[test]
 fn cron_runs_the_crontab_and_sends_no_mail() {
-    if !Path::new(CRON).exists() {
-        return skipped("cron is not installed (apt-get install cron)");
-    }
-    if !rustix::process::geteuid().is_root() {
-        return skipped("cron sets the groups of its jobs; run it as root");
+    // cron sets the groups of its jobs.
+    if !needs(Need::Cron) || !needs(Need::Root) || !needs(Need::Namespaces) {
+        return;
     }
     let host = Host::new();
     host.install("sendmail", &format!("cat >> {}", host.path("mail")));
@@ -179,6 +176,9 @@ const CRON: &str = "/usr/sbin/cron";
 
 #[test]
 fn systemd_accepts_the_units() {
+    if !needs(Need::Systemd) {
+        return;
+    }
     let host = Host::new();
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
@@ -188,12 +188,7 @@ fn systemd_accepts_the_units() {
         fs::write(&file, host.adapted(unit)).unwrap();
         verify.arg(file);
     }
-    let Output { status, stdout, stderr } = match verify.output() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return skipped("systemd is not installed (apt-get install systemd)");
-        }
-        output => output.unwrap(),
-    };
+    let Output { status, stdout, stderr } = verify.output().unwrap();
     let printed = String::from_utf8([stdout, stderr].concat()).unwrap();
     assert!(status.success() && printed.is_empty(), "{status}: {printed}");
 }
