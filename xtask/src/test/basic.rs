@@ -47,22 +47,8 @@ fn cargo_test() -> Command {
 
 fn targets() -> Vec<&'static str> {
     let mut targets = vec!["--lib", "--bins"];
-    for target in TARGETS {
-        if has_target(target) {
-            targets.extend(["--test", target]);
-        } else {
-            println!("NOT RUN: no package has the test target {target}");
-        }
-    }
+    targets.extend(TARGETS.iter().flat_map(|target| ["--test", target]));
     targets
-}
-
-fn has_target(name: &str) -> bool {
-    ["core", "tenure", "cli", "world"].iter().any(|dir| {
-        let manifest = command::root().join("crates").join(dir).join("Cargo.toml");
-        let manifest = std::fs::read_to_string(manifest).unwrap_or_default();
-        manifest.contains(&format!("name = \"{name}\""))
-    })
 }
 
 const PACKAGES: [&str; 4] = ["tenure-core", "tenure", "tenure-cli", "tenure-world"];
