@@ -123,8 +123,6 @@ impl Stream {
         match self {
             #[cfg(unix)]
             Self::Unix(_) => false,
-            #[cfg(feature = "simulation")]
-            Self::Simulated(_) => false,
             _ => true,
         }
     }
