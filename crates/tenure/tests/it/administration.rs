@@ -1,10 +1,10 @@
 //! What operators do to a server in the ordinary course: its settings, its users, and failovers.
 
-use tenure::{LossReason, NodeErrorKind};
+use tenure::{ExtendError, NodeErrorKind};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
 use crate::{
-    LIMIT, LONG, ms, secs,
+    LIMIT, LONG, ms,
     servers::{self, connect, private, with_each_kind},
     wait::line::Line,
 };
@@ -26,19 +26,18 @@ fn a_policy_that_evicts_keys_is_reported() {
 }
 
 #[test]
-fn a_demoted_primary_that_accepts_writes_renews_no_lease() {
+fn a_demoted_primary_that_accepts_writes_refuses_a_renewal() {
     with_each_kind(|kind| {
         let server = Server::builder(kind).args(["--replica-read-only", "no"]).start();
         let new_primary = private().start();
-        let guard = connect(&server.url()).lock("k").ttl(secs(2)).acquire_within(LIMIT).unwrap();
+        let guard = connect(&server.url()).lock("k").ttl(LONG).acquire_within(LIMIT).unwrap();
         // The old primary keeps its keys, since it cannot reach the new one.
         new_primary.kill();
         let port = new_primary.port().unwrap().to_string();
         assert!(server.cmd(&["REPLICAOF", "127.0.0.1", &port]).is_ok());
-        eventually(LIMIT, "the lease ends", || guard.valid_for().is_none());
-        assert_eq!(guard.lost(), LossReason::Expired);
-        let failure = guard.renewal_failure().unwrap();
-        assert_eq!(failure.errors.first().kind(), NodeErrorKind::ReadOnly, "{failure}");
+        let extended = guard.extend(2 * LONG);
+        let Err(ExtendError::Unconfirmed(errors)) = extended else { panic!("{extended:?}") };
+        assert_eq!(errors.first().kind(), NodeErrorKind::ReadOnly, "{errors}");
     });
 }
 

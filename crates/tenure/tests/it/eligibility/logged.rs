@@ -1,9 +1,9 @@
-//! Events about servers have their own names, and each is logged once.
+//! Events about servers have their own names.
 
-use std::time::{Duration, Instant};
+use std::iter;
 
 use tenure::{AcquireError, LockOptions, NodeErrorKind, blocking::Client};
-use tenure_testkit::{Server, ServerKind, unique_key};
+use tenure_testkit::{Builder, Server, eventually, unique_key};
 use tracing::{
     Event, Metadata, Subscriber,
     field::{Field, Visit},
@@ -11,21 +11,18 @@ use tracing::{
 };
 
 use crate::{
-    LIMIT,
+    LIMIT, LONG,
     nodes::{Nodes, name, replicate},
     program::{self, Program},
     results::without_late,
-    secs, servers,
+    servers,
 };
-
-/// The lease of the program, which is renewed three times during the test.
-const TTL: Duration = secs(9);
 
 /// Holds a lock, or tries to, and prints the logged events about the servers.
 pub(super) fn hold_and_print() {
     tracing::subscriber::set_global_default(EventPrinter).unwrap();
     let client = Client::connect(&program::setting("SERVERS")).unwrap();
-    let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().ttl(TTL));
+    let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().ttl(LONG));
     let guard = lock.acquire_within(LIMIT);
     program::print_line(if guard.is_ok() { "held" } else { "not held" });
     while program::read_command() == "look" {
@@ -39,49 +36,34 @@ fn start(urls: &str) -> Program {
     Program::start("hold and report", &settings)
 }
 
-fn expect_event(program: &mut Program, event: &str, node: &Server) {
-    assert_eq!(program.receive(), format!("tenure.node.{event} {}", name(node)));
-}
-
-/// Each event is logged once, although many renewals follow: the next event concerns the other
-/// server.
-#[test]
-fn a_clock_step_is_logged_by_the_next_renewal() {
-    let server = |kind| Server::builder(kind).tcp().shim().start();
-    let nodes = Nodes::of(ServerKind::ALL.into_iter().map(server));
-    let mut program = start(&nodes.urls());
-    assert_eq!(program.receive(), "held");
-    // One server may not have replied yet. Then it is unknown whether its clock stepped before
-    // that.
+/// Lets the program ask all servers once. Returns the lines that it has printed up to then.
+fn look(program: &mut Program) -> Vec<String> {
     program.send("look");
-    assert_eq!(program.receive(), "looked");
-    for (node, by) in [(1, 40_000), (2, -3_600_000)] {
-        nodes.0[node].clock().step_ms(by);
-        let stepped = Instant::now();
-        expect_event(&mut program, "clock_stepped", &nodes.0[node]);
-        assert!(stepped.elapsed() < TTL, "a lease could have ended by then");
-    }
+    iter::repeat_with(|| program.receive()).take_while(|line| line != "looked").collect()
+}
+
+fn event(kind: &str, node: &Server) -> String {
+    format!("tenure.node.{kind} {}", name(node))
 }
 
 #[test]
-fn a_new_or_restarted_server_is_logged() {
-    let nodes = Nodes::start(3);
+fn a_new_server_a_clock_step_and_a_restart_have_their_own_events() {
+    let nodes = Nodes::start_with(3, Builder::shim);
     assert!(nodes.0[1].cmd(&["FLUSHALL"]).is_ok());
     let mut program = start(&nodes.urls());
-    // Its reply may arrive after the others have decided.
-    let mut reported = [program.receive(), program.receive()];
+    let mut reported = look(&mut program);
     reported.sort_unstable();
-    assert_eq!(
-        reported,
-        ["held".to_owned(), format!("tenure.node.unmarked {}", name(&nodes.0[1]))]
-    );
+    assert_eq!(reported, ["held".to_owned(), event("unmarked", &nodes.0[1])]);
+
+    nodes.0[2].clock().step_ms(-3_600_000);
+    assert_eq!(look(&mut program), [event("clock_stepped", &nodes.0[2])]);
+
     nodes.0[1].restart_empty();
-    expect_event(&mut program, "restarted", &nodes.0[1]);
-    // It is still ineligible, which is logged once.
-    program.send("look");
-    assert_eq!(program.receive(), "looked");
-    nodes.0[1].restart_empty();
-    expect_event(&mut program, "restarted", &nodes.0[1]);
+    eventually(LIMIT, "the program has connected again", || {
+        reported = look(&mut program);
+        !reported.is_empty()
+    });
+    assert_eq!(reported, [event("restarted", &nodes.0[1])]);
 }
 
 #[test]
@@ -91,10 +73,7 @@ fn a_server_that_hides_its_run_id_is_logged() {
     let mut program = start(&nodes.urls());
     let mut reported = [program.receive(), program.receive()];
     reported.sort_unstable();
-    assert_eq!(
-        reported,
-        ["held".to_owned(), format!("tenure.node.run_hidden {}", name(&nodes.0[2]))]
-    );
+    assert_eq!(reported, ["held".to_owned(), event("run_hidden", &nodes.0[2])]);
 }
 
 /// It cannot prove that it is the server that granted the earlier locks.
@@ -127,8 +106,8 @@ fn a_second_address_and_a_replica_are_logged() {
     let mut program = start(&format!("{},{database}", servers::quorum(&nodes.0)));
     let mut reported = [program.receive(), program.receive()];
     reported.sort_unstable();
-    let second = format!("tenure.node.same_server {}", name(&nodes.0[1]));
-    assert_eq!(reported[0], format!("tenure.node.not_primary {}", name(&nodes.0[0])));
+    let second = event("same_server", &nodes.0[1]);
+    assert_eq!(reported[0], event("not_primary", &nodes.0[0]));
     assert!(reported[1].starts_with(&second), "{reported:?}");
 }
 

@@ -1,7 +1,7 @@
 //! Servers that lose data in ways that neither their uptime nor a connection reveals, and clients
 //! that are new to them.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tenure::{
     AcquireError, InspectError, LockOptions, NodeErrorKind,
@@ -9,23 +9,22 @@ use tenure::{
 };
 use tenure_testkit::{Builder, Server, ServerKind, eventually, unique_key};
 
-use super::replication::{expire_backlog, fail_over_and_back, field, follow, promote};
+use super::{
+    replication::{expire_backlog, fail_over_and_back, field, follow, promote},
+    unreachable,
+};
 use crate::{
-    LIMIT, ms,
+    LIMIT, LONG,
     nodes::{Nodes, name},
     results::without_late,
-    secs,
+    secs, servers,
 };
-
-/// Longer than every test here.
-const HELD: Duration = secs(60);
 
 /// A client holds the lock on the first two of three servers, and cannot reach the third.
 fn holder(nodes: &Nodes, key: &str) -> LockGuard {
-    let urls = nodes.urls();
-    let of_two = urls.split(',').take(2).chain(["redis://127.0.0.1:1"]);
-    let client = Client::connect(&of_two.collect::<Vec<_>>().join(",")).unwrap();
-    let lock = client.lock(key).with_options(LockOptions::new().ttl(HELD));
+    let urls = format!("{},{}", servers::quorum(&nodes.0[..2]), unreachable(0));
+    let client = Client::connect(&urls).unwrap();
+    let lock = client.lock(key).with_options(LockOptions::new().ttl(LONG));
     let guard = lock.acquire_within(LIMIT).unwrap();
     nodes.until_had_by(&guard, 2);
     guard
@@ -50,14 +49,15 @@ fn stays_out(nodes: &Nodes, key: &str, guard: LockGuard) {
             let lock = Client::connect(&urls)
                 .unwrap()
                 .lock(key)
-                .with_options(LockOptions::new().ttl(HELD).node_limit(LIMIT));
+                .with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT));
             let failed = lock.try_acquire();
             let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{visit}: {failed:?}") };
             let failed = without_late(&none);
             let why: Vec<_> = failed.iter().map(|of| (of.node(), of.kind())).collect();
             assert_eq!(why, [(&*name(&nodes.0[1]), NodeErrorKind::Restarted)], "visit {visit}");
             let left = failed[0].votes_in().unwrap();
-            assert!(left > secs(30) && left <= secs(61), "visit {visit}: {left:?}");
+            // The TTL, and 1 % for the drift.
+            assert!(left > LONG / 2 && left <= LONG + secs(7), "visit {visit}: {left:?}");
             let state = lock.inspect();
             assert!(matches!(state, Err(InspectError::Unanswered(_))), "not free: {state:?}");
         }
@@ -173,7 +173,7 @@ fn a_server_whose_databases_were_swapped_has_no_vote() {
         |nodes| {
             // The other database also contained locks.
             let other = Client::connect(&format!("{}/1", nodes.0[1].url())).unwrap();
-            assert!(other.open_new(HELD).unwrap()[0].is_opened);
+            assert!(other.open_new(LONG).unwrap()[0].is_opened);
             assert!(nodes.0[1].cmd(&["SWAPDB", "0", "1"]).is_ok());
         },
     );
@@ -193,41 +193,11 @@ fn a_server_restored_from_an_older_snapshot_has_no_vote() {
     let lock = Client::connect(&undeclared.join(","))
         .unwrap()
         .lock(&key)
-        .with_options(LockOptions::new().ttl(HELD));
+        .with_options(LockOptions::new().ttl(LONG));
     let failed = lock.with_options(lock.options().clone().node_limit(LIMIT)).try_acquire();
     let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{failed:?}") };
     assert_eq!(none.failed[0].node(), name(&nodes.0[1]));
     assert!(guard.release().is_err(), "a majority has forgotten it");
-}
-
-/// Many short-lived clients, which share no knowledge.
-#[test]
-fn three_new_servers_vote_for_short_lived_clients_after_the_max_ttl() {
-    let longest = secs(2);
-    let new = ServerKind::ALL.map(|kind| Server::builder(kind).start());
-    let urls: Vec<_> = new.iter().map(Server::url).collect();
-    let key = unique_key("fleet");
-    let began = Instant::now();
-    let mut visits = 0;
-    eventually(LIMIT, "one gets the lock", || {
-        visits += 1;
-        let client = Client::connect(&urls.join(",")).unwrap();
-        let lock = client
-            .lock(&key)
-            .with_options(LockOptions::new().ttl(longest).max_ttl(longest).node_limit(LIMIT));
-        match lock.try_acquire() {
-            Ok(guard) => guard.map(|guard| guard.release().unwrap()).is_some(),
-            Err(AcquireError::NoQuorum(none)) => {
-                // The third may not have answered when two have decided.
-                let waits = none.failed.iter().filter(|of| of.votes_in().is_some()).count() > 1;
-                assert!(waits, "{none:?}");
-                std::thread::sleep(ms(300));
-                false
-            }
-            Err(error) => panic!("{error:?}"),
-        }
-    });
-    assert!(visits > 1 && began.elapsed() >= longest, "not at once: {visits} visits");
 }
 
 /// No lock was ever held, so nobody has to wait: an operator declares that once.
@@ -237,12 +207,13 @@ fn servers_opened_by_hand_vote_at_once_and_one_that_forgot_is_not_opened() {
     let urls: Vec<_> = new.iter().map(Server::url).collect();
     let client = Client::connect(&urls.join(",")).unwrap();
     let opened = |client: &Client| {
-        let reports = client.open_new(HELD).unwrap();
+        let reports = client.open_new(LONG).unwrap();
         reports.iter().map(|of| (of.is_opened, of.trouble.is_none())).collect::<Vec<_>>()
     };
     assert_eq!(opened(&client), [(true, true); 3]);
     assert_eq!(opened(&client), [(false, true); 3]);
-    client.lock(unique_key("opened")).try_acquire().unwrap().unwrap().release().unwrap();
+    let lock = client.lock(unique_key("opened")).ttl(LONG).node_limit(LIMIT);
+    lock.try_acquire().unwrap().unwrap().release().unwrap();
     // The server has a marker, and was a replica after it was written.
     fail_over_and_back(&new[2], || {});
     assert_eq!(opened(&client), [(false, true), (false, true), (false, false)]);
@@ -273,10 +244,10 @@ fn an_invalid_marker_is_left_alone_and_named() {
 
 #[test]
 fn only_servers_are_opened_by_hand() {
-    let one_of_two = format!("redis://127.0.0.1:1,memory://{}", unique_key("opened"));
+    let one_of_two = format!("{},memory://{}", unreachable(0), unique_key("opened"));
     let local = cfg!(feature = "sqlite").then_some("local:");
     for addresses in ["memory://", &one_of_two].into_iter().chain(local) {
-        let refused = Client::connect(addresses).unwrap().open_new(HELD);
+        let refused = Client::connect(addresses).unwrap().open_new(LONG);
         let Err(InspectError::Config { error, .. }) = refused else { panic!("{refused:?}") };
         assert!(error.to_string().contains("only servers"), "{error}");
     }

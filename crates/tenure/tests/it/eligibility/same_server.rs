@@ -3,10 +3,11 @@
 use tenure::{AcquireError, LockOptions, NodeErrorKind, blocking::Client};
 use tenure_testkit::{Server, ServerKind, TempDir, eventually, scale, unique_key};
 
+use super::unreachable;
 use crate::{
-    LIMIT,
-    nodes::{Nodes, name, replicate},
-    secs, servers,
+    LIMIT, LONG,
+    nodes::{Nodes, all_catch_up, name, replicate},
+    servers,
 };
 
 /// A server with a port and a socket, and the addresses of both.
@@ -26,11 +27,11 @@ fn two_addresses_of_one_server_are_never_two_votes() {
         let key = unique_key("twice");
         let (server, [port, socket]) = twice(ServerKind::ALL[round % 3], &dir);
         for _ in 0..5 {
-            let urls = [&*port, &*socket, "redis://127.0.0.1:1"].join(",");
+            let urls = [&*port, &*socket, &unreachable(0)].join(",");
             let lock = Client::connect(&urls)
                 .unwrap()
                 .lock(&key)
-                .with_options(LockOptions::new().node_limit(LIMIT));
+                .with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT));
             let failed = lock.try_acquire();
             let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{failed:?}") };
             assert!(none.granted <= 1 && none.needed == 2, "{none:?}");
@@ -55,11 +56,11 @@ fn the_distinct_servers_decide_without_the_second_address() {
     let (server, [port, socket]) = twice(ServerKind::Redis70, &dir);
     let other = Nodes::start(1);
     let client = Client::connect(&[port, other.urls(), socket].join(",")).unwrap();
-    let lock = client.lock(&key);
+    let lock = client.lock(&key).ttl(LONG).node_limit(LIMIT);
     let guard = lock.acquire_within(LIMIT).unwrap();
     assert!(lock.try_acquire().unwrap().is_none());
     assert!(lock.inspect().unwrap().held.is_some());
-    guard.extend(secs(20)).unwrap();
+    guard.extend(LONG).unwrap();
     guard.release().unwrap();
     let of_kind = |kind| {
         move |report: &&tenure::NodeReport| {
@@ -80,7 +81,7 @@ fn a_known_second_address_gets_no_requests() {
     let (server, [port, socket]) = twice(ServerKind::Valkey91, &dir);
     let other = Nodes::start(1);
     let client = Client::connect(&[port, other.urls(), socket].join(",")).unwrap();
-    let lock = client.lock(&key);
+    let lock = client.lock(&key).ttl(LONG).node_limit(LIMIT);
     let troubles = || lock.nodes().unwrap().iter().filter(|one| one.trouble.is_some()).count();
     assert_eq!(troubles(), 1);
     let mut monitor = server.monitor();
@@ -97,13 +98,9 @@ fn a_replica_has_no_vote_and_is_named() {
     let nodes = Nodes::start(3);
     let key = unique_key("role");
     replicate(&nodes.0[2], &nodes.0[0]);
-    // The primary has had another identity since the replica connected, and waits for the longest
-    // TTL.
-    let lock = nodes
-        .client()
-        .lock(&key)
-        .with_options(LockOptions::new().ttl(secs(1)).max_ttl(secs(1)).node_limit(LIMIT));
+    let lock = nodes.client().lock(&key).ttl(LONG).node_limit(LIMIT);
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
+    all_catch_up(&lock);
     nodes.0[1].kill();
     let failed = lock.try_acquire();
     let Err(AcquireError::NoQuorum(none)) = failed else { panic!("{failed:?}") };

@@ -1,17 +1,18 @@
 //! Fencing numbers only grow.
 
 use tenure::{LockOptions, Wait, blocking::Client};
-use tenure_testkit::{Server, unique_key};
+use tenure_testkit::{Server, scale, unique_key};
 
 use crate::{
-    LIMIT, secs,
-    servers::{any, connect, private, with_each_kind},
+    LIMIT, LONG,
+    nodes::Nodes,
+    servers::{self, any, connect, private, with_each_kind},
 };
 
 fn next_number(server: &Server, key: &str) -> u64 {
     let lock = connect(&server.url())
         .lock(key)
-        .with_options(LockOptions::new().ttl(secs(2)).wait(Wait::Within(LIMIT)));
+        .with_options(LockOptions::new().ttl(LONG).wait(Wait::Within(LIMIT)));
     let guard = lock.acquire().unwrap();
     let number = guard.fencing_token().get();
     guard.release().unwrap();
@@ -40,6 +41,25 @@ fn numbers_grow_over_a_flush_and_an_empty_restart() {
             last = number;
         }
     });
+}
+
+#[test]
+fn numbers_continue_to_grow_when_all_servers_lose_their_data() {
+    let nodes = Nodes::start(5);
+    let key = unique_key("all-forget");
+    let client = nodes.client();
+    let mut last = None;
+    for round in 0..scale(4, 100) {
+        match round % 2 {
+            0 => nodes.0.iter().for_each(Server::restart_empty),
+            _ => nodes.0.iter().for_each(|node| assert!(node.cmd(&["FLUSHALL"]).is_ok())),
+        }
+        servers::open(&nodes.0);
+        let guard = client.lock(&key).ttl(LONG).acquire_within(LIMIT).unwrap();
+        assert!(Some(guard.fencing_token()) > last, "in round {round}");
+        last = Some(guard.fencing_token());
+        guard.release().unwrap();
+    }
 }
 
 /// The clock steps back, but the counter does not.

@@ -1,16 +1,7 @@
-//! A lock on several servers: which replies decide, and what is undone, repaired and reported.
+//! A lock on several real servers. Their faults are in `crates/world/tests/scenarios/quorum`.
 
-mod by_hand;
 mod contention;
-mod errors;
-mod late;
-mod outage;
-mod release;
-mod repair;
-mod tombstones;
-mod undone;
-mod unreachable;
+mod reports;
 
 /// The programs that these tests start, by name.
-pub(crate) const PROGRAMS: &[(&str, fn())] =
-    &[("acquire on request", undone::acquirer), ("hold and prove at once", late::holder)];
+pub(crate) const PROGRAMS: &[(&str, fn())] = &[];
