@@ -30,7 +30,8 @@
 //! let options = LockOptions::new().ttl(Duration::from_millis(200));
 //! let guard = client.lock("stock").with_options(options).acquire()?;
 //! testing::stall(&client);
-//! assert_eq!(guard.lost(), LossReason::Expired);
+//! // The reason is `Paused` if the host has stalled this process meanwhile.
+//! assert!(matches!(guard.lost(), LossReason::Expired | LossReason::Paused { .. }));
 //! testing::restore(&client);
 //! assert!(client.lock("stock").acquire().is_ok());
 //! # Ok(())

@@ -135,6 +135,7 @@ fn parts_that_have_no_effect_or_contradict_each_other_are_refused() {
         ("redis://h/3?db=2", "one database is in the path, and another one in `db`"),
         ("redis://h?db=1&db=2", "`db` is given twice"),
         ("redis+unix:///run/r.sock?durable=yes&durable=no", "`durable` is given twice"),
+        #[cfg(feature = "tls")]
         ("rediss://h?ca=/none/a&ca=/none/b", "`ca` is given twice"),
         ("redis://u@h?username_file=/none&password_file=/none", "another one in `username_file`"),
         ("redis://h?password_file=/none&dbb=1", "an unknown setting"),
@@ -218,8 +219,8 @@ fn a_password_file_must_be_short_and_a_readable_one_warns() {
     assert!(warning.unwrap().contains("every user of this host can read"), "{file:?}");
 
     let pipe = dir.path().join("pipe");
-    let mode = rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR;
-    rustix::fs::mknodat(rustix::fs::CWD, &pipe, rustix::fs::FileType::Fifo, mode, 0).unwrap();
+    // rustix cannot make a named pipe on macOS.
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let long = dir.path().join("long");
     fs::write(&long, "x".repeat(70_000)).unwrap();
     let empty = dir.path().join("empty");

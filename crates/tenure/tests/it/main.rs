@@ -69,7 +69,7 @@ mod results;
 #[path = "../support/servers.rs"]
 mod servers;
 mod shards;
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
 mod store;
 #[path = "../support/times.rs"]
 mod times;

@@ -33,7 +33,7 @@ fn entrance() {
         crate::exclusion::PROGRAMS,
         crate::loss::PROGRAMS,
         crate::quorum::PROGRAMS,
-        #[cfg(feature = "sqlite")]
+        #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
         crate::store::PROGRAMS,
         crate::wait::PROGRAMS,
         crate::wire::hostile::PROGRAMS,
@@ -92,7 +92,7 @@ impl Program {
     }
 
     /// Starts it with its own small file system at the directory.
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
     pub(crate) fn start_on_small_disk(
         at: &std::path::Path,
         name: &str,
@@ -102,7 +102,7 @@ impl Program {
     }
 
     /// Starts it by another command, which prepares its environment.
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
     pub(crate) fn start_in(mut world: Command, name: &str, settings: &[(&str, &str)]) -> Self {
         world.arg(this_program());
         Self::start_by(world, name, settings)
@@ -164,7 +164,7 @@ impl Program {
         kill_process(Pid::from_child(&self.child), signal).expect("the program runs");
     }
 
-    #[cfg(feature = "sqlite")]
+    #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }

@@ -163,4 +163,5 @@ pub(crate) fn sharded() -> String {
     PROXY.get_or_init(start).url()
 }
 
-pub(crate) const NO_TWEMPROXY: &str = "twemproxy is missing: run `cargo xtask test --install`";
+pub(crate) const NO_TWEMPROXY: &str =
+    "twemproxy is missing: run `cargo xtask test --all --install`";

@@ -53,7 +53,7 @@ impl Browser {
         eventually(PATIENCE, "chromedriver listens", || {
             let said = fs::read_to_string(&log).unwrap();
             let has_ended = browser.driver.try_wait().unwrap().is_some();
-            assert!(!has_ended, "{said}\n`cargo xtask test --install` installs chromedriver");
+            assert!(!has_ended, "{said}\n`cargo xtask test --all --install` installs chromedriver");
             port = port_in(&said);
             port.is_some()
         });

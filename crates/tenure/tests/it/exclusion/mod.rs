@@ -71,7 +71,10 @@ pub(crate) fn seed() -> u64 {
 
 /// Nanoseconds on the clock that all processes share, and that leases use.
 pub(crate) fn now() -> u64 {
+    #[cfg(target_os = "linux")]
     let now = clock_gettime(ClockId::Boottime);
+    #[cfg(not(target_os = "linux"))]
+    let now = clock_gettime(ClockId::Monotonic);
     now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
 }
 
