@@ -61,7 +61,7 @@ fn contract(mut program: Command) -> Result<BTreeSet<String>, CommandFailure> {
 
 /// A line that says why Windows lacks a test. No test may be missing without a reason.
 fn why(test: &str) -> Result<String, CommandFailure> {
-    if test.starts_with("file_") {
+    if test.starts_with("file::") {
         return Ok(format!("left out {test}: the embedded store needs Unix"));
     }
     Err(CommandFailure::new(format!("{test} is missing on Windows, and no reason is known")))
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn only_the_store_may_be_missing_on_windows() {
-        assert!(why("file_async::run::a_case").unwrap().contains("needs Unix"));
-        assert!(why("tls_async::run::a_case").is_err());
+        assert!(why("file::run::a_case").unwrap().contains("needs Unix"));
+        assert!(why("tls::run::a_case").is_err());
     }
 }

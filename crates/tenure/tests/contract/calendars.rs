@@ -4,12 +4,13 @@
 
 use std::time::SystemTime;
 
-use tenure::{AcquireError, Calendar, JobState, ListOptions, LockOptions, Once, Period};
+use tenure::{AcquireError, Calendar, JobState, ListOptions, Once, Period};
 
 use super::{
     list::{lacks_scan, list},
     once::due,
     place::Place,
+    subject::patient,
 };
 use crate::secs;
 
@@ -28,7 +29,7 @@ pub(super) fn a_scheduled_time_runs_once_and_the_next_is_shown(at: &Place) {
     // The longest records must fit everywhere.
     let calendar = yearly(&format!("{}30 7", "30,".repeat(62)), "America/New_York");
     let period = Period::cron(calendar.clone());
-    let options = LockOptions::new().label("ü".repeat(32));
+    let options = patient().label("ü".repeat(32));
     let lock = at.client().with_prefix(&at.key).lock(":job").with_options(options);
     assert_eq!(lock.schedule().unwrap(), None);
     let run = due(lock.once(&period).unwrap());
@@ -54,7 +55,7 @@ pub(super) fn a_scheduled_time_runs_once_and_the_next_is_shown(at: &Place) {
 }
 
 pub(super) fn another_calendar_is_refused_unless_it_is_forced(at: &Place) {
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().label("first"));
+    let lock = at.client().lock(&at.key).with_options(patient().label("first"));
     let first = Period::cron(yearly("30 7", "UTC"));
     let second = Period::cron(yearly("30 7", "Asia/Kolkata"));
     let is_refused =

@@ -8,24 +8,22 @@ use std::{
     thread,
 };
 
-use tenure::{LockOptions, OtherLibraries};
+use tenure::OtherLibraries;
 
-use super::place::Place;
-use crate::{LIMIT, secs};
+use super::{place::Place, subject::patient};
 
 /// Half of the locks are held by another client. All keys are in one slot.
 pub(super) fn callers_at_the_same_moment_each_get_their_own_answer(at: &Place) {
     const CALLERS: usize = 12;
     let key = |nth| format!("{{{}}}:{nth}", at.key);
-    let options = LockOptions::new().ttl(secs(30)).node_limit(LIMIT);
     let other = at.client();
-    let hold = |nth| other.lock(key(nth)).with_options(options.clone()).acquire().unwrap();
+    let hold = |nth| other.lock(key(nth)).acquire().unwrap();
     let held: Vec<_> = (0..CALLERS).step_by(2).map(hold).collect();
     at.all_catch_up(&other.lock(&at.key));
     let client = at.client();
     let start = Barrier::new(CALLERS);
     let call = |nth| {
-        let lock = client.lock(key(nth)).with_options(options.clone());
+        let lock = client.lock(key(nth));
         start.wait();
         let once = |_| {
             let guard = lock.try_acquire().unwrap()?;
@@ -46,7 +44,7 @@ pub(super) fn a_crowd_takes_turns_whatever_it_knows_of_other_libraries(at: &Plac
     let client = at.client();
     let is_held = AtomicBool::new(false);
     let take_turns = |others| {
-        let lock = client.lock(&at.key).with_options(LockOptions::new().other_libraries(others));
+        let lock = client.lock(&at.key).with_options(patient().other_libraries(others));
         for _ in 0..3 {
             let guard = lock.acquire().unwrap();
             assert!(!is_held.swap(true, Ordering::SeqCst), "two callers hold the lock");

@@ -1,11 +1,14 @@
 //! What `doctor` says about each setup.
 
 use tenure::{
-    InspectError, LockOptions,
+    InspectError,
     doctor::{Guarantee, Setup, Verdict},
 };
 
-use super::place::{Form, Place, Store};
+use super::{
+    place::{Form, Place, Store},
+    subject::patient,
+};
 use crate::ms;
 
 /// No shared server syncs its writes, so only the tables on this host are sound.
@@ -31,6 +34,6 @@ pub(super) fn doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock(at: &P
     let verdict = if is_table { Verdict::Sound } else { Verdict::Threatened };
     assert_eq!(report.verdict(), verdict, "{report}");
     at.becomes_free();
-    let bad = lock.with_options(LockOptions::new().ttl(ms(1))).doctor();
+    let bad = lock.with_options(patient().ttl(ms(1))).doctor();
     assert!(matches!(bad, Err(InspectError::Config { .. })), "{bad:?}");
 }

@@ -1,9 +1,6 @@
 //! Leaders and their observers.
 
-use tenure::LockOptions;
-
 use super::place::Place;
-use crate::ms;
 
 pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place) {
     let election = at.client().election(&at.key);
@@ -31,15 +28,16 @@ pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place)
 
     // The first term is lost, so the work begins again in another.
     let mut terms = vec![successor.number];
-    let limited = election.with_options(LockOptions::new().max_hold(ms(200)));
-    let led = limited.lead("again", |lease| {
+    let operator = at.client().lock(&at.key);
+    let led = election.lead("again", |lease| {
         terms.push(lease.fencing_token());
         if terms.len() == 2 {
-            smol::block_on(lease.lost());
+            at.all_catch_up(&election.candidate("again"));
+            operator.force_release().unwrap();
         }
         lease.fencing_token()
     });
     assert_eq!(terms.last(), Some(&led.unwrap()));
-    assert!(terms.len() >= 3 && terms.is_sorted_by(|a, b| a < b), "{terms:?}");
+    assert!(terms.len() == 3 && terms.is_sorted_by(|a, b| a < b), "{terms:?}");
     at.becomes_free();
 }

@@ -1,14 +1,14 @@
 //! Extending raises the TTL, never lowers it, and never creates a key.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use tenure::{ConfigError, ExtendError, LockOptions, Loss, LossReason, Renewal};
+use tenure::{ConfigError, ExtendError, Loss, LossReason, Renewal};
 
-use super::place::Place;
-use crate::{LIMIT, ms, secs};
+use super::{place::Place, subject::patient};
+use crate::{ms, secs};
 
 pub(super) fn an_extension_raises_the_ttl(at: &Place) {
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().max_ttl(secs(60)));
+    let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(20)).max_ttl(secs(60)));
     let guard = lock.acquire().unwrap();
     guard.extend(secs(60)).unwrap();
     at.all_catch_up(&lock);
@@ -19,40 +19,18 @@ pub(super) fn an_extension_raises_the_ttl(at: &Place) {
 }
 
 pub(super) fn an_extension_never_shortens(at: &Place) {
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60)));
+    let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(60)));
     for renewal in [Renewal::Background, Renewal::Manual] {
         let guard = lock.with_options(lock.options().clone().renewal(renewal)).acquire().unwrap();
-        guard.extend(secs(2)).unwrap();
+        guard.extend(secs(20)).unwrap();
         assert!(at.ttl_left() > secs(30));
         assert!(guard.valid_for().unwrap() > secs(30));
         guard.release().unwrap();
     }
 }
 
-/// An extension by less than the TTL does not delay any renewal past the expiry.
-pub(super) fn a_lease_extended_briefly_is_renewed_in_time(at: &Place) {
-    let guard = at
-        .client()
-        .lock(&at.key)
-        .with_options(LockOptions::new().ttl(secs(3)))
-        .acquire_within(LIMIT)
-        .unwrap();
-    let began = Instant::now();
-    while began.elapsed() < secs(4) {
-        match guard.extend(ms(50)) {
-            // A busy machine may take longer.
-            Ok(()) | Err(ExtendError::Unconfirmed(_)) => {}
-            Err(error) => panic!("after {:?}: {error}", began.elapsed()),
-        }
-        std::thread::sleep(ms(200));
-    }
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    guard.release().unwrap();
-}
-
 pub(super) fn an_invalid_ttl_is_refused_before_anything_is_sent(at: &Place) {
-    let guard =
-        at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60))).acquire().unwrap();
+    let guard = at.client().lock(&at.key).with_options(patient().ttl(secs(60))).acquire().unwrap();
     for (ttl, words) in [
         (Duration::ZERO, "the TTL is zero"),
         (Duration::from_micros(999), "999µs is below 1ms"),

@@ -1,22 +1,20 @@
 //! Leases that move from one guard to another by their token.
 
-use tenure::{Holder, LockOptions, LossReason, ReleaseError, Renewal, Token};
+use tenure::{Holder, LossReason, ReleaseError, Token};
 
-use super::place::Place;
-use crate::{LIMIT, ms, secs};
+use super::{place::Place, subject::patient};
+use crate::secs;
 
 pub(super) fn a_detached_lease_is_resumed_by_another_client(at: &Place) {
-    // The table in memory exists as long as one of its clients.
     let client = at.client();
-    let guard =
-        client.lock(&at.key).with_options(LockOptions::new().ttl(secs(20))).acquire().unwrap();
+    let guard = client.lock(&at.key).with_options(patient().ttl(secs(20))).acquire().unwrap();
     let number = guard.fencing_token();
     let lease = guard.lease();
     let printed = guard.detach().as_str().to_owned();
     assert_eq!(lease.ensure_held().map_err(|loss| loss.reason), Err(LossReason::Released));
     assert!(at.is_held(), "detaching is no release");
     let token: Token = printed.parse().unwrap();
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60)));
+    let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(60)));
     let guard = lock.resume(token).unwrap().expect("it is held by this token");
     assert_eq!(guard.fencing_token(), number);
     assert_eq!(guard.token().as_str(), printed);
@@ -27,9 +25,8 @@ pub(super) fn a_detached_lease_is_resumed_by_another_client(at: &Place) {
 }
 
 pub(super) fn a_lease_is_resumed_while_its_guard_lives(at: &Place) {
-    let first =
-        at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60))).acquire().unwrap();
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(5)));
+    let first = at.client().lock(&at.key).with_options(patient().ttl(secs(60))).acquire().unwrap();
+    let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(20)));
     let second = lock.resume(first.token().clone()).unwrap().expect("held by this token");
     assert_eq!(second.fencing_token(), first.fencing_token());
     assert!(at.ttl_left() > secs(30), "a shorter TTL does not lower it");
@@ -42,9 +39,8 @@ pub(super) fn a_lease_is_resumed_while_its_guard_lives(at: &Place) {
 pub(super) fn a_lease_that_has_ended_is_not_resumed(at: &Place) {
     let client = at.client();
     let lock = client.lock(&at.key);
-    let short = lock.with_options(LockOptions::new().ttl(ms(50)).renewal(Renewal::Manual));
-    let token = short.acquire_within(LIMIT).unwrap().detach();
-    at.becomes_free();
+    let token = lock.acquire().unwrap().detach();
+    at.expire(&lock);
     assert!(lock.resume(token).unwrap().is_none());
     assert!(!at.is_held(), "acquired again");
 }
@@ -54,11 +50,11 @@ pub(super) fn a_token_that_holds_nothing_resumes_nothing(at: &Place) {
     let token = client.lock(format!("{}-other", at.key)).acquire().unwrap().detach();
     let guard = client
         .lock(&at.key)
-        .with_options(LockOptions::new().ttl(secs(20)).label("holder"))
+        .with_options(patient().ttl(secs(20)).label("holder"))
         .acquire()
         .unwrap();
     let before = guard.fencing_token();
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(60)));
+    let lock = at.client().lock(&at.key).with_options(patient().ttl(secs(60)));
     assert!(lock.resume(token).unwrap().is_none());
     let after = at.inspect();
     let held = after.held.unwrap();

@@ -1,8 +1,11 @@
 //! Unusual keys, and unexpected values at them.
 
-use tenure::{AcquireError, LockOptions, TtlLeft};
+use tenure::{AcquireError, TtlLeft};
 
-use super::place::{Place, Store};
+use super::{
+    place::{Place, Store},
+    subject::patient,
+};
 use crate::secs;
 
 pub(super) fn odd_keys_are_used_exactly_as_given(at: &Place) {
@@ -55,7 +58,7 @@ pub(super) fn odd_keys_are_used_exactly_as_given(at: &Place) {
 
 pub(super) fn inspect_reports_what_is_at_the_key(at: &Place) {
     let client = at.client();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().label("x").ttl(secs(20)));
+    let lock = client.lock(&at.key).with_options(patient().label("x").ttl(secs(20)));
     let nothing = lock.inspect().unwrap();
     assert_eq!((nothing.held, nothing.last_number), (None, None));
     let guard = lock.acquire().unwrap();

@@ -1,8 +1,6 @@
 //! How other clients see a holder.
 
-use tenure::LockOptions;
-
-use super::place::Place;
+use super::{place::Place, subject::patient};
 
 pub(super) fn the_label_is_host_and_process_unless_set(at: &Place) {
     let guard = at.client().lock(&at.key).acquire().unwrap();
@@ -26,8 +24,7 @@ pub(super) fn labels_of_all_kinds_are_shown_as_written(at: &Place) {
         // Characters that would break the lines of a log are escaped.
         ("a\r\nb", "a\\r\\nb"),
     ] {
-        let guard =
-            client.lock(&at.key).with_options(LockOptions::new().label(label)).acquire().unwrap();
+        let guard = client.lock(&at.key).with_options(patient().label(label)).acquire().unwrap();
         assert_eq!(at.inspect().held.unwrap().holder.to_string(), seen, "{label:?}");
         assert!(guard.token().as_str().bytes().all(|b| b.is_ascii_graphic()), "{label:?}");
         guard.release().unwrap();

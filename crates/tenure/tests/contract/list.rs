@@ -2,12 +2,12 @@
 
 use std::thread;
 
-use tenure::{ListError, ListOptions, ListedLock, LockKind, LockOptions, Once, Period};
+use tenure::{ListError, ListOptions, ListedLock, LockKind, Once, Period};
 use tenure_testkit::eventually;
 
 use super::{
     place::{Place, Store},
-    subject::Client,
+    subject::{Client, patient},
 };
 use crate::{LIMIT, LONG, reports::collected};
 
@@ -37,7 +37,7 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
         return;
     }
     let client = at.client().with_prefix(&at.key);
-    let lock = client.lock(":held").with_options(LockOptions::new().label("first").ttl(LONG));
+    let lock = client.lock(":held").with_options(patient().label("first"));
     let guard = lock.acquire().unwrap();
     client.lock(":released").acquire().unwrap().release().unwrap();
     let Once::Due(run) = client.lock(":job").once(&Period::named("today")).unwrap() else {
@@ -89,7 +89,7 @@ pub(super) fn a_released_lock_is_listed_during_its_minimum_hold(at: &Place) {
         return;
     }
     let client = at.client().with_prefix(&at.key);
-    let options = LockOptions::new().label("me").ttl(LONG).min_hold(LONG);
+    let options = patient().label("me").min_hold(LONG);
     let lock = client.lock(":short").with_options(options);
     let guard = lock.acquire().unwrap();
     at.all_catch_up(&lock);

@@ -1,63 +1,13 @@
 //! Losing a lease, and keeping it.
 
-use std::{thread, time::Instant};
+use std::thread;
 
 use tenure::{
-    AcquireError, ExtendError, InspectError, LockOptions, Loss, LossReason, ReleaseError, Renewal,
-    RevalidateError,
+    AcquireError, ExtendError, InspectError, Loss, LossReason, ReleaseError, RevalidateError,
 };
 
 use super::place::Place;
-use crate::{LIMIT, ms, secs};
-
-pub(super) fn max_hold_ends_the_lease_and_its_renewal(at: &Place) {
-    let lock =
-        at.client().lock(&at.key).with_options(LockOptions::new().ttl(ms(1_200)).max_hold(ms(400)));
-    let began = Instant::now();
-    let guard = lock.acquire_within(LIMIT).unwrap();
-    assert_eq!(guard.lost(), LossReason::MaxHold);
-    assert!(began.elapsed() >= ms(400));
-    assert_eq!(guard.valid_for(), None);
-    let refused = guard.extend(secs(60));
-    assert!(
-        matches!(refused, Err(ExtendError::NotHeld(Loss { reason: LossReason::MaxHold, .. }))),
-        "{refused:?}"
-    );
-    // The guard exists, but nobody renews the lease.
-    at.becomes_free();
-    drop(guard);
-}
-
-pub(super) fn a_lease_is_renewed_for_as_long_as_it_is_held(at: &Place) {
-    let guard =
-        at.client().lock(&at.key).with_options(LockOptions::new().ttl(secs(3))).acquire().unwrap();
-    thread::sleep(ms(3_500));
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    assert!(at.is_held());
-    guard.release().unwrap();
-}
-
-pub(super) fn a_lease_without_renewal_is_lost_before_its_ttl_ends(at: &Place) {
-    let began = Instant::now();
-    let lock = at
-        .client()
-        .lock(&at.key)
-        .with_options(LockOptions::new().ttl(ms(400)).renewal(Renewal::Manual));
-    let guard = lock.acquire_within(LIMIT).unwrap();
-    assert_eq!(guard.lost(), LossReason::Expired);
-    // 400 ms, less 6 ms for drift, less a margin of 50 ms for late timers. It is not reported
-    // earlier.
-    assert!(began.elapsed() >= ms(344));
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Err(LossReason::Expired));
-    assert_eq!(guard.valid_for(), None);
-    // It is too late to extend the lease, whatever the server would reply.
-    let refused = guard.extend(secs(20));
-    assert!(
-        matches!(refused, Err(ExtendError::NotHeld(Loss { reason: LossReason::Expired, .. }))),
-        "{refused:?}"
-    );
-    at.becomes_free();
-}
+use crate::secs;
 
 pub(super) fn all_callers_that_await_the_loss_get_the_same_reason(at: &Place) {
     let guard = at.client().lock(&at.key).acquire().unwrap();
@@ -106,12 +56,11 @@ pub(super) fn the_handle_of_the_work_ends_with_the_release(at: &Place) {
 }
 
 pub(super) fn a_closed_client_holds_nothing_and_says_so(at: &Place) {
-    // The table in memory outlives the closed client.
     let witness = at.client();
     let client = at.client();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().ttl(secs(3)));
+    let lock = client.lock(&at.key);
     drop(client.lock(format!("{}-dropped", at.key)).acquire().unwrap());
-    let guard = lock.acquire_within(LIMIT).unwrap();
+    let guard = lock.acquire().unwrap();
     let lease = guard.lease();
     client.close().unwrap();
     assert!(witness.lock(format!("{}-dropped", at.key)).inspect().unwrap().held.is_none());
@@ -125,5 +74,4 @@ pub(super) fn a_closed_client_holds_nothing_and_says_so(at: &Place) {
     assert!(matches!(lock.inspect(), Err(InspectError::EngineStopped { .. })));
     assert!(matches!(lock.nodes(), Err(InspectError::EngineStopped { key: Some(_), .. })));
     assert!(matches!(guard.release(), Err(ReleaseError::EngineStopped { .. })));
-    at.becomes_free();
 }

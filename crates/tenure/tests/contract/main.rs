@@ -1,9 +1,15 @@
-//! The contract: one set of promises that every store keeps, async and blocking.
+//! The contract: one set of promises that every store keeps.
 //!
 //! Each case is written once, for a [`Place`](place::Place), and runs in all of them: in memory, in
 //! a file, on each kind of server, behind proxies that refuse commands or divide the keys, in a
-//! cluster, under sentinels, on three and five servers that vote, and over TLS. A promise that holds in all places
-//! belongs here. The other folders test the special features of one place, and faults.
+//! cluster, under sentinels, on three and five servers that vote, and over TLS. A promise that
+//! holds in all places belongs here. The target `it` tests the special features of one place.
+//!
+//! No case lets time pass, so the host may pause at any moment: locks are
+//! [`patient`](subject::patient), waits end with an event, and keys [expire](place::Place::expire)
+//! on request. The promises about time are in `crates/world/tests/scenarios/contract`.
+//!
+//! Blocking calls park on the same futures, so only the table in memory and one server get them.
 
 #![expect(
     clippy::expect_used,
@@ -57,9 +63,6 @@ mod reports;
 #[cfg_attr(unix, path = "../support/restrictions.rs")]
 #[cfg_attr(windows, path = "windows/restrictions.rs")]
 mod restrictions;
-#[expect(dead_code, reason = "the contract needs only a part")]
-#[path = "../it/results.rs"]
-mod results;
 #[cfg_attr(unix, expect(dead_code, reason = "the contract needs only a part"))]
 #[cfg_attr(unix, path = "../support/servers.rs")]
 #[cfg_attr(windows, path = "windows/servers.rs")]
@@ -75,7 +78,9 @@ macro_rules! cases {
         $($(#[$when])? mod $group {
             $(#[test]
             fn $case() {
-                crate::$group::$case(&crate::place::Place::new($store, $way));
+                if $store.is_available() {
+                    crate::$group::$case(&crate::place::Place::new($store, $way));
+                }
             })+
         })+
     };
@@ -87,8 +92,9 @@ macro_rules! contract {
         /// The store of each place.
         #[cfg(unix)]
         #[expect(unused_qualifications, reason = "the modules below need the full paths")]
-        pub(crate) const STORES: &[place::Store] =
-            &[$($(#[$when])? place::Store::$store $(($of))?),+];
+        fn stores() -> Vec<place::Store> {
+            vec![$($(#[$when])? place::Store::$store $(($of))?),+]
+        }
 
         $($(#[$when])? mod $module {
             cases! {
@@ -101,10 +107,9 @@ macro_rules! contract {
                     a_busy_lock_is_a_result_and_not_an_error,
                     a_lock_is_not_reentrant,
                     a_lock_released_during_the_wait_is_acquired,
-                    a_lock_free_at_the_last_moment_is_acquired_and_none_later,
                     a_wait_of_zero_is_one_try,
                     an_unlimited_wait_ends_with_the_release,
-                    a_wait_that_timed_out_reports_its_length_and_the_holder;
+                    a_wait_that_timed_out_names_the_holder;
                 #[cfg(feature = "cron")]
                 calendars:
                     a_scheduled_time_runs_once_and_the_next_is_shown,
@@ -119,8 +124,6 @@ macro_rules! contract {
                 extend:
                     an_extension_raises_the_ttl,
                     an_extension_never_shortens,
-                    a_lease_extended_briefly_is_renewed_in_time,
-                    an_invalid_ttl_is_refused_before_anything_is_sent,
                     a_lost_lease_is_neither_extended_nor_recreated;
                 force:
                     a_stolen_lock_is_lost_to_its_new_holder,
@@ -129,7 +132,6 @@ macro_rules! contract {
                 grants:
                     a_detached_lease_keeps_its_ttl_after_its_client_is_closed,
                     a_minimum_hold_does_not_depend_on_how_the_lock_came,
-                    many_leases_are_all_renewed_and_a_loss_concerns_only_its_own,
                     a_job_hands_its_lock_over_and_stays_done;
                 handover:
                     a_detached_lease_is_resumed_by_another_client,
@@ -141,16 +143,12 @@ macro_rules! contract {
                     similar_names_are_separate_locks_behind_a_prefix,
                     inspect_reports_what_is_at_the_key;
                 labels:
-                    the_label_is_host_and_process_unless_set,
                     labels_of_all_kinds_are_shown_as_written;
                 list:
                     each_kind_of_lock_is_listed_once_and_a_free_one_is_not,
                     a_released_lock_is_listed_during_its_minimum_hold,
                     a_prefix_a_pattern_and_given_keys_select_locks;
                 loss:
-                    max_hold_ends_the_lease_and_its_renewal,
-                    a_lease_is_renewed_for_as_long_as_it_is_held,
-                    a_lease_without_renewal_is_lost_before_its_ttl_ends,
                     all_callers_that_await_the_loss_get_the_same_reason,
                     the_handle_of_the_work_ends_with_the_release,
                     a_closed_client_holds_nothing_and_says_so;
@@ -159,8 +157,7 @@ macro_rules! contract {
                     a_new_client_finds_that_every_node_grants_locks;
                 numbers:
                     each_grant_has_a_larger_number,
-                    an_extension_and_a_resumption_keep_the_number,
-                    the_last_number_is_forgotten_after_its_retention;
+                    an_extension_and_a_resumption_keep_the_number;
                 once:
                     a_job_that_succeeded_is_done_for_its_period,
                     a_job_that_failed_runs_again_only_if_it_may,
@@ -169,10 +166,8 @@ macro_rules! contract {
                     a_job_is_not_begun_while_another_runs,
                     a_forced_job_runs_again_but_only_under_the_lock,
                     a_wait_ends_with_the_success_of_another_client,
-                    a_wait_that_ends_during_a_minimum_hold_finds_the_success,
                     a_waiter_takes_over_only_if_a_retry_is_permitted,
-                    each_of_many_jobs_runs_once,
-                    a_bad_period_is_refused;
+                    each_of_many_jobs_runs_once;
                 owners:
                     an_owner_enters_again_and_its_last_guard_releases;
                 readers:
@@ -182,13 +177,11 @@ macro_rules! contract {
                     a_downgrade_lets_readers_in_and_keeps_writers_out;
                 release:
                     a_dropped_guard_releases,
+                    a_guard_that_outlives_its_client_releases_when_it_is_dropped,
                     a_minimum_hold_outlasts_the_release,
                     a_second_release_by_token_is_neither_a_loss_nor_contention,
-                    releasing_an_expired_lease_is_reported,
                     a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alone;
                 revalidate:
-                    an_expired_lease_that_kept_its_key_is_revalidated,
-                    an_expired_lease_that_lost_its_key_is_not_revalidated,
                     a_lease_lost_for_another_reason_is_not_revalidated,
                     revalidating_a_held_lease_keeps_it;
                 run:
@@ -202,16 +195,14 @@ macro_rules! contract {
                     fallible_work_does_not_begin_without_the_lock;
                 semaphores:
                     permits_are_counted_and_take_the_lowest_free_slots,
-                    a_share_that_is_dropped_or_expires_frees_only_its_own_permit,
+                    a_share_that_is_dropped_frees_only_its_own_permit,
                     a_share_is_resumed_and_released_only_by_its_token,
                     the_smallest_limit_among_the_holders_is_reached_and_never_exceeded;
                 sets:
                     a_set_is_held_whole_or_not_at_all;
                 settings:
-                    bad_input_for_shares_sets_leaders_and_prefixes_is_refused,
-                    a_bad_setting_is_returned_by_each_first_call,
+                    only_several_servers_refuse_a_minimum_hold_above_max_ttl,
                     a_setting_at_its_bound_is_accepted,
-                    the_options_of_a_client_are_the_defaults_of_its_locks,
                     settings_of_one_lock_do_not_affect_another;
             }
         })+
@@ -219,33 +210,53 @@ macro_rules! contract {
 }
 
 contract! {
-    memory_async: Memory, Async;
+    memory: Memory, Async;
     memory_blocking: Memory, Blocking;
-    #[cfg(all(feature = "sqlite", unix))] file_async: File, Async;
-    #[cfg(all(feature = "sqlite", unix))] file_blocking: File, Blocking;
-    redis_7_0_async: Server(tenure_testkit::ServerKind::Redis70), Async;
-    redis_7_0_blocking: Server(tenure_testkit::ServerKind::Redis70), Blocking;
-    redis_8_8_async: Server(tenure_testkit::ServerKind::Redis88), Async;
-    redis_8_8_blocking: Server(tenure_testkit::ServerKind::Redis88), Blocking;
-    valkey_9_1_async: Server(tenure_testkit::ServerKind::Valkey91), Async;
-    valkey_9_1_blocking: Server(tenure_testkit::ServerKind::Valkey91), Blocking;
-    old_protocol_async: Refusing(crate::restrictions::Restriction::OldProtocol), Async;
-    resp2_answers_blocking: Refusing(crate::restrictions::Restriction::AnswersInResp2), Blocking;
-    no_channels_async: Refusing(crate::restrictions::Restriction::NoChannels), Async;
-    checked_scripts_blocking: Refusing(crate::restrictions::Restriction::ChecksScripts), Blocking;
-    twemproxy_blocking: Twemproxy, Blocking;
-    sharded_proxy_async: Sharded, Async;
-    cluster_blocking: Cluster, Blocking;
-    shards_async: Shards(crate::place::Form::Node), Async;
-    shards_blocking: Shards(crate::place::Form::Seeds), Blocking;
-    acknowledged_shards_async: Shards(crate::place::Form::Acknowledged), Async;
-    sentinel_async: Sentinel(0), Async;
-    sentinel_blocking: Sentinel(0), Blocking;
-    acknowledged_sentinel_blocking: Sentinel(2), Blocking;
-    three_nodes_async: Quorum(3), Async;
-    three_nodes_blocking: Quorum(3), Blocking;
-    five_nodes_async: Quorum(5), Async;
-    five_nodes_blocking: Quorum(5), Blocking;
-    #[cfg(feature = "tls")] tls_async: Tls(1), Async;
-    #[cfg(feature = "tls")] tls_three_nodes_blocking: Tls(3), Blocking;
+    #[cfg(all(feature = "sqlite", unix))] file: File, Async;
+    redis_7_0: Server(tenure_testkit::ServerKind::Redis70), Async;
+    redis_8_8: Server(tenure_testkit::ServerKind::Redis88), Async;
+    valkey_9_1: Server(tenure_testkit::ServerKind::Valkey91), Async;
+    server_blocking: Server(tenure_testkit::ServerKind::any()), Blocking;
+    old_protocol: Refusing(crate::restrictions::Restriction::OldProtocol), Async;
+    resp2_answers: Refusing(crate::restrictions::Restriction::AnswersInResp2), Async;
+    no_channels: Refusing(crate::restrictions::Restriction::NoChannels), Async;
+    checked_scripts: Refusing(crate::restrictions::Restriction::ChecksScripts), Async;
+    twemproxy: Twemproxy, Async;
+    sharded_proxy: Sharded, Async;
+    cluster: Cluster, Async;
+    shards_by_node: Shards(crate::place::Form::Node), Async;
+    shards_by_seeds: Shards(crate::place::Form::Seeds), Async;
+    acknowledged_shards: Shards(crate::place::Form::Acknowledged), Async;
+    sentinel: Sentinel(0), Async;
+    acknowledged_sentinel: Sentinel(2), Async;
+    three_nodes: Quorum(3), Async;
+    five_nodes: Quorum(5), Async;
+    #[cfg(feature = "tls")] tls: Tls(1), Async;
+    #[cfg(feature = "tls")] tls_three_nodes: Tls(3), Async;
+}
+
+/// The cases that the handles decide before they send anything, so one store is enough.
+macro_rules! input {
+    ($($module:ident: $way:ident;)+) => {
+        $(mod $module {
+            cases! {
+                (crate::place::Store::Memory, crate::subject::Way::$way)
+                extend:
+                    an_invalid_ttl_is_refused_before_anything_is_sent;
+                labels:
+                    the_label_is_host_and_process_unless_set;
+                once:
+                    a_bad_period_is_refused;
+                settings:
+                    bad_input_for_shares_sets_leaders_and_prefixes_is_refused,
+                    a_bad_setting_is_returned_by_each_first_call,
+                    the_options_of_a_client_are_the_defaults_of_its_locks;
+            }
+        })+
+    };
+}
+
+input! {
+    memory_input: Async;
+    memory_input_blocking: Blocking;
 }

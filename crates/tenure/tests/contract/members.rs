@@ -8,7 +8,6 @@ use tenure::{
 };
 
 use super::subject::{Client, Guard, Lock, Way};
-use crate::{ms, results::ran_out};
 
 /// A type of the library in both ways of calling.
 macro_rules! both_ways {
@@ -52,51 +51,25 @@ handles! { Semaphore:
     exclusive() -> Lock;
 }
 handles! { RwLock:
-    with_options(options: LockOptions) -> Self;
     read() -> Lock;
     write() -> Lock;
 }
-handles! { LockSet:
-    with_options(options: LockOptions) -> Self;
-}
 handles! { Election:
-    with_options(options: LockOptions) -> Self;
     candidate(value: &str) -> Lock;
     observe() -> Observer;
 }
 
 const ONE_WAY: &str = "a case calls the library in one way";
 
-/// A thread cannot drop its wait, so it gives up after this time instead.
-const PATIENCE: Duration = ms(300);
-
-/// Drops a wait that cannot succeed, once the signal's sender is dropped.
-fn cancel<T: Debug>(wait: impl Future<Output = T>, signal: &Receiver<()>) {
+/// Drops a wait that cannot succeed, once the signal's sender is dropped. Only a future can be
+/// dropped, so the wait is that of [`Place::async_client`](super::place::Place::async_client).
+pub(super) fn cancel<T: Debug>(wait: impl Future<Output = T>, signal: &Receiver<()>) {
     let ended = block_on(or(async { Some(wait.await) }, async {
         signal.recv().await.unwrap_err();
         None
     }));
     assert!(ended.is_none(), "{ended:?}");
 }
-
-/// A wait that its caller gives up.
-macro_rules! give_up {
-    ($($of:ident),+) => {
-        $(impl $of {
-            pub(super) fn wait_and_give_up(&self, signal: &Receiver<()>) {
-                match self {
-                    Self::Async(this) => cancel(this.acquire(), signal),
-                    Self::Blocking(this) => {
-                        let result = this.acquire_within(PATIENCE);
-                        assert!(ran_out(&result), "{result:?}");
-                    }
-                }
-            }
-        })+
-    };
-}
-
-give_up!(Lock, LockSet);
 
 impl Semaphore {
     pub(super) fn available(&self) -> Result<u32, InspectError> {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tenure::{InspectError, LockOptions, NodeReport};
+use tenure::{InspectError, NodeReport};
 
-use super::place::Place;
+use super::{place::Place, subject::patient};
 use crate::secs;
 
 /// Each server appears once, whatever the settings of a lock are, and the lock need not exist.
@@ -24,7 +24,7 @@ pub(super) fn every_healthy_node_votes(at: &Place) {
     assert!(lock.inspect().unwrap().held.is_none(), "the trial has ended");
     let names: BTreeSet<_> = of_lock.iter().collect();
     assert_eq!(names.len(), expected);
-    let bad = lock.with_options(LockOptions::new().max_ttl(secs(9))).nodes();
+    let bad = lock.with_options(patient().max_ttl(secs(9))).nodes();
     assert!(matches!(bad, Err(InspectError::Config { .. })), "{bad:?}");
 }
 

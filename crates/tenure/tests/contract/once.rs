@@ -1,10 +1,13 @@
 //! Jobs that run once per period.
 
-use std::{thread, time::Instant};
+use std::thread;
 
-use tenure::{AcquireError, JobState, LockOptions, Once, Period};
+use tenure::{AcquireError, JobState, Once, Period};
 
-use super::{place::Place, subject::Run};
+use super::{
+    place::Place,
+    subject::{Run, patient},
+};
 use crate::{LIMIT, ms, secs};
 
 /// A period that ends long after the test.
@@ -18,7 +21,7 @@ pub(super) fn due(once: Once<Run>) -> Run {
 }
 
 pub(super) fn a_job_that_succeeded_is_done_for_its_period(at: &Place) {
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().label("first"));
+    let lock = at.client().lock(&at.key).with_options(patient().label("first"));
     assert_eq!(lock.last_run().unwrap(), None);
     let run = due(lock.once(&release_7()).unwrap());
     let number = run.number();
@@ -64,7 +67,7 @@ pub(super) fn a_client_that_dies_has_failed(at: &Place) {
 
 /// Neither a retry nor the end of a minimum hold is necessary.
 pub(super) fn a_job_that_cannot_begin_is_left_to_others(at: &Place) {
-    let options = LockOptions::new().min_hold(secs(60)).ttl(secs(120));
+    let options = patient().min_hold(secs(60)).ttl(secs(120));
     let lock = at.client().lock(&at.key).with_options(options);
     due(lock.once(&release_7()).unwrap()).withdraw().unwrap();
     at.becomes_free();
@@ -108,31 +111,11 @@ pub(super) fn a_wait_ends_with_the_success_of_another_client(at: &Place) {
     at.all_catch_up(&lock);
     thread::scope(|scope| {
         let waiter = at.enqueue(scope, &lock, || other.once_within(&period, LIMIT).unwrap());
-        assert!(matches!(lock.once_within(&period, ms(20)).unwrap(), Once::Running(Some(_))));
+        assert!(matches!(lock.once_within(&period, ms(0)).unwrap(), Once::Running(Some(_))));
         run.succeed().unwrap();
         let once = waiter.join().unwrap();
         assert!(matches!(once, Once::Done(_)), "{once:?}");
     });
-}
-
-/// The lock is not handed over, so the waiter learns of the success by its last attempt.
-pub(super) fn a_wait_that_ends_during_a_minimum_hold_finds_the_success(at: &Place) {
-    let wait = secs(1);
-    let options = LockOptions::new().min_hold(secs(120)).ttl(secs(120));
-    let lock = at.client().lock(&at.key).with_options(options);
-    let other = at.client().lock(&at.key);
-    let run = due(lock.once(&release_7()).unwrap());
-    at.all_catch_up(&lock);
-    let began = Instant::now();
-    thread::scope(|scope| {
-        let waiter = at.enqueue(scope, &lock, || other.once_within(&release_7(), wait).unwrap());
-        run.succeed().unwrap();
-        let is_late = began.elapsed() >= wait;
-        let once = waiter.join().unwrap();
-        assert!(is_late || matches!(once, Once::Done(_)), "{once:?}");
-    });
-    assert!(matches!(other.once_within(&release_7(), LIMIT).unwrap(), Once::Done(_)));
-    assert!(matches!(other.once(&Period::named("release 8")).unwrap(), Once::Running(_)));
 }
 
 pub(super) fn a_waiter_takes_over_only_if_a_retry_is_permitted(at: &Place) {

@@ -1,19 +1,19 @@
 //! Re-entry by an owner.
 
-use tenure::{AcquireError, LockOptions, Renewal, Wait};
+use tenure::{AcquireError, Renewal, Wait};
 
-use super::{members::Owner, place::Place};
-use crate::{LIMIT, ms, secs};
+use super::{members::Owner, place::Place, subject::patient};
+use crate::{LIMIT, secs};
 
 pub(super) fn an_owner_enters_again_and_its_last_guard_releases(at: &Place) {
     // An owner that waits for itself fails the case instead of hanging.
-    let options = LockOptions::new().ttl(secs(60)).wait(Wait::Within(LIMIT));
-    let prices = at.client().rw_lock(&at.key).with_options(options.clone());
+    let options = patient().ttl(secs(60)).wait(Wait::Within(LIMIT));
+    let prices = at.client().with_options(options.clone()).rw_lock(&at.key);
     let lock = prices.write();
     let owner = Owner::new(at.way);
     let outer = owner.acquire(&lock).unwrap();
     assert_eq!(outer.depth(), 1);
-    let short = lock.with_options(options.ttl(ms(100)).renewal(Renewal::Manual));
+    let short = lock.with_options(options.ttl(secs(20)).renewal(Renewal::Manual));
     let inner = owner.acquire(&short).unwrap();
     assert_eq!(inner.depth(), 2);
     assert_eq!(inner.lease().fencing_token(), outer.lease().fencing_token());

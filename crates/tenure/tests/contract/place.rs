@@ -2,12 +2,13 @@
 
 use std::{
     fmt::Debug,
+    sync::Mutex,
     thread::{self, Scope, ScopedJoinHandle},
     time::Duration,
 };
 
 use tenure::{AcquireError, ConfigError, Inspection, Level, NodeReport};
-use tenure_testkit::{Server, ServerKind, eventually, unique_key};
+use tenure_testkit::{Need, Server, ServerKind, eventually, needs, unique_key};
 
 use super::{
     stage::{self, Stage},
@@ -41,6 +42,29 @@ pub(crate) enum Store {
     Tls(usize),
 }
 
+impl Store {
+    /// Whether this run of the tests has the store. If not, the case counts as left out.
+    pub(crate) fn is_available(self) -> bool {
+        match self {
+            Self::Memory => true,
+            #[cfg(all(feature = "sqlite", unix))]
+            Self::File => needs(Need::EmbeddedStore),
+            Self::Server(kind) => needs(Need::Server(kind)),
+            Self::Twemproxy | Self::Sharded => needs(Need::Twemproxy) && has_all_servers(),
+            // Replicas have at most a second to acknowledge a grant, whatever its settings are.
+            Self::Shards(Form::Acknowledged) | Self::Sentinel(1..) => {
+                has_all_servers() && needs(Need::PromptHost)
+            }
+            _ => has_all_servers(),
+        }
+    }
+}
+
+/// The larger setups are built from servers of all versions.
+fn has_all_servers() -> bool {
+    needs(Need::SeveralServers) && ServerKind::ALL.into_iter().all(|kind| needs(Need::Server(kind)))
+}
+
 /// The address of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Form {
@@ -69,17 +93,33 @@ pub(crate) struct Place {
     pub(crate) store: Store,
     pub(crate) way: Way,
     pub(crate) key: String,
+    /// They live until the case ends: a client that is dropped has only a moment for its last
+    /// requests, and a table in memory ends with its last client.
+    clients: Mutex<Vec<Client>>,
     stage: Stage,
 }
 
 impl Place {
     pub(crate) fn new(store: Store, way: Way) -> Self {
-        Self { store, way, key: unique_key("contract"), stage: Stage::default() }
+        let key = unique_key("contract");
+        Self { store, way, key, clients: Mutex::default(), stage: Stage::default() }
     }
 
     /// A new client, with its own connection and thread.
     pub(crate) fn client(&self) -> Client {
-        Client::connect(self.way, &self.address())
+        self.connect(self.way)
+    }
+
+    /// A new client whose waits can be dropped, whatever the way of this place is.
+    pub(crate) fn async_client(&self) -> tenure::Client {
+        let Client::Async(client) = self.connect(Way::Async) else { unreachable!("it is async") };
+        client
+    }
+
+    fn connect(&self, way: Way) -> Client {
+        let client = Client::connect(way, &self.address());
+        self.clients.lock().unwrap().push(client.clone());
+        client
     }
 
     pub(crate) fn address(&self) -> String {
@@ -194,6 +234,21 @@ impl Place {
             Some(nodes) => is_nowhere(nodes),
             None => lock.inspect().unwrap().held.is_none(),
         });
+    }
+
+    /// Lets the key expire now, once the servers have all requests of the lock's client. Where the
+    /// case cannot reach the key, a forced release stands in for that.
+    pub(crate) fn expire(&self, lock: &Lock) {
+        self.all_catch_up(lock);
+        let servers = self.voters().map_or_else(|| Vec::from_iter(self.server()), servers::several);
+        if servers.is_empty() {
+            lock.force_release().unwrap().expect("somebody holds the lock");
+        }
+        for server in servers {
+            let reply = server.cmd(&["PEXPIRE", &self.key, "0"]);
+            assert!(reply.error().is_none(), "{reply:?}");
+        }
+        self.becomes_free();
     }
 
     /// The remaining TTL of the key, which must exist and expire.

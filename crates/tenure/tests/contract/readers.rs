@@ -2,14 +2,14 @@
 
 use std::thread;
 
-use tenure::{LockOptions, Renewal, Share};
-use tenure_testkit::eventually;
+use tenure::Share;
 
 use super::{
-    place::{Place, Store, refused_setting},
-    subject::Guard,
+    members::cancel,
+    place::{Place, refused_setting},
+    subject::{Guard, patient},
 };
-use crate::{LIMIT, LONG, by_hand, ms, results::ran_out, secs};
+use crate::{LIMIT, LONG, by_hand, secs};
 
 pub(super) fn readers_hold_together_and_a_writer_alone(at: &Place) {
     let prices = at.client().rw_lock(&at.key);
@@ -49,8 +49,8 @@ pub(super) fn readers_hold_together_and_a_writer_alone(at: &Place) {
 
 /// The TTLs are long, so neither an expiry nor a renewal helps the readers.
 pub(super) fn waiting_readers_enter_together_however_the_writer_before_them_ends(at: &Place) {
-    let prices = at.client().rw_lock(&at.key).with_options(LockOptions::new().ttl(LONG));
-    let reader = at.client().rw_lock(&at.key).read().with_options(LockOptions::new().ttl(LONG));
+    let prices = at.client().rw_lock(&at.key);
+    let reader = at.client().rw_lock(&at.key).read();
     if at.refuses_shares(&reader) {
         return;
     }
@@ -66,16 +66,13 @@ pub(super) fn waiting_readers_enter_together_however_the_writer_before_them_ends
     };
     readers_enter_after(Box::new(|| writing.release().unwrap()));
 
-    let short = LockOptions::new().ttl(ms(200)).renewal(Renewal::Manual);
-    let _dead = prices.write().with_options(short).acquire_within(LIMIT).unwrap().detach();
-    readers_enter_after(Box::new(|| ()));
-
     let reading = prices.read().acquire().unwrap();
     let writer = prices.write();
-    let (cancel, signal) = smol::channel::bounded(1);
+    let cancelled = at.async_client().lock(&at.key);
+    let (give_up, signal) = smol::channel::bounded(1);
     thread::scope(|scope| {
-        at.enqueue(scope, &writer, || writer.wait_and_give_up(&signal));
-        readers_enter_after(Box::new(|| drop(cancel)));
+        at.enqueue(scope, &writer, || cancel(cancelled.acquire(), &signal));
+        readers_enter_after(Box::new(|| drop(give_up)));
     });
     reading.release().unwrap();
     at.becomes_free();
@@ -86,22 +83,13 @@ pub(super) fn each_reader_has_a_ttl_of_its_own(at: &Place) {
     if at.refuses_shares(&prices.read()) {
         return;
     }
-    let reader = |options| prices.read().with_options(options).acquire_within(LIMIT).unwrap();
-    let long = reader(LockOptions::new().ttl(LONG));
-    // On a busy host, a server may not answer for two seconds. The table in memory always does.
-    let ttl = if matches!(at.store, Store::Memory) { ms(1_500) } else { secs(3) };
-    let renewed = reader(LockOptions::new().ttl(ttl));
-    let _dead = reader(LockOptions::new().ttl(ms(200)).renewal(Renewal::Manual)).detach();
+    let reader = |ttl| prices.read().with_options(patient().ttl(ttl)).acquire().unwrap();
+    let long = reader(LONG);
+    let short = reader(secs(60));
     assert!(at.ttl_left() > LONG / 2, "a short reader has shortened a long one");
     long.release().unwrap();
-    assert!(at.ttl_left() < ttl + secs(1), "a reader that has left prolongs the others");
-
-    let count = || prices.write().inspect().unwrap().shares.unwrap().count;
-    eventually(LIMIT, "the dead reader has ended", || count() == 1);
-    let refused = prices.write().acquire_within(secs(3));
-    assert!(ran_out(&refused), "{refused:?}");
-    assert_eq!(renewed.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    renewed.release().unwrap();
+    assert!(at.ttl_left() < secs(61), "a reader that has left prolongs the others");
+    short.release().unwrap();
     at.becomes_free();
 }
 

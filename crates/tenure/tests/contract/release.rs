@@ -1,76 +1,63 @@
 //! Releasing: by a call, by a drop, and too late.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use tenure::{AcquireError, LockOptions, Loss, LossReason, ReleaseError, Renewal, Token};
+use tenure::{AcquireError, Loss, LossReason, ReleaseError, Token};
+use tenure_testkit::{Need, needs};
 
-use super::place::Place;
-use crate::{LIMIT, ms, secs};
+use super::{
+    place::Place,
+    subject::{Client, patient},
+};
+use crate::{LIMIT, LONG, secs};
 
 pub(super) fn a_dropped_guard_releases(at: &Place) {
-    // The client stays open, so its end does not cause the release.
-    let client = at.client();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().ttl(secs(600)));
-    drop(lock.acquire().unwrap());
+    drop(at.client().lock(&at.key).acquire().unwrap());
     at.becomes_free();
-    // The end of the last handle waits until the release is written.
-    let other = at.client();
-    let guard =
-        other.lock(&at.key).with_options(LockOptions::new().ttl(secs(600))).acquire().unwrap();
-    drop(other);
+}
+
+/// The end of the last handle waits until the release is written, but only for 250 ms of real time.
+pub(super) fn a_guard_that_outlives_its_client_releases_when_it_is_dropped(at: &Place) {
+    if !needs(Need::PromptHost) {
+        return;
+    }
+    let witness = at.client().lock(&at.key);
+    let client = Client::connect(at.way, &at.address());
+    let guard = client.lock(&at.key).acquire().unwrap();
+    at.all_catch_up(&client.lock(&at.key));
+    drop(client);
+    assert!(witness.inspect().unwrap().held.is_some());
     drop(guard);
     at.becomes_free();
 }
 
 pub(super) fn a_minimum_hold_outlasts_the_release(at: &Place) {
-    let least = ms(500);
-    let client = at.client();
-    let began = Instant::now();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().label("me").min_hold(least));
+    let lock = at.client().lock(&at.key).with_options(patient().label("me").min_hold(LONG));
     let guard = lock.acquire().unwrap();
     let number = guard.fencing_token();
     guard.release().unwrap();
-    match at.client().lock(&at.key).acquire_within(Duration::ZERO) {
-        Err(AcquireError::TimedOut { holder, .. }) => {
-            assert_eq!(holder.to_string(), "me, cooling down");
-        }
-        other => assert!(began.elapsed() >= least, "{other:?}"),
-    }
-    let next = at.client().lock(&at.key).acquire_within(LIMIT).unwrap();
-    assert!(began.elapsed() >= least && next.fencing_token() > number);
+    at.all_catch_up(&lock);
+    let other = at.client().lock(&at.key);
+    let missed = other.acquire_within(Duration::ZERO);
+    let Err(AcquireError::TimedOut { holder, .. }) = missed else { panic!("{missed:?}") };
+    assert_eq!(holder.to_string(), "me, cooling down");
+    at.expire(&other);
+    let next = other.acquire_within(LIMIT).unwrap();
+    assert!(next.fencing_token() > number);
     next.release().unwrap();
     // A release by token frees the lock at once.
-    let lock = lock.with_options(LockOptions::new().ttl(secs(600)).min_hold(secs(600)));
     lock.release(&lock.acquire().unwrap().detach()).unwrap();
     at.becomes_free();
 }
 
-pub(super) fn releasing_an_expired_lease_is_reported(at: &Place) {
-    let client = at.client();
-    let lock = client.lock(&at.key);
-    let short = lock.with_options(LockOptions::new().ttl(ms(60)).renewal(Renewal::Manual));
-    let guard = short.acquire_within(LIMIT).unwrap();
-    at.becomes_free();
-    let late = guard.release();
-    assert!(
-        matches!(late, Err(ReleaseError::NotHeld(Loss { reason: LossReason::Expired, .. }))),
-        "{late:?}"
-    );
-    lock.acquire().unwrap().release().unwrap();
-}
-
 pub(super) fn a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alone(at: &Place) {
-    let client = at.client();
-    let short =
-        client.lock(&at.key).with_options(LockOptions::new().ttl(ms(60)).renewal(Renewal::Manual));
-    let held = short.acquire_within(LIMIT).unwrap();
-    at.all_catch_up(&short);
-    at.becomes_free();
-    let lock =
-        at.client().lock(&at.key).with_options(LockOptions::new().label("next").ttl(secs(20)));
+    let former = at.client().lock(&at.key);
+    let token = former.acquire().unwrap().detach();
+    at.expire(&former);
+    let lock = at.client().lock(&at.key).with_options(patient().label("next").ttl(secs(20)));
     let other = lock.acquire().unwrap();
     at.all_catch_up(&lock);
-    let late = held.release();
+    let late = former.release(&token);
     let Err(ReleaseError::NotHeld(Loss { reason: LossReason::Taken { holder }, .. })) = late else {
         panic!("{late:?}");
     };
@@ -82,7 +69,7 @@ pub(super) fn a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alon
 
 pub(super) fn a_second_release_by_token_is_neither_a_loss_nor_contention(at: &Place) {
     let client = at.client();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().ttl(secs(60)));
+    let lock = client.lock(&at.key).with_options(patient().ttl(secs(60)));
     let already = |token: &Token| {
         let again = lock.release(token);
         let is_already = matches!(again, Err(ReleaseError::AlreadyReleased { .. }));

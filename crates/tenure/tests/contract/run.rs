@@ -5,10 +5,13 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use tenure::{AcquireError, LockOptions, LossReason, RunError, Wait, WorkError};
+use tenure::{AcquireError, LossReason, RunError, Wait, WorkError};
 
-use super::{place::Place, subject::Way};
-use crate::{ms, secs};
+use super::{
+    place::Place,
+    subject::{Way, patient},
+};
+use crate::ms;
 
 pub(super) fn run_returns_the_output_of_the_work(at: &Place) {
     let lock = at.client().lock(&at.key);
@@ -40,7 +43,7 @@ pub(super) fn a_loss_during_the_work_is_reported(at: &Place) {
 
 pub(super) fn a_panic_in_the_work_releases(at: &Place) {
     let client = at.client();
-    let lock = client.lock(&at.key).with_options(LockOptions::new().ttl(secs(600)));
+    let lock = client.lock(&at.key);
     let work = || lock.run(|_| panic!("as planned, {:?}", Way::Async));
     let caught: Result<Result<(), RunError<()>>, _> = catch_unwind(AssertUnwindSafe(work));
     assert!(caught.is_err());
@@ -49,7 +52,7 @@ pub(super) fn a_panic_in_the_work_releases(at: &Place) {
 
 pub(super) fn work_does_not_begin_without_the_lock(at: &Place) {
     let guard = at.client().lock(&at.key).acquire().unwrap();
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().wait(Wait::Within(ms(0))));
+    let lock = at.client().lock(&at.key).with_options(patient().wait(Wait::Within(ms(0))));
     let refused = lock.run(|_| panic!("the work began"));
     let timed_out = matches!(refused, Err(RunError::Acquire(AcquireError::TimedOut { .. })));
     assert!(timed_out, "{refused:?}");
@@ -114,7 +117,7 @@ pub(super) fn a_loss_during_fallible_work_is_reported(at: &Place) {
 
 pub(super) fn fallible_work_does_not_begin_without_the_lock(at: &Place) {
     let guard = at.client().lock(&at.key).acquire().unwrap();
-    let lock = at.client().lock(&at.key).with_options(LockOptions::new().wait(Wait::Within(ms(0))));
+    let lock = at.client().lock(&at.key).with_options(patient().wait(Wait::Within(ms(0))));
     let refused: Result<Receipt, SaleError> = lock.try_run(|_| panic!("the work began"));
     let Err(SaleError::Lock(RunError::Acquire(error))) = refused else { panic!("acquired twice") };
     assert!(matches!(error, AcquireError::TimedOut { .. }), "{error:?}");

@@ -6,14 +6,14 @@ use std::{
     thread,
 };
 
-use tenure::{ExtendError, FencingToken, LockOptions, LossReason, ReleaseError, Renewal, Token};
+use tenure::{ExtendError, FencingToken, ReleaseError, Token};
 use tenure_testkit::eventually;
 
 use super::{
     place::Place,
-    subject::{Guard, Lock},
+    subject::{Guard, Lock, patient},
 };
-use crate::{LIMIT, LONG, ms, secs, servers};
+use crate::{LIMIT, LONG, secs, servers};
 
 fn take(lock: &Lock) -> Guard {
     lock.try_acquire().unwrap().expect("it fits")
@@ -24,7 +24,7 @@ fn is_refused(lock: &Lock) -> bool {
 }
 
 pub(super) fn permits_are_counted_and_take_the_lowest_free_slots(at: &Place) {
-    let gpus = at.client().semaphore(&at.key, 3).with_options(LockOptions::new().ttl(LONG));
+    let gpus = at.client().semaphore(&at.key, 3);
     if at.refuses_shares(&gpus.permit()) {
         return;
     }
@@ -54,9 +54,7 @@ pub(super) fn permits_are_counted_and_take_the_lowest_free_slots(at: &Place) {
         let mut waiters: Vec<_> = (0..2).map(|_| at.enqueue(scope, &permit, wait)).collect();
         second.release().unwrap();
         eventually(LIMIT, "one enters", || waiters.iter().any(|waiter| waiter.is_finished()));
-        if at.has_queue(&permit) {
-            assert!(waiters[0].is_finished(), "the later waiter came first");
-        } else if waiters[1].is_finished() {
+        if waiters[1].is_finished() {
             waiters.reverse();
         }
         let admitted = waiters.remove(0).join().unwrap();
@@ -73,29 +71,16 @@ pub(super) fn permits_are_counted_and_take_the_lowest_free_slots(at: &Place) {
     alone.release().unwrap();
 }
 
-pub(super) fn a_share_that_is_dropped_or_expires_frees_only_its_own_permit(at: &Place) {
-    let gpus = at.client().semaphore(&at.key, 2).with_options(LockOptions::new().ttl(secs(60)));
+pub(super) fn a_share_that_is_dropped_frees_only_its_own_permit(at: &Place) {
+    let gpus = at.client().semaphore(&at.key, 2).with_options(patient().ttl(secs(60)));
     if at.refuses_shares(&gpus.permit()) {
         return;
     }
     let stays = take(&gpus.permit());
     drop(take(&gpus.permit()));
     eventually(LIMIT, "the dropped share is free", || gpus.available().unwrap() == 1);
-    let short = LockOptions::new().ttl(ms(150)).renewal(Renewal::Manual);
-    let short = gpus.permit().with_options(short);
-    let _dead = short.acquire_within(LIMIT).unwrap().detach();
-    eventually(LIMIT, "the dead share is free", || gpus.available().unwrap() == 1);
-
-    let expired = short.acquire_within(LIMIT).unwrap();
-    let next = gpus.permit().acquire_within(LIMIT).unwrap();
-    assert_eq!(expired.ensure_held().map_err(|loss| loss.reason), Err(LossReason::Expired));
+    let next = take(&gpus.permit());
     assert_eq!(next.lease().slots(), [1]);
-    assert!(next.fencing_token() > expired.fencing_token());
-    let late = expired.extend(LONG);
-    assert!(matches!(late, Err(ExtendError::NotHeld(_))), "{late:?}");
-    let late = expired.release();
-    assert!(matches!(late, Err(ReleaseError::NotHeld(_))), "{late:?}");
-    assert_eq!(gpus.available().unwrap(), 0, "the late release has freed a permit");
 
     stays.extend(LONG).unwrap();
     let holders = gpus.exclusive().inspect().unwrap().shares.unwrap().holders;
@@ -106,7 +91,7 @@ pub(super) fn a_share_that_is_dropped_or_expires_frees_only_its_own_permit(at: &
 
 pub(super) fn a_share_is_resumed_and_released_only_by_its_token(at: &Place) {
     // The longest label: with the share's terms, it does not fit into a token uncut.
-    let options = LockOptions::new().label("é".repeat(32));
+    let options = patient().label("é".repeat(32));
     let gpus = at.client().semaphore(&at.key, 3).with_options(options);
     if at.refuses_shares(&gpus.permit()) {
         return;

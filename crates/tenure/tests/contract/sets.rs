@@ -2,11 +2,13 @@
 
 use std::{sync::Barrier, thread};
 
-use tenure::LockOptions;
 use tenure_testkit::eventually;
 
-use super::{members::LockSet, place::Place};
-use crate::{LIMIT, LONG};
+use super::{
+    members::{LockSet, cancel},
+    place::Place,
+};
+use crate::LIMIT;
 
 /// The TTLs are long, so a key that becomes free was released.
 pub(super) fn a_set_is_held_whole_or_not_at_all(at: &Place) {
@@ -16,7 +18,7 @@ pub(super) fn a_set_is_held_whole_or_not_at_all(at: &Place) {
     let set = |rotation: usize| {
         let mut keys = keys.clone();
         keys.rotate_left(rotation % 3);
-        client.lock_all(&keys).with_options(LockOptions::new().ttl(LONG))
+        client.lock_all(&keys)
     };
     let is_held = |key: &String| client.lock(key).inspect().unwrap().held.is_some();
     let start = Barrier::new(CALLERS);
@@ -49,11 +51,12 @@ pub(super) fn a_set_is_held_whole_or_not_at_all(at: &Place) {
     };
     assert!(set(0).try_acquire().unwrap().is_none());
     the_others_become_free();
-    let (cancel, signal) = smol::channel::bounded(1);
+    let cancelled = at.async_client().lock_all(&keys);
+    let (give_up, signal) = smol::channel::bounded(1);
     thread::scope(|scope| {
-        let waiter = scope.spawn(|| set(0).wait_and_give_up(&signal));
+        let waiter = scope.spawn(|| cancel(cancelled.acquire(), &signal));
         eventually(LIMIT, "it has two keys", || is_held(&keys[1]) || waiter.is_finished());
-        drop(cancel);
+        drop(give_up);
     });
     the_others_become_free();
     last.release().unwrap();

@@ -10,9 +10,9 @@ use tenure::{
 use super::{
     members::LockSet,
     place::{Place, refused_setting},
-    subject::Lock,
+    subject::{Lock, patient},
 };
-use crate::{LIMIT, ms, secs};
+use crate::{LIMIT, LONG, ms, secs};
 
 /// Every operation with settings, and its error.
 fn refusals(lock: &Lock) -> Vec<ConfigError> {
@@ -87,16 +87,19 @@ pub(super) fn a_bad_setting_is_returned_by_each_first_call(at: &Place) {
             assert!(error.contains(words), "{error:?} does not say {words:?}");
         }
     }
-    // Several servers count on no key that lasts longer than `max_ttl`.
-    let long = good.with_options(with().min_hold(secs(31)));
-    if at.voters().is_some() {
-        let errors = refusals(&long);
-        assert!(errors.iter().all(|error| error.to_string().contains("the lock's max_ttl")));
-    } else {
-        assert!(long.inspect().is_ok());
-    }
     let untouched = at.inspect();
     assert_eq!((untouched.held, untouched.last_number), (None, None));
+}
+
+/// Several servers count on no key that lasts longer than `max_ttl`.
+pub(super) fn only_several_servers_refuse_a_minimum_hold_above_max_ttl(at: &Place) {
+    let lock = at.client().lock(&at.key).with_options(LockOptions::new().min_hold(secs(31)));
+    if at.voters().is_some() {
+        let errors = refusals(&lock);
+        assert!(errors.iter().all(|error| error.to_string().contains("the lock's max_ttl")));
+    } else {
+        assert!(lock.inspect().is_ok());
+    }
 }
 
 pub(super) fn a_setting_at_its_bound_is_accepted(at: &Place) {
@@ -104,11 +107,6 @@ pub(super) fn a_setting_at_its_bound_is_accepted(at: &Place) {
     let good = client.lock(&at.key);
     let with = LockOptions::new;
     let longest_label = "x".repeat(64);
-    // On a busy host such a lease may expire before it is granted, or before a renewal is answered.
-    for options in [with().ttl(ms(100)), with().ttl(ms(10)).renewal(Renewal::Manual)] {
-        let result = good.with_options(options).acquire_within(LIMIT);
-        assert!(matches!(result, Ok(_) | Err(AcquireError::NoQuorum(_))), "{result:?}");
-    }
     for options in [
         with().ttl(ms(1 << 53)),
         with().label(&longest_label),
@@ -139,11 +137,11 @@ pub(super) fn settings_of_one_lock_do_not_affect_another(at: &Place) {
         (held.holder.to_string(), left)
     };
     let plain = client.lock(&at.key);
-    let set = plain.with_options(LockOptions::new().ttl(secs(600)).label("set"));
+    let set = plain.with_options(patient().ttl(secs(60)).label("set"));
     let (label, ttl) = left(&set);
-    assert!(label == "set" && ttl > secs(500) && ttl <= secs(600), "{label} {ttl:?}");
+    assert!(label == "set" && ttl > secs(30) && ttl <= secs(60), "{label} {ttl:?}");
     let (label, ttl) = left(&plain);
-    assert!(label != "set" && ttl > secs(5) && ttl <= secs(10), "{label} {ttl:?}");
+    assert!(label != "set" && ttl > LONG / 2 && ttl <= LONG, "{label} {ttl:?}");
 }
 
 pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Place) {
@@ -163,9 +161,7 @@ pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Pla
         (refused_setting(LockSet::of(lock(), reader).try_acquire()), "the lock key"),
     ];
     for (refused, expected) in of_shares {
-        // Several servers have a second reason to refuse each of these.
-        let is_quorum = at.voters().is_some() && refused == "the number of servers";
-        assert!(refused == expected || is_quorum, "{refused:?} instead of {expected:?}");
+        assert_eq!(refused, expected);
     }
 
     let too_many: Vec<_> = (0..1_025).map(|nth| format!("{}-{nth}", at.key)).collect();
@@ -191,9 +187,9 @@ pub(super) fn bad_input_for_shares_sets_leaders_and_prefixes_is_refused(at: &Pla
 
 pub(super) fn the_options_of_a_client_are_the_defaults_of_its_locks(at: &Place) {
     let plain = at.client();
-    let options = LockOptions::new().label("billing").max_wait(ms(0));
+    let options = patient().label("billing").max_wait(ms(0));
     let client = plain.with_options(options.clone());
-    assert_eq!(plain.lock(&at.key).options(), &LockOptions::new());
+    assert_eq!(plain.lock(&at.key).options(), &patient());
     for lock in [
         client.with_prefix("tenant:").lock(&at.key),
         client.semaphore(&at.key, 2).permit(),

@@ -11,6 +11,15 @@ use tenure::{
     ReleaseError, RevalidateError, RunError, Token, WorkError, blocking,
 };
 
+use crate::{LIMIT, LONG, secs};
+
+/// The settings of all clients here, under which a pause of the host costs no lease and no vote.
+pub(crate) fn patient() -> LockOptions {
+    // A lease that is handed over would begin with a TTL of one second. Any minimum validity makes
+    // the waiter confirm its grant first, which gives the key its whole TTL.
+    LockOptions::new().ttl(LONG).node_limit(LIMIT).min_validity(secs(1))
+}
+
 /// How a case calls the library.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Way {
@@ -27,8 +36,12 @@ pub(crate) enum Client {
 impl Client {
     pub(crate) fn connect(way: Way, address: &str) -> Self {
         match way {
-            Way::Async => Self::Async(tenure::Client::connect(address).unwrap()),
-            Way::Blocking => Self::Blocking(blocking::Client::connect(address).unwrap()),
+            Way::Async => {
+                Self::Async(tenure::Client::connect(address).unwrap().with_options(patient()))
+            }
+            Way::Blocking => {
+                Self::Blocking(blocking::Client::connect(address).unwrap().with_options(patient()))
+            }
         }
     }
 

@@ -5,7 +5,7 @@ use std::{env, io};
 use tenure_testkit::{Proxy, ServerEndpoint, unique_key};
 
 use crate::{
-    LIMIT, STORES,
+    LIMIT,
     place::Store,
     servers,
     stage::{self, Stage},
@@ -15,8 +15,11 @@ use crate::{
 /// `TENURE_TEST_HOST`, then prints the offer and keeps the servers until its input ends.
 #[test]
 fn every_place_with_servers_is_offered_on_ports() {
+    if !crate::stores().into_iter().all(Store::is_available) {
+        return;
+    }
     let mut offer = Offer::default();
-    for &store in STORES {
+    for store in crate::stores() {
         offer.add(store);
     }
     for server in servers::several(MOST_VOTERS) {
