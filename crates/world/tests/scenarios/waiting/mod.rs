@@ -1,1 +1,22 @@
 //! The queue, and callers that wait.
+
+mod batches;
+mod cancelled;
+mod dead;
+mod deleted;
+mod foreign;
+mod granted;
+mod late_commands;
+mod levels;
+mod line;
+mod long;
+mod mixed;
+mod notifications;
+mod old_format;
+mod order;
+mod outage;
+mod parked;
+mod polling;
+mod queue_keys;
+mod requests;
+mod shards;
