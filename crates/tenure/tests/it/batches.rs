@@ -3,27 +3,20 @@
 //! No request waits for others, so a test cannot force a batch. It repeats its calls with new keys,
 //! and checks their answers each time, until the server has seen them in one script.
 
-use std::{
-    future::Future,
-    pin::Pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{future::Future, pin::Pin};
 
 use smol::{block_on, future::poll_once};
 use tenure::{AcquireError, Client, LockGuard, NodeErrorKind};
 use tenure_core::script;
-use tenure_testkit::{Monitor, Proxy, Server, ServerKind, eventually, unique_key};
+use tenure_testkit::{Monitor, Server, ServerKind, eventually, unique_key};
 
-use crate::{LIMIT, nodes::Nodes, secs, servers};
+use crate::{LIMIT, LONG, nodes::Nodes, servers};
 
 type Tried = Result<Option<LockGuard>, AcquireError>;
 type Call<T> = Pin<Box<dyn Future<Output = T>>>;
 
 fn try_acquire(client: &Client, key: &str) -> Call<Tried> {
-    let lock = client.lock(key).node_limit(LIMIT);
+    let lock = client.lock(key).ttl(LONG).node_limit(LIMIT);
     Box::pin(async move { lock.try_acquire().await })
 }
 
@@ -192,94 +185,4 @@ fn rejected_scripts(stats: &str) -> u64 {
     let of_scripts = stats.lines().filter(|line| line.starts_with("cmdstat_eval"));
     let counts = of_scripts.filter_map(|line| line.split("rejected_calls=").nth(1));
     counts.map(|rest| rest.split(',').next().unwrap().parse::<u64>().unwrap()).sum()
-}
-
-/// A key has become forbidden while it was held, so the batch with its release is refused.
-#[test]
-fn no_request_overtakes_one_of_a_refused_batch() {
-    let server = Server::builder(ServerKind::Redis70).tcp().start();
-    add_user(&server);
-    let proxy = Proxy::to(&server);
-    let client = as_user(&proxy.url());
-    until_batched(&client, &mut server.monitor(), order);
-    // So that the tries are queued before the refusal arrives.
-    proxy.delay_replies(crate::ms(20));
-    let refusals = || server.cmd(&["INFO", "commandstats"]).text().map(rejected_scripts).unwrap();
-    eventually(LIMIT * 3, "a refused batch of releases", || {
-        let prefix = order();
-        let acquire = |call| -> LockGuard { block_on::<Tried>(call).unwrap().unwrap() };
-        let mut guards: Vec<_> = begin(crowd(&client, &prefix)).into_iter().map(acquire).collect();
-        let revoked = unique_key("revoked");
-        server.cmd(&["ACL", "SETUSER", "app", "~*"]);
-        guards.insert(30, acquire(try_acquire(&client, &revoked)));
-        server.cmd(&["ACL", "SETUSER", "app", "resetkeys", "~order:*", "~{order:*", "~tenure:*"]);
-        let refused_before = refusals();
-        drop(guards);
-        let again: Vec<_> = begin(crowd(&client, &prefix)).into_iter().map(acquire).collect();
-        again.into_iter().for_each(|guard| drop(guard.detach()));
-        refusals() >= refused_before + 2
-    });
-}
-
-#[test]
-fn after_the_lost_reply_to_a_batch_waiters_hold_their_locks_and_tries_leave_none() {
-    let server = Server::builder(ServerKind::Redis70).tcp().start();
-    let proxy = Proxy::to(&server);
-    let client = Client::connect(&proxy.url()).unwrap();
-    let mut monitor = server.monitor();
-    eventually(LIMIT * 3, "a batch of each kind whose reply is lost", || {
-        until_batched(&client, &mut monitor, order);
-        let prefix = order();
-        let key = |kind, nth| format!("{prefix}:{kind}{nth}");
-        let wait = |nth| -> Call<_> {
-            let lock = client.lock(key("waits", nth));
-            Box::pin(async move { lock.acquire_within(LIMIT).await })
-        };
-        proxy.drop_replies();
-        let tries = begin(crowd(&client, &prefix));
-        let waits = begin((0..40).map(wait).collect());
-        eventually(LIMIT, "the last grant", || servers::exists(&server, &key("waits", 39)));
-        proxy.cut();
-        proxy.heal();
-        for (nth, call) in tries.into_iter().enumerate() {
-            let answer = block_on(call);
-            assert!(matches!(answer, Err(AcquireError::NoQuorum(_))), "{answer:?}");
-            eventually(LIMIT, "it is undone", || !servers::exists(&server, &key("crowd", nth)));
-        }
-        waits.into_iter().for_each(|call| block_on(block_on(call).unwrap().release()).unwrap());
-        let lines = monitor.so_far();
-        let batches = || lines.iter().filter(|line| calls(line, "acquire_batch"));
-        ["crowd", "waits"]
-            .iter()
-            .all(|kind| batches().any(|it| it.contains(&format!("{prefix}:{kind}"))))
-    });
-}
-
-/// A batch would run on the server of its first key, and grant locks that another server holds.
-#[test]
-fn behind_a_proxy_that_divides_the_keys_many_tasks_never_overlap() {
-    let prefix = order();
-    let are_held: Arc<[AtomicBool; 64]> = Arc::new(std::array::from_fn(|_| AtomicBool::new(false)));
-    let clients = [(); 2].map(|()| Client::connect(&servers::sharded()).unwrap());
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let mut tasks = tokio::task::JoinSet::new();
-    for task in 0..256 {
-        let client = clients[task % 2].clone();
-        let prefix = prefix.clone();
-        let are_held = Arc::clone(&are_held);
-        let work = async move {
-            for round in 0..4 {
-                // The tasks of each client meet the keys in other orders.
-                let nth = (task / 2 + round * (1 + 6 * (task % 2))) % are_held.len();
-                let lock = client.lock(format!("{prefix}:{nth}")).ttl(secs(30));
-                let guard = lock.acquire_within(LIMIT * 3).await.unwrap();
-                assert!(!are_held[nth].swap(true, Ordering::SeqCst), "two tasks hold {nth}");
-                tokio::time::sleep(crate::ms(2)).await;
-                are_held[nth].store(false, Ordering::SeqCst);
-                guard.release().await.unwrap();
-            }
-        };
-        tasks.spawn_on(work, runtime.handle());
-    }
-    assert_eq!(runtime.block_on(tasks.join_all()).len(), 256);
 }

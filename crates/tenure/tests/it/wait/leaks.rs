@@ -5,11 +5,9 @@ use std::{fs, thread};
 use tenure::{LockOptions, blocking::Client};
 use tenure_testkit::{Server, ServerKind, eventually, scale};
 
-use super::line::figure;
 use crate::{
     LIMIT, LONG,
     program::{self, Program},
-    secs,
 };
 
 /// Subscriptions, queues and memory must not grow with the number of lock names that were ever
@@ -20,9 +18,7 @@ fn lock_names_waited_for_once_leave_only_their_numbers() {
     let names = scale(3_000, 100_000);
     let settings = [("SERVER", &*server.url()), ("NAMES", &*names.to_string())];
     let mut program = Program::start("wait for many names", &settings);
-    let began = std::time::Instant::now();
     let grown = program.receive();
-    figure(&format!("{names} names waited for; KiB more: {grown}"), began.elapsed(), secs(3_600));
     assert!(channels(&server) <= 2, "a channel for each connection, at most");
     let names = i64::try_from(names).unwrap();
     assert_eq!(server.cmd(&["DBSIZE"]).int(), names, "only a number for each name");
@@ -65,7 +61,8 @@ fn wait_for(holder: &Client, waiter: &Client, names: std::ops::Range<usize>) {
                         .with_options(LockOptions::new().ttl(LONG))
                         .acquire()
                         .unwrap();
-                    let lock = waiter.lock(&key).with_options(LockOptions::new().ttl(LONG));
+                    // It confirms its full TTL, so no pause of the host ends its lease.
+                    let lock = waiter.lock(&key).ttl(LONG).min_validity(LONG / 2);
                     let look = holder.lock(&key);
                     let waiting = thread::spawn(move || lock.acquire().unwrap().release());
                     let waits = || look.inspect().unwrap().waiting == Some(1);

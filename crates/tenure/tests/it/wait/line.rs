@@ -1,28 +1,15 @@
 //! A held lock, and callers that queue for it.
 
 use std::{
-    fs::OpenOptions,
-    io::Write as _,
-    path::Path,
-    pin::Pin,
     sync::mpsc::{Receiver, Sender, channel},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
-use tenure::{
-    AcquireError, LockGuard, LockOptions, ReleaseError,
-    blocking::{Client, Lock},
-};
-use tenure_testkit::{Monitor, Server, eventually, scale};
+use tenure::{ReleaseError, blocking::Lock};
+use tenure_testkit::{Server, eventually, scale};
 
-use crate::{
-    LIMIT, ms,
-    program::{self, Program, read_command, setting},
-};
-
-/// A waiter that can be cancelled.
-pub(super) type Acquiring = Pin<Box<dyn Future<Output = Result<LockGuard, AcquireError>>>>;
+use crate::LIMIT;
 
 /// A waiter that got the lock.
 #[derive(Debug)]
@@ -76,13 +63,6 @@ impl Line {
         }));
     }
 
-    /// Adds a waiter in another process.
-    pub(crate) fn join_from(&self, program: &mut Program, who: &str) {
-        let before = self.waiting();
-        program.send(who);
-        self.grows_to(before + 1);
-    }
-
     fn grows_to(&self, count: u64) {
         eventually(LIMIT, "it is in the queue", || self.waiting() == count);
     }
@@ -106,56 +86,6 @@ impl Line {
         let who: Vec<_> = self.all().iter().map(|served| served.who).collect();
         assert!(who.is_sorted_by(|a, b| a < b), "served in this order: {who:?}");
     }
-}
-
-/// A process with waiters in the queue: one for each line that it reads, until "end". Each appends
-/// its line to a file when it gets the lock.
-pub(crate) fn wait_in_queue() {
-    let client = Client::connect(&setting("SERVER")).unwrap();
-    let ttl = ms(setting("TTL_MS").parse().unwrap());
-    let lock =
-        client.lock(setting("KEY")).with_options(LockOptions::new().ttl(ttl).label("process"));
-    let log = setting("LOG");
-    let mut waiters = Vec::new();
-    program::print_line("ready");
-    loop {
-        let line = read_command();
-        if line == "end" {
-            break;
-        }
-        let lock = lock.clone();
-        let log = log.clone();
-        waiters.push(thread::spawn(move || {
-            let guard = lock.acquire_within(LIMIT * 6).unwrap();
-            note(Path::new(&log), &line);
-            guard.release().unwrap();
-        }));
-    }
-    waiters.into_iter().for_each(|waiter| waiter.join().unwrap());
-}
-
-/// Appends a line to a file that several processes write.
-fn note(log: &Path, line: &str) {
-    let mut file = OpenOptions::new().create(true).append(true).open(log).unwrap();
-    file.write_all(format!("{line}\n").as_bytes()).unwrap();
-}
-
-/// A process with waiters in the queue.
-pub(crate) fn start(server: &str, key: &str, ttl: Duration, log: &Path) -> Program {
-    let ttl = ttl.as_millis().to_string();
-    let log = log.display().to_string();
-    let settings = [("SERVER", server), ("KEY", key), ("TTL_MS", &ttl), ("LOG", &log)];
-    let mut program = Program::start("wait in the queue", &settings);
-    assert_eq!(program.receive(), "ready");
-    program
-}
-
-/// The labels of all holders since then, in order.
-pub(super) fn granted(monitor: &mut Monitor, key: &str) -> Vec<String> {
-    let set = format!("\"SET\" \"{key}\" \"");
-    let lines = monitor.so_far();
-    let tokens = lines.iter().filter_map(|line| line.split_once(&set)?.1.split('"').next());
-    tokens.filter_map(|token| Some(token.split_once('@')?.1.to_owned())).collect()
 }
 
 /// The key of the queue, for a lock whose name has no braces.

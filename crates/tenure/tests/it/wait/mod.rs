@@ -1,29 +1,19 @@
-//! The wait queue: its order, dead waiters, cancellation, and what remains.
+//! The wait queue, where it depends on real servers, their permissions, or real processes.
 //!
-//! The tests assert order and counts: who gets the lock, how often, and after whom. They print
-//! durations, and only the soak checks those.
+//! Its order, its timers and its faults are in `crates/world/tests/scenarios/waiting`.
 
-mod cancelled;
-mod dead;
-mod deleted;
-mod foreign;
-mod granted;
-mod late_commands;
 mod leaks;
 pub(crate) mod line;
-mod long;
-mod mixed;
 mod notifications;
 mod old_format;
+#[cfg(feature = "sqlite")]
 mod order;
-mod outage;
 mod parked;
 mod polling;
-mod queue_keys;
-mod requests;
 
 /// The programs that these tests start, by name.
 pub(crate) const PROGRAMS: &[(&str, fn())] = &[
-    ("wait in the queue", line::wait_in_queue),
+    #[cfg(feature = "sqlite")]
+    ("wait in the queue", order::wait_in_queue),
     ("wait for many names", leaks::wait_for_many_names),
 ];

@@ -1,17 +1,12 @@
-//! Servers without messages, or users without permission for channels: waiters poll, and keep their
-//! deadlines.
+//! Waiters poll if their user has no permission for channels, or if messages do not arrive.
 
-use std::{thread, time::Instant};
+use std::thread;
 
 use tenure::{LockOptions, blocking::Client};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
-use super::line::{Line, channels, figure, nothing_is_left};
-use crate::{
-    LIMIT, LONG, ms,
-    results::ran_out,
-    servers::{exists, scripts},
-};
+use super::line::{Line, nothing_is_left};
+use crate::{LIMIT, LONG, servers::scripts};
 
 /// Each way to have no channels, on its own server.
 fn each(test: impl Fn(&Server) + Sync) {
@@ -64,48 +59,8 @@ fn without_channels_waiters_poll_and_are_served() {
     });
 }
 
-/// A waiter that polls never sleeps past the end of its wait, and leaves nothing behind.
-#[test]
-fn without_channels_waits_end_at_their_deadlines() {
-    each(|server| {
-        let holder = connect(server);
-        let guard = holder.lock("k").with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();
-        let client = connect(server);
-        for wait in [ms(10), ms(130), ms(700)] {
-            let began = Instant::now();
-            let missed = client.lock("k").acquire_within(wait);
-            assert!(ran_out(&missed), "{missed:?}");
-            assert!(began.elapsed() >= wait, "{:?} of {wait:?}", began.elapsed());
-        }
-        eventually(LIMIT, "nobody is left in the queue", || channels(server, "k").is_empty());
-        guard.release().unwrap();
-        client.close().unwrap();
-        assert!(!exists(server, "k"), "taken after the end");
-    });
-}
-
-/// The network drops all messages to channels. No waiter is notified, and none relies on that.
-/// Nothing expires during this time, so a waiter that gets the lock has polled.
-#[test]
-fn waiters_poll_where_messages_are_dropped() {
-    for kind in ServerKind::ALL {
-        let server = Server::start(kind);
-        let proxy = Proxy::to(&server);
-        proxy.drop_messages();
-        let holder = Client::connect(&server.url()).unwrap();
-        let waiter = Client::connect(&proxy.url()).unwrap();
-        let guard = holder.lock("k").with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();
-        let mut line = Line::before(holder.lock("k"));
-        line.ask(&waiter.lock("k").with_options(LockOptions::new().ttl(LONG)));
-        let before = scripts(&server);
-        eventually(LIMIT, "it looks", || scripts(&server) > before + 5);
-        let began = Instant::now();
-        guard.release().unwrap();
-        figure("no messages: the next after the release", line.next().at - began, ms(300));
-    }
-}
-
-/// Only the head of a queue sends another request soon. The others would miss their turn.
+/// Only the head of a queue sends another request soon. The others would miss their turn, but
+/// for the heartbeat, which only connections over TCP send.
 #[test]
 fn a_waiter_behind_the_head_notices_that_messages_are_dropped() {
     let server = Server::start(ServerKind::Valkey91);
