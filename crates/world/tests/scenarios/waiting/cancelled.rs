@@ -38,8 +38,9 @@ fn all_waiters_are_served_whatever_reply_one_of_them_loses() {
 fn each_reply(gives_up: bool) {
     for fate in [Gated::Held, Gated::Swallowed, Gated::Cut] {
         for (reply, words) in REPLIES.iter().enumerate() {
-            println!("\"{words}\" is {fate:?}");
-            Case { reply, fate, gives_up }.run();
+            let world = World::new();
+            world.note(&format!("** the reply \"{words}\" is {fate:?}"));
+            Case { reply, fate, gives_up }.run(&world);
         }
     }
 }
@@ -53,12 +54,11 @@ struct Case {
 }
 
 impl Case {
-    fn run(&self) {
-        let world = World::new();
+    fn run(&self, world: &World) {
         let server = world.server();
         let [alice, bob, carol] =
             ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
-        let guard = hold(&world, &alice);
+        let guard = hold(world, &alice);
         // He is greeted, and his permissions are checked. So his next reply is the first one above.
         assert!(world.finish(lock(&bob).try_acquire()).unwrap().is_none());
         let route = bob.route_to(&server);
@@ -71,7 +71,7 @@ impl Case {
         assert_eq!(server.waiters("k").len(), 1);
         assert_eq!(route.gate_was_met(), self.reply < HAS_THE_LOCK);
 
-        let mut line = Line::at(&world, &server);
+        let mut line = Line::at(world, &server);
         if self.reply < HAS_THE_LOCK && self.gives_up {
             waiting.cancel();
             route.heal();
@@ -83,10 +83,10 @@ impl Case {
             line.join(&carol);
             world.finish(guard.release()).unwrap();
             if self.reply < RELEASE {
-                self.miss_a_reply_to_the_wait(&world, &route, waiting);
+                self.miss_a_reply_to_the_wait(world, &route, waiting);
             } else {
-                let guard = output_within(&world, AT_ONCE, waiting).unwrap();
-                self.miss_the_reply_to_the_release(&world, &route, guard);
+                let guard = output_within(world, AT_ONCE, waiting).unwrap();
+                self.miss_the_reply_to_the_release(world, &route, guard);
             }
         }
 

@@ -64,8 +64,8 @@ fn each_case(story: impl Fn(&World, &Server, Case)) {
     for gives_up_early in [true, false] {
         for is_held in [false, true] {
             let case = Case { gives_up_early, is_held };
-            println!("{case:?}");
             let world = World::new();
+            world.note(&format!("** {case:?}"));
             story(&world, &world.server(), case);
         }
     }
