@@ -1,81 +1,8 @@
-//! Taking a lock by force: late commands take nothing from the next holder, and data that is not a
-//! lock stays.
+//! Taking a lock by force: data that is not a lock stays.
 
-use std::{pin::Pin, time::Duration};
+use tenure::{AcquireError, Holder, InspectError, blocking};
 
-use smol::{block_on, future::poll_once};
-use tenure::{AcquireError, Client, Holder, InspectError, Lock, LockOptions, blocking};
-use tenure_testkit::{Proxy, Server, ServerKind, eventually};
-
-use crate::{
-    LIMIT, LONG,
-    reports::no_one_is_late,
-    servers::{any, behind, exists, get, open, pttl, quorum, scripts},
-};
-
-const KEY: &str = "k";
-/// One call in progress, whatever its result.
-type Forcing = Pin<Box<dyn Future<Output = bool>>>;
-
-#[test]
-fn a_steal_that_arrives_after_its_undo_takes_no_lock() {
-    let steal = |lock: Lock| -> Forcing { Box::pin(async move { lock.steal().await.is_ok() }) };
-    arrives_late(1, steal);
-    arrives_late(3, steal);
-}
-
-#[test]
-fn a_force_release_that_arrives_after_its_undo_deletes_no_lock() {
-    let force =
-        |lock: Lock| -> Forcing { Box::pin(async move { lock.force_release().await.is_ok() }) };
-    arrives_late(1, force);
-    arrives_late(3, force);
-}
-
-/// The bytes of the call are in connections that have ended, and the server does not allow killing
-/// any.
-fn arrives_late(count: usize, call: impl Fn(Lock) -> Forcing) {
-    let kinds = ServerKind::ALL.into_iter().cycle().take(count);
-    let servers: Vec<_> = kinds.map(Server::start).collect();
-    open(&servers);
-    for server in &servers {
-        assert!(server.cmd(&["ACL", "SETUSER", "default", "-client|kill"]).is_ok());
-    }
-    let proxies: Vec<_> = servers.iter().map(Proxy::to).collect();
-    let client = Client::connect(&behind(&proxies)).unwrap();
-    // A call is repeated if a connection ends before its first reply.
-    let reports = || block_on(client.nodes()).unwrap();
-    eventually(LIMIT, "all servers have answered", || no_one_is_late(&reports()));
-    proxies.iter().for_each(|proxy| proxy.delay_requests(LIMIT * 10));
-    let mut forcing =
-        call(client.lock(KEY).with_options(LockOptions::new().ttl(LONG).node_limit(LIMIT)));
-    assert!(block_on(poll_once(&mut forcing)).is_none());
-    let on_the_way = || proxies.iter().all(|proxy| proxy.scripts_on_the_way() > 0);
-    eventually(LIMIT, "it is on its way", on_the_way);
-    for proxy in &proxies {
-        proxy.half_open();
-        proxy.delay_requests(Duration::ZERO);
-    }
-    assert!(!block_on(forcing), "whether it was done is unknown");
-    let queue = format!("{{{KEY}}}:tenure.queue");
-    let undone = || servers.iter().all(|server| exists(server, &queue));
-    eventually(LIMIT, "it is undone, and a tombstone says so", undone);
-
-    let other = blocking::Client::connect(&quorum(&servers)).unwrap();
-    let guard =
-        other.lock(KEY).with_options(LockOptions::new().ttl(LONG)).acquire_within(LIMIT).unwrap();
-    let had = |server: &Server| get(server, KEY).bytes() == Some(guard.token().as_bytes());
-    eventually(LIMIT, "each has the next holder's key", || servers.iter().all(had));
-    for (server, proxy) in servers.iter().zip(&proxies) {
-        let before = scripts(server);
-        proxy.deliver_late();
-        eventually(LIMIT, "the late command arrives", || scripts(server) > before);
-    }
-    assert!(servers.iter().all(had), "the next holder was robbed");
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    guard.release().unwrap();
-    assert!(servers.iter().all(|server| pttl(server, &queue) > 0), "tombstones end");
-}
+use crate::servers::{any, exists};
 
 /// Values that no lock library writes, and how to write them.
 const DATA: [(&str, &[&str]); 6] = [

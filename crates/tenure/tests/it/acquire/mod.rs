@@ -1,9 +1,5 @@
-//! Acquiring a lock: the caller's result, and the clean-up of attempts that fail or are cancelled.
+//! Acquiring a lock on real servers: the data that force leaves alone, and the barrier against late
+//! commands.
 
-mod cancelled;
-mod distance;
 mod forced;
 mod late_commands;
-mod lost_replies;
-mod results;
-mod ttl;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use tenure::{LockOptions, LossReason, Renewal};
-use tenure_testkit::{Monitor, Server, ServerKind, eventually, unique_key};
+use tenure_testkit::{Monitor, Server, eventually, unique_key};
 
 use crate::{
-    LIMIT, ms,
+    LIMIT,
     results::when_lost,
     secs,
     servers::{connect, exists, private, with_each_kind},
@@ -129,24 +129,4 @@ fn watching_a_lease_does_not_extend_it() {
     assert!((1..=1_000_000).contains(&left), "{left}");
     guard.release().unwrap();
     assert!(!exists(&server, &key));
-}
-
-/// A user without permission for tracking has everything else.
-#[test]
-fn without_tracking_a_loss_is_noticed_by_the_next_renewal() {
-    for kind in ServerKind::ALL {
-        let server = Server::builder(kind).tcp().start();
-        server.cmd(&["ACL", "SETUSER", "default", "-client|tracking"]);
-        let client = connect(&server.url());
-        let key = unique_key("untracked");
-        let guard =
-            client.lock(&key).with_options(LockOptions::new().ttl(ms(3_000))).acquire().unwrap();
-        let mut monitor = server.monitor();
-        let is_renewal = |line: &str| line.contains("\"PEXPIRE\"") && line.contains(&key);
-        monitor.lines_until(is_renewal);
-        monitor.lines_until(is_renewal);
-        assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()), "{kind}");
-        server.cmd(&["DEL", &key]);
-        assert_eq!(when_lost(&guard), LossReason::Gone, "{kind}");
-    }
 }

@@ -1,11 +1,11 @@
-//! The result of work whose lock is lost, held for too long, or cannot be released.
+//! The result of work whose lock cannot be released, in both ways of calling.
 
 use std::error::Error;
 
-use tenure::{LockOptions, LossReason, ReleaseError, RunError, blocking::Client};
+use tenure::{LockOptions, ReleaseError, RunError, blocking::Client};
 use tenure_testkit::{Proxy, Server, ServerKind, eventually};
 
-use crate::{LIMIT, LONG, ms, servers::exists};
+use crate::{LIMIT, LONG, servers::exists};
 
 /// Reproduces: the release at the end fails, and its error replaces the result of the work.
 #[test]
@@ -82,41 +82,4 @@ fn an_unconfirmed_release_keeps_what_fallible_work_returned() {
         assert_eq!(run().unwrap_err().to_string(), "the work's own error");
         is_released();
     }
-}
-
-/// Async work is dropped at its next await, so the loss is the only result.
-#[test]
-fn a_loss_stops_the_work() {
-    struct Dropped<'a>(&'a std::cell::Cell<bool>);
-    impl Drop for Dropped<'_> {
-        fn drop(&mut self) {
-            self.0.set(true);
-        }
-    }
-    let server = Server::start(ServerKind::Redis70);
-    let client = tenure::Client::connect(&server.url()).unwrap();
-    let dropped = std::cell::Cell::new(false);
-    let lock = client.lock("k").with_options(LockOptions::new().ttl(ms(1_500)));
-    let ended = smol::block_on(lock.run(async |_| {
-        let _dropped = Dropped(&dropped);
-        assert_eq!(server.cmd(&["DEL", "k"]).int(), 1);
-        std::future::pending::<()>().await;
-    }));
-    assert!(dropped.get());
-    let Err(RunError::Lost { loss, output: None, .. }) = ended else { panic!("{ended:?}") };
-    assert_eq!(loss.reason, LossReason::Gone);
-    assert!(!exists(&server, "k"));
-    // Work that can fail is dropped, too. The error names the lock and the reason.
-    dropped.set(false);
-    let ended: Result<(), Box<dyn Error + Send + Sync>> =
-        smol::block_on(lock.try_run(async |_| {
-            let _dropped = Dropped(&dropped);
-            assert_eq!(server.cmd(&["DEL", "k"]).int(), 1);
-            std::future::pending().await
-        }));
-    assert!(dropped.get());
-    let error = ended.unwrap_err().to_string();
-    assert!(error.starts_with("lost during the work: the lock \"k\" is no longer held"), "{error}");
-    assert!(error.contains(&LossReason::Gone.to_string()), "{error}");
-    assert!(!exists(&server, "k"));
 }

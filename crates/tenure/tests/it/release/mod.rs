@@ -1,6 +1,3 @@
-//! Releases: their results, their delivery, and the keys that they leave alone.
+//! Releases that need a real executor.
 
 mod dropped;
-mod ownership;
-mod repeated;
-mod results;

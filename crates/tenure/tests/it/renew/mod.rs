@@ -1,6 +1,1 @@
-//! Renewals and extensions: which leases get them, and which never do.
-
-mod extend;
-mod leases;
-mod outages;
-mod races;
+//! Renewals and extensions let time pass, so `tenure-world` tests them.
