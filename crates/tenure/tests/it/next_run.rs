@@ -1,4 +1,4 @@
-//! Services that wait for the scheduled times of a calendar, and the times that a job misses.
+//! Jobs by a calendar: the example of a service, changes of the calendar, and missed times.
 //!
 //! The server's clock stands still. Just before a scheduled time, a sleeper reads it often.
 
@@ -44,7 +44,7 @@ fn set_clock(server: &Server, time: SystemTime) {
 }
 
 fn server_at(time: SystemTime) -> Server {
-    let server = private().durable().shim().start();
+    let server = private().shim().start();
     set_clock(&server, time);
     server
 }
@@ -70,47 +70,6 @@ fn sleeper<T: Send + 'static>(
     result
 }
 
-fn next_run(server: &Server, period: Period) -> mpsc::Receiver<Result<PeriodRun, AcquireError>> {
-    let lock = job(server);
-    sleeper(server, move || lock.next_run(&period))
-}
-
-#[test]
-fn the_next_run_begins_at_its_time_and_a_passed_one_is_left_out() {
-    let server = server_at(sunday() - ms(20));
-    let run = next_run(&server, Period::cron(mornings()));
-    assert_eq!(job(&server).last_run().unwrap(), None, "the tolerance is for calls of `once`");
-    set_clock(&server, sunday());
-    assert_eq!(run.recv_timeout(LIMIT).unwrap().unwrap().scheduled(), Some(sunday()));
-}
-
-#[test]
-fn the_next_run_outlasts_an_outage_at_its_time() {
-    let server = server_at(saturday() - ms(20));
-    let run = next_run(&server, Period::cron(mornings()));
-    server.kill();
-    set_clock(&server, saturday() + secs(3_600));
-    assert!(matches!(job(&server).once(&Period::cron(mornings())), Err(AcquireError::NoQuorum(_))));
-    server.start_again();
-    assert_eq!(run.recv_timeout(LIMIT).unwrap().unwrap().scheduled(), Some(saturday()));
-}
-
-#[test]
-fn a_replica_stands_by_and_takes_over_and_a_failed_run_is_tried_again() {
-    let server = server_at(saturday() - ms(20));
-    let period = Period::cron(mornings()).retries(2);
-    let lock = job(&server);
-    let standby = next_run(&server, period.clone());
-    let first = due(&lock, &period);
-    set_clock(&server, saturday());
-    eventually(LIMIT, "it stands by", || lock.inspect().unwrap().waiting == Some(1));
-    drop(first);
-    let second = standby.recv_timeout(LIMIT).unwrap().unwrap();
-    assert_eq!((second.scheduled(), second.attempt()), (Some(saturday()), 2));
-    second.fail(None).unwrap();
-    assert_eq!(lock.next_run(&period).unwrap().attempt(), 3);
-}
-
 #[test]
 fn a_replica_of_the_example_sends_the_report_and_waits_again() {
     let server = server_at(saturday() - ms(20));
@@ -134,23 +93,6 @@ fn a_named_or_forced_period_has_no_next_run() {
     for period in [Period::named("x"), Period::cron(mornings()).force()] {
         assert!(matches!(lock.next_run(&period), Err(AcquireError::Config { .. })), "{period:?}");
     }
-}
-
-#[test]
-fn a_waiter_stays_in_the_period_in_which_it_began() {
-    let server = server_at(sunday() - secs(61));
-    let period = Period::cron(mornings());
-    let lock = job(&server);
-    let run = due(&lock, &period);
-    assert_eq!(run.scheduled(), Some(saturday()));
-    thread::scope(|scope| {
-        let waiter = scope.spawn(|| job(&server).once_within(&period, Duration::MAX).unwrap());
-        eventually(LIMIT, "it waits", || lock.inspect().unwrap().waiting == Some(1));
-        set_clock(&server, sunday());
-        run.succeed().unwrap();
-        assert!(matches!(waiter.join().unwrap(), Once::Done(_)));
-    });
-    assert_eq!(due(&lock, &period).scheduled(), Some(sunday()));
 }
 
 #[test]

@@ -1,11 +1,9 @@
 //! Jobs that run once per period, on servers whose clocks step.
 
-use tenure::{JobState, LockOptions, LossReason, Once, Period, ReleaseError, blocking::Client};
+use tenure::{Once, Period, blocking::Client};
 use tenure_testkit::{Server, ServerKind, unique_key};
 
 use crate::{
-    ms,
-    nodes::Nodes,
     secs,
     servers::{connect, with_each_kind},
 };
@@ -74,58 +72,5 @@ fn a_server_clock_set_forward_skips_periods_and_repeats_none() {
         assert_eq!(run(&client, &key), DONE, "corrected");
         clock.step_ms(5 * MINUTE_MS);
         assert_eq!([run(&client, &key), run(&client, &key)], [RAN, DONE]);
-    });
-}
-
-/// Whichever servers answer first, the median of all clocks decides.
-#[test]
-fn a_clock_step_on_one_of_three_servers_changes_no_period() {
-    let nodes = Nodes::of(ServerKind::ALL.map(in_mid_period).into_iter());
-    let key = unique_key("k");
-    assert_eq!(run(&nodes.client(), &key), RAN);
-    for server in &nodes.0 {
-        for minutes in [1_200, -1_200] {
-            server.clock().step_ms(minutes * MINUTE_MS);
-            for _ in 0..5 {
-                assert_eq!(run(&nodes.client(), &key), DONE, "{}: {minutes} min", server.kind());
-            }
-            nodes.0.iter().for_each(|server| server.clock().step_ms(MINUTE_MS));
-            let client = nodes.client();
-            assert_eq!([run(&client, &key), run(&client, &key)], [RAN, DONE], "the next period");
-            server.clock().step_ms(-minutes * MINUTE_MS);
-        }
-    }
-}
-
-/// The job's client finds out only when it renews the lease.
-#[test]
-fn a_server_clock_set_forward_past_a_lease_begins_no_second_run() {
-    let server = in_mid_period(ServerKind::Redis70);
-    let key = unique_key("lease");
-    let client = connect(&server.url());
-    let minute = Period::every(secs(60));
-    let lock = client.lock(&key).with_options(LockOptions::new().ttl(secs(10)));
-    let Once::Due(run) = lock.once(&minute).unwrap() else { panic!("it is due") };
-    server.clock().step_ms(15_000);
-    let other = connect(&server.url()).lock(&key).once(&minute).unwrap();
-    let Once::Failed(record) = other else { panic!("{other:?}") };
-    assert_eq!(record.state, JobState::Started);
-    assert!(matches!(run.succeed(), Err(ReleaseError::NotHeld(_))));
-}
-
-/// The lease of the first run ends before the run, but nobody else has had the lock.
-#[test]
-fn the_result_of_a_run_is_true_after_a_loss() {
-    with_each_kind(|kind| {
-        let server = Server::start(kind);
-        let key = unique_key("late");
-        let lock = connect(&server.url()).lock(&key);
-        let short = LockOptions::new().max_hold(ms(100));
-        let period = Period::named("monday");
-        let Once::Due(run) = lock.with_options(short).once(&period).unwrap() else { panic!() };
-        assert_eq!(smol::block_on(run.lease().lost()), LossReason::MaxHold);
-        let is_recorded = run.succeed().is_ok();
-        let is_done = matches!(lock.once(&period).unwrap(), Once::Done(_));
-        assert_eq!(is_recorded, is_done);
     });
 }

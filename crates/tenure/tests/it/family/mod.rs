@@ -1,27 +1,14 @@
-//! Sets, downgrades, leaders and owners under cancellation and faults. Their ordinary promises are
-//! in [`contract`](crate::contract).
+//! Sets, leaders and shares, as far as no time passes. Their ordinary promises are in
+//! [`contract`](crate::contract), and `tenure-world` has them under cancellation and faults.
 
-mod downgrade;
 mod lead;
-mod owner;
 mod set;
 mod tokens;
 mod traits;
 
-use std::{
-    pin::Pin,
-    task::{Context, Waker},
-};
-
 use smol::Timer;
-use tenure::Lock;
 
-use crate::{LIMIT, ms};
-
-/// Lets a future send its first request.
-fn start(future: Pin<&mut impl Future>) {
-    assert!(future.poll(&mut Context::from_waker(Waker::noop())).is_pending());
-}
+use crate::LIMIT;
 
 /// Awaits a future that must end. The timer needs no runtime.
 async fn in_time<T>(future: impl Future<Output = T>) -> T {
@@ -30,14 +17,4 @@ async fn in_time<T>(future: impl Future<Output = T>) -> T {
         panic!("it did not end within {LIMIT:?}");
     };
     smol::future::or(future, limit).await
-}
-
-/// Waits until this many clients are in the lock's queue.
-async fn until_waiting(lock: &Lock, waiters: u64) {
-    in_time(async {
-        while lock.inspect().await.unwrap().waiting != Some(waiters) {
-            Timer::after(ms(2)).await;
-        }
-    })
-    .await;
 }

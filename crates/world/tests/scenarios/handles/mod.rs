@@ -1,1 +1,8 @@
 //! Sets, shares, elections, owners and jobs.
+
+mod downgrades;
+mod elections;
+mod jobs;
+mod next_run;
+mod owners;
+mod sets;
