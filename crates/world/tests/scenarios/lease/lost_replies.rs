@@ -91,7 +91,8 @@ fn an_acquisition_whose_replies_are_lost_is_undone_on_every_server() {
     let kinds: Vec<_> = none.failed.iter().map(|error| error.kind()).collect();
     assert_eq!(kinds, [NodeErrorKind::TimedOut; 5]);
     assert!(quorum.iter().all(|server| server.exists("k")), "it was granted");
-    world.within(ms(1), "the attempt is undone", || quorum.is_free("k"));
+    // The client gives up the silent connections, so the undo follows over new ones.
+    world.within(ms(100), "the attempt is undone", || quorum.is_free("k"));
     let guard = hold(&world, &lock.max_wait(secs(5)));
     assert_eq!(quorum.having("k", guard.token().as_str()), 5);
     world.finish(guard.release()).unwrap();
