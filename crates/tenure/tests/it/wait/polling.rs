@@ -1,11 +1,11 @@
-//! Waiters poll if their user has no permission for channels, or if messages do not arrive.
+//! Waiters whose user has no permission for channels poll.
 
 use std::thread;
 
 use tenure::{LockOptions, blocking::Client};
-use tenure_testkit::{Proxy, Server, ServerKind, eventually};
+use tenure_testkit::{Server, ServerKind, eventually};
 
-use super::line::{Line, nothing_is_left};
+use super::line::nothing_is_left;
 use crate::{LIMIT, LONG, servers::scripts};
 
 /// Each way to have no channels, on its own server.
@@ -57,23 +57,4 @@ fn without_channels_waiters_poll_and_are_served() {
         }
         eventually(LIMIT, "nothing is left", || nothing_is_left(server, "k"));
     });
-}
-
-/// Only the head of a queue sends another request soon. The others would miss their turn, but
-/// for the heartbeat, which only connections over TCP send.
-#[test]
-fn a_waiter_behind_the_head_notices_that_messages_are_dropped() {
-    let server = Server::start(ServerKind::Valkey91);
-    let proxy = Proxy::to(&server);
-    proxy.drop_messages();
-    let options = LockOptions::new().ttl(LONG);
-    let lock = |url: &str| Client::connect(url).unwrap().lock("k").with_options(options.clone());
-    let guard = lock(&server.url()).acquire().unwrap();
-    let mut line = Line::before(lock(&server.url()));
-    line.join(&lock(&server.url()));
-    line.ask(&lock(&proxy.url()));
-    let before = scripts(&server);
-    eventually(LIMIT, "it polls", || scripts(&server) > before + 8);
-    guard.release().unwrap();
-    line.was_served_in_order();
 }

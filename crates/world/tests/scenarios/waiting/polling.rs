@@ -48,3 +48,23 @@ fn waiters_poll_where_messages_are_dropped() {
 
     line.next_within(MAX_PAUSE);
 }
+
+/// Only the head of a queue sends another request soon. The others would miss their turn, but for
+/// the heartbeat of each second.
+#[test]
+fn a_waiter_behind_the_head_notices_that_messages_are_dropped() {
+    let world = World::new();
+    let server = world.server();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
+    carol.route_to(&server).drop_messages();
+    let guard = hold(&world, &alice);
+    let mut line = Line::at(&world, &server);
+    line.join(&bob);
+    line.ask(&carol);
+    let before = server.scripts();
+    world.within(secs(2), "she polls", || server.scripts() > before + 8);
+
+    world.finish(guard.release()).unwrap();
+
+    assert_eq!(line.all_within(MAX_PAUSE), [0, 1]);
+}
