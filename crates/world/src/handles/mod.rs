@@ -2,6 +2,7 @@
 
 mod client;
 mod cluster;
+mod disguise;
 mod proxy;
 mod route;
 mod sentinels;

@@ -10,7 +10,7 @@ pub(super) const VERSION: &str = "7.0.15";
 impl Redis {
     pub(super) const fn mode(&self) -> &'static str {
         match (&self.cluster, &self.sentinel) {
-            (Some(_), _) => "cluster",
+            (Some(_), _) if !self.settings.hides_cluster => "cluster",
             (_, Some(_)) => "sentinel",
             _ => "standalone",
         }

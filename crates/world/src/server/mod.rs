@@ -68,6 +68,8 @@ pub(crate) struct Settings {
     /// Commands that the server does not know.
     pub(crate) removed: BTreeSet<String>,
     pub(crate) is_writable_replica: bool,
+    /// It calls itself standalone, although it is a node of a cluster.
+    pub(crate) hides_cluster: bool,
     pub(crate) trouble: Option<Trouble>,
     pub(crate) interceptor: Option<Interceptor>,
     /// How long the writes of its primary, and news of its peers, take to reach it.

@@ -1,44 +1,22 @@
 //! Clusters and sentinels: locks that come to another server.
+//!
+//! Each mechanism runs here once on real servers. The scenarios in `routing` of `tenure-world` have
+//! its faults and its timing.
 
 mod acknowledged;
 mod bad_input;
 mod cluster;
 mod migration;
 mod sentinel;
-mod services;
 
-use std::time::Duration;
-
-use tenure::{
-    LossReason, Renewal,
-    blocking::{Client, Lock, LockGuard},
-};
+use tenure::blocking::Lock;
 use tenure_testkit::{Cluster, Server, eventually, unique_key};
 
-use crate::{LIMIT, LONG, secs, servers::connect, wait::line::channels};
-
-/// Short enough for tests that outlast it, and long enough for a busy host.
-const TTL: Duration = secs(4);
+use crate::{LIMIT, LONG, servers::connect, wait::line::channels};
 
 /// A lock of a new client. Neither a renewal nor a poll for it is due within a test.
 fn lock(url: &str, key: &str) -> Lock {
     connect(url).lock(key).ttl(LONG)
-}
-
-/// Waits for so long, by a lease that nobody renews.
-fn outlast(span: Duration) {
-    let client = Client::connect("memory://").unwrap();
-    let lock = client.lock("clock").ttl(span).renewal(Renewal::Manual);
-    assert_eq!(lock.acquire().unwrap().lost(), LossReason::Expired);
-}
-
-/// Waits until the lease is renewed once more.
-fn is_renewed(guard: &LockGuard) {
-    let mut least = guard.valid_for().unwrap();
-    eventually(LIMIT, "it is renewed", || {
-        let left = guard.valid_for().unwrap();
-        left > std::mem::replace(&mut least, left)
-    });
 }
 
 /// A new key whose slot is on this primary.

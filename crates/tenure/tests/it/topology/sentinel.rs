@@ -1,11 +1,10 @@
 //! A primary that sentinels name.
 
-use tenure::LossReason;
 use tenure_testkit::{SentinelGroup, Server, ServerKind, TempDir, eventually, unique_key};
 
 use super::{listen_at, lock};
 use crate::{
-    LIMIT, secs,
+    LIMIT,
     servers::{self, with_each_kind},
     wait::line::Line,
 };
@@ -18,7 +17,7 @@ fn is_replicated(primary: &Server) {
 }
 
 #[test]
-fn holder_and_waiters_follow_a_switch() {
+fn holder_and_waiters_follow_sentinel_failover() {
     with_each_kind(|kind| {
         let group = SentinelGroup::start(kind);
         let key = unique_key("switch");
@@ -37,46 +36,6 @@ fn holder_and_waiters_follow_a_switch() {
         guard.release().unwrap();
         line.was_served_in_order();
     });
-}
-
-#[test]
-fn a_holder_leaves_an_old_primary_that_still_takes_writes() {
-    let group = SentinelGroup::start(ServerKind::Redis70);
-    let old = group.primary();
-    let key = unique_key("old");
-    let guard = lock(&group.url(), &key).acquire_within(LIMIT).unwrap();
-    is_replicated(old);
-    // The replicas lose the lock, as if they had lagged. The sentinels cannot demote the primary.
-    for replica in group.replicas() {
-        assert!(replica.cmd(&["CONFIG", "SET", "replica-read-only", "no"]).is_ok());
-        assert_eq!(replica.cmd(&["DEL", &key]).int(), 1);
-    }
-    assert!(old.cmd(&["ACL", "SETUSER", "default", "-slaveof", "-replicaof"]).is_ok());
-    group.fail_over();
-    eventually(LIMIT, "the loss is reported", || guard.ensure_held().is_err());
-    assert_eq!(guard.lost(), LossReason::Gone);
-    assert!(servers::exists(old, &key) && old.cmd(&["SET", "k", ""]).is_ok());
-}
-
-#[test]
-fn a_crashed_primary_is_replaced_under_a_holder_whose_listed_sentinel_is_gone() {
-    let group = SentinelGroup::builder(ServerKind::Valkey91).down_after(secs(3)).start();
-    let listed = &group.sentinels()[0];
-    let hosts = format!("127.0.0.1:{}", listed.port().unwrap());
-    let url = format!("redis-sentinel://{hosts}?master_name={}", SentinelGroup::NAME);
-    let key = unique_key("crash");
-    let guard = lock(&url, &key).acquire_within(LIMIT).unwrap();
-    for sentinel in group.sentinels() {
-        eventually(LIMIT, "the client knows it", || {
-            sentinel.cmd(&["CLIENT", "LIST"]).text().unwrap().contains("name=tenure")
-        });
-    }
-    let old = group.primary();
-    is_replicated(old);
-    listed.kill();
-    old.kill();
-    eventually(3 * LIMIT, "the lease is extended again", || guard.extend(secs(900)).is_ok());
-    guard.release().unwrap();
 }
 
 #[test]
