@@ -95,7 +95,8 @@ impl ProxyNode {
         let command = Forwarded { client: from, nth: client.commands, deadline: Nanos::MAX };
         client.commands += 1;
         let name = String::from_utf8_lossy(&words[0]).to_ascii_lowercase();
-        let keys = if name.ends_with("subscribe") { &[] } else { keys_of(&name, &words[1..]) };
+        let is_of_channel = name.ends_with("subscribe") || name == "spublish";
+        let keys = if is_of_channel { &[] } else { keys_of(&name, &words[1..]) };
         let key = keys.first();
         let is_known = key.is_some() || name == "ping" || name == "auth" && words.len() == 2;
         let error = |words: &str| Value::Error(words.to_owned());
@@ -111,8 +112,14 @@ impl ProxyNode {
                 client.is_logged_in = true;
                 Value::ok()
             }
+            ("auth", _) if self.password.is_none() => {
+                error("ERR Client sent AUTH, but no password is set")
+            }
             ("auth", _) => error("ERR invalid password"),
-            _ if !client.is_logged_in => error("NOAUTH Authentication required."),
+            _ if !client.is_logged_in => error(match self.kind {
+                ProxyKind::Twemproxy => "NOAUTH Authentication required",
+                ProxyKind::Envoy => "NOAUTH Authentication required.",
+            }),
             ("ping", _) => Value::Status("PONG".to_owned()),
             (_, Some(key)) => {
                 let server = usize::from(slot_of(key)) % self.servers.len();

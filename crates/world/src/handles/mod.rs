@@ -4,6 +4,7 @@ mod client;
 mod cluster;
 mod disguise;
 mod proxy;
+mod raw;
 mod route;
 mod sentinels;
 mod server;

@@ -15,6 +15,8 @@ use crate::{
 
 pub(crate) const SLOTS: u16 = 16_384;
 
+pub(super) const NO_CLUSTER: &str = "ERR This instance has cluster support disabled";
+
 /// Who has which slots, and who replicates whom.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Map {
@@ -128,6 +130,10 @@ impl Redis {
                 _ => Some(try_again()),
             };
         }
+        let is_its_replica = map.members.get(&self.id).is_some_and(|me| me.primary == Some(owner));
+        if is_channel && is_its_replica {
+            return None;
+        }
         if node.importing.contains(&slot) && self.sessions[&from].is_asking {
             let has_several = keys.iter().any(|key| *key != keys[0]);
             return (has_several && !is_complete).then(try_again);
@@ -137,7 +143,7 @@ impl Redis {
 
     pub(super) fn cluster_slots(&self) -> Outcome {
         let Some(ClusterNode { map, .. }) = &self.cluster else {
-            return Err("ERR This instance has cluster support disabled".to_owned());
+            return Err(NO_CLUSTER.to_owned());
         };
         let node = |id: &ServerId| {
             let Address { host, port } = &map.members[id].address;

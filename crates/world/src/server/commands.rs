@@ -4,6 +4,7 @@ use super::{
     OPERATOR, Redis, Value,
     arguments::{Outcome, lower},
     script::keys_and_arguments,
+    sorted,
 };
 use crate::network::ConnectionId;
 
@@ -16,7 +17,7 @@ pub enum Trouble {
     Busy,
     /// It has reached `maxmemory`, and refuses writes that need memory.
     OutOfMemory,
-    /// It could not save its data, and refuses all writes.
+    /// It could not save its data, and refuses all writes and `PING`.
     CannotSave,
     /// It has fewer replicas than `min-replicas-to-write`, and refuses all writes.
     NoReplicas,
@@ -102,13 +103,29 @@ pub(super) fn full_name(name: &str, args: &[Vec<u8>]) -> String {
     }
 }
 
+/// The refusal of an unknown command. It repeats 128 bytes of the arguments, even a password.
+fn unknown(words: &[Vec<u8>]) -> String {
+    let mut args = String::new();
+    for arg in &words[1..] {
+        let room = 128_usize.saturating_sub(args.len());
+        if room > 0 {
+            args += &format!("'{:.room$}' ", String::from_utf8_lossy(arg));
+        }
+    }
+    let name = String::from_utf8_lossy(&words[0]);
+    let refusal = format!("ERR unknown command '{name}', with args beginning with: {args}");
+    refusal.replace(['\r', '\n'], " ")
+}
+
 impl Redis {
     /// Carries out a command of a client or of its script.
     pub(super) fn execute(&mut self, from: ConnectionId, words: &[Vec<u8>]) -> Value {
         let name = lower(&words[0]);
         let args = &words[1..];
         let full_name = full_name(&name, args);
-        let reply = self.admit(from, &name, &full_name, args).and_then(|kind| {
+        let kind = self.kind_here(from, &name, words);
+        let reply = kind.and_then(|kind| {
+            self.admit(from, kind, &name, &full_name, args)?;
             if from != OPERATOR {
                 *self.calls.entry(full_name.clone()).or_default() += 1;
             }
@@ -127,11 +144,11 @@ impl Redis {
     fn admit(
         &mut self,
         from: ConnectionId,
+        kind: Kind,
         name: &str,
         full_name: &str,
         args: &[Vec<u8>],
-    ) -> Outcome<Kind> {
-        let kind = self.kind_here(from, name, args)?;
+    ) -> Outcome<()> {
         if from != OPERATOR {
             self.check_user(from, name, full_name)?;
         }
@@ -152,14 +169,19 @@ impl Redis {
         match self.settings.trouble {
             Some(trouble @ Trouble::Loading) if needs_data => Err(trouble.words().to_owned()),
             Some(trouble @ Trouble::Busy) if !is_login => Err(trouble.words().to_owned()),
-            _ => Ok(kind),
+            Some(trouble @ Trouble::CannotSave) if name == "ping" => {
+                Err(trouble.words().to_owned())
+            }
+            _ => Ok(()),
         }
     }
 
-    fn kind_here(&self, from: ConnectionId, name: &str, args: &[Vec<u8>]) -> Outcome<Kind> {
+    fn kind_here(&self, from: ConnectionId, name: &str, words: &[Vec<u8>]) -> Outcome<Kind> {
         let is_removed = from != OPERATOR && self.settings.removed.contains(name);
         let is_here = |kind: &Kind| match &self.sentinel {
-            Some(_) => *kind == Kind::Other && !matches!(name, "cluster" | "select" | "time"),
+            Some(_) => {
+                *kind == Kind::Other && !matches!(name, "cluster" | "select" | "time" | "wait")
+            }
             None => name != "sentinel",
         };
         match Kind::of(name).filter(is_here) {
@@ -167,12 +189,7 @@ impl Redis {
             _ if self.running.is_some() => {
                 Err("ERR Unknown Redis command called from script".to_owned())
             }
-            _ => {
-                let quoted = |arg: &Vec<u8>| format!("'{:.40}' ", arg.escape_ascii().to_string());
-                let args: String = args.iter().take(3).map(quoted).collect();
-                let name = name.to_ascii_uppercase();
-                Err(format!("ERR unknown command '{name}', with args beginning with: {args}"))
-            }
+            _ => Err(unknown(words)),
         }
     }
 
@@ -247,7 +264,9 @@ impl Redis {
             }
             _ if kind == Kind::Other => self.session_command(from, name, args),
             (_, [key, rest @ ..]) if name.starts_with('z') => {
-                self.keyspace.sorted_command(db, name, key, rest)
+                let reply = self.keyspace.sorted_command(db, name, key, rest)?;
+                let is_resp3 = self.sessions[&from].is_resp3 && self.running.is_none();
+                Ok(if is_resp3 { sorted::in_resp3(name, rest, reply) } else { reply })
             }
             _ => self.keyspace.command(db, name, args),
         }

@@ -91,6 +91,11 @@ impl Keyspace {
         self.changes.push(Changed::Everything);
     }
 
+    /// What the current command has changed so far.
+    pub(super) fn changes(&self) -> Vec<Changed> {
+        self.changes.clone()
+    }
+
     pub(super) fn take_changes(&mut self) -> Vec<Changed> {
         std::mem::take(&mut self.changes)
     }

@@ -35,6 +35,8 @@ impl Redis {
                 confirmation(name, channel, channels.len())
             }
             ("publish" | "spublish", [channel, text]) => {
+                // Redis reports each write at once, so before a later message of the same script.
+                self.keyspace.changes().iter().for_each(|changed| self.invalidate(changed, from));
                 Value::count(self.publish(channel, text, name == "spublish"))
             }
             ("pubsub|numsub" | "pubsub|shardnumsub", [_, channel]) => {

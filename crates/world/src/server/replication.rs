@@ -52,7 +52,8 @@ enum Write {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wait {
     replicas: u64,
-    until: Nanos,
+    /// `None` without a time limit.
+    until: Option<Nanos>,
 }
 
 impl Redis {
@@ -138,9 +139,9 @@ impl Redis {
         }
         let count = self.acknowledgements(from);
         if (count as u64) < replicas && from != OPERATOR {
-            let until = self.now() + ms * 1_000_000;
+            let until = (ms > 0).then(|| self.now() + ms * 1_000_000);
             self.session(from).wait = Some(Wait { replicas, until });
-            self.outputs.push(Output::WakeAt(until));
+            self.outputs.extend(until.map(Output::WakeAt));
         }
         Ok(Value::count(count))
     }
@@ -152,7 +153,8 @@ impl Redis {
                 continue;
             };
             let count = self.acknowledgements(connection);
-            if count as u64 >= wait.replicas || self.now() >= wait.until {
+            if count as u64 >= wait.replicas || wait.until.is_some_and(|until| self.now() >= until)
+            {
                 self.session(connection).wait = None;
                 self.story.tell(|| format!("{} #{connection} WAIT → {count}", self.name));
                 self.reply(connection, &Value::count(count));
@@ -165,7 +167,8 @@ impl Redis {
         self.sessions.iter().filter(|(_, it)| it.wait.is_some()).map(|(id, _)| *id).collect()
     }
 
-    /// The number of replicas that have the writes of a connection.
+    /// The number of replicas that have the writes of a connection. Redis 7.0 would also wait for
+    /// what others wrote before its last command, but no version promises that.
     fn acknowledgements(&self, of: ConnectionId) -> usize {
         let written = self.sessions[&of].written;
         self.replication.replicas.values().filter(|it| it.acknowledged >= written).count()

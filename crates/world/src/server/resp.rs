@@ -50,6 +50,7 @@ fn append(value: &Value, is_resp3: bool, out: &mut Vec<u8>) {
     match value {
         Value::Nil => line(if is_resp3 { "_" } else { "$-1" }.to_owned()),
         Value::Int(number) => line(format!(":{number}")),
+        Value::Double(text) => line(format!(",{text}")),
         Value::Status(text) => line(format!("+{text}")),
         Value::Error(words) => line(format!("-{words}")),
         Value::Bulk(bytes) => {

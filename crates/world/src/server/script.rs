@@ -134,7 +134,9 @@ fn to_lua(lua: &Lua, value: Value) -> mlua::Result<LuaValue> {
                 values.into_iter().map(|it| to_lua(lua, it)).collect();
             LuaValue::Table(lua.create_sequence_from(values?)?)
         }
-        Value::Map(_) | Value::Push(_) => unreachable!("no command of a script answers {value}"),
+        Value::Double(_) | Value::Map(_) | Value::Push(_) => {
+            unreachable!("no command of a script answers {value}")
+        }
     })
 }
 

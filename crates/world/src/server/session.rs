@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use super::{
     OPERATOR, Redis, Value,
     arguments::{Outcome, SYNTAX, after, has, int, whole},
+    cluster::NO_CLUSTER,
     keyspace::Db,
     replication::Wait,
     resp::Words,
@@ -54,16 +55,27 @@ impl Redis {
     ) -> Outcome {
         match (name, args) {
             ("hello", _) => return self.hello(from, args),
+            ("ping", []) if !self.sessions[&from].is_resp3 && self.sessions[&from].listens() => {
+                return Ok(Value::Array(["pong", ""].map(Value::bulk).into()));
+            }
             ("ping", []) => return Ok(Value::Status("PONG".to_owned())),
             ("client|kill", [_, filter, value]) => return self.kill_clients(from, filter, value),
             ("wait", [replicas, ms]) => return self.wait(from, whole(replicas)?, whole(ms)?),
+            ("auth", [_]) if self.settings.password.is_none() => return Err(NO_PASSWORD.to_owned()),
             ("auth", [.., password]) => self.log_in(from, password)?,
             ("select", [db]) if self.cluster.is_some() && whole(db)? != 0 => {
                 return Err("ERR SELECT is not allowed in cluster mode".to_owned());
             }
+            ("select", [db]) if whole(db)? >= DATABASES => {
+                return Err("ERR DB index is out of range".to_owned());
+            }
             ("select", [db]) => self.session(from).db = whole(db)?,
+            ("asking", []) if self.cluster.is_none() => return Err(NO_CLUSTER.to_owned()),
             ("asking", []) => self.session(from).is_asking = true,
             ("client|tracking", _) => self.session(from).is_tracking = has(args, "on"),
+            ("client|caching", _) if !self.sessions[&from].is_tracking => {
+                return Err(NOT_TRACKING.to_owned());
+            }
             ("client|caching", _) => self.session(from).tracks_next = true,
             _ => return Err(SYNTAX.to_owned()),
         }
@@ -124,3 +136,12 @@ impl Redis {
         Ok(Value::count(killed.len()))
     }
 }
+
+/// The default of the setting `databases`.
+const DATABASES: Db = 16;
+
+const NO_PASSWORD: &str = "ERR AUTH <password> called without any password configured for the \
+                           default user. Are you sure your configuration is correct?";
+
+const NOT_TRACKING: &str = "ERR CLIENT CACHING can be called only when the client is in tracking \
+                            mode with OPTIN or OPTOUT mode enabled";

@@ -127,6 +127,20 @@ impl Keyspace {
     }
 }
 
+/// Converts a reply to RESP3, in which a score has a type of its own, and a list has pairs.
+pub(super) fn in_resp3(name: &str, args: &[Vec<u8>], reply: Value) -> Value {
+    let double = |score: &Value| Value::Double(score.text().expect("a score").to_owned());
+    let pair = |pair: &[Value]| Value::Array(vec![pair[0].clone(), double(&pair[1])]);
+    match &reply {
+        Value::Bulk(_) => double(&reply),
+        Value::Array(values) if name == "zpopmin" && !values.is_empty() => pair(values),
+        Value::Array(values) if has(args, "withscores") => {
+            Value::Array(values.chunks(2).map(pair).collect())
+        }
+        _ => reply,
+    }
+}
+
 fn rank(members: &[Member], member: &[u8]) -> Option<usize> {
     members.iter().position(|(_, other)| other == member)
 }

@@ -11,6 +11,8 @@ pub enum Value {
     Nil,
     /// An integer.
     Int(i64),
+    /// A score in RESP3, as it is written.
+    Double(String),
     /// A simple string, such as `OK`.
     Status(String),
     /// A string.
@@ -86,7 +88,7 @@ impl fmt::Display for Value {
         match self {
             Self::Nil => f.write_str("nil"),
             Self::Int(number) => write!(f, "{number}"),
-            Self::Status(text) => f.write_str(text),
+            Self::Status(text) | Self::Double(text) => f.write_str(text),
             Self::Bulk(bytes) => f.write_str(&shown(bytes)),
             Self::Error(words) => write!(f, "-{words}"),
             Self::Array(values) | Self::Push(values) => {
