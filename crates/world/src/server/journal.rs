@@ -100,7 +100,9 @@ pub enum Instead {
     HangUp,
 }
 
-pub(crate) struct Interceptor(pub(crate) Box<dyn FnMut(&Received) -> Option<Instead>>);
+pub(crate) struct Interceptor(pub(crate) Box<Decide>);
+
+type Decide = dyn FnMut(&Received) -> Option<Instead>;
 
 impl fmt::Debug for Interceptor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -37,8 +37,10 @@ pub(super) fn known(script: &[u8]) -> Option<&'static Script> {
     ALL.iter().copied().find(|it| script == it.sha1.as_bytes() || script == it.text.as_bytes())
 }
 
+type Arguments<'a> = &'a [Vec<u8>];
+
 /// Splits what follows the script into its keys and its arguments.
-pub(crate) fn keys_and_arguments(words: &[Vec<u8>]) -> Outcome<(&[Vec<u8>], &[Vec<u8>])> {
+pub(crate) fn keys_and_arguments(words: &[Vec<u8>]) -> Outcome<(Arguments<'_>, Arguments<'_>)> {
     let too_many = || "ERR Number of keys can't be greater than number of args".to_owned();
     let (count, rest) = words.split_first().ok_or_else(too_many)?;
     rest.split_at_checked(usize::try_from(whole(count)?).unwrap_or(usize::MAX)).ok_or_else(too_many)

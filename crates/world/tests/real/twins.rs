@@ -172,6 +172,7 @@ impl<'a> Twins<'a> {
 }
 
 impl Drop for Twins<'_> {
+    #[expect(clippy::print_stdout, reason = "a second panic would abort the tests")]
     fn drop(&mut self) {
         let report = format!("{} differs:\n{}", self.name, self.differences.join("\n"));
         if thread::panicking() && !self.differences.is_empty() {

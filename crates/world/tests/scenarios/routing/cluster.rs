@@ -26,7 +26,7 @@ fn a_free_lock_needs_no_channel_and_a_busy_one_a_sharded_one() {
     assert_eq!(Slot::of(channel.as_bytes()), Slot::of(b"k"));
 
     let classic = primary.calls("publish");
-    line.is_served_after(&world, guard);
+    line.serve_after(&world, guard);
     assert!(primary.calls("spublish") >= 2);
     assert_eq!(primary.calls("publish"), classic, "a message has gone to all nodes");
 
@@ -52,7 +52,7 @@ fn holder_and_waiters_follow_a_planned_failover() {
 
     assert_eq!(heard_at(&replica, "k").len(), 3);
     world.throughout(secs(6), "she holds the lock", || guard.ensure_held().is_ok());
-    line.is_served_after(&world, guard);
+    line.serve_after(&world, guard);
 }
 
 /// The client knows only the address of the primary that fails.

@@ -39,7 +39,7 @@ fn a_lease_outlasts_a_stuck_migration_and_its_release_arrives_afterwards() {
     assert!(source.has_received(|it| it.runs("release") && it.reply.error().is_some()));
     assert!(line.is_waiting());
     migration.finish();
-    line.is_served_within(&world, ms(300), fencing_token);
+    line.serve_within(&world, ms(300), fencing_token);
 }
 
 /// Pitfall: a grant that declares fewer keys follows `ASK`, and misses the holder at the source.
@@ -69,7 +69,7 @@ fn a_migration_keeps_one_holder_its_lease_and_its_waiter() {
             world.advance(secs(1));
         }
 
-        line.is_served_after(&world, guard);
+        line.serve_after(&world, guard);
     }
 }
 
@@ -146,7 +146,7 @@ fn the_end_of_its_sharded_channel_leads_a_waiter_to_the_new_primary() {
     world.advance(MOMENT);
 
     assert_eq!(heard_at(&target, "a").len(), 4);
-    line.is_served_after(&world, guard);
+    line.serve_after(&world, guard);
 }
 
 #[test]

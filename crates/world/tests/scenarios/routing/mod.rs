@@ -73,15 +73,15 @@ impl Line {
 
     /// Releases the lock. All waiters must get it by messages, in order.
     #[track_caller]
-    fn is_served_after(self, world: &World, guard: LockGuard) {
+    fn serve_after(self, world: &World, guard: LockGuard) {
         assert!(self.is_waiting());
         let fencing_token = guard.fencing_token();
         world.finish(guard.release()).unwrap();
-        self.is_served_within(world, MOMENT, fencing_token);
+        self.serve_within(world, MOMENT, fencing_token);
     }
 
     #[track_caller]
-    fn is_served_within(self, world: &World, limit: Duration, mut last: FencingToken) {
+    fn serve_within(self, world: &World, limit: Duration, mut last: FencingToken) {
         world.within(limit, "all waiters are served", || self.0.iter().all(Task::is_finished));
         for waiter in self.0 {
             let next = world.finish(waiter);

@@ -41,7 +41,7 @@ fn holder_and_waiters_follow_a_switch() {
 
     assert_eq!(heard_at(&new, "k").len(), 3);
     world.within(secs(2), "she watches her key there", || new.calls("client|caching") > 0);
-    line.is_served_after(&world, guard);
+    line.serve_after(&world, guard);
 }
 
 #[test]

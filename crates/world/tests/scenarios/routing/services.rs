@@ -49,7 +49,7 @@ fn waiters_are_notified_where_a_channel_must_be_in_the_slot_of_its_script() {
     let line = Line::of(&world, 5, &url, "k");
     let messages = server.calls("spublish");
 
-    line.is_served_after(&world, guard);
+    line.serve_after(&world, guard);
 
     assert!(server.calls("spublish") >= messages + 5);
     let nodes = world.finish(alice.lock("k").nodes()).unwrap();
