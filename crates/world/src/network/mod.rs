@@ -1,6 +1,7 @@
 //! The network: addresses, connections, and the faults of each route.
 
 mod connection;
+mod corruption;
 mod faults;
 mod latency;
 pub(crate) mod socket;
