@@ -9,7 +9,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::executors::block_on;
 use crate::{
-    ms, secs,
+    secs,
     servers::{any, connect},
 };
 
@@ -151,7 +151,7 @@ fn a_busy_task_is_notified_of_a_loss() {
             let lock = Client::connect("memory://")
                 .unwrap()
                 .lock("busy")
-                .with_options(LockOptions::new().ttl(ms(500)));
+                .with_options(LockOptions::new().ttl(secs(4)));
             let guard = lock.acquire().await.unwrap();
             let mut lost = std::pin::pin!(guard.lost());
             let mut thief = None;

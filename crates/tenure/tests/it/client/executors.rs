@@ -7,31 +7,28 @@ use std::{
     sync::Arc,
     task::{Context, Poll, Wake, Waker},
     thread::{self, Thread},
-    time::Duration,
 };
 
 use tenure::{Client, LockOptions, LossReason, Wait};
 use tenure_testkit::unique_key;
 
 use crate::{
-    LIMIT, ms,
+    LIMIT, LONG,
     servers::{any, connect, exists},
+    wire::renewal::{RENEWED_TTL, await_renewal},
 };
-
-/// Short enough to hold it for three TTLs, and long enough to renew in time on a busy machine.
-const TTL: Duration = ms(1_500);
 
 /// Every async function, once.
 async fn a_day_in_a_life() {
     let client = Client::connect(&any().url()).unwrap();
     let key = unique_key("executor");
     let lock =
-        client.lock(&key).with_options(LockOptions::new().ttl(TTL).wait(Wait::Within(LIMIT)));
+        client.lock(&key).with_options(LockOptions::new().ttl(LONG).wait(Wait::Within(LIMIT)));
     let output = lock.run(async |lease| lease.fencing_token()).await.unwrap();
     let guard = lock.acquire().await.unwrap();
     assert!(guard.fencing_token() > output);
     assert!(lock.try_acquire().await.unwrap().is_none());
-    guard.extend(TTL * 2).await.unwrap();
+    guard.extend(LONG * 2).await.unwrap();
     let token = guard.detach();
     let guard = lock.resume(token).await.unwrap().expect("still held");
     let thief = lock.steal().await.unwrap();
@@ -84,14 +81,18 @@ pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
-/// The runtime's only thread is blocked for three TTLs, but the lease is renewed.
+/// The runtime's only thread is blocked, but the lease is renewed.
 #[tokio::test]
 async fn a_task_that_blocks_its_executor_does_not_lose_the_lease() {
     let client = Client::connect(&any().url()).unwrap();
     let key = unique_key("blocked");
-    let guard =
-        client.lock(&key).with_options(LockOptions::new().ttl(TTL)).acquire().await.unwrap();
-    thread::sleep(3 * TTL);
+    let guard = client
+        .lock(&key)
+        .with_options(LockOptions::new().ttl(RENEWED_TTL))
+        .acquire()
+        .await
+        .unwrap();
+    await_renewal(&guard.lease());
     assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
     assert!(guard.valid_for().is_some());
     let value = any().cmd(&["GET", &key]);
@@ -114,10 +115,10 @@ fn block_in_here() {
     let client = connect(&any().url());
     let key = unique_key("blocking");
     let lock =
-        client.lock(&key).with_options(LockOptions::new().ttl(TTL).wait(Wait::Within(LIMIT)));
+        client.lock(&key).with_options(LockOptions::new().ttl(LONG).wait(Wait::Within(LIMIT)));
     lock.run(|lease| assert!(lease.ensure_held().is_ok())).unwrap();
     let guard = lock.acquire().unwrap();
-    guard.extend(TTL * 2).unwrap();
+    guard.extend(LONG * 2).unwrap();
     assert!(lock.steal().is_ok());
     assert!(matches!(guard.lost(), LossReason::Taken { .. } | LossReason::Gone));
     drop(guard);

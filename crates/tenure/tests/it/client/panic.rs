@@ -38,7 +38,7 @@ pub(super) fn panic_in_the_engine() {
     let client = connect(&program::setting("SERVER"));
     match program::setting("AT").as_str() {
         "acquired" => {
-            let result = client.lock(&key).with_options(LockOptions::new().ttl(secs(2))).acquire();
+            let result = client.lock(&key).with_options(LockOptions::new().ttl(LONG)).acquire();
             assert!(matches!(result, Err(AcquireError::EngineStopped { .. })));
         }
         _ => after_a_loss(&client, &key),
@@ -50,7 +50,7 @@ pub(super) fn panic_in_the_engine() {
 }
 
 fn after_a_loss(client: &Client, key: &str) {
-    let stolen = client.lock(key).with_options(LockOptions::new().ttl(secs(2))).acquire().unwrap();
+    let stolen = client.lock(key).with_options(LockOptions::new().ttl(LONG)).acquire().unwrap();
     let guard = client
         .lock(format!("{key}-other"))
         .with_options(LockOptions::new().ttl(LONG))

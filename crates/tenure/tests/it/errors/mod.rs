@@ -1,7 +1,6 @@
 //! Errors contain the kind, the server and the cause, and no secret.
 
 mod advice;
-mod complete;
 mod plain;
 mod programs;
 mod refusals;

@@ -29,9 +29,7 @@ fn everything(error: &(dyn Error + 'static)) -> String {
 }
 
 /// A server that greets, and then replies to each script with `answer`.
-pub(super) fn server(
-    answer: impl Fn(&ScriptRequest) -> Vec<u8> + Clone + Send + 'static,
-) -> FakeServer {
+fn server(answer: impl Fn(&ScriptRequest) -> Vec<u8> + Clone + Send + 'static) -> FakeServer {
     FakeServer::unix(move |_| {
         let answer = answer.clone();
         move |command| {
@@ -56,7 +54,7 @@ fn assert_shown(text: &str) {
 }
 
 /// A blob error may contain any bytes, including a line end.
-pub(super) fn blob_error(words: &str) -> Vec<u8> {
+fn blob_error(words: &str) -> Vec<u8> {
     format!("!{}\r\n{words}\r\n", words.len()).into_bytes()
 }
 

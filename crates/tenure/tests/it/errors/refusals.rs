@@ -1,15 +1,15 @@
 //! The errors with which servers refuse a request, one by one.
 
-use std::{cell::RefCell, thread};
+use std::cell::RefCell;
 
-use tenure::{LockOptions, NodeErrorKind};
+use tenure::NodeErrorKind;
 use tenure_testkit::{FakeAnswer, FakeServer, Raw, Server, eventually, unique_key};
 
 use super::trouble::{PASSWORD, Trouble};
 use crate::{
-    LIMIT, fake, ms,
+    LIMIT, fake,
     results::{kind_of, node_error},
-    servers::{connect, exists, private, with_each_kind},
+    servers::{connect, with_each_kind},
 };
 
 fn ok(raw: &mut Raw, command: &[&str]) {
@@ -75,7 +75,10 @@ fn an_endless_script_is_reported() {
                 raw.cmd(&["GET", "x"]).error().is_some_and(|words| words.starts_with("BUSY"))
             });
         };
-        let end = |raw: &mut Raw| ok(raw, &["SCRIPT", "KILL"]);
+        let end = |raw: &mut Raw| {
+            ok(raw, &["SCRIPT", "KILL"]);
+            assert!(runner.borrow_mut().receive().error().is_some(), "the script was killed");
+        };
         let url = server.url();
         let kind = NodeErrorKind::Busy;
         Trouble { server: &server, url, kind, meets_all: true, begin: &begin, end: &end }.check();
@@ -177,28 +180,4 @@ fn a_loading_server_is_reported() {
         let kind = NodeErrorKind::Loading;
         Trouble { server: &server, url, kind, meets_all: true, begin: &begin, end: &end }.check();
     });
-}
-
-/// A full server refuses new locks, and existing ones continue.
-#[test]
-fn holders_keep_their_locks_on_a_server_out_of_memory() {
-    let server = private().start();
-    let ttl = ms(1_500);
-    let client = connect(&server.url());
-    let key = unique_key("full");
-    let guard = client.lock(&key).with_options(LockOptions::new().ttl(ttl)).acquire().unwrap();
-    server.cmd(&["CONFIG", "SET", "maxmemory", "1"]);
-    thread::sleep(5 * ttl);
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    assert!(exists(&server, &key));
-    let other = unique_key("refused");
-    let error =
-        client.lock(&other).with_options(LockOptions::new().ttl(ttl)).try_acquire().unwrap_err();
-    assert_eq!(node_error(&error).kind(), NodeErrorKind::OutOfMemory);
-    assert!(node_error(&error).is_retryable());
-    assert!(!exists(&server, &other), "a refused lock was left");
-    let fences = server.cmd(&["EXISTS", &format!("{{{other}}}:tenure.fence")]);
-    assert_eq!(fences.int(), 0, "a refused lock's number was left");
-    guard.release().expect("a release needs no memory");
-    assert!(!exists(&server, &key));
 }

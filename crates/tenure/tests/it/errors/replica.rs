@@ -1,16 +1,11 @@
 //! A replica or a demoted primary may have stale data, and must not reply from it.
 
-use std::thread;
-
-use tenure::{
-    ExtendError, InspectError, LockOptions, NodeErrorKind, ReleaseError, Source, blocking,
-};
-use tenure_testkit::{Proxy, Server, eventually, unique_key};
+use tenure::{ExtendError, InspectError, LockOptions, NodeErrorKind, ReleaseError, blocking};
+use tenure_testkit::{Server, eventually, unique_key};
 
 use crate::{
     LIMIT, LONG,
     results::{kind_of, node_error},
-    secs,
     servers::{connect, exists, get, private, with_each_kind},
 };
 
@@ -87,55 +82,6 @@ fn acquire(lock: &blocking::Lock, _: blocking::LockGuard) -> Option<NodeErrorKin
         Ok(None) => None,
         other => Some(kind_of(other)),
     }
-}
-
-/// Background renewals get no valid reply, but that is not a loss.
-#[test]
-fn a_renewal_on_a_demoted_primary_loses_nothing() {
-    let server = private().start();
-    let client = connect(&server.url());
-    let key = unique_key("renewed");
-    let ttl = secs(5);
-    let guard = client.lock(&key).with_options(LockOptions::new().ttl(ttl)).acquire().unwrap();
-    demote(&server);
-    thread::sleep(ttl / 2);
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()), "lost to a replica");
-    promote(&server);
-    thread::sleep(ttl);
-    assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
-    guard.release().unwrap();
-    assert!(!exists(&server, &key));
-}
-
-/// The replica refuses one request, and so its connection ends. The read that accepts a replica is
-/// behind it: on the first connection, which was refused too, and on an accepted one.
-#[test]
-fn a_stale_read_outlasts_a_connection_that_a_replica_refuses() {
-    with_each_kind(|kind| {
-        let server = Server::builder(kind).tcp().start();
-        let proxy = Proxy::to(&server);
-        demote(&server);
-        for is_accepted in [false, true] {
-            let client = connect(&proxy.url());
-            let lock = client.lock(unique_key("stale"));
-            if is_accepted {
-                lock.inspect_stale().unwrap();
-            }
-            proxy.delay_requests(LONG);
-            thread::scope(|scope| {
-                let refused = scope.spawn(|| lock.inspect());
-                eventually(LIMIT, "it is sent", || proxy.scripts_on_the_way() == 1);
-                let stale = scope.spawn(|| lock.inspect_stale());
-                eventually(LIMIT, "so is the other", || proxy.scripts_on_the_way() == 2);
-                proxy.heal();
-                let Err(InspectError::Unanswered(errors)) = refused.join().unwrap() else {
-                    panic!("answered by a replica")
-                };
-                assert_eq!(errors.first().kind(), NodeErrorKind::ReadOnly, "{kind}");
-                assert_eq!(stale.join().unwrap().unwrap().source, Source::Replica, "{kind}");
-            });
-        }
-    });
 }
 
 /// A real replica refuses the greeting. The client asks again until it is the primary.

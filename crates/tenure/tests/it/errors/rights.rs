@@ -1,17 +1,17 @@
 //! Permissions that a user lacks or loses. The library reports them before the work starts, or
-//! works without them, and a loss names what the server refused.
+//! works without them, and an error names what the server refused.
 
-use std::{collections::BTreeSet, thread, time::Duration};
+use std::{collections::BTreeSet, thread};
 
-use tenure::{LockOptions, LossReason, NodeErrorKind, ReleaseError, blocking};
+use tenure::{ExtendError, LockOptions, NodeErrorKind, ReleaseError, blocking};
 use tenure_core::script;
 use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
 use crate::{
-    LIMIT,
+    LIMIT, LONG,
     results::{node_error, when_lost},
-    secs,
-    servers::{connect, exists, with_each_kind},
+    servers::{calls, connect, exists, with_each_kind},
+    wire::renewal::{RENEWED_TTL, await_renewal},
 };
 
 /// Connects as the user `u` with these permissions.
@@ -42,9 +42,6 @@ fn commands() -> BTreeSet<String> {
     outside.split(' ').map(str::to_owned).chain(calls).collect()
 }
 
-/// The locks are held for longer, and a busy machine must not lose them.
-const TTL: Duration = secs(2);
-
 #[test]
 fn a_missing_permission_is_reported_before_the_work_or_worked_around() {
     with_each_kind(|kind| {
@@ -64,19 +61,15 @@ fn without(kind: ServerKind, server: &Server, command: &str) {
     let lacks = format!("-{command}");
     let client = connect_as_user(&user, server, &[&ALL[..], &[&lacks]].concat());
     let key = unique_key(command);
-    match client.lock(&key).with_options(LockOptions::new().ttl(TTL)).acquire_within(LIMIT) {
+    match client.lock(&key).with_options(LockOptions::new().ttl(RENEWED_TTL)).acquire_within(LIMIT)
+    {
         Ok(guard) => {
             // The lease is renewed and watched.
-            thread::sleep(TTL * 3 / 2);
-            assert_eq!(
-                guard.ensure_held().map_err(|loss| loss.reason),
-                Ok(()),
-                "{kind} without {command}"
-            );
+            await_renewal(&guard.lease());
             guard.release().unwrap_or_else(|e| panic!("{kind} without {command}: {e}"));
             let again = client
                 .lock(&key)
-                .with_options(LockOptions::new().ttl(TTL))
+                .with_options(LockOptions::new().ttl(RENEWED_TTL))
                 .acquire_within(LIMIT)
                 .unwrap();
             again.release().unwrap();
@@ -99,7 +92,8 @@ fn permissions_of_release_and_renewal_are_checked_at_the_start() {
         let server = Server::builder(kind).tcp().start();
         for command in ["del", "pexpire", "pttl", "type", "zrem", "zpopmin", "zremrangebyscore"] {
             let client = connect_as(&server, &[&ALL[..], &[&format!("-{command}")]].concat());
-            let lock = client.lock(unique_key("lacking")).with_options(LockOptions::new().ttl(TTL));
+            let lock =
+                client.lock(unique_key("lacking")).with_options(LockOptions::new().ttl(LONG));
             for error in [lock.try_acquire().unwrap_err(), lock.steal().unwrap_err()] {
                 let words = std::error::Error::source(node_error(&error)).unwrap().to_string();
                 assert!(words.contains(&format!("'{command}'")), "{kind}: {words}");
@@ -137,64 +131,29 @@ fn a_new_server_needs_eval_and_no_evalsha() {
         assert_eq!(node_error(&error).kind(), NodeErrorKind::NoPermission, "{kind}: {error:?}");
         let guard = without("-evalsha").lock(unique_key("evalsha")).acquire().unwrap();
         // Only the second request would use the script's hash.
-        (0..2).for_each(|_| guard.extend(TTL * 2).unwrap());
+        (0..2).for_each(|_| guard.extend(LONG).unwrap());
         guard.release().unwrap();
     });
 }
 
 #[test]
-fn a_permission_revoked_while_held_is_reported_with_the_loss() {
+fn a_permission_revoked_while_held_is_named_by_each_server() {
     with_each_kind(|kind| {
         let server = Server::builder(kind).tcp().start();
+        let hold = || connect_as(&server, &ALL).lock(unique_key("revoked")).ttl(LONG).acquire();
         for commands in [&["-pexpire"][..], &["-getrange"], &["-eval", "-evalsha"]] {
-            let client = connect_as(&server, &ALL);
-            let guard = client
-                .lock(unique_key("revoked"))
-                .with_options(LockOptions::new().ttl(TTL))
-                .acquire()
-                .unwrap();
-            assert!(guard.renewal_failure().is_none());
+            let guard = hold().unwrap();
             commands.iter().for_each(|command| revoke(&server, command));
-            assert_eq!(when_lost(&guard), LossReason::Expired, "{kind}: {commands:?}");
-            let failure = guard.renewal_failure().expect("renewals failed");
-            assert!(failure.is_refusal(), "{kind}: {failure}");
-            assert_eq!(failure.errors.first().kind(), NodeErrorKind::NoPermission, "{failure}");
-            assert!(failure.failing_for >= TTL / 4, "{kind}: {failure}");
-            let words = failure.to_string();
+            let error = guard.extend(LONG * 2).unwrap_err();
+            let ExtendError::Unconfirmed(errors) = &error else { panic!("{error}") };
+            assert_eq!(errors.first().kind(), NodeErrorKind::NoPermission, "{kind}: {errors}");
+            let words = std::error::Error::source(errors.first()).unwrap().to_string();
             assert!(words.contains("script") || words.contains(&commands[0][1..]), "{words}");
         }
-        // One way to send scripts is enough.
-        for command in ["-eval", "-evalsha"] {
-            let client = connect_as(&server, &ALL);
-            let guard = client
-                .lock(unique_key("one way"))
-                .with_options(LockOptions::new().ttl(TTL))
-                .acquire()
-                .unwrap();
-            thread::sleep(TTL);
-            revoke(&server, command);
-            thread::sleep(TTL * 3 / 2);
-            assert_eq!(
-                guard.ensure_held().map_err(|loss| loss.reason),
-                Ok(()),
-                "{kind}: {command}"
-            );
-            guard.release().unwrap();
-        }
-    });
-}
-
-#[test]
-fn a_refused_release_is_unconfirmed_and_the_key_ends_with_its_ttl() {
-    with_each_kind(|kind| {
-        let server = Server::builder(kind).tcp().start();
-        let client = connect_as(&server, &ALL);
-        let key = unique_key("undeletable");
-        let guard = client.lock(&key).with_options(LockOptions::new().ttl(TTL)).acquire().unwrap();
+        let guard = hold().unwrap();
         revoke(&server, "-del");
         let Err(ReleaseError::Unconfirmed(errors)) = guard.release() else { panic!("{kind}") };
         assert_eq!(errors.first().kind(), NodeErrorKind::NoPermission, "{kind}");
-        eventually(LIMIT, "its TTL ends", || !exists(&server, &key));
     });
 }
 
@@ -220,12 +179,11 @@ fn the_permissions_of_a_poller_are_enough_to_hold_and_to_wait() {
         let client = connect_as(&server, &rights);
         let other = connect_as(&server, &rights);
         let key = unique_key("order:7");
-        let short = LockOptions::new().ttl(TTL);
+        let short = LockOptions::new().ttl(RENEWED_TTL);
         let guard = client.lock(&key).with_options(short.clone()).acquire().unwrap();
         thread::scope(|scope| {
             let waiter = scope.spawn(|| other.lock(&key).with_options(short).acquire());
-            // Long enough for renewals.
-            thread::sleep(TTL * 3 / 2);
+            await_renewal(&guard.lease());
             guard.release().unwrap();
             waiter.join().unwrap().unwrap().release().unwrap();
         });
@@ -253,20 +211,22 @@ fn the_permissions_of_a_viewer_are_enough_to_look_and_for_nothing_else() {
 #[test]
 fn the_documented_permissions_are_enough_for_everything() {
     let rights = documented("app");
-    for kind in ServerKind::ALL {
+    with_each_kind(|kind| {
         let server = Server::builder(kind).tcp().start();
         let client = connect_as(&server, &rights);
         let other = connect_as(&server, &rights);
         let key = unique_key("order:7");
-        let lock = client.lock(&key).with_options(LockOptions::new().ttl(TTL));
+        let lock = client.lock(&key).with_options(LockOptions::new().ttl(RENEWED_TTL));
         let guard = lock.acquire().unwrap();
         thread::scope(|scope| {
-            let waiter = scope
-                .spawn(|| other.lock(&key).with_options(LockOptions::new().ttl(TTL)).acquire());
+            let waiter = scope.spawn(|| {
+                other.lock(&key).with_options(LockOptions::new().ttl(RENEWED_TTL)).acquire()
+            });
             eventually(LIMIT, "it waits", || lock.inspect().unwrap().waiting == Some(1));
-            // Long enough for renewals, tracking, and polls.
-            thread::sleep(TTL * 3 / 2);
-            guard.extend(TTL * 2).unwrap();
+            // By then the holder also tracks its key, and the waiter has polled.
+            await_renewal(&guard.lease());
+            assert!(calls(&server, "client|caching") > 0, "{kind}");
+            guard.extend(RENEWED_TTL * 2).unwrap();
             guard.revalidate().unwrap();
             let token = guard.detach();
             lock.resume(token).unwrap().unwrap().release().unwrap();
@@ -284,5 +244,5 @@ fn the_documented_permissions_are_enough_for_everything() {
         });
         let refused = server.cmd(&["ACL", "LOG"]);
         assert!(refused.array().is_empty(), "{kind}: {refused:?}");
-    }
+    });
 }

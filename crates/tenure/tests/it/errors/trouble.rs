@@ -1,13 +1,13 @@
 //! Each way in which a server refuses, and the result of an acquisition, an extension and a
 //! release: the right kind, never contention, and the server's name.
 
-use std::{error::Error, thread};
+use std::error::Error;
 
 use tenure::{ExtendError, LockOptions, NodeError, NodeErrorKind, ReleaseError, Wait, blocking};
 use tenure_testkit::{Raw, Server, unique_key};
 
 use crate::{
-    LIMIT, LONG, ms,
+    LIMIT, LONG,
     results::{kind_of, node_error},
     servers::{connect, eventually_free, exists, get},
 };
@@ -57,28 +57,14 @@ impl Trouble<'_> {
             Ok(()),
             "{kind:?} is no loss"
         );
-        if node_error(&error).is_retryable() {
-            // This fault begins during a wait. The awaited lock becomes free at the end of the
-            // fault.
-            self.outlasted_by(&client, &keys[3], &mut raw);
-        } else {
+        let is_final = node_error_is_final(*kind);
+        assert_eq!(node_error(&error).is_retryable(), !is_final, "{kind:?}");
+        if is_final {
             // Waiting does not help, so the client does not wait.
             assert_eq!(kind_of(client.lock(&keys[3]).acquire_within(LIMIT * 100)), *kind);
-            (self.end)(&mut raw);
         }
+        (self.end)(&mut raw);
         self.is_over(&client, &keys, extended);
-    }
-
-    fn outlasted_by(&self, client: &blocking::Client, key: &str, raw: &mut Raw) {
-        thread::scope(|scope| {
-            let lock = client.lock(key).with_options(options());
-            let waiter = scope.spawn(move || lock.acquire_within(LIMIT));
-            // The server refuses at least once.
-            thread::sleep(ms(50));
-            (self.end)(raw);
-            let guard = waiter.join().unwrap();
-            guard.expect("the trouble is over").release().unwrap();
-        });
     }
 
     /// Everything works again without a new client.

@@ -30,7 +30,7 @@ fn value_and_ttl_are_set_in_one_command_of_one_script() {
         let mut monitor = server.monitor();
         let client = Client::connect(&server.url()).unwrap();
         let guard =
-            client.lock(&key).with_options(LockOptions::new().ttl(secs(7))).acquire().unwrap();
+            client.lock(&key).with_options(LockOptions::new().ttl(secs(70))).acquire().unwrap();
         let lines = monitor.so_far();
         let in_script: Vec<_> = lines.iter().filter(|line| is_in_script(line)).collect();
         let writes: Vec<_> = in_script
@@ -39,7 +39,7 @@ fn value_and_ttl_are_set_in_one_command_of_one_script() {
             .filter(|words| words[0].eq_ignore_ascii_case("SET") && words[1] == key)
             .collect();
         let token = guard.token().as_str();
-        assert_eq!(writes, [["SET", &key, token, "PX", "7000"]], "{kind}: {lines:?}");
+        assert_eq!(writes, [["SET", &key, token, "PX", "70000"]], "{kind}: {lines:?}");
         // Nothing else gives the key a TTL, or changes it later.
         for line in &lines {
             let name = words(line)[0].to_ascii_uppercase();
@@ -122,9 +122,9 @@ fn no_key_is_ever_without_a_ttl() {
         for round in 0..60 {
             let lock = client
                 .lock(format!("k{}", round % 3))
-                .with_options(LockOptions::new().ttl(secs(4)));
+                .with_options(LockOptions::new().ttl(secs(40)));
             let guard = lock.acquire().unwrap();
-            guard.extend(secs(5)).unwrap();
+            guard.extend(secs(50)).unwrap();
             match round % 5 {
                 0 => guard.release().unwrap(),
                 1 => drop(guard),

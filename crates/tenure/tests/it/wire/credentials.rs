@@ -10,13 +10,14 @@ use std::{
 };
 
 use tenure::{
-    AcquireError, Credentials, LockOptions, NodeErrorKind, Wait,
+    AcquireError, Credentials, NodeErrorKind,
     blocking::{Client, Lock},
 };
 use tenure_testkit::{Refusal, RefusingProxy, Server, ServerKind, eventually, unique_key};
 
+use super::renewal::{RENEWED_TTL, await_renewal};
 use crate::{
-    LIMIT,
+    LIMIT, LONG,
     levels::Restriction,
     ms,
     results::{kind_of, node_error},
@@ -54,7 +55,8 @@ fn connections(server: &Server) -> Vec<String> {
 }
 
 fn lock(client: &Client, key: &str) -> Lock {
-    client.lock(key).with_options(LockOptions::new().ttl(secs(2)).wait(Wait::Within(LIMIT)))
+    // With `min_validity`, a lease that is handed over does not begin with a short TTL.
+    client.lock(key).ttl(LONG).min_validity(LIMIT).max_wait(LIMIT)
 }
 
 /// With RESP3, and with RESP2, where a connection of its own listens to notifications.
@@ -140,7 +142,7 @@ fn with_mode(url: &str, mode: &Arc<AtomicU32>) -> Client {
             // Without the panic hook, which can take seconds to print a backtrace.
             2 => std::panic::resume_unwind(Box::new("the secret p0")),
             3 => pending().await,
-            _ => thread::sleep(secs(3)),
+            _ => eventually(LIMIT * 3, "the source may go on", || mode.load(SeqCst) == 0),
         }
         Ok(Credentials::new("app", "p0"))
     });
@@ -150,10 +152,9 @@ fn with_mode(url: &str, mode: &Arc<AtomicU32>) -> Client {
 /// An error, a panic, and an answer that never comes or blocks its thread.
 #[test]
 fn a_source_that_fails_is_named_and_costs_no_lock() {
-    let server = server(ServerKind::Redis70);
     thread::scope(|scope| {
         for (failing, words) in MODES {
-            let server = &server;
+            let server = server(ServerKind::Redis70);
             let mode = Arc::new(AtomicU32::new(failing));
             scope.spawn(move || {
                 let client = with_mode(&server.url(), &mode);
@@ -163,14 +164,14 @@ fn a_source_that_fails_is_named_and_costs_no_lock() {
                 assert!(error.to_string().contains(words), "{error}");
                 assert!(!error.to_string().contains("p0"), "{error}");
                 mode.store(0, SeqCst);
-                let guard = lock(&client, &key).acquire().unwrap();
+                let guard = client.lock(&key).ttl(RENEWED_TTL).acquire_within(LIMIT).unwrap();
                 mode.store(failing, SeqCst);
                 for _ in 0..2 {
                     server.cmd(&["CLIENT", "KILL", "USER", "app"]);
-                    thread::sleep(secs(2));
+                    await_renewal(&guard.lease());
                 }
-                assert!(guard.ensure_held().is_ok(), "{words}");
                 guard.release().unwrap();
+                mode.store(0, SeqCst);
             });
         }
     });
@@ -189,15 +190,15 @@ fn a_login_that_the_server_ends_is_repeated() {
         is_over.then(|| Refusal::Error("NOAUTH Authentication required.".into()))
     });
     let client = connect(&service.url(), &asked);
-    let guard = lock(&client, &unique_key("ended")).acquire().unwrap();
+    let guard = client.lock(unique_key("ended")).ttl(RENEWED_TTL).acquire().unwrap();
     let before = connections(&server);
     ends.store(1, SeqCst);
     eventually(LIMIT, "there is another connection", || {
         let now = connections(&server);
         !now.is_empty() && now != before
     });
-    thread::sleep(secs(2));
-    assert!(guard.ensure_held().is_ok());
+    // The refused renewal may have been repeated already.
+    await_renewal(&guard.lease());
 }
 
 #[test]
@@ -207,7 +208,7 @@ fn refused_credentials_are_an_error_that_shows_no_secret() {
         .address(server.url())
         .credentials(async |_| Ok(Credentials::new("app", "hunter2")));
     let client = Client::from(client.connect().unwrap());
-    let error = lock(&client, "refused").acquire_within(secs(1)).unwrap_err();
+    let error = lock(&client, "refused").acquire().unwrap_err();
     let AcquireError::NoQuorum(_) = &error else { panic!("{error:?}") };
     let text = format!("{error} {error:?} {client:?}");
     assert!(text.contains("WRONGPASS") && !text.contains("hunter2"), "{text}");

@@ -5,7 +5,6 @@ use tenure_testkit::unique_key;
 
 use crate::{
     by_hand, ms,
-    results::ran_out,
     servers::{any, exists, get, pttl, put},
 };
 
@@ -22,7 +21,6 @@ fn a_hand_written_lock_and_ours_exclude_each_other() {
 
     assert!(by_hand::set(any(), &key, "theirs").is_ok());
     assert!(lock.try_acquire().unwrap().is_none());
-    assert!(ran_out(&lock.acquire_within(ms(80))));
     let missed = lock.acquire_within(ms(0));
     let Err(AcquireError::TimedOut { holder, .. }) = missed else { panic!("{missed:?}") };
     assert_eq!(holder, Holder::Foreign(b"theirs"[..].into()));

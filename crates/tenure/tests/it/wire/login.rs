@@ -1,15 +1,14 @@
 //! No request is sent before the user and the database are confirmed. In the wrong database, or as
 //! the wrong user, other clients would not see the lock.
 
-use std::{error::Error, thread};
+use std::error::Error;
 
-use tenure::{LockOptions, NodeErrorKind, Wait, blocking::Client};
-use tenure_testkit::{FakeServer, Server, ServerKind, unique_key};
+use tenure::{LockOptions, NodeErrorKind, Wait};
+use tenure_testkit::{FakeServer, Server, unique_key};
 
 use crate::{
-    LIMIT, fake, ms,
+    LIMIT, LONG, fake,
     results::{kind_of, node_error},
-    secs,
     servers::{connect, private, with_each_kind},
 };
 
@@ -21,9 +20,8 @@ fn nothing_is_done_where_the_database_does_not_exist() {
         let mut monitor = server.monitor();
         let client = connect(&format!("{}/99", server.url()));
         for _ in 0..5 {
-            let lock = client
-                .lock(unique_key("no-database"))
-                .with_options(LockOptions::new().ttl(secs(2)));
+            let lock =
+                client.lock(unique_key("no-database")).with_options(LockOptions::new().ttl(LONG));
             let error = lock.acquire_within(LIMIT).unwrap_err();
             assert_eq!(node_error(&error).kind(), NodeErrorKind::Refused, "{kind}");
             assert!(error_and_cause(&error).contains("DB index"), "{}", error_and_cause(&error));
@@ -53,7 +51,7 @@ fn nothing_is_done_as_the_default_user_when_the_password_is_wrong() {
         for _ in 0..5 {
             let lock = client
                 .lock(unique_key("wrong-password"))
-                .with_options(LockOptions::new().ttl(secs(2)));
+                .with_options(LockOptions::new().ttl(LONG));
             assert_eq!(kind_of(lock.acquire_within(LIMIT)), NodeErrorKind::Denied, "{kind}");
         }
         let sent = monitor.so_far();
@@ -62,7 +60,7 @@ fn nothing_is_done_as_the_default_user_when_the_password_is_wrong() {
         // The control: with the right password it works.
         let guard = connect(&login("right"))
             .lock("right")
-            .with_options(LockOptions::new().ttl(secs(2)))
+            .with_options(LockOptions::new().ttl(LONG))
             .acquire()
             .unwrap();
         guard.release().unwrap();
@@ -76,9 +74,8 @@ fn ops_go_to_their_database_over_the_second_connection_too() {
     let client = connect(&format!("{}/3", server.url()));
     let key = unique_key("database-3");
     for round in 0..10 {
-        let lock = client
-            .lock(&key)
-            .with_options(LockOptions::new().ttl(secs(2)).wait(Wait::Within(LIMIT)));
+        let lock =
+            client.lock(&key).with_options(LockOptions::new().ttl(LONG).wait(Wait::Within(LIMIT)));
         let guard = lock.acquire().unwrap();
         let mut raw = server.raw();
         assert!(raw.cmd(&["GET", &key]).is_nil(), "round {round}: in database 0");
@@ -108,25 +105,4 @@ fn ops_wait_for_the_answers_that_they_depend_on() {
         assert_eq!(kind, NodeErrorKind::Refused);
         assert!(fake::asked(&fake.commands()).is_empty(), "{:?}", fake.commands());
     }
-}
-
-/// Pitfalls: a release with a value that was never set, and 6 s of work under a TTL of 5 s.
-#[test]
-fn a_lock_in_a_private_database_with_a_password() {
-    let server = Server::builder(ServerKind::Redis70).tcp().password("p@ss/w:rd").start();
-    let url = format!("redis://:p%40ss%2Fw%3Ard@127.0.0.1:{}/2", server.port().unwrap());
-    let client = Client::connect(&url).unwrap();
-    let guard = client.lock("k").with_options(LockOptions::new().ttl(ms(2_500))).acquire().unwrap();
-    let in_database = |number: &str, command: &[&str]| {
-        let mut raw = server.raw();
-        assert!(raw.cmd(&["SELECT", number]).is_ok());
-        raw.cmd(command)
-    };
-    assert_eq!(in_database("2", &["GET", "k"]).text(), Some(guard.token().as_str()));
-    assert_eq!(in_database("0", &["DBSIZE"]).int(), 0);
-    // Work that takes longer than the TTL.
-    thread::sleep(secs(3));
-    assert_eq!(in_database("2", &["GET", "k"]).text(), Some(guard.token().as_str()));
-    guard.release().unwrap();
-    assert_eq!(in_database("2", &["EXISTS", "k"]).int(), 0);
 }

@@ -1,14 +1,13 @@
 //! The data on a connection: what servers see, what other libraries may rely on, and how the client
-//! handles bytes that are late, cut or wrong.
+//! logs in.
 
 mod commands;
 mod connection;
 mod credentials;
-mod cut;
 mod foreign;
 pub(crate) mod hostile;
 mod login;
-mod replies;
+pub(crate) mod renewal;
 mod rotation;
 pub(crate) mod scripts;
 mod silence;

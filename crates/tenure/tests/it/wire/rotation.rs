@@ -1,11 +1,12 @@
 //! User names and passwords that are replaced while locks are held.
 
-use std::{fs, path::Path, thread};
+use std::{error::Error as _, fs, path::Path, thread};
 
-use tenure::{Credentials, LockOptions, LossReason, NodeErrorKind, blocking::Client};
+use tenure::{Credentials, ExtendError, LockOptions, NodeErrorKind, blocking::Client};
 use tenure_testkit::{Server, ServerKind, TempDir, eventually, unique_key};
 
-use crate::{LIMIT, LONG, secs, servers};
+use super::renewal::{RENEWED_TTL, await_renewal};
+use crate::{LIMIT, LONG, servers};
 
 /// Replaces the password, and closes all connections that used the old one.
 fn replace(server: &Server, password: &str) {
@@ -51,7 +52,7 @@ fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
     replace(&server, ">one");
     let client = connect(&server, dir.path());
     let waiting = connect(&server, dir.path());
-    let options = LockOptions::new().ttl(secs(6));
+    let options = LockOptions::new().ttl(RENEWED_TTL);
     let key = unique_key("rotated");
     let released = unique_key("released");
     let guard = client.lock(&key).with_options(options.clone()).acquire().unwrap();
@@ -71,15 +72,14 @@ fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
         assert!(servers::exists(&server, &released), "{kind}");
         fs::write(dir.path().join("password"), "two\n").unwrap();
         eventually(LIMIT, "it is released", || !servers::exists(&server, &released));
-        thread::sleep(secs(6));
-        assert!(guard.ensure_held().is_ok(), "{kind}");
+        await_renewal(&guard.lease());
         guard.release().unwrap();
         waiter.join().unwrap().unwrap().release().unwrap();
     });
 }
 
 #[test]
-fn a_loss_by_a_wrong_new_password_says_so() {
+fn a_wrong_new_password_is_reported_to_a_holder() {
     for connect in WAYS {
         let server = Server::start(ServerKind::Redis70);
         let dir = TempDir::new();
@@ -87,12 +87,16 @@ fn a_loss_by_a_wrong_new_password_says_so() {
         fs::write(dir.path().join("password"), "one").unwrap();
         replace(&server, ">one");
         let client = connect(&server, dir.path());
-        let lock = client.lock(unique_key("denied")).with_options(LockOptions::new().ttl(secs(2)));
+        let lock = client.lock(unique_key("denied")).with_options(LockOptions::new().ttl(LONG));
         let guard = lock.acquire().unwrap();
         replace(&server, ">two");
-        assert_eq!(guard.lost(), LossReason::Expired);
-        let failure = guard.renewal_failure().expect("renewals failed");
-        assert_eq!(failure.errors.first().kind(), NodeErrorKind::Denied, "{failure}");
-        assert!(failure.is_refusal() && failure.to_string().contains("WRONGPASS"), "{failure}");
+        // The first request may still meet the connection that the server has closed.
+        eventually(LIMIT, "the login is refused", || {
+            let Err(ExtendError::Unconfirmed(errors)) = guard.extend(LONG) else {
+                panic!("the password is wrong")
+            };
+            let words = errors.first().source().map(ToString::to_string).unwrap_or_default();
+            errors.first().kind() == NodeErrorKind::Denied && words.contains("WRONGPASS")
+        });
     }
 }
