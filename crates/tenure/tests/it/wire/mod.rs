@@ -10,5 +10,4 @@ mod login;
 pub(crate) mod renewal;
 mod rotation;
 pub(crate) mod scripts;
-mod silence;
 mod value;

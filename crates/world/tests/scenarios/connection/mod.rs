@@ -10,6 +10,7 @@ mod reconnection;
 mod refusals;
 mod replies;
 mod rights;
+mod silence;
 mod testing;
 
 use std::{fmt::Debug, time::Duration};
