@@ -1,7 +1,8 @@
-//! Tests of the command that keep all processors busy.
+//! Tests of the command that meet real deadlines, or keep all processors busy.
 //!
-//! Beside one of them, another test may wait for a processor longer than its lease or its request
-//! lasts. Cargo runs one test program at a time, and here each test begins with [`alone`].
+//! Beside a busy test, another may wait for a processor longer than its lease or its request lasts.
+//! Cargo runs one test program at a time, and here each test begins with [`alone`] if it is busy,
+//! or with [`beside_others`] if it only waits.
 
 #![expect(
     clippy::expect_used,
@@ -16,21 +17,33 @@ mod browser;
 #[expect(dead_code, reason = "`tests/it` uses the rest")]
 #[path = "../support/dashboard.rs"]
 mod dashboard;
+mod deadlines;
 mod loss;
+#[path = "../support/nodes.rs"]
+mod nodes;
 mod once;
 #[expect(dead_code, reason = "`tests/it` uses the rest")]
 #[path = "../support/setups.rs"]
 mod setups;
+#[expect(dead_code, reason = "`tests/it` uses the rest")]
+#[path = "../support/shell.rs"]
+mod shell;
 mod store;
 #[expect(dead_code, reason = "`tests/it` uses the rest")]
 #[path = "../support/tool.rs"]
 mod tool;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+static HOST: RwLock<()> = RwLock::new(());
 
 /// Waits until no other test runs, and keeps the others waiting until the guard is dropped.
-fn alone() -> MutexGuard<'static, ()> {
-    static HOST: Mutex<()> = Mutex::new(());
+fn alone() -> RwLockWriteGuard<'static, ()> {
     // A test that has failed must not fail the next one.
-    HOST.lock().unwrap_or_else(PoisonError::into_inner)
+    HOST.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Like [`alone`], but other tests that only wait may run at the same time.
+fn beside_others() -> RwLockReadGuard<'static, ()> {
+    HOST.read().unwrap_or_else(PoisonError::into_inner)
 }

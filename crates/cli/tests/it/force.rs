@@ -48,7 +48,7 @@ fn a_lock_is_released_by_force_and_data_is_left_alone() {
 #[test]
 fn a_lock_released_by_force_ends_the_command_and_goes_to_the_next_waiter() {
     let key = key();
-    let run = |label| Tenure::new().server(shared()).args(["-v", "--ttl", "3", "--label", label]);
+    let run = |label| Tenure::new().server(shared()).args(["-v", "--ttl", "10m", "--label", label]);
     let holder = run("holder").args([&key, "sleep", "300"]).start().until_held(&key);
     let next = run("next").args([&key, "echo", "ran"]).start();
     assert!(next.first_words().contains("waiting for the lock"));

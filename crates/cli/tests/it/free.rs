@@ -16,7 +16,7 @@ fn wait_returns_once_the_lock_is_free_and_does_not_take_it() {
     wait().args([&key]).run().code(0).stdout("").silent();
     let acquire = Tenure::to("acquire").server(shared());
     let token = acquire.args(["--ttl", "60", "--label", "first", &key]).run().code(0).stdout;
-    wait().args(["--wait", "1", &key]).run().code(75).mentions(&["is held by first"]);
+    wait().args(["--wait", "0", &key]).run().code(75).mentions(&["is held by first"]);
     let waiting = wait().args([&key]).start();
     thread::scope(|scope| {
         let release = Tenure::to("release").server(shared()).args(["--token", token.trim(), &key]);
@@ -43,15 +43,6 @@ fn wait_survives_a_restart_of_the_server_and_reports_the_outage_once() {
         server.restart_empty();
         waiting.wait().code(0).mentions(&["still waiting for the lock \"k\"", "server"]);
     }
-}
-
-#[test]
-fn wait_gives_up_in_time_if_the_server_is_silent() {
-    let server = Server::start(ServerKind::Redis70);
-    let frozen = server.freeze_process();
-    let ran = Tenure::to("wait").server(&server).args(["--wait", "1", "k"]).run();
-    ran.code(69).mentions(&["whether the lock \"k\" is free: no answer within "]);
-    frozen.thaw();
 }
 
 #[test]

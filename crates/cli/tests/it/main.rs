@@ -29,6 +29,8 @@ mod list;
 #[path = "../support/listed.rs"]
 mod listed;
 mod loss;
+#[path = "../support/nodes.rs"]
+mod nodes;
 mod once;
 mod output;
 mod run;
@@ -37,6 +39,8 @@ mod servers;
 #[expect(dead_code, reason = "the other test programs use the rest")]
 #[path = "../support/setups.rs"]
 mod setups;
+#[path = "../support/shell.rs"]
+mod shell;
 mod signals;
 #[expect(dead_code, reason = "the other test programs use the rest")]
 #[path = "../support/tool.rs"]

@@ -5,7 +5,7 @@ use std::fs;
 use rustix::process::Signal;
 use tenure_testkit::{TempDir, eventually};
 
-use crate::tool::{PATIENCE, Tenure, controlled_script, is_free, key, shared};
+use crate::tool::{PATIENCE, Tenure, controlled_script, is_free, key, shared, value};
 
 #[test]
 fn the_command_gets_sigterm_once_and_cleans_up_under_the_lock() {
@@ -47,4 +47,15 @@ fn a_signal_that_the_command_handles_ends_nothing() {
     running.signal(Signal::USR2);
     running.wait().code(0).silent();
     assert!(fs::exists(&second).unwrap());
+}
+
+#[test]
+fn a_signal_ends_a_wait_and_the_command_never_starts() {
+    let key = key();
+    shared().cmd(&["SET", &key, "somebody", "PX", "600000"]);
+    let running = Tenure::new().server(shared()).args(["-v", &key, "echo", "ran"]).start();
+    running.until_it_says("waiting for the lock");
+    running.signal(Signal::INT);
+    running.wait().code(130).stdout("");
+    assert_eq!(value(shared(), &key).text(), Some("somebody"));
 }

@@ -99,3 +99,14 @@ pub(crate) fn acquire(server: &Server, key: &str, label: &str, ttl: &str) -> Str
 pub(crate) fn release(server: &Server, key: &str, token: &str) {
     Tenure::to("release").server(server).args(["--token", token, "--", key]).run().code(0);
 }
+
+/// The path of the details of a lock.
+pub(crate) fn details(key: &str) -> String {
+    let id: String = key.bytes().map(|byte| format!("{byte:02x}")).collect();
+    format!("api/lock?id={id}")
+}
+
+/// One member of each object in an array.
+pub(crate) fn column(rows: &Value, name: &str) -> Value {
+    rows.as_array().unwrap().iter().map(|row| row[name].clone()).collect()
+}

@@ -90,6 +90,11 @@ pub(crate) fn lose(servers: &str, key: &str, file: &std::path::Path) {
     release.args(["--token", token().unwrap().trim(), key]).run().code(0).silent();
 }
 
+/// Ends the lease of a holder that has died, as its TTL would.
+pub(crate) fn expire(servers: &str, key: &str) {
+    at(servers, "release --force --yes").args([key]).run().code(0);
+}
+
 /// A full pipe that nobody reads.
 pub(crate) fn full_pipe() -> (std::io::PipeReader, std::io::PipeWriter) {
     let (reader, writer) = std::io::pipe().unwrap();

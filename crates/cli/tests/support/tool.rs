@@ -352,6 +352,12 @@ pub(crate) fn ttl_ms(server: &Server, key: &str) -> i64 {
     left
 }
 
+/// When the key expires, in milliseconds since the epoch. Negative if it never does, or is missing.
+pub(crate) fn expiry_ms(server: &Server, key: &str) -> i64 {
+    let Value::Int(end) = server.cmd(&["PEXPIRETIME", key]) else { panic!("no number") };
+    end
+}
+
 /// Whether a process exists and has not ended. It needs `/proc`.
 pub(crate) fn is_running(pid: Pid) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero()));
@@ -389,3 +395,29 @@ pub(crate) fn controlled_script(dir: &TempDir) -> (PathBuf, PathBuf, String) {
 /// is discarded.
 pub(crate) const OBEDIENT: &str =
     "exec 2>/dev/null; trap 'echo TERM; exit 0' TERM; echo ready; while :; do sleep 0.02; done";
+
+/// The signals that the tool forwards: all with a name that end a process by default, except those
+/// for its own faults, and SIGPIPE and SIGXFSZ, which the tool ignores.
+pub(crate) fn handed_on() -> impl Iterator<Item = Signal> {
+    let kept = [
+        Signal::KILL,
+        Signal::ILL,
+        Signal::TRAP,
+        Signal::BUS,
+        Signal::FPE,
+        Signal::SEGV,
+        Signal::SYS,
+        Signal::PIPE,
+        Signal::XFSZ,
+        // By default, these do not end a process.
+        Signal::CHILD,
+        Signal::CONT,
+        Signal::STOP,
+        Signal::TSTP,
+        Signal::TTIN,
+        Signal::TTOU,
+        Signal::URG,
+        Signal::WINCH,
+    ];
+    (1..32).filter_map(Signal::from_named_raw).filter(move |signal| !kept.contains(signal))
+}

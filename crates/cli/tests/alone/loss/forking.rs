@@ -23,7 +23,7 @@ fn processes_that_keep_forking_end_before_a_loss_is_reported() {
     let script = "setsid -f sh $D/next; echo $TENURE_TOKEN > $D/token; exec sleep 300";
     let run = Tenure::new().env("TENURE_SERVERS", &url);
     let run = run.env("D", dir.path().to_str().unwrap());
-    let options = ["--ttl", "3", "--kill-after", "300ms", &key];
+    let options = ["--ttl", "10m", "--kill-after", "300ms", &key];
     let running = run.args(options).sh(script).start();
     eventually(PATIENCE, "the chain has begun", || dir.path().join("chain").exists());
     lose(&url, &key, &dir.path().join("token"));

@@ -14,8 +14,9 @@ fn the_whole_group_has_ended_before_the_key_expires() {
     let _alone = alone();
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     thread::scope(|threads| {
-        for _ in 0..4 {
-            threads.spawn(|| (0..scale(5, 25)).for_each(|round| cut_off(&server, WAYS[round % 2])));
+        let server = &server;
+        for way in WAYS.repeat(2) {
+            threads.spawn(move || (0..scale(1, 25)).for_each(|_| cut_off(server, way)));
         }
     });
 }

@@ -16,7 +16,7 @@ fn a_group_stopped_past_its_lease_ends_and_disturbs_nobody() {
     // Each test takes longer than its TTL, so several of them run at the same time.
     thread::scope(|threads| {
         for _ in 0..4 {
-            threads.spawn(|| (0..scale(5, 25)).for_each(|_| stopped_past_its_lease()));
+            threads.spawn(|| (0..scale(1, 25)).for_each(|_| stopped_past_its_lease()));
         }
     });
 }

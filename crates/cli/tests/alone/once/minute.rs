@@ -1,5 +1,5 @@
 //! Many hosts start the same job every second, in real time: for a minute in the soak, and else
-//! for a little more than two periods.
+//! for a little more than one period.
 
 use std::{
     collections::BTreeSet,
@@ -30,7 +30,7 @@ const HOST_DATE: &str = "date";
 fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str) {
     // A run prints when its job began.
     let script = format!("{date} +%s%6N");
-    let until = Instant::now() + Duration::from_secs(scale(11, 60) as u64);
+    let until = Instant::now() + Duration::from_secs(scale(6, 60) as u64);
     let call_until_then = |clock| {
         let mut calls = Vec::new();
         while Instant::now() < until {

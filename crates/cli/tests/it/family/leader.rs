@@ -1,38 +1,19 @@
 //! `tenure elect` and `tenure leader`.
 
 use rustix::process::Signal;
-use tenure_testkit::{Server, ServerKind, eventually};
 
 use super::{acquired, assert_has, at, everywhere};
-use crate::tool::{PATIENCE, key};
+use crate::tool::key;
 
 /// Prints the number of its term, and lasts until it is ended.
 const TERM: &str = "echo $TENURE_FENCE; exec sleep 600";
-
-#[test]
-fn a_candidate_and_an_observer_outlast_an_outage() {
-    let server = Server::start(ServerKind::Redis70);
-    let leader = at(&server.url(), "elect --ttl 2 --value me k").sh(TERM).start();
-    leader.lines(1);
-    let observer = at(&server.url(), "leader -f --json k").start();
-    observer.lines(1);
-    server.kill();
-    leader.until_it_says("waiting for another term");
-    observer.until_it_says("still following the leader");
-    at(&server.url(), "leader k").run().code(69).stdout("").mentions(&["cannot be reached"]);
-    at(&server.url(), "elect k true").run().code(69).mentions(&["cannot be reached"]);
-    server.start_again();
-    let second_term = leader.lines(2).remove(1);
-    let is_seen = || observer.lines(2).iter().any(|line| line.contains(&second_term));
-    eventually(PATIENCE, "the new term is seen", is_seen);
-}
 
 /// It receives SIGCONT since its first term.
 #[test]
 fn a_former_leader_waits_on_after_a_stop_and_ends_by_sigterm() {
     let [servers, ..] = everywhere();
     let key = key();
-    let leader = at(servers, &format!("elect --ttl 3 {key}")).sh(TERM).start();
+    let leader = at(servers, &format!("elect --ttl 10m {key}")).sh(TERM).start();
     leader.lines(1);
     at(servers, &format!("steal --yes --ttl 60 {key}")).run().code(0);
     leader.until_it_says("waiting for another term");
@@ -48,7 +29,7 @@ fn a_signal_during_the_end_of_a_term_rules_out_another() {
     let [servers, ..] = everywhere();
     let script = "exec 2>/dev/null; trap 'kill -TERM $PPID; exit' TERM; echo began
         $T release $TENURE_KEY; while :; do sleep 0.02; done";
-    let ran = at(servers, "elect --ttl 9").args([key()]).sh(script).run();
+    let ran = at(servers, "elect --ttl 10m").args([key()]).sh(script).run();
     ran.code(70).stdout("began\n").mentions(&["lost the lock"]);
 }
 

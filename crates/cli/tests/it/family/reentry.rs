@@ -41,7 +41,7 @@ fn the_loss_of_a_scripts_hold_ends_the_inner_command() {
     let [servers, ..] = everywhere();
     let key = key();
     let token = acquired(servers, &key);
-    let run = at(servers, &format!("run --reentrant --ttl 3 {key}")).env("TENURE_TOKEN", &token);
+    let run = at(servers, &format!("run --reentrant --ttl 10m {key}")).env("TENURE_TOKEN", &token);
     run.sh("$T release $TENURE_KEY; exec sleep 600").run().code(70).mentions(&["lost the lock"]);
 }
 

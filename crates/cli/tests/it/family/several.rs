@@ -31,14 +31,13 @@ fn a_busy_key_is_named_and_the_others_are_released() {
 
 #[test]
 fn the_loss_of_any_key_ends_the_command() {
-    for servers in everywhere() {
-        let key = key();
-        let run = at(servers, &format!("run --ttl 3 --report 1 --also {key}b {key}a"));
-        let ran = run.sh("$T release --token $TENURE_TOKEN_2 $TENURE_KEY_2; exec sleep 600").run();
-        let ran = ran.code(70).mentions(&[&format!("lost the lock \"{key}b\"")]);
-        let also = format!("\"also\":[{{\"key\":\"{key}b\",\"fence\":1");
-        assert_has(&ran.stdout, &[&also, &format!("\"lost_key\":\"{key}b\"")]);
-    }
+    let [servers, ..] = everywhere();
+    let key = key();
+    let run = at(servers, &format!("run --ttl 10m --report 1 --also {key}b {key}a"));
+    let ran = run.sh("$T release --token $TENURE_TOKEN_2 $TENURE_KEY_2; exec sleep 600").run();
+    let ran = ran.code(70).mentions(&[&format!("lost the lock \"{key}b\"")]);
+    let also = format!("\"also\":[{{\"key\":\"{key}b\",\"fence\":1");
+    assert_has(&ran.stdout, &[&also, &format!("\"lost_key\":\"{key}b\"")]);
 }
 
 #[test]

@@ -57,18 +57,6 @@ fn status_lists_shares_and_waiting_shares() {
     }
 }
 
-#[test]
-fn the_loss_of_a_share_ends_its_command() {
-    for servers in with_shares() {
-        let key = key();
-        acquired(servers, &format!("-s {key}"));
-        let run = at(servers, &format!("run -s --ttl 3 {key}"));
-        let ran = run.sh("$T release $TENURE_KEY; exec sleep 600").run();
-        ran.code(70).mentions(&["lost the lock", &key]);
-        until_status(servers, &key, "held by 1 share\n");
-    }
-}
-
 /// The later reader has the last number, so the number of the outer run does not tell.
 #[test]
 fn a_wait_for_ones_own_share_is_reported() {

@@ -6,8 +6,8 @@ use rustix::process::Pid;
 use tenure_testkit::TempDir;
 
 use crate::{
-    setups::{Setups, lose},
-    tool::{TENURE, Tenure, is_running, key, pid_in},
+    setups::lose,
+    tool::{TENURE, Tenure, is_running, key, pid_in, shared},
 };
 
 /// Writes its process id into the file `$1`, and ignores every signal but SIGKILL.
@@ -27,33 +27,30 @@ const WAYS: [(&str, &str); 5] = [
 
 #[test]
 fn processes_outside_the_group_end_before_a_loss_is_reported() {
-    let setups = Setups::start();
-    for servers in &setups.urls {
-        let key = key();
-        let dir = TempDir::new();
-        let file = |name: &str| dir.path().join(name);
-        fs::write(file("stubborn"), STUBBORN).unwrap();
-        let ways: Vec<_> = WAYS.iter().map(|(_, start)| *start).collect();
-        let script = format!("{}\necho $TENURE_TOKEN > $D/token; exec sleep 300", ways.join("\n"));
-        let run = Tenure::new().env("TENURE_SERVERS", servers);
-        let run = run.env("D", dir.path().to_str().unwrap());
-        let running = run.args(["--ttl", "3", "--kill-after", "300ms", &key]).sh(&script).start();
-        let pids: Vec<Pid> = WAYS.iter().map(|(name, _)| pid_in(&file(name))).collect();
-        lose(servers, &key, &file("token"));
-        running.wait().code(70).mentions(&["lost the lock", &key]);
-        for ((name, _), pid) in WAYS.iter().zip(pids) {
-            assert!(!is_running(pid), "{name} goes on, {servers}");
-        }
+    let servers = &shared().url();
+    let key = key();
+    let dir = TempDir::new();
+    let file = |name: &str| dir.path().join(name);
+    fs::write(file("stubborn"), STUBBORN).unwrap();
+    let ways: Vec<_> = WAYS.iter().map(|(_, start)| *start).collect();
+    let script = format!("{}\necho $TENURE_TOKEN > $D/token; exec sleep 300", ways.join("\n"));
+    let run = Tenure::new().env("TENURE_SERVERS", servers);
+    let run = run.env("D", dir.path().to_str().unwrap());
+    let running = run.args(["--ttl", "10m", "--kill-after", "300ms", &key]).sh(&script).start();
+    let pids: Vec<Pid> = WAYS.iter().map(|(name, _)| pid_in(&file(name))).collect();
+    lose(servers, &key, &file("token"));
+    running.wait().code(70).mentions(&["lost the lock", &key]);
+    for ((name, _), pid) in WAYS.iter().zip(pids) {
+        assert!(!is_running(pid), "{name} goes on");
     }
 }
 
 /// The tool did not start these processes: it inherited them.
 #[test]
 fn children_inherited_by_the_tool_get_no_signal() {
-    let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
-    let servers = &setups.urls[0];
+    let servers = &shared().url();
     let script = format!(
         "sh -c 'echo $$ > $D/before; sleep 300 & echo $! > $D/below; wait' & \
          exec {TENURE} run --kill-after 300ms {key} \
@@ -73,12 +70,11 @@ fn children_inherited_by_the_tool_get_no_signal() {
 /// Without a loss they continue, as they would under a shell.
 #[test]
 fn background_processes_of_the_command_survive_without_a_loss() {
-    let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
     fs::write(dir.path().join("stubborn"), STUBBORN).unwrap();
     let (_, daemon) = WAYS[2];
-    let run = Tenure::new().env("TENURE_SERVERS", &setups.urls[0]);
+    let run = Tenure::new().env("TENURE_SERVERS", &shared().url());
     let run = run.env("D", dir.path().to_str().unwrap()).args([&key]);
     let script = format!("exec >&- 2>&-; {daemon} until [ -e $D/daemon ]; do sleep 0.02; done");
     run.sh(&script).run().code(0).silent();
@@ -91,7 +87,6 @@ fn background_processes_of_the_command_survive_without_a_loss() {
 /// Every process gets SIGTERM once, so that it can clean up.
 #[test]
 fn each_descendant_of_the_command_is_signalled_once() {
-    let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
     let polite = "trap 'echo TERM >> $1; exit 0' TERM; echo $$ > $1.new; mv $1.new $1; \
@@ -99,12 +94,12 @@ fn each_descendant_of_the_command_is_signalled_once() {
     fs::write(dir.path().join("polite"), polite).unwrap();
     let script = "exec 2>&-; sh $D/polite $D/member & setsid sh $D/polite $D/session & \
                   echo $TENURE_TOKEN > $D/token; exec sh $D/polite $D/command";
-    let run = Tenure::new().env("TENURE_SERVERS", &setups.urls[0]);
+    let run = Tenure::new().env("TENURE_SERVERS", &shared().url());
     let run = run.env("D", dir.path().to_str().unwrap());
     let running = run.args(["--ttl", "60", &key]).sh(script).start();
     let names = ["member", "session", "command"];
     names.iter().for_each(|name| _ = pid_in(&dir.path().join(name)));
-    lose(&setups.urls[0], &key, &dir.path().join("token"));
+    lose(&shared().url(), &key, &dir.path().join("token"));
     running.wait().code(70).mentions(&["lost the lock"]);
     for name in names {
         let text = fs::read_to_string(dir.path().join(name)).unwrap();

@@ -4,4 +4,3 @@ mod descendants;
 mod outside_group;
 mod reported;
 mod rights;
-mod stopped;

@@ -58,7 +58,7 @@ fn a_command_that_left_its_group_is_killed_when_the_lock_is_lost() {
     let dir = TempDir::new();
     let ready = dir.path().join("ready");
     // Programs that a shell starts after this ignore SIGTERM, too.
-    let words = ["--ttl", "3", "--kill-after", "300ms", &key];
+    let words = ["--ttl", "10m", "--kill-after", "300ms", &key];
     let words = [&words[..], &["sh", "-c", "trap '' TERM; exec \"$@\"", "sh"]].concat();
     let running = leaver(&ready, &words).start();
     let command = pid_in(&ready);
@@ -94,7 +94,7 @@ fn a_command_that_cannot_be_signalled_is_named_at_once() {
     );
     let mut command = crate::tool::in_a_session();
     command.args(["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"]);
-    command.arg(&tool).args(["run", "--server", &server.url(), "--ttl", "3"]);
+    command.arg(&tool).args(["run", "--server", &server.url(), "--ttl", "10m"]);
     command.args(["--kill-after", "300ms", "k"]).arg(&sudo);
     command.args(["--reuid", "0", "--regid", "0", "--clear-groups", "sh", "-c", &script]);
     let (mut errors, writer) = std::io::pipe().unwrap();

@@ -1,17 +1,11 @@
 //! A lease that is lost while the command runs.
 
-use std::{
-    fs,
-    time::{Duration, SystemTime},
-};
+use std::fs;
 
 use rustix::process::Signal;
-use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Value, eventually, scale};
+use tenure_testkit::{TempDir, eventually};
 
-use crate::tool::{
-    OBEDIENT, PATIENCE, Running, TENURE, Tenure, controlled_script, is_free, is_running, key,
-    pid_in, shared,
-};
+use crate::tool::{PATIENCE, Running, TENURE, Tenure, is_free, is_running, key, pid_in, shared};
 
 /// The command takes its own lock away and ends, so there may be no time to notice the loss before
 /// the release.
@@ -68,7 +62,11 @@ fn the_whole_group_ends_before_the_tool_does() {
         stubborn.display()
     );
     let key = key();
-    let run = Tenure::new().server(shared()).args(["--ttl", "3", &key]).sh(&script).start();
+    let run = Tenure::new()
+        .server(shared())
+        .args(["--ttl", "10m", "--kill-after", "300ms", &key])
+        .sh(&script)
+        .start();
     let left = [pid_in(&polite), pid_in(&stubborn)];
     eventually(PATIENCE, "the last of them sleeps", || {
         let line = fs::read(format!("/proc/{}/cmdline", left[1].as_raw_nonzero()));
@@ -86,25 +84,12 @@ fn a_pipeline_in_a_string_ends_before_the_tool_does() {
     let pids = ["first", "last"].map(|name| dir.path().join(name));
     let [first, last] =
         pids.each_ref().map(|pid| format!("sh -c 'echo $$ > {}; exec sleep 300'", pid.display()));
-    let run = Tenure::new().server(shared()).args(["--ttl", "3", "-c"]);
+    let run = Tenure::new().server(shared()).args(["--ttl", "10m", "-c"]);
     let run = run.args([&format!("{first} | {last}"), &key]).start();
     let left = pids.each_ref().map(|pid| pid_in(pid));
     shared().cmd(&["DEL", &key]);
     run.wait().code(70).mentions(&["lost the lock", &key, "gone"]);
     assert!(!left.iter().any(|pid| is_running(*pid)), "something of the pipeline goes on");
-}
-
-#[test]
-fn max_hold_ends_the_command_and_frees_the_lock() {
-    let key = key();
-    let run = Tenure::new().server(shared()).args(["--max-hold", "2", &key]).sh(OBEDIENT);
-    run.run().code(70).stdout("ready\nTERM\n").mentions(&[
-        "lost the lock",
-        &key,
-        "longest time",
-        "--max-hold",
-    ]);
-    eventually(PATIENCE, "the lock is free again", || is_free(shared(), &key));
 }
 
 #[test]
@@ -118,47 +103,12 @@ fn kill_after_must_fit_into_the_ttl() {
     }
     let seen = monitor.so_far();
     assert!(!seen.iter().any(|line| line.contains(&key)), "{seen:?}");
-    let options = ["--ttl", "6", "--kill-after", "2.8", &key];
+    let options = ["--ttl", "60", "--kill-after", "28", &key];
     Tenure::new().server(shared()).args(options).sh("echo ran").run().code(0).stdout("ran\n");
     // Up to two thirds of the TTL, it is shortened.
-    let options = ["--ttl", "6", "--kill-after", "3.8", &key];
+    let options = ["--ttl", "60", "--kill-after", "38", &key];
     let ran = Tenure::new().server(shared()).args(options).sh("echo ran").run();
-    ran.code(0).stdout("ran\n").mentions(&["at most 2869 ms, so that is used"]);
-}
-
-/// The first renewal is sent at a third of the validity, and its reply takes some time.
-#[test]
-fn the_longest_kill_after_ends_no_command_on_a_slow_network() {
-    let server = Server::builder(ServerKind::Redis70).tcp().start();
-    let proxy = Proxy::to(&server);
-    proxy.delay(Duration::from_millis(5));
-    // A busy machine may need longer than the tenth of a second that the shortest TTL leaves.
-    let ttls: &[_] = if scale(0, 1) == 0 { &["5"] } else { &["5", "500ms"] };
-    for ttl in ttls {
-        let run = |kill_after: &str| {
-            let options = ["--ttl", ttl, "--kill-after", kill_after, "k"];
-            Tenure::new().url(&proxy.url()).args(options)
-        };
-        let refused = run("1h").sh("true").run().code(64);
-        let (_, most) = refused.stderr.split_once("it must be at most ").unwrap();
-        let most = format!("{}ms", most.split_once(' ').unwrap().0);
-        let dir = TempDir::new();
-        let (ready, done, script) = controlled_script(&dir);
-        let running = run(&most).sh(&format!("{script}; exit 7")).start();
-        pid_in(&ready);
-        let end = || match server.cmd(&["PEXPIRETIME", "k"]) {
-            Value::Int(end) => end,
-            other => panic!("no number but {other:?}"),
-        };
-        let first = end();
-        eventually(PATIENCE, "it is renewed, and outlives its first TTL", || {
-            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis();
-            end() < 0 || i128::from(first) < i128::try_from(now).unwrap()
-        });
-        fs::write(done, "").unwrap();
-        // A busy host may delay the proxy so much that the tool reports its release as unconfirmed.
-        running.wait().code(7);
-    }
+    ran.code(0).stdout("ran\n").mentions(&["at most 29599 ms, so that is used"]);
 }
 
 /// A clock that stops during a suspend would let the command outlive its lease.

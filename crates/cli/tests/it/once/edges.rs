@@ -82,9 +82,9 @@ fn only_the_host_that_runs_a_quiet_job_prints_warnings() {
 #[test]
 fn a_run_whose_process_died_is_not_said_to_go_on() {
     let key = key();
-    let once = || Tenure::to("once").server(shared()).args(["--period", "p", "--ttl", "2", &key]);
+    let once = || Tenure::to("once").server(shared()).args(["--period", "p", &key]);
     once().sh("kill -9 $PPID").run();
-    Tenure::to("wait").server(shared()).args([&key]).run().code(0);
+    shared().cmd(&["DEL", &key]);
     once().sh("true").run().code(75).mentions(&["has failed", "its process died"]);
     let status = Tenure::to("status").server(shared()).args([&key]).run().code(1);
     assert!(status.stdout.contains("its process died"), "{status:?}");

@@ -5,8 +5,8 @@ use std::fs;
 use tenure_testkit::{Server, ServerKind, TempDir};
 
 use crate::{
-    setups::Setups,
-    tool::{Ran, Tenure, controlled_script, is_free, key, opened, pid_in},
+    setups::{everywhere, expire},
+    tool::{Ran, Tenure, controlled_script, key, opened, pid_in},
 };
 
 fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
@@ -17,14 +17,13 @@ fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
 /// The tool is killed, so no record says how the job ended.
 #[test]
 fn a_job_whose_host_dies_runs_again_only_with_retry() {
-    let setups = Setups::start();
-    for servers in &setups.urls {
-        // The tool makes a single attempt, and this TTL alone would give each vote 150 ms.
+    for servers in everywhere() {
         let key = key();
-        let options = ["--ttl", "3", "--node-limit", "2"];
+        let options = ["--ttl", "10m"];
         let killed = once(servers, &key, &options, "kill -9 $PPID; exec sleep 60");
         assert_eq!(killed.code, None, "{killed:?}");
-        // The lock expires with its TTL, but the record of the period remains.
+        // The lock expires, but the record of the period remains.
+        expire(servers, &key);
         let next = Tenure::new().env("TENURE_SERVERS", servers).args([&key, "true"]);
         next.run().code(0);
         once(servers, &key, &[], "echo ran").code(75).mentions(&["its process died"]);
@@ -64,25 +63,4 @@ fn a_server_that_loses_its_data_forgets_the_period_and_one_of_three_does_not() {
     let [running, next] = after_a_lost_server(&servers[..1]);
     running.code(70).mentions(&["lost the lock"]);
     next.code(0).stdout("ran\n");
-}
-
-/// The job ends while the server is down for a moment.
-#[test]
-fn a_restart_of_the_server_loses_no_success_and_leaves_no_lock() {
-    let server = Server::builder(ServerKind::Redis70).tcp().durable().start();
-    for command in [&["run"][..], &["once", "--every", "366d"]] {
-        let key = key();
-        let directory = TempDir::new();
-        let (ready, done, script) = controlled_script(&directory);
-        let start = || Tenure::to(command[0]).server(&server).args(&command[1..]).args([&key]);
-        let running = start().sh(&script).start();
-        pid_in(&ready);
-        server.kill();
-        fs::write(done, "").unwrap();
-        server.start_again();
-        running.wait().code(0).silent();
-        assert!(is_free(&server, &key), "{command:?}");
-        let again = if command[0] == "once" { "" } else { "ran\n" };
-        start().sh("echo ran").run().code(0).stdout(again);
-    }
 }

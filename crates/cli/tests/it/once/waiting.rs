@@ -1,12 +1,12 @@
 //! `once --wait`: for a run on another host, and for a server.
 
-use std::{fs, thread, time::Duration};
+use std::{fs, thread};
 
 use rustix::process::{Pid, Signal};
 use tenure_testkit::{Server, ServerKind, TempDir};
 
 use crate::{
-    setups::{acquired, at, everywhere},
+    setups::{acquired, at, everywhere, expire},
     tool::{controlled_script, is_running, key, pid_in, shared},
 };
 
@@ -20,7 +20,7 @@ fn outlives_its_runner(servers: &str) {
         "echo ran; if [ ! -e {0} ]; then echo $PPID > {0}; exec sleep 600; fi; {second_run}",
         runner.display()
     );
-    let line = format!("once -v --period v2 --wait 60 --retry 1 --ttl 3 --node-limit 2 {key}");
+    let line = format!("once -v --period v2 --wait 10m --retry 1 --ttl 10m --node-limit 2 {key}");
     let mut pods: Vec<_> = (0..10).map(|_| at(servers, &line).sh(&script).start()).collect();
     let pid_of = |id: u32| Pid::from_raw(id.cast_signed()).unwrap();
     let runner = pid_in(&runner);
@@ -30,6 +30,7 @@ fn outlives_its_runner(servers: &str) {
     }
     killed.signal(Signal::KILL);
     killed.wait().stdout("ran\n");
+    expire(servers, &key);
     pid_in(&ready);
     assert!(pods.iter().all(|pod| is_running(pid_of(pod.id()))), "one has left early: {servers}");
     fs::write(done, "").unwrap();
@@ -47,7 +48,7 @@ fn of_ten_that_wait_one_takes_over_from_a_killed_runner_and_all_succeed_after_it
 }
 
 #[test]
-fn a_server_that_returns_after_two_seconds_loses_no_run() {
+fn a_server_that_returns_during_the_wait_loses_no_run() {
     let server = Server::builder(ServerKind::Redis70).tcp().durable().start();
     server.kill();
     let once = |wait: &str| at(&server.url(), &format!("once -v --every 366d -w {wait} job"));
@@ -56,23 +57,18 @@ fn a_server_that_returns_after_two_seconds_loses_no_run() {
     for host in &hosts {
         host.until_it_says("waiting for the lock");
     }
-    // The length of the outage.
-    thread::sleep(Duration::from_secs(2));
     server.start_again();
     assert_eq!(hosts.map(|host| host.wait().code(0).stdout).concat(), "ran\n");
 }
 
 #[test]
-fn a_wait_names_the_runner_and_ends_with_its_limit_a_signal_or_a_failed_run() {
+fn a_wait_names_the_runner_and_ends_with_a_signal_or_a_failed_run() {
     let key = key();
     let directory = TempDir::new();
     let (ready, done, script) = controlled_script(&directory);
     let once = |options: &str| at(&shared().url(), &format!("once --period p {options} {key}"));
     let runner = once("--label first").sh(&format!("{script}; exit 3")).start();
     pid_in(&ready);
-    // A wait also limits each request, so a short one fails if the host is busy.
-    let impatient = once("--wait 2").sh("echo ran").run().code(75).stdout("");
-    impatient.mentions(&["is running elsewhere, by first, after a wait of 2"]);
     let [interrupted, patient] = [(); 2].map(|()| once("-v --wait 1h").sh("echo ran").start());
     interrupted.until_it_says("which is held by first");
     patient.until_it_says("which is held by first");
@@ -87,16 +83,17 @@ fn a_wait_names_the_runner_and_ends_with_its_limit_a_signal_or_a_failed_run() {
 #[test]
 fn only_its_own_default_makes_once_wait() {
     let key = key();
-    acquired(&shared().url(), &key);
+    let token = acquired(&shared().url(), &key);
     let directory = TempDir::new();
     let file = directory.path().join("tenure.toml");
-    let skipped = |configuration: &str| {
+    let once = |options: &str, configuration: &str| {
         fs::write(&file, configuration).unwrap();
-        let once = at(&shared().url(), &format!("once --period p {key} true"));
-        let once = once.env("TENURE_CONFIG", file.to_str().unwrap()).env("TENURE_WAIT", "200ms");
-        once.run().code(75)
+        let once = at(&shared().url(), &format!("once {options} --period p {key} echo ran"));
+        once.env("TENURE_CONFIG", file.to_str().unwrap()).env("TENURE_WAIT", "1h").start()
     };
-    let at_once = skipped("wait = '300ms'").mentions(&["is running elsewhere"]);
-    assert!(!at_once.stderr.contains("after a wait"), "{at_once:?}");
-    skipped("[once]\nwait = '2s'").mentions(&["after a wait of 2"]);
+    once("", "wait = '1h'").wait().code(75).stdout("").mentions(&["is running elsewhere"]);
+    let waiting = once("-v", "[once]\nwait = '1h'");
+    waiting.until_it_says("waiting for the lock");
+    at(&shared().url(), &format!("release --token {token} {key}")).run().code(0);
+    waiting.wait().code(0).stdout("ran\n");
 }

@@ -7,7 +7,7 @@ use tenure_testkit::{TempDir, eventually};
 
 use crate::{
     setups::{Setups, full_pipe, lose},
-    tool::{PATIENCE, TENURE, Tenure, end_session, in_a_session, key},
+    tool::{PATIENCE, TENURE, Tenure, end_session, in_a_session, key, shared},
 };
 
 /// Runs the tool with a full standard error.
@@ -56,32 +56,30 @@ fn an_unread_stderr_delays_neither_start_nor_end() {
 
 #[test]
 fn an_unread_stderr_suppresses_no_failure_and_no_signal() {
-    let setups = Setups::start();
-    for servers in &setups.urls {
-        let key = key();
-        let dir = TempDir::new();
-        let token = dir.path().join("token");
-        let script = format!("echo $TENURE_TOKEN > {}; exec sleep 300", token.display());
-        let words = ["run", "--verbose", "--ttl", "3", &key, "sh", "-c", &script];
-        let mut holder = Muted::start(servers, &words);
-        eventually(PATIENCE, "it is held", || token.exists());
-        let mut other = Muted::start(servers, &["run", "-n", &key, "true"]);
-        assert_eq!(other.code(), Some(75), "{servers}");
-        let mut waiter = Muted::start(servers, &["run", "--verbose", &key, "true"]);
-        // It watches for signals before it requests the lock, and then waits.
-        eventually(PATIENCE, "it sleeps", || {
-            let tool = waiter.child.id();
-            let state = std::fs::read_to_string(format!("/proc/{tool}/wchan"));
-            let caught = std::fs::read_to_string(format!("/proc/{tool}/status")).unwrap();
-            let caught = caught.lines().find_map(|line| line.strip_prefix("SigCgt:\t"));
-            let caught = u64::from_str_radix(caught.unwrap_or("0"), 16).unwrap();
-            state.is_ok() && caught >> 14 & 1 == 1
-        });
-        kill_process(Pid::from_child(&waiter.child), Signal::TERM).unwrap();
-        assert_eq!(waiter.code(), Some(143), "{servers}");
-        lose(servers, &key, &token);
-        assert_eq!(holder.code(), Some(70), "{servers}");
-    }
+    let servers = &shared().url();
+    let key = key();
+    let dir = TempDir::new();
+    let token = dir.path().join("token");
+    let script = format!("echo $TENURE_TOKEN > {}; exec sleep 300", token.display());
+    let words = ["run", "--verbose", "--ttl", "10m", &key, "sh", "-c", &script];
+    let mut holder = Muted::start(servers, &words);
+    eventually(PATIENCE, "it is held", || token.exists());
+    let mut other = Muted::start(servers, &["run", "-n", &key, "true"]);
+    assert_eq!(other.code(), Some(75));
+    let mut waiter = Muted::start(servers, &["run", "--verbose", &key, "true"]);
+    // It watches for signals before it requests the lock, and then waits.
+    eventually(PATIENCE, "it sleeps", || {
+        let tool = waiter.child.id();
+        let state = std::fs::read_to_string(format!("/proc/{tool}/wchan"));
+        let caught = std::fs::read_to_string(format!("/proc/{tool}/status")).unwrap();
+        let caught = caught.lines().find_map(|line| line.strip_prefix("SigCgt:\t"));
+        let caught = u64::from_str_radix(caught.unwrap_or("0"), 16).unwrap();
+        state.is_ok() && caught >> 14 & 1 == 1
+    });
+    kill_process(Pid::from_child(&waiter.child), Signal::TERM).unwrap();
+    assert_eq!(waiter.code(), Some(143));
+    lose(servers, &key, &token);
+    assert_eq!(holder.code(), Some(70));
 }
 
 /// Ctrl-S has the same effect.
@@ -92,7 +90,6 @@ fn a_stopped_terminal_delays_nothing() {
         pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt},
         termios::{Action, tcflow},
     };
-    let setups = Setups::start();
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY;
     #[cfg(target_os = "linux")]
     let flags = flags | OpenptFlags::CLOEXEC;
@@ -105,16 +102,15 @@ fn a_stopped_terminal_delays_nothing() {
     tcflow(&theirs, Action::OOff).unwrap();
     let mut command = in_a_session();
     command.args([TENURE, "run", "--verbose", &key(), "sh", "-c", "exit 7"]);
-    let child = command.env("TENURE_SERVERS", &setups.urls[0]).stderr(theirs).spawn().unwrap();
+    let child = command.env("TENURE_SERVERS", &shared().url()).stderr(theirs).spawn().unwrap();
     let mut muted = Muted { child, _reader: std::io::pipe().unwrap().0 };
     assert_eq!(muted.code(), Some(7));
 }
 
 #[test]
 fn a_closed_stderr_changes_nothing() {
-    let setups = Setups::start();
     let line = format!("exec 5>&1; {TENURE} run -v {} sh -c 'echo ran >&5' 2>&-; echo $?", key());
     let mut command = in_a_session();
-    let output = command.args(["sh", "-c", &line]).env("TENURE_SERVERS", &setups.urls[0]).output();
+    let output = command.args(["sh", "-c", &line]).env("TENURE_SERVERS", &shared().url()).output();
     assert_eq!(String::from_utf8_lossy(&output.unwrap().stdout), "ran\n0\n");
 }

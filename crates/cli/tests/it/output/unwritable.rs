@@ -1,13 +1,10 @@
-//! Standard output and reports that are closed, full, or never read.
+//! Standard output and reports that are closed or full.
 
-use std::{io::Read as _, process::Stdio};
-
-use rustix::process::{Pid, Signal, kill_process};
-use tenure_testkit::eventually;
+use std::process::Stdio;
 
 use crate::{
-    setups::{Setups, full_pipe},
-    tool::{PATIENCE, TENURE, Tenure, in_a_session, is_free, key, shared},
+    setups::Setups,
+    tool::{TENURE, Tenure, in_a_session, is_free, key, shared},
 };
 
 /// The output of a shell that runs this line. `$T` is the tool, and `$S` names the servers.
@@ -59,23 +56,6 @@ fn a_token_whose_reader_has_gone_leaves_no_lock() {
 }
 
 #[test]
-fn an_unread_token_is_abandoned_at_a_signal_and_when_the_lease_ends() {
-    for (ttl, signal, code) in [("60", Some(Signal::TERM), 143), ("500ms", None, 74)] {
-        let key = key();
-        let (_reader, writer) = full_pipe();
-        let mut command = in_a_session();
-        command.args([TENURE, "acquire", "--server", &shared().url(), "--ttl", ttl, &key]);
-        let mut child = command.stdout(writer).stderr(Stdio::null()).spawn().unwrap();
-        if let Some(signal) = signal {
-            eventually(PATIENCE, "it is held", || !is_free(shared(), &key));
-            kill_process(Pid::from_child(&child), signal).unwrap();
-        }
-        assert_eq!(child.wait().unwrap().code(), Some(code), "{ttl}");
-        assert!(is_free(shared(), &key), "{ttl}");
-    }
-}
-
-#[test]
 fn a_status_or_help_that_cannot_be_printed_is_a_failure() {
     let key = key();
     Tenure::to("acquire").server(shared()).args(["--ttl", "60", &key]).run().code(0);
@@ -101,18 +81,4 @@ fn a_report_that_cannot_be_written_is_a_failure_and_hides_no_other() {
     }
     let line = format!("$T run --report 1 {} true >&-; echo $?", key());
     assert_eq!(shell(&line, &shared().url()).0, "64\n");
-}
-
-#[test]
-fn an_unread_report_delays_neither_the_release_nor_the_exit() {
-    let key = key();
-    let (_reader, writer) = full_pipe();
-    let mut command = in_a_session();
-    command.args([TENURE, "run", "--server", &shared().url(), "--report", "0", &key, "true"]);
-    let mut child = command.stdin(writer).stderr(Stdio::piped()).spawn().unwrap();
-    assert_eq!(child.wait().unwrap().code(), Some(74));
-    assert!(is_free(shared(), &key));
-    let mut message = String::new();
-    child.stderr.take().unwrap().read_to_string(&mut message).unwrap();
-    assert!(message.contains("cannot write the report"), "{message}");
 }

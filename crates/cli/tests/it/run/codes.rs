@@ -19,8 +19,6 @@ fn an_unreachable_server_exits_69_and_names_the_cause() {
          the address is right\n"
     );
     assert_eq!(ran.code(69).stdout("").stderr, message);
-    let ran = Tenure::new().url(&url).args(["--wait", "300ms", "k"]).sh("echo ran").run();
-    assert_eq!(ran.code(69).stdout("").stderr, message);
 }
 
 #[test]

@@ -7,21 +7,25 @@ use std::{
     process::{Command, Stdio},
 };
 
-use tenure_testkit::TempDir;
+use tenure_testkit::{TempDir, eventually};
 
-use crate::tool::{TENURE, Tenure, key, shared};
+use crate::tool::{PATIENCE, TENURE, Tenure, controlled_script, is_running, key, pid_in, shared};
 
 #[test]
 fn a_lock_can_be_held_until_all_processes_have_ended() {
     let key = key();
-    let directory = TempDir::new();
-    let file = directory.path().join("last").display().to_string();
-    let script = format!("(sleep 0.3; echo last > {file}) & echo first");
-    let run = Tenure::new().server(shared()).args(["--wait-group", &key]).sh(&script);
-    let run = run.start().until_held(&key);
-    let next = Tenure::new().server(shared()).args([&key, "cat", &file]).start();
-    run.wait().code(0).stdout("first\n");
-    next.wait().code(0).stdout("last\n");
+    let dir = TempDir::new();
+    let (ready, done, wait) = controlled_script(&dir);
+    let script = format!("({wait}; echo last) & echo first");
+    let run = Tenure::new().server(shared()).args(["--wait-group", &key]).sh(&script).start();
+    // In a subshell, `$$` is still the command.
+    let command = pid_in(&ready);
+    eventually(PATIENCE, "the command has ended", || !is_running(command));
+    let next = Tenure::new().server(shared()).args(["-v", &key, "true"]).start();
+    next.until_it_says("waiting for the lock");
+    fs::write(done, "").unwrap();
+    run.wait().code(0).stdout("first\nlast\n");
+    next.wait().code(0);
 }
 
 #[test]
@@ -78,4 +82,15 @@ fn the_option_local_uses_the_store_of_this_host() {
     let ran = ran.code(75).mentions(&["is held by me for "]);
     assert!(ran.stdout.starts_with("held by me for "), "{ran:?}");
     Tenure::to("status").args(["--local", &key]).run().code(1).stdout("free\n").silent();
+}
+
+#[test]
+fn help_explains_the_ttl_with_and_without_renewal() {
+    let of = |command| Tenure::to(command).args(["--help"]).run().code(0).silent().words();
+    let run = of("run");
+    assert!(
+        run.contains("renewed every third of its TTL while CMD runs, however long that is"),
+        "{run}"
+    );
+    assert!(of("acquire").contains("The lock is not renewed: it ends with its TTL"));
 }

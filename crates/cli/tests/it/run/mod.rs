@@ -3,7 +3,5 @@
 mod codes;
 mod command;
 mod nested;
-mod renewal;
 mod shortage;
 mod skipped;
-mod waiting;

@@ -67,7 +67,6 @@ fn max_ttl_sets_how_long_a_server_is_ineligible() {
         words.contains("waiting for the lock") && words.contains("does not vote yet"),
         "{words}"
     );
-    run(&["--ttl", "2", "--max-ttl", "2", "--wait", "20"]).code(0).stdout("ran\n");
     eventually(PATIENCE, "it votes", || {
         let ran = status(&urls, &["--max-ttl", "0.5", &key]).run().code(1).silent();
         ran.stdout.contains(&format!("{} may vote\n", names[1]))

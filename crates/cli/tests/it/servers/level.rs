@@ -1,4 +1,4 @@
-//! `status`, and `-v` during a wait, report what a server does not offer.
+//! `status` reports what a server does not offer.
 
 use tenure_testkit::{Refusal, RefusingProxy, Server, ServerKind};
 
@@ -27,17 +27,4 @@ fn status_says_what_a_server_does_not_offer() {
     let mute = refusing(&server, &["SUBSCRIBE"]);
     let json = Tenure::to("status").url(&mute.url()).args(["--json", &key]).run().code(1).stdout;
     assert!(json.contains("\"votes\":true") && json.contains("\"level\":\"C\""), "{json}");
-}
-
-#[test]
-fn a_verbose_wait_says_what_a_server_does_not_offer() {
-    let server = Server::start(ServerKind::Redis70);
-    let key = key();
-    let mute = refusing(&server, &["SUBSCRIBE"]);
-    Tenure::to("acquire").server(&server).args(["--ttl", "60", &key]).run().code(0);
-    for (options, names_the_servers) in [(&["-v"][..], true), (&[], false)] {
-        let run = Tenure::new().url(&mute.url()).args(options).args(["--wait", "1", &key]);
-        let ran = run.sh("true").run().code(75);
-        assert_eq!(ran.stderr.contains("at level C"), names_the_servers, "{ran:?}");
-    }
 }

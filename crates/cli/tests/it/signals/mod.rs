@@ -4,5 +4,4 @@ mod forwarded;
 mod inherited;
 mod namespace;
 mod pid_1;
-mod shell;
 mod terminal;

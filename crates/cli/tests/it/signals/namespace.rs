@@ -3,8 +3,10 @@
 
 use tenure_testkit::{Need, needs};
 
-use super::shell::{CTRL_C, CTRL_Z, Shell};
-use crate::tool::{is_free, key, shared};
+use crate::{
+    shell::{CTRL_C, CTRL_Z, Shell},
+    tool::{is_free, key, shared},
+};
 
 /// Starts the following command in such a namespace.
 const INSIDE: &str = "unshare --user --map-root-user --pid --fork --kill-child --mount-proc";

@@ -54,10 +54,9 @@ fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
     if !needs(Need::Namespaces) {
         return;
     }
-    let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
-    let servers = &setups.urls[0];
+    let servers = &shared().url();
     let token = Tenure::to("acquire").env("TENURE_SERVERS", servers);
     token.args(["--ttl", "600", &key]).run().code(0);
     let child = dir.path().join("child");
@@ -91,10 +90,9 @@ fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
     if !needs(Need::Namespaces) {
         return;
     }
-    let setups = Setups::start();
     let key = key();
     let dir = TempDir::new();
-    let servers = &setups.urls[0];
+    let servers = &shared().url();
     let mut bystander = Command::new("sleep").arg("300").spawn().unwrap();
     let file = dir.path().join("token");
     let script = format!("echo $TENURE_TOKEN > {}; exec sleep 300", file.display());

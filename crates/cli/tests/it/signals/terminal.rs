@@ -3,8 +3,10 @@
 use rustix::process::{Signal, kill_process};
 use tenure_testkit::{Server, ServerKind, eventually};
 
-use super::shell::{CTRL_C, CTRL_Z, Shell};
-use crate::tool::{PATIENCE, Tenure, is_free, key, pid_in, shared};
+use crate::{
+    shell::{CTRL_C, CTRL_Z, Shell},
+    tool::{PATIENCE, Tenure, is_free, key, pid_in, shared},
+};
 
 /// Reports its start, and what it reads.
 const READER: &str = "echo started; read x; echo \"read $x\"\n";
@@ -246,27 +248,13 @@ fn a_job_in_the_background_gets_the_terminal_by_fg() {
 }
 
 #[test]
-fn a_command_stopped_past_its_lease_ends_when_it_resumes() {
-    let mut shell = Shell::start();
-    let key = key();
-    shell.script("reader", READER);
-    shell.types(&format!("$T run --ttl 500ms {key} sh reader\n"));
-    shell.shows("started");
-    shell.types(CTRL_Z);
-    shell.shows("Stopped");
-    eventually(PATIENCE, "the lease has ended", || is_free(shared(), &key));
-    shell.types("fg\n");
-    shell.shows("lost the lock");
-    shell.types("echo code $?\n");
-    shell.shows("code 70");
-}
-
-#[test]
 fn a_loss_gives_the_terminal_back_to_the_shell() {
     let mut shell = Shell::start();
     let key = key();
     // A shell in the command takes over the terminal, and hands it to a job.
-    shell.types(&format!("$T run --ttl 1 {key} bash --norc -i; echo code $?\n"));
+    shell.types(&format!(
+        "$T run --ttl 10m --kill-after 300ms {key} bash --norc -i; echo code $?\n"
+    ));
     eventually(PATIENCE, "the lock is held", || !is_free(shared(), &key));
     shell.script("long", "echo started; exec sleep 300\n");
     shell.types("sh long\n");

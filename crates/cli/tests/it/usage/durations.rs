@@ -40,7 +40,7 @@ fn a_bare_number_is_seconds_and_the_server_gets_milliseconds() {
     let key = key();
     let socket = shared().socket().unwrap().display().to_string();
     let script = format!("redis-cli -s {socket} PTTL {key}");
-    let ran = Tenure::new().server(shared()).args(["--ttl", "1.5", &key]).sh(&script).run();
+    let ran = Tenure::new().server(shared()).args(["--ttl", "90.5", &key]).sh(&script).run();
     let left: i64 = ran.code(0).stdout.trim().parse().unwrap();
-    assert!((1..=1_500).contains(&left), "{left}");
+    assert!((80_500..=90_500).contains(&left), "{left}");
 }

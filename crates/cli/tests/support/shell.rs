@@ -18,17 +18,17 @@ use tenure_testkit::{TempDir, eventually};
 use crate::tool::{PATIENCE, TENURE, end_session, session, shared};
 
 /// An interactive shell on its own terminal.
-pub(super) struct Shell {
+pub(crate) struct Shell {
     shell: Child,
     keyboard: File,
-    pub(super) screen: Arc<Mutex<String>>,
+    pub(crate) screen: Arc<Mutex<String>>,
     /// How much of the screen the test has read.
     seen: usize,
-    pub(super) dir: TempDir,
+    pub(crate) dir: TempDir,
 }
 
 impl Shell {
-    pub(super) fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let dir = TempDir::new();
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY;
         #[cfg(target_os = "linux")]
@@ -65,18 +65,18 @@ impl Shell {
 
     /// Writes a script into the working directory of the shell, so that its text does not appear on
     /// the screen.
-    pub(super) fn script(&self, name: &str, text: &str) {
+    pub(crate) fn script(&self, name: &str, text: &str) {
         std::fs::write(self.dir.path().join(name), text).unwrap();
     }
 
     /// Types this line.
-    pub(super) fn types(&mut self, keys: &str) {
+    pub(crate) fn types(&mut self, keys: &str) {
         self.keyboard.write_all(keys.as_bytes()).unwrap();
     }
 
     /// Waits until a process of this name is stopped. The shell reports a job as stopped once its
     /// own child is, while other processes of the job may still read the next key.
-    pub(super) fn wait_until_stopped(&self, name: &str) {
+    pub(crate) fn wait_until_stopped(&self, name: &str) {
         let leader = Pid::from_child(&self.shell);
         let stopped = format!("({name}) T ");
         let is_stopped = || session(leader).any(|(_, stat)| stat.contains(&stopped));
@@ -85,7 +85,7 @@ impl Shell {
 
     /// Waits until a process of this name runs, and its group owns the terminal. The shell prints a
     /// job before it continues it, and a Ctrl-Z in between stops nothing.
-    pub(super) fn wait_until_in_foreground(&self, name: &str) {
+    pub(crate) fn wait_until_in_foreground(&self, name: &str) {
         let leader = Pid::from_child(&self.shell);
         let name = format!("({name}) ");
         let is_in_foreground = |stat: &str| {
@@ -106,7 +106,7 @@ impl Shell {
     /// Typed text appears on the screen, too, so a test types a text in another form than it
     /// expects.
     #[track_caller]
-    pub(super) fn shows(&mut self, text: &str) {
+    pub(crate) fn shows(&mut self, text: &str) {
         let find = || {
             let screen = self.screen.lock().unwrap();
             screen[self.seen..].find(text).map(|at| self.seen + at + text.len())
@@ -128,5 +128,5 @@ impl Drop for Shell {
     }
 }
 
-pub(super) const CTRL_C: &str = "\u{3}";
-pub(super) const CTRL_Z: &str = "\u{1a}";
+pub(crate) const CTRL_C: &str = "\u{3}";
+pub(crate) const CTRL_Z: &str = "\u{1a}";
