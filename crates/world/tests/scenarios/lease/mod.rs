@@ -1,6 +1,7 @@
 //! The life of a lease: its acquisition, renewal, release and loss.
 
 mod cancelled;
+mod command;
 mod distance;
 mod extensions;
 mod late_commands;
