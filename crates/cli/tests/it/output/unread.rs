@@ -102,7 +102,7 @@ fn a_stopped_terminal_delays_nothing() {
     tcflow(&theirs, Action::OOff).unwrap();
     let mut command = in_a_session();
     command.args([TENURE, "run", "--verbose", &key(), "sh", "-c", "exit 7"]);
-    let child = command.env("TENURE_SERVERS", &shared().url()).stderr(theirs).spawn().unwrap();
+    let child = command.env("TENURE_SERVERS", shared().url()).stderr(theirs).spawn().unwrap();
     let mut muted = Muted { child, _reader: std::io::pipe().unwrap().0 };
     assert_eq!(muted.code(), Some(7));
 }
@@ -111,6 +111,6 @@ fn a_stopped_terminal_delays_nothing() {
 fn a_closed_stderr_changes_nothing() {
     let line = format!("exec 5>&1; {TENURE} run -v {} sh -c 'echo ran >&5' 2>&-; echo $?", key());
     let mut command = in_a_session();
-    let output = command.args(["sh", "-c", &line]).env("TENURE_SERVERS", &shared().url()).output();
+    let output = command.args(["sh", "-c", &line]).env("TENURE_SERVERS", shared().url()).output();
     assert_eq!(String::from_utf8_lossy(&output.unwrap().stdout), "ran\n0\n");
 }
