@@ -210,7 +210,7 @@ macro_rules! contract {
 }
 
 contract! {
-    memory: Memory, Async;
+    memory_async: Memory, Async;
     memory_blocking: Memory, Blocking;
     #[cfg(all(feature = "sqlite", unix))] file: File, Async;
     redis_7_0: Server(tenure_testkit::ServerKind::Redis70), Async;
