@@ -2,10 +2,10 @@
 
 use std::{env, fs, net::TcpListener, time::Instant};
 
-use tenure::{NodeErrorKind, blocking::Client};
+use tenure::{AcquireError, NodeErrorKind, blocking::Client};
 use tenure_testkit::unique_key;
 
-use crate::{ms, results::kind_of};
+use crate::ms;
 
 #[test]
 fn the_store_and_unix_sockets_say_that_they_need_unix() {
@@ -19,7 +19,9 @@ fn the_store_and_unix_sockets_say_that_they_need_unix() {
 fn a_server_that_is_gone_is_no_contention() {
     let gone = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let lock = Client::connect(&format!("redis://{gone}")).unwrap().lock("gone");
-    let kind = kind_of(lock.try_acquire());
+    let error = lock.try_acquire().unwrap_err();
+    let AcquireError::NoQuorum(none) = &error else { panic!("{error}") };
+    let kind = none.failed[0].kind();
     // Windows repeats a refused connection for about as long as the client waits for it.
     assert!(matches!(kind, NodeErrorKind::Unreachable | NodeErrorKind::TimedOut), "{kind:?}");
 }
