@@ -41,8 +41,10 @@ impl Opinion {
 /// The opinion to follow from now on, among the latest ones of the sentinels that answer; `None` to
 /// change nothing.
 ///
-/// The highest epoch wins. Unless it is above the adopted one, another primary needs the answers of a
-/// majority of the listed sentinels: then they were set up anew, and are not just behind.
+/// The highest epoch wins, and within it the primary that most sentinels name. `SENTINEL MONITOR`
+/// resets the epoch, so only their number tells those that were told from one that was not. Unless
+/// the epoch is above the adopted one, another primary needs the answers of a majority of the
+/// sentinels: then they were set up anew, and are not just behind.
 #[must_use]
 pub fn choose_primary<'a>(
     adopted: Option<&Opinion>,
@@ -51,7 +53,7 @@ pub fn choose_primary<'a>(
 ) -> Option<&'a Opinion> {
     let is_adopted = |opinion: &Opinion| adopted.is_some_and(|it| it.primary == opinion.primary);
     let support = |opinion: &Opinion| opinions.iter().filter(|other| *other == opinion).count();
-    let best = opinions.iter().max_by_key(|it| (it.epoch, is_adopted(it), support(it)))?;
+    let best = opinions.iter().max_by_key(|it| (it.epoch, support(it), is_adopted(it)))?;
     let is_behind = adopted.is_some_and(|adopted| adopted.supersedes(best));
     if is_behind && !has_majority { None } else { Some(best) }
 }
@@ -93,9 +95,12 @@ mod tests {
     }
 
     #[test]
-    fn within_an_epoch_the_adopted_primary_stays() {
+    fn within_an_epoch_most_sentinels_win_and_a_tie_changes_nothing() {
         let opinions = [opinion(1, "a"), opinion(1, "b"), opinion(1, "a")];
-        assert_eq!(choose_primary(Some(&opinions[1]), &opinions, true), Some(&opinions[1]));
+        assert_eq!(choose_primary(Some(&opinions[1]), &opinions, true), Some(&opinions[0]));
+        for adopted in &opinions {
+            assert_eq!(choose_primary(Some(adopted), &opinions[..2], true), Some(adopted));
+        }
         assert_eq!(choose_primary(None, &opinions, true), Some(&opinions[0]));
         assert_eq!(choose_primary(Some(&opinions[1]), &opinions[..1], false), None);
     }

@@ -35,12 +35,14 @@ pub(super) struct SentinelGroup {
     listed: Vec<HostPort>,
     /// The sentinels' own login.
     login: Option<Arc<Login>>,
+    /// How many sentinels there are, by the latest account of one of them.
+    group_size: Cell<usize>,
     /// What each sentinel has said last; `None` before its first answer.
     answers: RefCell<BTreeMap<HostPort, Option<Result<Opinion, NodeError>>>>,
     adopted: RefCell<Option<Opinion>>,
     /// How often another opinion was adopted. An answer to an earlier question is outdated.
     adoptions: Cell<u64>,
-    /// Until then, a new client waits for the answers of a majority.
+    /// Until then, a new client waits for a majority that agrees.
     patience: Cell<Option<Timestamp>>,
     asked: Notify,
 }
@@ -62,6 +64,7 @@ impl SentinelGroup {
             master_name: sentinels.map(|it| it.master_name.clone()).unwrap_or_default(),
             listed: sentinels.map(|it| it.listed.clone()).unwrap_or_default(),
             login: sentinels.and_then(|it| it.login.clone()),
+            group_size: Cell::new(0),
             answers: RefCell::default(),
             adopted: RefCell::default(),
             adoptions: Cell::new(0),
@@ -85,12 +88,14 @@ impl SentinelGroup {
         }
     }
 
-    /// Stays connected to a listed sentinel, or to a learned one until it fails.
+    /// Stays connected to a sentinel. Forgets a learned one that has not answered for a long time.
     async fn follow(self: Rc<Self>, sentinel: HostPort) {
         let timers = &self.surroundings.timers;
+        let mut last_answer = clock::now();
         loop {
-            let Err(error) = self.converse(&sentinel).await;
-            if !self.listed.contains(&sentinel) {
+            let Err(error) = self.converse(&sentinel, &mut last_answer).await;
+            let is_gone = clock::now().since(last_answer) > FORGET_AFTER;
+            if is_gone && !self.listed.contains(&sentinel) {
                 self.answers.borrow_mut().remove(&sentinel);
                 return;
             }
@@ -104,6 +109,7 @@ impl SentinelGroup {
     async fn converse(
         self: &Rc<Self>,
         sentinel: &HostPort,
+        last_answer: &mut Timestamp,
     ) -> Result<std::convert::Infallible, NodeError> {
         let timers = &self.surroundings.timers;
         let mut inquiry = self.connect(sentinel).await?;
@@ -118,21 +124,18 @@ impl SentinelGroup {
             let asked = self.asked.notified();
             let adoptions = self.adoptions.get();
             let opinion = self.opinion(&mut inquiry).await?;
+            let answered = clock::now();
+            *last_answer = answered;
+            // Before the opinion counts, so that a new client knows how many make a majority.
+            if answered >= next_census {
+                next_census = answered + CENSUS_INTERVAL;
+                self.discover_others(&mut inquiry).await?;
+            }
             let is_current = |adopted: &Opinion| !adopted.supersedes(&opinion);
             if adoptions == self.adoptions.get()
                 || self.adopted.borrow().as_ref().is_none_or(is_current)
             {
                 self.record(sentinel, Ok(opinion));
-            }
-            let answered = clock::now();
-            if answered >= next_census && self.listed.contains(sentinel) {
-                next_census = answered + CENSUS_INTERVAL;
-                let command = [b"SENTINEL", &b"SENTINELS"[..], self.master_name.as_bytes()];
-                match inquiry.ask(&command).await {
-                    Ok(reply) => read_sentinels(&reply).iter().for_each(|other| self.add(other)),
-                    Err(error) if error.kind() == NodeErrorKind::NoPermission => {}
-                    Err(error) => return Err(error),
-                }
             }
             let asked_again = async {
                 timers.sleep_until(answered + MIN_INTERVAL).await;
@@ -144,6 +147,20 @@ impl SentinelGroup {
                 () = asked_again => {}
                 message = inquiry.message() => message?,
             }
+        }
+    }
+
+    async fn discover_others(self: &Rc<Self>, inquiry: &mut Inquiry) -> Result<(), NodeError> {
+        match inquiry.ask(&[b"SENTINEL", b"SENTINELS", self.master_name.as_bytes()]).await {
+            Ok(reply) => {
+                if let Answer::Array(others) = &reply {
+                    self.group_size.set(others.len() + 1);
+                }
+                read_sentinels(&reply).iter().for_each(|other| self.add(other));
+                Ok(())
+            }
+            Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(()),
+            Err(error) => Err(error),
         }
     }
 
@@ -222,9 +239,9 @@ impl SentinelGroup {
         let answers = self.answers.borrow();
         let of_listed = || self.listed.iter().filter_map(|listed| answers.get(listed)?.as_ref());
         let is_majority = |count: usize| count > self.listed.len() / 2;
-        let has_majority = is_majority(of_listed().flatten().count());
-        let have_all_answered = of_listed().count() == self.listed.len();
+        let have_all_answered = answers.values().all(Option::is_some);
         let opinions: Vec<_> = answers.values().flatten().flatten().cloned().collect();
+        let has_majority = opinions.len() > self.group_size.get().max(self.listed.len()) / 2;
         let mut adopted = self.adopted.borrow_mut();
         if adopted.is_none() && opinions.is_empty() {
             let errors = || of_listed().filter_map(|answer| answer.as_ref().err().cloned());
@@ -236,7 +253,9 @@ impl SentinelGroup {
             return most_telling(errors().filter(|it| it.is_bad_input() == is_bad_input)).map(Err);
         }
         let is_patient = self.patience.get().is_some_and(|end| clock::now() < end);
-        if adopted.is_none() && is_patient && !has_majority && !have_all_answered {
+        let is_settled =
+            has_majority && opinions.windows(2).all(|pair| pair.first() == pair.last());
+        if adopted.is_none() && is_patient && !is_settled && !have_all_answered {
             return None;
         }
         let chosen = choose_primary(adopted.as_ref(), &opinions, has_majority)?;
@@ -267,6 +286,9 @@ const PATIENCE: Duration = Duration::from_millis(250);
 
 /// How often a sentinel is asked for the others.
 const CENSUS_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Longer than a restart or an upgrade of a sentinel takes.
+const FORGET_AFTER: Duration = Duration::from_secs(600);
 
 /// More than any group has.
 const MAX_LEARNED: usize = 16;
