@@ -1,5 +1,7 @@
 //! Which primary of a cluster has which slot.
 
+use std::collections::BTreeSet;
+
 use super::{
     HostPort, Slot,
     host_port::{field, text},
@@ -12,11 +14,17 @@ pub struct SlotMap {
     /// For each slot, the index of its owner among the nodes.
     owners: Box<[u16]>,
     nodes: Vec<HostPort>,
+    /// The ids of the nodes, which identify the cluster wherever its nodes move.
+    ids: BTreeSet<String>,
 }
 
 impl Default for SlotMap {
     fn default() -> Self {
-        Self { owners: vec![NOBODY; Slot::COUNT.into()].into(), nodes: Vec::new() }
+        Self {
+            owners: vec![NOBODY; Slot::COUNT.into()].into(),
+            nodes: Vec::new(),
+            ids: BTreeSet::new(),
+        }
     }
 }
 
@@ -38,6 +46,7 @@ impl SlotMap {
             for replica in replicas.iter().filter_map(|replica| node(replica, answering_host)) {
                 map.index_of(replica);
             }
+            map.ids.extend(replicas.iter().chain([primary]).filter_map(id));
         }
         Some(map)
     }
@@ -69,6 +78,13 @@ impl SlotMap {
         let there = other.position(node);
         let mut owners = self.owners.iter().zip(&other.owners);
         owners.all(|(own, other)| (Some(*own) == here) == (Some(*other) == there))
+    }
+
+    /// Whether the two maps have no node in common, and so are those of two clusters. A service
+    /// that hides the ids of its nodes is never taken for another.
+    #[must_use]
+    pub fn is_foreign_to(&self, other: &Self) -> bool {
+        !self.ids.is_empty() && !other.ids.is_empty() && self.ids.is_disjoint(&other.ids)
     }
 
     /// Whether each slot has an owner.
@@ -112,6 +128,11 @@ fn node(node: &Answer, answering_host: &str) -> Option<HostPort> {
         host => host,
     };
     HostPort::read(host.filter(|host| !host.is_empty()).unwrap_or(answering_host), port)
+}
+
+fn id(node: &Answer) -> Option<String> {
+    let Answer::Array(node) = node else { return None };
+    text(node.get(2)?).filter(|id| !id.is_empty()).map(str::to_owned)
 }
 
 const NOBODY: u16 = u16::MAX;

@@ -106,13 +106,19 @@ pub(crate) struct ServerSettings {
 }
 
 /// Where the server listens.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Tcp { host: String, port: u16 },
     Unix(PathBuf),
 }
 
 impl ServerAddress {
+    /// Whether it has this host and port.
+    pub(crate) fn is_at(&self, server: &HostPort) -> bool {
+        matches!(&self.place, Endpoint::Tcp { host, port }
+            if host == server.host() && *port == server.port())
+    }
+
     /// One server of this address's topology, with the same login, database and TLS.
     /// `announced_by`: who has named it, unless the address lists it.
     pub(crate) fn at(&self, server: &HostPort, announced_by: Option<Arc<str>>) -> Self {

@@ -60,6 +60,17 @@ impl Server {
         format!("redis://{}", self.address())
     }
 
+    /// Gives it an address that nobody knows yet. Its old one refuses connections.
+    pub fn change_address(&self) {
+        self.administer("gets a new address", |datacenter| {
+            let address = &mut datacenter.servers[self.id].address;
+            let listeners = &mut datacenter.network.borrow_mut().listeners;
+            listeners.remove(address);
+            address.port += 1;
+            listeners.insert(address.clone(), Peer::Server(self.id));
+        });
+    }
+
     /// Lets new connections to the address of another server lead here, as when a pod gets the
     /// address of a dead one, or a name is moved. Existing connections stay where they are.
     pub fn take_address_of(&self, other: &Self) {

@@ -141,7 +141,7 @@ async fn run(shared: Rc<Shared>) {
         }
         shared.hang_up.set(false);
         shared.time_outs.set(0);
-        let end = match Connection::open(&shared, &old).await {
+        let end = match connect(&shared, &old).await {
             Ok(connection) => connection.serve(&mut old).await,
             Err(error) => ConnectionEnd::Over { error, lasted: None },
         };
@@ -155,12 +155,17 @@ async fn run(shared: Rc<Shared>) {
         if shared.is_retired.get() {
             return shared.return_queue();
         }
-        shared.doubt();
         event::node_lost(&error, shared.trouble.borrow().is_none());
-        // Unsent requests stay in the queue for the next connection.
-        if lasted.is_none() {
+        if lasted.is_some() {
+            // Unsent requests stay in the queue for the next connection.
+            shared.doubt();
+        } else {
+            shared.set_trouble(Some(error.clone()));
+            // A successor may have the locks already, and the node then takes the requests there.
+            if let Some(routes) = shared.routes() {
+                routes.next_map().await;
+            }
             shared.fail_queue(&error);
-            shared.set_trouble(Some(error));
         }
         if lasted.is_some_and(|lasted| lasted >= SETTLED) {
             backoff.reset();
@@ -170,6 +175,14 @@ async fn run(shared: Rc<Shared>) {
         shared.timers.sleep_until(clock::now() + pause).await;
         shared.is_pausing.set(false);
     }
+}
+
+async fn connect(shared: &Rc<Shared>, old: &OldConnections) -> Result<Connection, NodeError> {
+    if let Some(routes) = shared.routes() {
+        let was_connected = shared.instance.borrow().is_some() || shared.trouble.borrow().is_some();
+        routes.verify(Arc::clone(&shared.address), was_connected).await?;
+    }
+    Connection::open(shared, old).await
 }
 
 /// Longer than the usual limit of a request.

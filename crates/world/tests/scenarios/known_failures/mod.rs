@@ -6,5 +6,3 @@
 mod cancellations;
 mod failovers;
 mod passing_errors;
-mod stale_map;
-mod stale_sources;

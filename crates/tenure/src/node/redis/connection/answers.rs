@@ -7,7 +7,7 @@ use super::{
     Connection, NodeError, NodeErrorKind, Request,
     outgoing::{Form, RefusedForm},
 };
-use crate::node::WaiterEvent;
+use crate::{error::Remedy, node::WaiterEvent};
 
 impl Connection {
     pub(super) fn reply(
@@ -79,8 +79,11 @@ impl Connection {
         if let Some(redirection) = Redirection::read(words, self.shared.address.host())
             && let Some(routes) = self.shared.routes()
         {
-            routes.redirect(request, redirection, error);
-            return Ok(());
+            // The name leads to a successor by now, but this connection still ends at the old node.
+            let is_outdated = matches!(&redirection, Redirection::Moved(_, owner)
+                if self.shared.address.is_at(owner));
+            routes.redirect(request, redirection, error.clone());
+            return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
         }
         if fault::is_cross_slot(words) {
             self.shared.surroundings.sharding.discover();

@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc};
 use tenure_core::topology::HostPort;
 
 use crate::{
-    address::{Endpoint, ServerAddress, Topology},
+    address::{ServerAddress, Topology},
     node::redis::{Shared, link, request::LinkId, shared::Surroundings},
 };
 
@@ -19,9 +19,7 @@ pub(super) enum Place {
 
 impl Place {
     pub(super) fn of(server: &HostPort, address: &ServerAddress) -> Self {
-        let is_address = matches!(address.topology, Topology::Single)
-            && matches!(&address.place, Endpoint::Tcp { host, port }
-                if host == server.host() && *port == server.port());
+        let is_address = matches!(address.topology, Topology::Single) && address.is_at(server);
         if is_address { Self::Address } else { Self::Announced(server.clone()) }
     }
 }

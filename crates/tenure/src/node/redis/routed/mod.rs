@@ -5,10 +5,10 @@
 //!
 //! `Owners` says which server has a lock. `MapReader` reads `CLUSTER SLOTS` and `SentinelGroup`
 //! asks the sentinels, each over connections of its own. Any failure or silence of a link makes
-//! them ask again.
+//! them ask again, and so does a timer.
 //!
 //! * `MOVED`: the node corrects the slot, reads the map, and sends the request to the owner, at
-//!   most five times.
+//!   most five times. If it names the link's own address, the link connects anew first.
 //! * `ASK` or `TRYAGAIN` to a renewal: the node declares only the lock's key. After `ASK`, this one
 //!   request goes to the target.
 //! * `ASK` or `TRYAGAIN` to another op: the node repeats it at the owner after 5 to 250 ms, within
@@ -54,7 +54,7 @@ use self::{
 use super::{
     Shared, acknowledgement,
     request::{LinkId, Request, Route},
-    routes::Routes,
+    routes::{Pending, Routes},
     shared::Surroundings,
 };
 use crate::{
@@ -430,6 +430,29 @@ impl Routes for RedisNode {
         self.ask_directory();
     }
 
+    fn next_map(self: Rc<Self>) -> Pending<()> {
+        Box::pin(async move {
+            let learned = self.learned.notified();
+            self.ask_directory();
+            if self.surroundings.is_cluster() {
+                self.surroundings.timers.timeout_at(clock::now() + MAP_LIMIT, learned).await;
+            }
+        })
+    }
+
+    fn verify(
+        self: Rc<Self>,
+        address: Arc<ServerAddress>,
+        was_connected: bool,
+    ) -> Pending<Result<(), NodeError>> {
+        Box::pin(async move {
+            match self.directory.get() {
+                Some(Directory::Cluster(reader)) => reader.verify(&address, was_connected).await,
+                Some(Directory::Sentinel(_)) | None => Ok(()),
+            }
+        })
+    }
+
     fn meet_cluster(self: Rc<Self>) {
         self.surroundings.learn_cluster();
         // The other nodes must be known before this one fails.
@@ -450,6 +473,9 @@ impl std::fmt::Debug for RedisNode {
 struct NoLink;
 
 impl Link for NoLink {}
+
+/// Enough to skip a few dead nodes, and less than the usual limit of a request.
+const MAP_LIMIT: Duration = Duration::from_millis(500);
 
 /// A single time-out may be caused by a slow script. Two mean a dead connection or a hung server.
 const MAX_TIME_OUTS: u32 = 2;

@@ -4,11 +4,7 @@ use std::{rc::Rc, sync::Arc};
 
 use tenure_core::topology::{HostPort, SlotMap};
 
-use super::{
-    Directory, RedisNode,
-    inquiry::{Finding, Inquiry},
-    owners::Owners,
-};
+use super::{Directory, RedisNode, inquiry::Inquiry, owners::Owners};
 use crate::{
     address::Topology,
     clock,
@@ -78,12 +74,10 @@ impl RedisNode {
     }
 
     async fn fresh_map(&self) -> Result<SlotMap, NodeError> {
-        if let Some(Directory::Cluster(reader)) = self.directory()
-            && let Finding::Slots { map, .. } = reader.read().await?
-        {
-            return Ok(map);
+        match self.directory() {
+            Some(Directory::Cluster(reader)) => reader.read().await,
+            _ => Err(NodeError::new(&self.name, NodeErrorKind::Protocol)),
         }
-        Err(NodeError::new(&self.name, NodeErrorKind::Protocol))
     }
 
     /// The primary that the sentinels name. Once they have named one, the node follows them.

@@ -2,12 +2,11 @@
 
 use tenure_world::{Cluster, SentinelGroup, World};
 
-use crate::secs;
+use crate::{ms, secs};
 
 /// valkey-io/valkey#2158. `SENTINEL MONITOR` resets the epoch, so only their number tells the
 /// sentinels that were told from the one that was not.
 #[test]
-#[should_panic(expected = "there are two holders")]
 fn two_sentinels_outvote_one_within_an_epoch() {
     let world = World::new();
     let group = world.sentinel_group(0);
@@ -27,7 +26,6 @@ fn two_sentinels_outvote_one_within_an_epoch() {
 
 /// redis/node-redis#3237.
 #[test]
-#[should_panic(expected = "that she holds the lock")]
 fn a_discovered_sentinel_is_asked_again_after_its_restart() {
     let world = World::new();
     let group = world.sentinel_group(2);
@@ -49,7 +47,6 @@ fn a_discovered_sentinel_is_asked_again_after_its_restart() {
 
 /// redis/redis#3138.
 #[test]
-#[should_panic(expected = "has not found")]
 fn a_stale_seed_does_not_hide_the_healthy_ones() {
     let world = World::new();
     let cluster = world.cluster(3, 1);
@@ -58,12 +55,9 @@ fn a_stale_seed_does_not_hide_the_healthy_ones() {
     stale.isolate();
     cluster.forget(&stale);
     // All other nodes come back at new addresses, as pods do.
-    for old in cluster.primaries() {
-        cluster.fail_over_to(&cluster.add_replica(&old));
-    }
-    for old in cluster.nodes().iter().filter(|node| !node.is_primary()) {
-        cluster.forget(old);
-        old.kill();
+    for node in cluster.nodes() {
+        node.change_address();
+        cluster.meet(&node);
     }
 
     let seeds = [vec![stale], cluster.primaries()].concat();
@@ -71,4 +65,25 @@ fn a_stale_seed_does_not_hide_the_healthy_ones() {
     let acquired = world.finish(alice.lock("k").acquire_within(secs(15)));
 
     assert!(acquired.is_ok(), "she has not found the cluster: {acquired:?}");
+}
+
+/// Whichever sentinel answers first, or is the only one in its address.
+#[test]
+fn a_new_client_takes_no_lock_where_only_a_stale_sentinel_points() {
+    for listed in [1, 3] {
+        let world = World::new();
+        let group = world.sentinel_group(0);
+        let sentinels = group.sentinels();
+        let old = group.primary();
+        let successor = old.add_replica();
+        successor.promote();
+        group.monitor(&successor, &sentinels[1..]);
+
+        let alice = world.client("alice", &SentinelGroup::url_of(&sentinels[..listed]));
+        alice.route_to(&sentinels[2]).delay(ms(10));
+        let _guard = world.finish(alice.lock("k").acquire()).unwrap();
+
+        assert!(successor.exists("k"));
+        assert_eq!(old.scripts(), 0);
+    }
 }

@@ -2,11 +2,10 @@
 
 use tenure_world::{Instead, Value, World};
 
-use crate::secs;
+use crate::{ms, secs};
 
 /// redis/lettuce#672.
 #[test]
-#[should_panic(expected = "her first try has failed")]
 fn an_idle_client_gets_its_first_lock_after_a_failover() {
     let world = World::new();
     let cluster = world.cluster(3, 1);
@@ -26,7 +25,6 @@ fn an_idle_client_gets_its_first_lock_after_a_failover() {
 
 /// redis/redis#6174. Pods get the addresses of dead ones.
 #[test]
-#[should_panic(expected = "there are two holders")]
 fn a_node_of_another_cluster_at_a_known_address_grants_nothing() {
     let world = World::new();
     let cluster = world.cluster(3, 1);
@@ -43,12 +41,65 @@ fn a_node_of_another_cluster_at_a_known_address_grants_nothing() {
     world.cluster(1, 0).primary_of("k").take_address_of(&primary);
 
     let second = world.finish(alice.lock("k").try_acquire());
-    assert!(!matches!(second, Ok(Some(_))), "there are two holders");
+    assert!(matches!(second, Ok(None)), "she must find that bob holds it: {second:?}");
+}
+
+/// The map cannot help here, since it still names the address.
+#[test]
+fn an_address_that_is_reused_before_the_failover_is_reported() {
+    let world = World::new();
+    let cluster = world.cluster(3, 1);
+    let alice = world.client("alice", &cluster.url());
+    drop(world.finish(alice.lock("k").acquire()).unwrap());
+    world.advance(secs(1));
+
+    let primary = cluster.primary_of("k");
+    primary.kill();
+    let stranger = world.cluster(1, 0).primary_of("k");
+    stranger.take_address_of(&primary);
+    world.advance(ms(100));
+
+    let error = world.finish(alice.lock("k").try_acquire()).unwrap_err().to_string();
+    assert!(error.contains("node1:6379 now belongs to another cluster"), "{error}");
+    assert_eq!(stranger.scripts(), 0);
+}
+
+#[test]
+fn a_cluster_that_is_set_up_anew_at_its_seeds_is_accepted() {
+    let world = World::new();
+    let old = world.cluster(3, 0);
+    let alice = world.client("alice", &old.url());
+    drop(world.finish(alice.lock("k").acquire()).unwrap());
+    world.advance(secs(1));
+
+    let new = world.cluster(3, 0);
+    for (old_node, new_node) in old.nodes().iter().zip(new.nodes()) {
+        old_node.kill();
+        new_node.take_address_of(old_node);
+        new.meet(&new_node);
+    }
+
+    let _guard = world.finish(alice.lock("k").acquire_within(secs(2))).unwrap();
+    assert!(new.primary_of("k").exists("k"));
+}
+
+#[test]
+fn an_idle_client_sends_its_cluster_one_command_in_ten_seconds() {
+    let world = World::new();
+    let cluster = world.cluster(3, 1);
+    let alice = world.client("alice", &cluster.url());
+    drop(world.finish(alice.lock("k").acquire()).unwrap());
+    world.advance(secs(15));
+    let commands = || cluster.nodes().iter().map(|node| node.take_received().len()).sum::<usize>();
+    commands();
+
+    world.advance(secs(100));
+
+    assert_eq!(commands(), 10);
 }
 
 /// redis/go-redis#513. Her own shard comes last, so nothing makes her read the map before then.
 #[test]
-#[should_panic(expected = "that she holds the lock")]
 fn a_holder_follows_a_rolling_replacement_of_all_nodes() {
     let world = World::new();
     let cluster = world.cluster(3, 0);
@@ -69,7 +120,6 @@ fn a_holder_follows_a_rolling_replacement_of_all_nodes() {
 
 /// redis/go-redis#1914. Managed services give the successor the name of the old primary.
 #[test]
-#[should_panic(expected = "that she holds the lock")]
 fn a_redirection_to_the_same_address_leads_to_a_new_connection() {
     let world = World::new();
     let cluster = world.cluster(3, 1);
@@ -87,8 +137,7 @@ fn a_redirection_to_the_same_address_leads_to_a_new_connection() {
 
 /// `?` stands for a node whose address the answering one does not know.
 #[test]
-#[should_panic(expected = "asked the same node again")]
-fn a_redirection_to_an_unknown_host_does_not_lead_to_the_answering_one() {
+fn a_redirection_to_an_unknown_host_is_resolved_by_the_map() {
     let world = World::new();
     let cluster = world.cluster(3, 0);
     let alice = world.client("alice", &cluster.url());
