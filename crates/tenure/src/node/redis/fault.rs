@@ -9,8 +9,8 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
 };
 
-/// Converts an error reply into a [`NodeError`]. The op was not applied, since a script's first
-/// write already fails.
+/// Converts an error reply into a [`NodeError`]. A server has not applied the op, since a script's
+/// first write already fails. A proxy that has lost its server cannot know.
 ///
 /// The text does not repeat the password.
 pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) -> NodeError {
@@ -21,6 +21,9 @@ pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) ->
         kind => kind,
     };
     let error = NodeError::new(node, kind).with_source(shortened(&address.blot_out(words)));
+    if matches!(kind, NodeErrorKind::TimedOut | NodeErrorKind::Disconnected) {
+        return error.maybe_applied();
+    }
     // There may soon be other credentials.
     let may_end = kind == NodeErrorKind::Denied && address.changing_login().is_some();
     if may_end {
@@ -103,7 +106,8 @@ fn kind(words: &str) -> NodeErrorKind {
     }
 }
 
-/// Errors that begin only with ERR, recognised by their texts in Redis 6 to 8 and Valkey 8 and 9.
+/// Errors that begin only with ERR, recognised by their texts in Redis 6 to 8 and Valkey 8 and 9,
+/// and those by which twemproxy and Envoy report a failure of their server.
 fn kind_of_err(words: &str) -> NodeErrorKind {
     use NodeErrorKind as Kind;
     let words = without_arguments(words).to_ascii_lowercase();
@@ -120,6 +124,12 @@ fn kind_of_err(words: &str) -> NodeErrorKind {
         Kind::ReadOnly
     } else if any(&["max number of clients"]) {
         Kind::TooManyClients
+    } else if any(&["connection timed out"]) {
+        Kind::TimedOut
+    } else if any(&["upstream failure", "connection reset", "broken pipe"]) {
+        Kind::Disconnected
+    } else if any(&["no upstream host", "connection refused", "no route to host", "host is down"]) {
+        Kind::Unreachable
     } else {
         Kind::Refused
     }
@@ -170,6 +180,9 @@ mod tests {
             ("MOVED 3999 127.0.0.1:6381", Kind::WrongNode),
             ("ERR unknown command 'EVALSHA', with args beginning with: 'x'", Kind::UnknownCommand),
             ("ERR max number of clients reached", Kind::TooManyClients),
+            ("ERR Connection timed out", Kind::TimedOut),
+            ("upstream failure", Kind::Disconnected),
+            ("ERR Connection refused", Kind::Unreachable),
             ("ERR syntax error", Kind::Refused),
         ] {
             assert_eq!(kind(words), expected, "{words}");

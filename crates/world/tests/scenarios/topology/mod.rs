@@ -1,3 +1,6 @@
 //! Clusters, sentinels, replicas and proxies.
 
 mod healthy;
+mod proxies;
+mod stale_map;
+mod stale_sources;
