@@ -158,11 +158,12 @@ impl LeaseState {
     }
 
     /// Records a renewal that was not answered. It is repeated after a twelfth of the validity, or
-    /// after half of the remaining time if that is less.
+    /// after half of the remaining time if that is less. Without a least pause, renewals that fail at
+    /// once would follow each other ever faster towards the end of the lease.
     pub fn handle_unknown(&mut self, now: Timestamp, random: u64) {
         self.in_flight = false;
         let left = self.lost_at().since(now);
-        let pause = (self.ttl.validity() / 12).min(left / 2);
+        let pause = (self.ttl.validity() / 12).min(left / 2).max(Duration::from_millis(1));
         self.renew_at = now + jittered(pause, random);
         self.handle_time(now);
         self.failing = true;

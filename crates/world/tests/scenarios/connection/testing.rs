@@ -35,12 +35,6 @@ fn a_refused_client_reports_the_error_and_works_once_restored() {
         let guard = world.finish(lock.acquire()).unwrap();
 
         testing::refuse(&*alice, NodeErrorKind::ReadOnly);
-        // Her renewals fail in no time, and each pause is half of what is left of the lease. Only
-        // a clock that runs by itself ends that series, so she sleeps through the last moments.
-        world.advance(ms(900));
-        alice.stop();
-        world.advance(ms(50));
-        alice.go_on();
 
         assert_eq!(world.finish(guard.lost()), LossReason::Expired);
         assert!(world.now() < secs(1));
