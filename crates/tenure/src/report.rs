@@ -67,7 +67,7 @@ impl Level {
                  next renewal",
             ),
             Self::C => Some(
-                "it does not notify waiters, so they poll: they get a released lock up to 250 ms \
+                "it does not notify waiters, so they poll: they get a released lock up to 375 ms \
                  later, and in any order",
             ),
         }

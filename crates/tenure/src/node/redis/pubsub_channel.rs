@@ -3,7 +3,7 @@
 //! A client that never waits pays for no channel. Once a caller is in a queue, one script verifies
 //! that the server delivers messages and counts only real subscribers. If the first acquisition of
 //! a connection has to wait, it does that itself. Until then, notifications are assumed to work. If
-//! the check fails, waiters poll with growing, jittered pauses of up to 250 ms, and never later
+//! the check fails, waiters poll with growing, jittered pauses of up to 375 ms, and never later
 //! than the end of the lease that they read.
 
 use std::time::Duration;
