@@ -1,9 +1,8 @@
 //! Model checker for the protocol: it searches the wait queue state by state, with clients, their
 //! connections and one server, in every possible order of events. Three further models have several
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
-//! locks, and [`search_periods`] jobs that run once per period. Three more have a primary that
-//! changes: [`search_migration`], [`search_failover`] and [`search_sentinels`].
-//! [`search_shares`] covers readers and permits.
+//! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
+//! readers and permits. Migrations and failovers are in `crates/world`, with the real client.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -96,7 +95,6 @@ mod shares;
 mod state;
 mod step;
 mod time;
-mod topology;
 mod trace;
 mod violation;
 mod walk;
@@ -109,9 +107,5 @@ pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};
 pub use report::{Counterexample, Report};
 pub use search::{Limits, search};
 pub use shares::{SharesClient, SharesConfig, SharesFlaw, search_shares};
-pub use topology::{
-    FailoverConfig, FailoverFlaw, MigrationConfig, MigrationFlaw, Promotion, SentinelsConfig,
-    SentinelsFlaw, search_failover, search_migration, search_sentinels,
-};
 pub use violation::{Kind, Violation};
 pub use walk::walk;

@@ -67,14 +67,4 @@ pub enum Kind {
     Spoiled,
     /// An attempt that returned after another has a larger number.
     ReturnOrder,
-    /// A holder is never told that its lock is gone while the key exists.
-    FalseLoss,
-    /// A lease whose key exists can be renewed, even if a migration never ends.
-    Unrenewable,
-    /// A client that knows the new primary begins or prolongs a hold only if that primary has it.
-    StaleHold,
-    /// A client returns to a former primary only if most sentinels were late to learn of the next.
-    FormerPrimary,
-    /// A client that has heard all sentinels it can reach uses the newest primary that they know.
-    WrongPrimary,
 }

@@ -15,5 +15,4 @@ mod protocol;
 mod retention;
 mod shares;
 mod slower;
-mod topology;
 mod walks;
