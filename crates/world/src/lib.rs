@@ -37,7 +37,8 @@
 //! # What is not simulated
 //!
 //! TLS, the embedded store, sources of credentials, the blocking API, a shortage of descriptors or
-//! memory, and threads: a client's callers and its engine run in turn.
+//! memory, and threads: a client's callers and its engine run in turn. No process exits, so a client
+//! whose last handle is dropped does not send its queued releases.
 #![expect(
     clippy::expect_used,
     clippy::indexing_slicing,

@@ -59,7 +59,7 @@ impl Route {
     pub fn stall(&self, span: Duration) {
         let until = self.world.clock.now() + nanos(span);
         self.set(&format!("stalls for {span:?}"), |it| {
-            it.stalled_until = it.stalled_until.max(until)
+            it.stalled_until = it.stalled_until.max(until);
         });
     }
 

@@ -42,7 +42,7 @@ impl Socket for ClientSocket {
         let mut network = self.network.borrow_mut();
         match network.connections[self.id].state {
             State::Open => {
-                network.send(self.id, Direction::ToServer, Packet::Request(bytes.into()))
+                network.send(self.id, Direction::ToServer, Packet::Request(bytes.into()));
             }
             // The kernel accepts a write to a connection that the other side has closed.
             State::Closed => {}

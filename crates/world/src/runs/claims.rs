@@ -22,13 +22,15 @@ pub(super) struct Claims {
     pub(super) finished: usize,
     /// Whether the operator has checked the clients, or there is none.
     pub(super) may_close: bool,
+    /// An unlimited wait has ended with an error. The run goes on, since that harms no other rule.
+    pub(super) impatient: Option<String>,
     /// The first broken rule that a caller or the operator has met.
     pub(super) noticed: Option<Breach>,
 }
 
 impl Claims {
     pub(super) fn notice(&mut self, rule: &'static str, words: String) {
-        self.noticed.get_or_insert(Breach::new(rule, words));
+        self.noticed.get_or_insert_with(|| Breach::new(rule, words));
     }
 }
 

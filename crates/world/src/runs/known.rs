@@ -5,8 +5,7 @@
 
 use super::{
     Breach, Plan,
-    invariants::{EXCLUSION, NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
-    maintenance::Procedure,
+    invariants::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
     plan::{HoldEnd, PlannedHold},
 };
 
@@ -24,14 +23,14 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         may_occur: |_| true,
     },
     KnownFailure {
-        name: "a failover queues a waiter twice",
+        name: "a failover or a late request queues a waiter twice",
         rules: &[QUEUED_ONCE],
-        may_occur: |plan| plan.maintenance.is_some(),
+        may_occur: |plan| plan.maintenance.is_some() || !plan.faults.is_empty(),
     },
     KnownFailure {
-        name: "the client keeps a stale view of its servers",
-        rules: &[RECOVERY, NOTHING_LEFT, EXCLUSION, "permits", "numbers", "loss in time"],
-        may_occur: |plan| has_procedure(plan, |it| !matches!(it, Procedure::KillClients)),
+        name: "a release reaches only the old primary",
+        rules: &[RECOVERY, NOTHING_LEFT],
+        may_occur: |plan| !plan.promises_one_holder(),
     },
     KnownFailure {
         name: "a cancelled set serves its minimum hold",
@@ -53,8 +52,9 @@ pub(super) fn cause_of(plan: &Plan, breach: &Breach) -> Option<&'static str> {
     KNOWN_FAILURES.iter().find(explains).map(|it| it.name)
 }
 
-fn has_procedure(plan: &Plan, is_meant: fn(Procedure) -> bool) -> bool {
-    plan.maintenance.iter().flat_map(|it| &it.steps).any(|step| is_meant(step.procedure))
+#[cfg(test)]
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    KNOWN_FAILURES.iter().map(|it| it.name)
 }
 
 fn has_hold(plan: &Plan, is_meant: fn(&PlannedHold) -> bool) -> bool {

@@ -11,7 +11,6 @@ use tokio::task::JoinSet;
 
 use super::{
     claims::{Claim, Claims, Detached},
-    invariants::PATIENCE,
     meeting::Meeting,
     plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
 };
@@ -128,7 +127,8 @@ impl ClientProgram {
             Some(Ok(guard)) => return Some(guard),
             Some(Err(error)) if self.must_be_patient && hold.wait_ms.is_none() => {
                 let words = format!("an unlimited wait of client{} has ended: {error}", self.index);
-                self.claims.borrow_mut().notice(PATIENCE, words);
+                self.log(|| words.clone());
+                self.claims.borrow_mut().impatient.get_or_insert(words);
             }
             Some(Err(error)) => self.log(|| format!("did not acquire it: {error}")),
             None => self.log(|| "gives up".to_owned()),

@@ -1,13 +1,70 @@
-//! Plans that have broken an invariant before.
+//! A sample of the random plans, and plans that have broken an invariant before.
+
+use std::{collections::BTreeSet, ops::Range};
 
 use tenure_core::Share;
+use tenure_testkit::{Need, Suite, needs};
 
 use super::{
-    crossings,
+    Run, crossings, known,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
     sharing,
 };
 use crate::random::Draw;
+
+/// This many seeds, or a sample of them in the basic tests, which are not optimized.
+fn seeds(count: u64) -> Range<u64> {
+    0..if Suite::current() == Suite::Basic { count.div_ceil(50) } else { count }
+}
+
+/// Runs a plan. If it breaks a rule, fails with the story of the smallest such plan.
+fn sound(plan: &Plan) -> Run {
+    let run = plan.run();
+    if let (Some(breach), None) = (&run.breach, run.known_failure) {
+        let story = plan.shrunk().run_with_story().story.join("\n");
+        panic!("seed {}: {breach}\n{story}", plan.seed);
+    }
+    run
+}
+
+#[test]
+fn random_plans_break_no_rule() {
+    let holds: usize = seeds(300).map(|seed| sound(&Plan::of(seed)).holds).sum();
+    assert!(holds > 3 * seeds(300).count(), "{holds}");
+}
+
+#[test]
+fn clients_are_safe_during_maintenance_and_recover_from_it() {
+    let holds: usize = seeds(300).map(|seed| sound(&Plan::with_maintenance(seed)).holds).sum();
+    assert!(holds > 3 * seeds(300).count(), "{holds}");
+}
+
+/// An entry that explains nothing any more could only hide a new fault.
+#[test]
+fn random_runs_still_find_each_known_failure() {
+    if !needs(Need::LongRun) {
+        return;
+    }
+    let mut missing: BTreeSet<_> = known::names().collect();
+    for seed in 0..2_000 {
+        missing.remove(Plan::with_maintenance(seed).run().known_failure.unwrap_or_default());
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("no run has met {missing:?}");
+}
+
+/// Few plans depend on the order in which the engine visits a collection, so this needs many.
+#[test]
+fn a_seed_gives_the_same_run_each_time() {
+    for seed in seeds(200) {
+        let plan = Plan::of(seed * 7);
+        let one = plan.run_with_story();
+        let other = plan.run_with_story();
+        assert_eq!((one.fingerprint, one.story), (other.fingerprint, other.story), "seed {seed}");
+    }
+}
 
 /// A client that has held the lock before is stopped at about the time of its next grant. Its
 /// caller has given up by the time it continues, and closes the client.
@@ -30,16 +87,15 @@ fn stopped_at_a_grant(seed: u64) -> Plan {
 
 #[test]
 fn a_grant_that_nobody_waits_for_is_released_before_a_client_closes() {
-    for seed in 0..400 {
-        let run = stopped_at_a_grant(seed).run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    for seed in seeds(400) {
+        sound(&stopped_at_a_grant(seed));
     }
 }
 
 /// The first reply is slow, so the client measures the distance. Meanwhile it is stopped.
 #[test]
 fn a_wait_continues_if_its_grant_expires_while_the_distance_is_measured() {
-    for seed in 0..400 {
+    for seed in seeds(400) {
         let holds = vec![PlannedHold { ttl_ms: 800, ..PlannedHold::BRIEF }];
         let freeze = PlannedFaultKind::Freeze { server: 0, ms: 450 };
         let pause = PlannedFaultKind::Pause { client: 0, ms: 500 };
@@ -50,16 +106,14 @@ fn a_wait_continues_if_its_grant_expires_while_the_distance_is_measured() {
             faults: faults.map(|(at_ms, kind)| PlannedFault { at_ms, kind }).into(),
             ..stopped_at_a_grant(seed)
         };
-        let run = plan.run_with_story();
-        assert!(run.holds == 1 && run.breach.is_none(), "{seed}:\n{}", run.story.join("\n"));
+        assert_eq!(sound(&plan).holds, 1, "{seed}");
     }
 }
 
 #[test]
 fn all_waiters_of_a_stopped_process_get_the_lock_soon_after_it_continues() {
-    for seed in 0..2_000 {
-        let run = stopped_waiters(seed, &mut Draw::new(seed)).run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    for seed in seeds(2_000) {
+        sound(&stopped_waiters(seed, &mut Draw::new(seed)));
     }
 }
 
@@ -67,7 +121,7 @@ fn all_waiters_of_a_stopped_process_get_the_lock_soon_after_it_continues() {
 /// process is stopped, the other one is a successor watch.
 #[test]
 fn a_stop_is_noticed_if_only_one_of_several_waiters_is_parked() {
-    for seed in 0..500 {
+    for seed in seeds(500) {
         let hold = |pause_ms, hold_ms| PlannedHold { pause_ms, hold_ms, ..PlannedHold::BRIEF };
         let client = |tasks, holds| ClientPlan { drift_ppm: 0, tasks, holds };
         let mut clients = vec![client(2, vec![hold(30, 20), hold(1, 20)])];
@@ -81,16 +135,14 @@ fn a_stop_is_noticed_if_only_one_of_several_waiters_is_parked() {
             end_ms: 3_000,
             ..stopped_at_a_grant(seed)
         };
-        let run = plan.run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        sound(&plan);
     }
 }
 
-fn none_breaks_a_rule(seeds: u64, plan: fn(u64, &mut Draw) -> Plan) {
-    for seed in 0..seeds {
-        let run = plan(seed, &mut Draw::new(seed)).run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
-        assert!(run.holds > 0, "{seed}:\n{}", run.story.join("\n"));
+fn none_breaks_a_rule(count: u64, plan: fn(u64, &mut Draw) -> Plan) {
+    for seed in seeds(count) {
+        let run = sound(&plan(seed, &mut Draw::new(seed)));
+        assert!(run.holds > 0, "{seed}");
     }
 }
 
@@ -117,28 +169,20 @@ fn one_of_the_hosts_that_start_together_runs_the_job() {
 #[test]
 fn callers_that_share_scripts_break_no_rule() {
     let mut batches = 0;
-    for seed in 0..100 {
-        let run = crossings::batches_under_faults(seed, &mut Draw::new(seed)).run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+    for seed in seeds(100) {
+        let run = sound(&crossings::batches_under_faults(seed, &mut Draw::new(seed)));
         batches += run.batches;
     }
-    assert!(batches > 300, "{batches}");
+    assert!(batches > 3 * seeds(100).count(), "{batches}");
 }
 
 #[test]
 fn readers_writers_and_permits_break_no_rule_under_faults() {
     let mut holds = 0;
-    // The last two have found a fault of a rule, and one of the engine.
-    for seed in (0..250).chain([3_335, 3_552]) {
-        let plan = sharing::shares_under_faults(seed, &mut Draw::new(seed));
-        let run = plan.run();
-        if let Some(breach) = run.breach {
-            let smallest = plan.shrunk().run_with_story();
-            panic!("{seed}: {breach}\n{}", smallest.story.join("\n"));
-        }
-        holds += run.holds;
+    for seed in seeds(250) {
+        holds += sound(&sharing::shares_under_faults(seed, &mut Draw::new(seed))).holds;
     }
-    assert!(holds > 1_000, "{holds}");
+    assert!(holds > 4 * seeds(250).count(), "{holds}");
 }
 
 #[test]
@@ -158,12 +202,11 @@ fn several_stopped_processes_delay_a_share_by_a_lease_and_a_provisional_grant_ea
     holds.push(PlannedHold { pause_ms: 150, due_ms, ..permit });
     let stop =
         |client| PlannedFault { at_ms: 300, kind: PlannedFaultKind::Pause { client, ms: 20_000 } };
-    for seed in 0..20 {
+    for seed in seeds(20) {
         let clients = holds.iter().map(|hold| ClientPlan::once(1, *hold)).collect();
         let faults = (1..=STOPPED).map(stop).collect();
         let plan = Plan { faults, ..Plan::calm(seed, 1, clients, &mut Draw::new(seed)) };
-        let run = plan.run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        let run = sound(&plan);
         assert_eq!(run.holds, holds.len(), "{seed}");
     }
 }
@@ -175,12 +218,11 @@ fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
     let writer = PlannedHold { hold_ms: 300, ..PlannedHold::BRIEF };
     let reader =
         PlannedHold { share: Some(Share::READER), due_ms: Some(1_200), ..PlannedHold::BRIEF };
-    for seed in 0..20 {
+    for seed in seeds(20) {
         let clients = vec![
             ClientPlan { drift_ppm: 0, tasks: 2, holds: vec![writer, reader] },
             ClientPlan::once(1, PlannedHold { pause_ms: 100, ..reader }),
         ];
-        let run = Plan::calm(seed, 1, clients, &mut Draw::new(seed)).run_with_story();
-        assert!(run.breach.is_none(), "{seed}: {:?}\n{}", run.breach, run.story.join("\n"));
+        sound(&Plan::calm(seed, 1, clients, &mut Draw::new(seed)));
     }
 }

@@ -33,7 +33,6 @@ pub(super) const RECOVERY: &str = "recovery";
 pub(super) const PATIENCE: &str = "patience";
 pub(super) const NOTHING_LEFT: &str = "nothing left behind";
 pub(super) const QUEUED_ONCE: &str = "queued once";
-pub(super) const EXCLUSION: &str = "exclusion";
 
 impl Breach {
     pub(super) const fn new(rule: &'static str, words: String) -> Self {
@@ -57,7 +56,7 @@ type Rule = (&'static str, fn(&Stage) -> Option<String>);
 
 /// Checked after every event, unless a failover may lose a grant.
 const WITHOUT_LOST_WRITES: [Rule; 4] = [
-    (EXCLUSION, exclusion::breach),
+    ("exclusion", exclusion::breach),
     ("permits", permits::breach),
     ("numbers", numbers::breach),
     ("loss in time", loss::breach),
@@ -79,10 +78,11 @@ pub(super) fn at_each_moment(stage: &Stage) -> Option<Breach> {
     first(rules, stage).or_else(|| first(&AT_EACH_MOMENT, stage)).or(noticed)
 }
 
-const AT_THE_END: [Rule; 3] = [
+const AT_THE_END: [Rule; 4] = [
     ("no lost waiter", lost_waiter::breach),
     ("a detached lease lasts", detached::breach),
     ("at least one run", job::ran_nowhere),
+    (PATIENCE, |stage| stage.claims.borrow().impatient.clone()),
 ];
 
 /// Checked when all clients should have finished.

@@ -68,3 +68,24 @@ fn waiters_keep_their_order_while_a_replica_restarts() {
     world.until("all were served", || waiters.iter().all(Task::is_finished));
     assert!(waiters.is_sorted_by_key(Task::finished_at), "they were served out of order");
 }
+
+/// Without `CLIENT KILL`, a request of an ended connection may arrive after those of the next one.
+#[test]
+#[should_panic(expected = "that she waits once")]
+fn a_late_request_queues_no_waiter_twice() {
+    let world = World::new();
+    let server = world.server();
+    server.deny("client|kill");
+    let _held = world.finish(world.client("bob", &server.url()).lock("k").acquire()).unwrap();
+    let alice = world.client("alice", &server.url());
+    let route = alice.route_to(&server);
+    world.finish(alice.lock("k").inspect()).unwrap();
+    route.delay_requests(ms(1));
+    let lock = alice.lock("k");
+    let _waiting = alice.start(async move { lock.acquire_within(LONG).await });
+    world.until("her request is on its way", || route.scripts_on_the_way() == 1);
+
+    route.cut_late(secs(1));
+
+    world.throughout(secs(3), "she waits once", || server.waiters("k").len() <= 1);
+}
