@@ -100,7 +100,7 @@ pub use kind::{Missing, ServerKind, servers_dir, workspace_dir};
 pub use linter::lint;
 #[cfg(unix)]
 pub use monitor::Monitor;
-pub use need::{Need, needs, postgres_dir, skipped};
+pub use need::{Need, needs, postgres_dir};
 #[cfg(unix)]
 pub use proxy::{Gated, Proxy};
 pub use raw::Raw;

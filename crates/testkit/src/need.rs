@@ -59,7 +59,7 @@ pub enum Need {
 #[must_use = "the test must return if this is false"]
 pub fn needs(need: Need) -> bool {
     if Suite::current() == Suite::Basic && !need.is_basic() {
-        leave_out(&need.to_string());
+        leave_out(need);
         return false;
     }
     if need.is_met() {
@@ -67,27 +67,16 @@ pub fn needs(need: Need) -> bool {
     }
     // No package could give the code for other systems what only Linux has.
     if need.is_only_on_linux() && !IS_LINUX {
-        leave_out(&Need::Linux.to_string());
-    } else {
-        skipped(&need.to_string());
+        leave_out(Need::Linux);
+        return false;
     }
+    assert!(Suite::current() != Suite::All, "no test may be skipped, and this one needs: {need}");
+    leave_out(need);
     false
 }
 
-/// Says that the current test does not run, for lack of something that is no [`Need`].
-///
-/// # Panics
-/// In [`Suite::All`].
-pub fn skipped(lacking: &str) {
-    assert!(
-        Suite::current() != Suite::All,
-        "no test may be skipped, and this one needs: {lacking}"
-    );
-    leave_out(lacking);
-}
-
 /// The test harness has no result for a test that is left out, so xtask counts them in a file.
-fn leave_out(lacking: &str) {
+fn leave_out(lacking: Need) {
     let test = thread::current();
     let test = test.name().unwrap_or("a test");
     let Some(path) = env::var_os("TENURE_TEST_LEFT_OUT") else {

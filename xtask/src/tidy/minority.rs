@@ -45,14 +45,7 @@ const CALLS: [&str; 8] = [
 ];
 
 /// Calls that wait for all servers, or until a server has the expected state.
-const WAITS: [&str; 6] = [
-    "all_catch_up(",
-    "until_had_by(",
-    "until_all_vote(",
-    "becomes_free(",
-    "prolong(",
-    "eventually(",
-];
+const WAITS: [&str; 4] = ["all_catch_up(", "until_had_by(", "becomes_free(", "eventually("];
 
 /// How tests refer to one of several servers.
 const NODES: [&str; 4] = ["node.", "(node,", "nodes.0[", "(&nodes.0["];

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_testkit::{TempDir, eventually, raised_at_the_end, scale};
+use tenure_testkit::{Need, TempDir, eventually, needs, raised_at_the_end, scale};
 
 use crate::{alone, tool::Tenure};
 
@@ -15,6 +15,9 @@ use crate::{alone, tool::Tenure};
 /// delays all others.
 #[test]
 fn all_endless_waiters_on_a_busy_host_are_served() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let _alone = alone();
     let dir = TempDir::new();
     let url = format!("file://{}/locks.db", dir.path().display());

@@ -2,7 +2,7 @@
 
 use std::{path::Path, process::Command};
 
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::{Need, TempDir, eventually, needs};
 
 use crate::tool::{PATIENCE, TENURE, Tenure, key, shared};
 
@@ -44,6 +44,9 @@ fn status_lists_waiters_in_order() {
 
 #[test]
 fn the_example_script_runs_under_the_lock_and_releases_it() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples/nightly.sh");
     let dir = TempDir::new();
     let store = format!("file://{}", dir.path().join("locks.db").display());

@@ -55,10 +55,6 @@ impl ScriptRequest {
         }
         .into()
     }
-
-    pub(crate) fn is(&self, script: &str, token: &str) -> bool {
-        self.script == script && self.token == token
-    }
 }
 
 /// Answers the first commands of a connection, as this run of a server.

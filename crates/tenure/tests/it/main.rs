@@ -1,16 +1,17 @@
-//! The library's tests: against real servers, a network that misbehaves, and the table in memory.
+//! The library's tests with real servers, threads and processes. What depends on time is tested in
+//! `crates/world`.
 //!
 //! Each folder is a subject, and each file in it a topic. `crates/tenure/tests/ORIGINS.md` names
 //! the reports that tests come from. The promises that every store keeps are in the test target
 //! `contract`, and `../support` has what both targets use. This one needs Unix.
 //!
-//! - [`acquire`], [`renew`], [`release`], [`loss`]: the life of a lease.
+//! - [`acquire`], [`release`], [`loss`]: the life of a lease.
 //! - [`wait`]: the wait queue. [`exclusion`]: never two holders, whatever goes wrong.
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
 //! - [`family`]: semaphores, readers, sets, leaders and owners, beyond their contract.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
 //! - `next_run`: services that wait for scheduled times, and times that are missed.
-//! - [`shards`]: several servers behind one address. [`administration`]: what operators do.
+//! - [`administration`]: what operators do.
 //! - [`topology`]: clusters, sentinels, failovers and acknowledged grants.
 //! - [`doctor`]: setups with one flaw each.
 //! - [`list`]: the list of locks, beyond its contract.
@@ -40,7 +41,6 @@ mod by_hand;
 #[path = "../support/certificates.rs"]
 mod certificates;
 mod client;
-mod contract;
 mod doctor;
 mod documents;
 mod eligibility;
@@ -60,15 +60,14 @@ mod periods;
 mod program;
 mod quorum;
 mod release;
-mod renew;
 #[path = "../support/reports.rs"]
 mod reports;
 #[path = "../support/restrictions.rs"]
 mod restrictions;
 mod results;
+#[expect(dead_code, reason = "some shared servers are only for the contract")]
 #[path = "../support/servers.rs"]
 mod servers;
-mod shards;
 #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
 mod store;
 #[path = "../support/times.rs"]
@@ -78,7 +77,5 @@ mod tls;
 mod topology;
 mod wait;
 mod wire;
-
-use std::time::Duration;
 
 use self::times::{LIMIT, LONG, ms, secs};

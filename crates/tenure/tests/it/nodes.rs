@@ -1,12 +1,9 @@
 //! Several servers that vote, which a test may disturb.
 
-use std::{convert::identity, thread, time::Duration};
+use std::convert::identity;
 
-use tenure::{
-    AcquireError,
-    blocking::{Client, Lock, LockGuard},
-};
-use tenure_testkit::{Builder, Proxy, Server, ServerKind, eventually, unique_key};
+use tenure::blocking::{Client, Lock, LockGuard};
+use tenure_testkit::{Builder, Server, ServerKind, eventually};
 
 use crate::{
     LIMIT,
@@ -45,34 +42,6 @@ impl Nodes {
         Client::connect(&self.urls()).unwrap()
     }
 
-    /// Puts a proxy in front of each of them.
-    pub(crate) fn proxies(&self) -> Vec<Proxy> {
-        self.0.iter().map(Proxy::to).collect()
-    }
-
-    /// Waits until every server has the key, and raises its TTL by ten minutes. If it disappears
-    /// later, somebody deleted it.
-    pub(crate) fn prolong(&self, key: &str) {
-        for node in &self.0 {
-            let prolonged = || node.cmd(&["PEXPIRE", key, "600000"]).int() == 1;
-            eventually(LIMIT, "it has the key", prolonged);
-        }
-    }
-
-    /// Runs one attempt whose grants all arrive too late, by this much. Afterwards nothing of it
-    /// remains.
-    pub(crate) fn grant_too_late(&self, proxies: &[Proxy], lock: &Lock, key: &str, by: Duration) {
-        proxies.iter().for_each(|proxy| proxy.delay_replies(by));
-        thread::scope(|scope| {
-            let late = scope.spawn(|| lock.try_acquire());
-            self.prolong(key);
-            let late = late.join().unwrap();
-            assert!(matches!(late, Err(AcquireError::NoQuorum(_))), "{late:?}");
-        });
-        proxies.iter().for_each(Proxy::heal);
-        self.becomes_free(key);
-    }
-
     /// Waits until this many servers have the lease's key.
     pub(crate) fn until_had_by(&self, guard: &LockGuard, count: usize) {
         let key = guard.key().to_string();
@@ -97,26 +66,10 @@ impl Nodes {
     }
 }
 
-/// A client of these servers, whose connections are open and idle.
-pub(crate) fn warm(proxies: &[Proxy]) -> Client {
-    let client = Client::connect(&servers::behind(proxies)).unwrap();
-    let lock = client.lock(unique_key("warm"));
-    lock.acquire_within(LIMIT).unwrap().release().unwrap();
-    all_catch_up(&lock);
-    client
-}
-
 /// Waits until every server has finished all requests of the lock's client. The client got its
 /// reply from a majority.
 pub(crate) fn all_catch_up(lock: &Lock) {
     eventually(LIMIT, "all servers have caught up", || no_one_is_late(&lock.nodes().unwrap()));
-}
-
-/// Waits until each of them votes on the lock, which meanwhile somebody holds or requests. A new
-/// server waits from its first contact on.
-pub(crate) fn until_all_vote(lock: &Lock) {
-    let votes = || lock.nodes().unwrap().iter().all(|report| report.trouble.is_none());
-    eventually(LIMIT, "all of them vote", votes);
 }
 
 /// The name of a server with a port in errors.

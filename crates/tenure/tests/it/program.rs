@@ -31,8 +31,6 @@ fn entrance() {
         crate::client::metrics::PROGRAMS,
         crate::eligibility::PROGRAMS,
         crate::exclusion::PROGRAMS,
-        crate::loss::PROGRAMS,
-        crate::quorum::PROGRAMS,
         #[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
         crate::store::PROGRAMS,
         crate::wait::PROGRAMS,

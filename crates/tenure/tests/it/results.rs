@@ -7,18 +7,6 @@ use tenure_testkit::eventually;
 
 use crate::LIMIT;
 
-/// Whether a wait ended while another client held the lock.
-///
-/// The last attempt of a wait has 50 ms to get a reply. If the machine is too busy for that, the
-/// outcome is unknown, and that result is correct, too.
-pub(crate) fn ran_out<T>(result: &Result<T, AcquireError>) -> bool {
-    match result {
-        Err(AcquireError::TimedOut { .. }) => true,
-        Err(AcquireError::NoQuorum(none)) => none.failed[0].kind() == NodeErrorKind::TimedOut,
-        _ => false,
-    }
-}
-
 /// The node's error inside a failed acquisition.
 pub(crate) fn node_error(error: &AcquireError) -> &NodeError {
     match error {

@@ -2,7 +2,7 @@
 
 use std::{fs, thread};
 
-use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Value, eventually, scale};
+use tenure_testkit::{Need, Proxy, Server, ServerKind, TempDir, Value, eventually, needs, scale};
 
 use crate::{
     alone,
@@ -11,6 +11,9 @@ use crate::{
 
 #[test]
 fn the_whole_group_has_ended_before_the_key_expires() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let _alone = alone();
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     thread::scope(|threads| {

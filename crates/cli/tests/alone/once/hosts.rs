@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use tenure_testkit::{Clock, Server, ServerKind, TempDir, scale};
+use tenure_testkit::{Clock, Need, Server, ServerKind, TempDir, needs, scale};
 
 use crate::{
     alone,
@@ -89,6 +89,9 @@ fn ten_hosts_run_a_job_once_per_period_with_three_servers() {
 /// The store has no clock but those of its clients.
 #[test]
 fn ten_processes_run_a_job_once_per_period_with_the_store() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let _alone = alone();
     let hosts = Hosts::new();
     runs_once_in_each_hour(&hosts, &hosts.store(), &hosts.clocks);

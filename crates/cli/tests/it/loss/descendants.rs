@@ -3,7 +3,7 @@
 use std::fs;
 
 use rustix::process::Pid;
-use tenure_testkit::TempDir;
+use tenure_testkit::{Need, TempDir, needs};
 
 use crate::{
     setups::lose,
@@ -27,6 +27,9 @@ const WAYS: [(&str, &str); 5] = [
 
 #[test]
 fn processes_outside_the_group_end_before_a_loss_is_reported() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let servers = &shared().url();
     let key = key();
     let dir = TempDir::new();
@@ -48,6 +51,9 @@ fn processes_outside_the_group_end_before_a_loss_is_reported() {
 /// The tool did not start these processes: it inherited them.
 #[test]
 fn children_inherited_by_the_tool_get_no_signal() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     let servers = &shared().url();
@@ -70,6 +76,9 @@ fn children_inherited_by_the_tool_get_no_signal() {
 /// Without a loss they continue, as they would under a shell.
 #[test]
 fn background_processes_of_the_command_survive_without_a_loss() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     fs::write(dir.path().join("stubborn"), STUBBORN).unwrap();
@@ -87,6 +96,9 @@ fn background_processes_of_the_command_survive_without_a_loss() {
 /// Every process gets SIGTERM once, so that it can clean up.
 #[test]
 fn each_descendant_of_the_command_is_signalled_once() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     let polite = "trap 'echo TERM >> $1; exit 0' TERM; echo $$ > $1.new; mv $1.new $1; \

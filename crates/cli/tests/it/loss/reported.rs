@@ -3,7 +3,7 @@
 use std::fs;
 
 use rustix::process::Signal;
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::{Need, TempDir, eventually, needs};
 
 use crate::tool::{PATIENCE, Running, TENURE, Tenure, is_free, is_running, key, pid_in, shared};
 
@@ -115,6 +115,9 @@ fn kill_after_must_fit_into_the_ttl() {
 #[cfg(target_os = "linux")]
 #[test]
 fn kill_after_counts_suspended_time() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     let ready = dir.path().join("ready");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tenure_testkit::{Server, ServerKind, TempDir};
+use tenure_testkit::{Need, Server, ServerKind, TempDir, needs};
 
 use crate::{
     setups::{everywhere, expire},
@@ -17,6 +17,9 @@ fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
 /// The tool is killed, so no record says how the job ended.
 #[test]
 fn a_job_whose_host_dies_runs_again_only_with_retry() {
+    if !needs(Need::Linux) {
+        return;
+    }
     for servers in everywhere() {
         let key = key();
         let options = ["--ttl", "10m"];

@@ -7,7 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::{Need, TempDir, eventually, needs};
 
 use crate::tool::{PATIENCE, TENURE, Tenure, controlled_script, is_running, key, pid_in, shared};
 
@@ -76,6 +76,9 @@ fn output_is_not_buffered() {
 
 #[test]
 fn the_option_local_uses_the_store_of_this_host() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let key = key();
     let inner = format!("{TENURE} status --local {key} && {TENURE} run --local -n {key} true");
     let ran = Tenure::new().args(["--local", "--label", "me", &key]).sh(&inner).run();

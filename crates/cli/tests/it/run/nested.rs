@@ -3,7 +3,7 @@
 use std::fs;
 
 use rustix::process::Signal;
-use tenure_testkit::{Server, ServerKind, TempDir, eventually};
+use tenure_testkit::{Need, Server, ServerKind, TempDir, eventually, needs};
 
 use crate::{
     setups::at,
@@ -12,6 +12,9 @@ use crate::{
 
 #[test]
 fn inside_the_command_the_lock_is_busy_and_stays_held() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let script = "$T run -n $TENURE_KEY echo ran; echo $?; $T leader $TENURE_KEY";
     let ran = at(&shared().url(), "run --label outer").args([&key]).sh(script).run();
@@ -23,6 +26,9 @@ fn inside_the_command_the_lock_is_busy_and_stays_held() {
 /// `a_nested_wait_that_is_cancelled_leaves_no_lock` has a release that comes earlier.
 #[test]
 fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     let (_, done, wait) = controlled_script(&dir);
@@ -43,6 +49,9 @@ fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
 
 #[test]
 fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let one = key();
     let two = key();
     let url = shared().url();
@@ -56,6 +65,9 @@ fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
 
 #[test]
 fn the_same_key_on_another_server_is_another_lock() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let other = Server::start(ServerKind::Redis70);
     let held = Tenure::to("acquire").server(&other).args(["--ttl", "60", "--label", "somebody"]);

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
-use tenure_testkit::{Server, ServerKind, TempDir, with_mounts};
+use tenure_testkit::{Need, Server, ServerKind, TempDir, needs, with_mounts};
 
 use crate::{
     setups::Setups,
@@ -12,6 +12,9 @@ use crate::{
 /// Runs the tool with each limit of descriptors, from too few to enough.
 #[test]
 fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let setups = Setups::start();
     for servers in &setups.urls {
         let mut codes = Vec::new();
@@ -45,6 +48,9 @@ fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
 /// Runs the tool with each limit of threads and processes, from too few to enough.
 #[test]
 fn a_shortage_of_threads_is_reported_and_leaves_no_lock() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();
     let tool = dir.path().join("tenure");

@@ -211,6 +211,9 @@ fn a_store_of_another_user_exits_69_and_names_file_and_user() {
 /// No server is down, and there is no address.
 #[test]
 fn a_mistyped_path_exits_69_and_is_shown_as_a_path() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let dir = TempDir::new();
     let missing = dir.path().join("mising");
     let message = format!("{}: No such file or directory", missing.display());
@@ -219,6 +222,9 @@ fn a_mistyped_path_exits_69_and_is_shown_as_a_path() {
 
 #[test]
 fn a_file_that_is_no_store_exits_69_and_stays_unchanged() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let dir = TempDir::new();
     let file = dir.path().join("notes");
     let text = "not a store, but longer than a header has to be: ".repeat(40);

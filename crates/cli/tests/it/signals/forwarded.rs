@@ -3,7 +3,7 @@
 use std::fs;
 
 use rustix::process::{Pid, Signal};
-use tenure_testkit::{TempDir, eventually, scale};
+use tenure_testkit::{Need, TempDir, eventually, needs, scale};
 
 use crate::tool::{PATIENCE, Tenure, handed_on, is_free, is_running, key, pid_in, shared, ttl_ms};
 
@@ -51,6 +51,9 @@ fn a_forwarded_signal_reaches_the_children_of_the_command() {
 
 #[test]
 fn killing_the_tool_kills_the_command_and_the_lock_ends_with_its_ttl() {
+    if !needs(Need::Linux) {
+        return;
+    }
     for _ in 0..scale(20, 100) {
         let key = key();
         let dir = TempDir::new();
@@ -70,6 +73,9 @@ fn killing_the_tool_kills_the_command_and_the_lock_ends_with_its_ttl() {
 /// Otherwise nothing but SIGKILL would end the tool.
 #[test]
 fn after_the_command_a_signal_reaches_the_processes_that_are_waited_for() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let key = key();
     let dir = TempDir::new();
     let left = dir.path().join("left");

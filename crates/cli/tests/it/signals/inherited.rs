@@ -3,7 +3,7 @@
 use std::process::{Child, Command};
 
 use rustix::process::{Pid, Signal, kill_process};
-use tenure_testkit::{TempDir, eventually};
+use tenure_testkit::{Need, TempDir, eventually, needs};
 
 use crate::tool::{PATIENCE, TENURE, end_session, is_free, key, pid_in, shared};
 
@@ -24,6 +24,9 @@ fn signals(options: &[&str], tool: bool) -> String {
 
 #[test]
 fn the_command_inherits_ignored_and_blocked_signals() {
+    if !needs(Need::Linux) {
+        return;
+    }
     for options in [
         &[][..],
         &["--ignore-signal=PIPE"],

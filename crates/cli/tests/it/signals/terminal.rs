@@ -1,7 +1,7 @@
 //! The terminal: a shell with job control, a user who types, and `tenure run` between them.
 
 use rustix::process::{Signal, kill_process};
-use tenure_testkit::{Server, ServerKind, eventually};
+use tenure_testkit::{Need, Server, ServerKind, eventually, needs};
 
 use crate::{
     shell::{CTRL_C, CTRL_Z, Shell},
@@ -298,6 +298,9 @@ fn a_command_for_losses_reads_the_terminal_and_ctrl_c_ends_it() {
 
 #[test]
 fn ctrl_c_ends_the_processes_that_the_command_has_left() {
+    if !needs(Need::Linux) {
+        return;
+    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("leave", "setsid -f sh -c 'echo $$ > left; exec sleep 300'\necho star''ted\n");

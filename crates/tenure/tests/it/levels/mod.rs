@@ -2,7 +2,6 @@
 
 mod found;
 mod services;
-mod waiting;
 
 use std::time::Duration;
 

@@ -3,6 +3,3 @@
 mod fenced;
 mod watched;
 mod work;
-
-/// The programs that these tests start, by name.
-pub(crate) const PROGRAMS: &[(&str, fn())] = &[];

@@ -2,6 +2,3 @@
 
 mod contention;
 mod reports;
-
-/// The programs that these tests start, by name.
-pub(crate) const PROGRAMS: &[(&str, fn())] = &[];

@@ -7,7 +7,7 @@ use std::{
 };
 
 use tenure::{Loss, LossReason, NodeErrorKind, ReleaseError, blocking::Lock};
-use tenure_testkit::skipped;
+use tenure_testkit::{Need, needs};
 
 use super::{Store, connect, indeterminate};
 
@@ -144,8 +144,9 @@ fn a_directory_behind_a_link_is_used_unless_another_user_owns_the_link() {
     let direct = connect(&real.join("locks.db")).lock("k");
     assert!(direct.try_acquire().unwrap().is_none(), "it is one store");
     guard.release().unwrap();
-    if !rustix::process::geteuid().is_root() {
-        return skipped("only root can give a link to another user");
+    // Only root can give a link to another user.
+    if !needs(Need::Root) {
+        return;
     }
     lchown(&link, Some(4242), None).unwrap();
     let words = [link.to_str().unwrap(), "symbolic link of another user (uid 4242)"];
@@ -272,7 +273,8 @@ fn another_user_s_journal_is_refused() {
 #[test]
 fn another_user_s_directory_is_refused_and_left_alone() {
     let store = Store::new();
-    if !rustix::process::geteuid().is_root() {
+    // Only root can give a directory to another user.
+    if !needs(Need::Root) {
         assert_eq!(fs::metadata("/tmp").unwrap().uid(), 0);
         let name = tenure_testkit::unique_key("tenure-test-store");
         let file = Path::new("/tmp").join(name).with_extension("db");
@@ -283,7 +285,7 @@ fn another_user_s_directory_is_refused_and_left_alone() {
             drop(fs::remove_dir_all(file.with_extension(directory)));
         }
         assert!(taken.unwrap(), "nobody holds it");
-        return skipped("only root can give a directory to another user");
+        return;
     }
     let directory = store.directory.path();
     chown(directory, Some(4242), None).unwrap();

@@ -3,7 +3,7 @@
 use std::{
     sync::mpsc::{Receiver, Sender, channel},
     thread::{self, JoinHandle},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use tenure::{ReleaseError, blocking::Lock};
@@ -16,7 +16,6 @@ use crate::LIMIT;
 pub(crate) struct Served {
     pub(crate) who: usize,
     pub(crate) number: u64,
-    pub(crate) at: Instant,
 }
 
 /// The waiters. Each holds the lock only for as long as it takes to report that.
@@ -55,7 +54,7 @@ impl Line {
             let guard = lock.acquire_within(LIMIT * 6).unwrap();
             let number = guard.fencing_token().get();
             // The test may have failed in the meantime.
-            drop(sender.send(Served { who, number, at: Instant::now() }));
+            drop(sender.send(Served { who, number }));
             // Its connection may end before the reply. Then the library repeats the release by
             // itself.
             let released = guard.release();

@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use tenure_testkit::{TempDir, eventually, scale};
+use tenure_testkit::{Need, TempDir, eventually, needs, scale};
 
 use crate::{
     LIMIT, LONG,
@@ -16,6 +16,9 @@ use crate::{
 
 #[test]
 fn waiters_of_many_processes_at_the_store_are_served_in_order() {
+    if !needs(Need::EmbeddedStore) {
+        return;
+    }
     let directory = TempDir::new();
     let store = format!("file://{}/locks.db", directory.path().display());
     let log = directory.path().join("log").display().to_string();

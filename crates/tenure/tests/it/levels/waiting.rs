@@ -1,1 +1,0 @@
-//! Waiters at servers that notify them over a second connection, or not at all.

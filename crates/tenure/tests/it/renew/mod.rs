@@ -1,1 +1,0 @@
-//! Renewals and extensions let time pass, so `tenure-world` tests them.

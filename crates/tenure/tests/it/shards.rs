@@ -1,1 +1,0 @@
-//! One address that leads to several servers, or to one that checks slots.
