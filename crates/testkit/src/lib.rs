@@ -9,7 +9,7 @@
 //! - [`Proxy`]: a network between client and server that delays, drops and cuts.
 //! - [`RefusingProxy`]: a proxy that refuses commands, like those of many services.
 //! - [`Twemproxy`]: a real proxy of that kind, where it is installed.
-//! - [`FakeServer`]: a server whose replies are defined by the test, or corrupted by a [`Trick`].
+//! - [`FakeServer`]: a server whose replies are defined by the test, or by a [`Flood`].
 //! - `Authority`: signs certificates for a test, with the feature `tls`.
 //! - `TlsProxy`: counts the TLS sessions that clients resume, with the feature `tls`.
 //! - [`Raw`]: a plain connection, to inspect a server independently of the library.
@@ -90,7 +90,7 @@ pub use clock::Clock;
 #[cfg(unix)]
 pub use disk::{in_another_time, on_small_disk, with_mounts};
 #[cfg(unix)]
-pub use fake::{FakeAnswer, FakeServer, Trick};
+pub use fake::{FakeAnswer, FakeServer, Flood};
 #[cfg(all(unix, not(feature = "fuzz")))]
 pub use fuzz::SeedsOnly;
 #[cfg(unix)]
@@ -102,7 +102,7 @@ pub use linter::lint;
 pub use monitor::Monitor;
 pub use need::{Need, needs, postgres_dir};
 #[cfg(unix)]
-pub use proxy::{Gated, Proxy};
+pub use proxy::Proxy;
 pub use raw::Raw;
 #[cfg(unix)]
 pub use refusing_proxy::{Refusal, RefusingProxy};

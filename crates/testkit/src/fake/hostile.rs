@@ -1,75 +1,30 @@
-//! Simulates a hostile or broken server by corrupting the replies of a real one.
+//! Simulates a hostile or broken server by replacing the replies of a real one with endless data.
 
 use std::io::{Read, Write};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
-use std::time::Duration;
 
 use super::{FakeAnswer, FakeServer};
 use crate::{Server, SocketStream, resp};
 
-/// How a reply is corrupted.
+/// A reply without an end.
 #[derive(Clone, Debug)]
-pub enum Trick {
-    /// The reply is not sent.
-    Silent,
-    /// The reply is delayed by this time.
-    Late(Duration),
-    /// The reply is sent byte by byte, with this pause before each.
-    Slowly(Duration),
-    /// Only this percentage of the reply is sent, then the connection is closed.
-    Cut(usize),
-    /// The previous reply is sent instead.
-    Shifted,
-    /// The reply is sent twice.
-    Twice,
-    /// These bytes are sent before the reply.
-    Behind(Vec<u8>),
-    /// These replies are sent instead, one per request, in turn.
-    Instead(Vec<Vec<u8>>),
-    /// The first bytes are sent instead of the reply, then the others are repeated forever.
-    Endless(Vec<u8>, Vec<u8>),
+pub struct Flood {
+    first: Vec<u8>,
+    /// These bytes follow again and again.
+    again: Vec<u8>,
 }
 
-impl Trick {
-    /// All tricks, with their names. Messages about a key contain this one.
+impl Flood {
+    /// All floods, with their names. Messages about a key contain this one.
     #[must_use]
     pub fn all(key: &str) -> Vec<(&'static str, Self)> {
         let endless = |first: &str, again: &str| {
             let times = 64 * 1024 / again.len().max(1);
-            Self::Endless(first.into(), again.repeat(times).into())
-        };
-        let instead = |replies: &[&str]| {
-            Self::Instead(replies.iter().map(|reply| reply.as_bytes().to_vec()).collect())
+            Self { first: first.into(), again: again.repeat(times).into() }
         };
         let changed = format!(">2\r\n$10\r\ninvalidate\r\n*1\r\n${}\r\n{key}\r\n", key.len());
         let long = format!("$1048576\r\n{}\r\n", "x".repeat(1_048_576));
         vec![
-            ("silent", Self::Silent),
-            ("late", Self::Late(Duration::from_millis(100))),
-            ("too late", Self::Late(Duration::from_millis(700))),
-            ("a byte a second", Self::Slowly(Duration::from_secs(1))),
-            ("cut in the middle", Self::Cut(50)),
-            ("shifted", Self::Shifted),
-            ("twice", Self::Twice),
-            ("behind an attribute", Self::Behind(b"|1\r\n+ttl\r\n*1\r\n:3\r\n".to_vec())),
-            ("behind a push", Self::Behind(b">2\r\n+a\r\n~1\r\n+b\r\n".to_vec())),
-            (
-                "strings and numbers",
-                instead(&["+OK\r\n", ":1\r\n", "$7\r\ngranted\r\n", "=5\r\ntxt:1\r\n"]),
-            ),
-            ("nothings", instead(&["_\r\n", "$-1\r\n", "*-1\r\n", "*0\r\n", "%0\r\n", "~0\r\n"])),
-            (
-                "other kinds",
-                instead(&[",1.5\r\n", "#t\r\n", "(12\r\n", "%1\r\n+a\r\n:1\r\n", "~1\r\n:1\r\n"]),
-            ),
-            ("a push in its place", instead(&[">1\r\n+x\r\n"])),
-            ("errors", instead(&["-ERR no\r\n", "!6\r\nERR no\r\n", "-NOSCRIPT no\r\n", "-\r\n"])),
-            (
-                "another protocol",
-                instead(&["HTTP/1.1 400 Bad Request\r\n\r\n", "\0\0\0\u{1}", "\r\n"]),
-            ),
             ("a line without an end", endless("+", "x")),
             ("an error without an end", endless("-ERR ", "x")),
             ("a number without an end", endless(":", "1")),
@@ -80,62 +35,33 @@ impl Trick {
             ("arrays in arrays", endless("", "*1\r\n")),
             ("attributes without an end", endless("", "|1\r\n+a\r\n:1\r\n")),
             ("a string of 512 MiB", endless("$536870912\r\n", "x")),
-            ("strings of 1 MiB", Self::Endless(b"*1000\r\n".to_vec(), long.into())),
+            ("strings of 1 MiB", Self { first: b"*1000\r\n".to_vec(), again: long.into() }),
             ("pushes without an end", endless("", ">3\r\n+message\r\n+c\r\n+x\r\n")),
             ("changes without an end", endless("", &changed)),
             ("replies without an end", endless("", ":1\r\n")),
         ]
     }
-
-    fn play(&self, turn: &AtomicUsize, previous: Vec<u8>, reply: Vec<u8>) -> FakeAnswer {
-        match self {
-            Self::Silent => FakeAnswer::Send(Vec::new()),
-            Self::Late(by) => {
-                thread::sleep(*by);
-                FakeAnswer::Send(reply)
-            }
-            Self::Slowly(pause) => FakeAnswer::Slowly(reply, *pause),
-            Self::Cut(hundredths) => {
-                let length = reply.len() * hundredths / 100;
-                FakeAnswer::SendAndClose(reply.into_iter().take(length).collect())
-            }
-            Self::Shifted => FakeAnswer::Send(previous),
-            Self::Twice => FakeAnswer::Send(reply.repeat(2)),
-            Self::Behind(bytes) => FakeAnswer::Send([bytes.as_slice(), &reply].concat()),
-            Self::Instead(replies) => {
-                let turn = turn.fetch_add(1, Ordering::Relaxed);
-                FakeAnswer::Send(
-                    replies.iter().cycle().nth(turn % replies.len()).cloned().unwrap_or_default(),
-                )
-            }
-            Self::Endless(first, again) => FakeAnswer::Endless(first.clone(), again.clone()),
-        }
-    }
 }
 
 impl FakeServer {
-    /// A proxy for a real server that corrupts the replies to the commands selected by `is_meant`.
+    /// A proxy for a real server that floods its client in reply to the commands selected by `is_meant`.
     /// The server still executes all commands.
     #[must_use]
-    pub fn before<F>(server: &Server, trick: Trick, is_meant: F) -> Self
+    pub fn before<F>(server: &Server, flood: Flood, is_meant: F) -> Self
     where
         F: Fn(&[Vec<u8>]) -> bool + Send + Sync + 'static,
     {
         let address = server.address().clone();
         let is_meant = Arc::new(is_meant);
-        let turn = Arc::new(AtomicUsize::new(0));
         Self::unix(move |_| {
-            let trick = trick.clone();
+            let flood = flood.clone();
             let is_meant = Arc::clone(&is_meant);
-            let turn = Arc::clone(&turn);
             let mut upstream = address.connect().ok().map(Upstream::new);
-            let mut previous = Vec::new();
             move |command| {
                 let reply = upstream.as_mut().and_then(|upstream| upstream.ask(&command));
                 let Some(reply) = reply else { return FakeAnswer::Close };
-                let before = std::mem::replace(&mut previous, reply.clone());
                 if is_meant(&command) {
-                    trick.play(&turn, before, reply)
+                    FakeAnswer::Endless(flood.first.clone(), flood.again.clone())
                 } else {
                     FakeAnswer::Send(reply)
                 }

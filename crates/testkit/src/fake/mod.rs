@@ -2,14 +2,13 @@
 
 mod hostile;
 
-pub use hostile::Trick;
+pub use hostile::Flood;
 
 use std::io::{BufReader, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpListener};
 use std::os::unix::net::UnixListener;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
 
 use crate::{ServerEndpoint, SocketStream, TempDir, resp};
 
@@ -24,8 +23,6 @@ pub enum FakeAnswer {
     Close,
     /// Sends the first bytes once, then repeats the others until the client disconnects.
     Endless(Vec<u8>, Vec<u8>),
-    /// Sends these bytes one by one, with this pause before each.
-    Slowly(Vec<u8>, Duration),
 }
 
 impl FakeAnswer {
@@ -228,7 +225,6 @@ fn serve(
             }
             FakeAnswer::Close => break,
             FakeAnswer::Endless(first, again) => send_without_end(stream, &first, &again),
-            FakeAnswer::Slowly(bytes, pause) => send_slowly(stream, &bytes, pause),
         };
         if written.is_err() {
             break;
@@ -245,14 +241,6 @@ fn send_without_end(mut stream: &SocketStream, first: &[u8], again: &[u8]) -> st
     loop {
         stream.write_all(again)?;
     }
-}
-
-fn send_slowly(mut stream: &SocketStream, bytes: &[u8], pause: Duration) -> std::io::Result<()> {
-    for byte in bytes {
-        thread::sleep(pause);
-        stream.write_all(&[*byte])?;
-    }
-    Ok(())
 }
 
 const HELLO_3: &str = "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n\

@@ -12,8 +12,7 @@ use std::time::Duration;
 
 use rustix::net::{Shutdown, listen, shutdown};
 
-pub use self::rules::Gated;
-use self::rules::{Dropping, Gate, Rules};
+use self::rules::{Dropping, Rules};
 use self::state::{Link, ProxyShared};
 use crate::{Raw, Server, ServerEndpoint};
 
@@ -88,11 +87,6 @@ impl Proxy {
         shutdown(&*self.listener, Shutdown::Read).expect("stop listening");
     }
 
-    /// Forwards one byte at a time.
-    pub fn split_bytes(&self) {
-        self.change(|rules| rules.split = true);
-    }
-
     /// Forwards requests, and drops all replies.
     pub fn drop_replies(&self) {
         self.change(|rules| rules.dropping = Dropping::All);
@@ -107,11 +101,6 @@ impl Proxy {
     /// Like [`Proxy::drop_next_replies`], and then resets the connection of the last dropped reply.
     pub fn drop_next_replies_then_cut(&self, n: usize) {
         self.change(|rules| rules.dropping = Dropping::Next { left: n, cut: true });
-    }
-
-    /// Drops messages to channels, and forwards everything else.
-    pub fn drop_messages(&self) {
-        self.change(|rules| rules.no_messages = true);
     }
 
     /// Resets all existing connections on both sides. New ones are accepted.
@@ -146,24 +135,12 @@ impl Proxy {
         }
     }
 
-    /// Forwards the next `pass` replies, including pushes, and then applies `fate` to the next one.
-    pub fn gate_replies(&self, pass: usize, fate: Gated) {
-        self.change(|rules| rules.gate = Some(Gate { pass, fate, met: false }));
-    }
-
-    /// Whether a reply has arrived at the gate.
-    #[must_use]
-    pub fn gate_was_met(&self) -> bool {
-        self.shared.lock().rules.gate.as_ref().is_some_and(|gate| gate.met)
-    }
-
     /// Ends all faults. Delayed data is delivered at once. Connections that have lost data in a
-    /// black hole, or at a gate, are cut.
+    /// black hole are cut.
     pub fn heal(&self) {
         let before = std::mem::take(&mut self.shared.lock().rules);
         self.shared.forget_kept();
-        let swallowed = before.gate.is_some_and(|gate| gate.met && gate.fate == Gated::Swallowed);
-        if before.black_hole || before.silenced > 0 || swallowed {
+        if before.black_hole || before.silenced > 0 {
             self.cut();
         }
         if before.refuse {

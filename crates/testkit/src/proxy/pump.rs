@@ -114,12 +114,11 @@ fn read(shared: &ProxyShared, id: u64, direction: Direction, mut stream: &Socket
 }
 
 fn write(shared: &ProxyShared, id: u64, direction: Direction, stream: &SocketStream) {
-    while let Some((chunk, split)) = shared.next(id, direction) {
+    while let Some(chunk) = shared.next(id, direction) {
         match chunk {
             Chunk::Bytes(bytes) => {
-                let piece = if split { 1 } else { bytes.len().max(1) };
                 let alive = || shared.lock().links.contains_key(&id);
-                if bytes.chunks(piece).any(|piece| write_all(stream, piece, alive).is_err()) {
+                if write_all(stream, &bytes, alive).is_err() {
                     shared.sever(id);
                     return;
                 }

@@ -11,31 +11,7 @@ pub(super) struct Rules {
     /// Connections with numbers up to this one deliver nothing.
     pub(super) silenced: u64,
     pub(super) refuse: bool,
-    pub(super) split: bool,
     pub(super) dropping: Dropping,
-    pub(super) no_messages: bool,
-    pub(super) gate: Option<Gate>,
-}
-
-/// Forwards some replies, and then applies a fate to the next one.
-#[derive(Debug)]
-pub(super) struct Gate {
-    /// The number of replies to forward first.
-    pub(super) pass: usize,
-    pub(super) fate: Gated,
-    /// Whether a reply has arrived at the gate.
-    pub(super) met: bool,
-}
-
-/// What happens to the reply at a [`Proxy`](super::Proxy)'s gate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Gated {
-    /// The reply and everything after it wait for [`Proxy::heal`](super::Proxy::heal).
-    Held,
-    /// The reply and everything after it are dropped. Healing cuts the connections.
-    Swallowed,
-    /// The reply is dropped and its connection reset. Later connections work.
-    Cut,
 }
 
 /// Which replies are dropped.
@@ -67,7 +43,6 @@ pub(super) enum Chunk {
 /// What to do with a chunk that is due.
 pub(super) enum Fate {
     Forward,
-    Hold,
     Swallow,
     SwallowAndCut,
 }
@@ -92,22 +67,6 @@ impl Rules {
         if direction == Direction::Request {
             return Fate::Forward;
         }
-        if self.no_messages && bytes.starts_with(MESSAGE) {
-            return Fate::Swallow;
-        }
-        if let Some(gate) = &mut self.gate {
-            if gate.pass > 0 {
-                gate.pass -= 1;
-                return Fate::Forward;
-            }
-            let first = !std::mem::replace(&mut gate.met, true);
-            match gate.fate {
-                Gated::Held => return Fate::Hold,
-                Gated::Swallowed => return Fate::Swallow,
-                Gated::Cut if first => return Fate::SwallowAndCut,
-                Gated::Cut => {}
-            }
-        }
         match &mut self.dropping {
             Dropping::None => Fate::Forward,
             Dropping::All => Fate::Swallow,
@@ -120,6 +79,3 @@ impl Rules {
         }
     }
 }
-
-/// The beginning of a message to a channel, in RESP3.
-const MESSAGE: &[u8] = b">3\r\n$7\r\nmessage\r\n";

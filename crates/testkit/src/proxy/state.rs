@@ -72,9 +72,8 @@ impl ProxyShared {
         self.changed.notify_all();
     }
 
-    /// Waits for the next chunk to deliver. Also returns whether to deliver it byte by byte. `None`
-    /// if the connection is gone.
-    pub(super) fn next(&self, id: u64, direction: Direction) -> Option<(Chunk, bool)> {
+    /// Waits for the next chunk to deliver. `None` if the connection is gone.
+    pub(super) fn next(&self, id: u64, direction: Direction) -> Option<Chunk> {
         let mut state = self.lock();
         loop {
             let ProxyState { rules, links, .. } = &mut *state;
@@ -94,14 +93,9 @@ impl ProxyShared {
                     state = woken.unwrap_or_else(PoisonError::into_inner).0;
                 }
                 Some(_) => {
-                    let (at, chunk) = lane.chunks.pop_front()?;
+                    let (_, chunk) = lane.chunks.pop_front()?;
                     match rules.fate(direction, &chunk) {
-                        Fate::Forward => return Some((chunk, rules.split)),
-                        Fate::Hold => {
-                            lane.chunks.push_front((at, chunk));
-                            let woken = self.changed.wait(state);
-                            state = woken.unwrap_or_else(PoisonError::into_inner);
-                        }
+                        Fate::Forward => return Some(chunk),
                         Fate::Swallow => {}
                         Fate::SwallowAndCut => {
                             drop(state);

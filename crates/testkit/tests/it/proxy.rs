@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use tenure_testkit::{Gated, Proxy, Raw, Server, ServerKind, eventually, unique_key};
+use tenure_testkit::{Proxy, Raw, Server, ServerKind, eventually, unique_key};
 
 use crate::LIMIT;
 
@@ -180,44 +180,6 @@ fn late_requests_arrive_when_they_are_delivered() {
     assert!(server.cmd(&["GET", &key]).is_nil());
     proxy.deliver_late();
     eventually(LIMIT, "it arrives", || server.cmd(&["GET", &key]).text() == Some("1"));
-}
-
-#[test]
-fn a_gate_lets_the_given_number_of_replies_through() {
-    let (_server, proxy) = behind();
-    let mut raw = proxy.raw();
-    proxy.gate_replies(1, Gated::Held);
-    raw.send(&["ECHO", "a"]);
-    raw.send(&["ECHO", "b"]);
-    assert_eq!(raw.receive().text(), Some("a"));
-    eventually(LIMIT, "the gate", || proxy.gate_was_met());
-    receives_nothing(&mut raw);
-    proxy.heal();
-    assert_eq!(raw.receive().text(), Some("b"));
-
-    proxy.gate_replies(1, Gated::Swallowed);
-    for word in ["c", "d", "e"] {
-        raw.send(&["ECHO", word]);
-    }
-    assert_eq!(raw.receive().text(), Some("c"));
-    receives_nothing(&mut raw);
-    proxy.heal();
-    assert_eq!(raw.try_receive().unwrap_err().kind(), ErrorKind::ConnectionReset);
-
-    proxy.gate_replies(1, Gated::Cut);
-    let mut raw = proxy.raw();
-    assert_eq!(raw.cmd(&["ECHO", "f"]).text(), Some("f"));
-    assert_eq!(raw.try_cmd(&["ECHO", "g"]).unwrap_err().kind(), ErrorKind::ConnectionReset);
-    assert_eq!(proxy.raw().cmd(&["ECHO", "h"]).text(), Some("h"));
-}
-
-#[test]
-fn bytes_one_at_a_time_still_arrive() {
-    let (_server, proxy) = behind();
-    proxy.split_bytes();
-    let mut raw = proxy.raw();
-    let text = "some text that is longer than one byte";
-    assert_eq!(raw.cmd(&["ECHO", text]).text(), Some(text));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::fs;
 
 use tenure::{AcquireError, LossReason};
-use tenure_testkit::{FakeServer, Trick, unique_key};
+use tenure_testkit::{FakeServer, Flood, unique_key};
 
 use crate::{
     LIMIT,
@@ -27,13 +27,11 @@ fn an_endless_reply_neither_hides_a_loss_nor_fills_memory() {
     let mut clients = Vec::new();
     for index in 0.. {
         let key = unique_key("flooded");
-        let mut tricks =
-            Trick::all(&key).into_iter().filter(|it| matches!(it.1, Trick::Endless(..)));
-        let Some((name, trick)) = tricks.nth(index) else { break };
+        let Some((name, flood)) = Flood::all(&key).into_iter().nth(index) else { break };
         let floods = |script: Option<&'static str>| {
             let is_meant =
                 move |it: &[Vec<u8>]| ScriptRequest::read(it).map(|it| it.script) == script;
-            FakeServer::before(any(), trick.clone(), is_meant)
+            FakeServer::before(any(), flood.clone(), is_meant)
         };
         let servers = [floods(None), floods(Some("acquire")), floods(Some("renew"))];
         let urls = servers.each_ref().map(FakeServer::url);
