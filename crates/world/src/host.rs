@@ -10,9 +10,9 @@ use std::{
 use tenure::simulation::{Connecting, Host, Running, Timestamp};
 
 use crate::{
-    agenda::{Clock, EPOCH_US, Nanos},
     network::{Address, Network, Peer, socket},
     random::mixed,
+    time::{Clock, EPOCH_US, Nanos},
 };
 
 /// The host of one client.

@@ -50,7 +50,6 @@
     reason = "not published: tests match on every case, and a new case should break them"
 )]
 
-mod agenda;
 mod datacenter;
 mod handles;
 mod host;
@@ -63,6 +62,7 @@ mod runs;
 mod server;
 mod story;
 mod task;
+mod time;
 mod world;
 
 pub use self::{

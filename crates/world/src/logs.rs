@@ -8,8 +8,6 @@ use tracing::{
     span,
 };
 
-use crate::world;
-
 /// An event that a client has logged.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -22,6 +20,15 @@ pub struct Logged {
     pub message: String,
     /// Its other fields, by name.
     pub fields: BTreeMap<&'static str, String>,
+}
+
+impl Logged {
+    pub(crate) fn of(client: String, event: &Event<'_>) -> Self {
+        let level = *event.metadata().level();
+        let mut logged = Self { client, level, message: String::new(), fields: BTreeMap::new() };
+        event.record(&mut logged);
+        logged
+    }
 }
 
 impl fmt::Display for Logged {
@@ -45,33 +52,26 @@ impl Visit for Logged {
     }
 }
 
-/// Sends the events of each thread to the world that runs on it.
+/// Sends the events of all threads to `record`.
 ///
 /// The subscriber is global, since `tracing` remembers for all threads whether anybody wants the
 /// events of a line of code.
-pub(crate) fn collect() {
+pub(crate) fn collect(record: fn(&Event<'_>)) {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        tracing::subscriber::set_global_default(ToWorld).expect("no other subscriber");
+        tracing::subscriber::set_global_default(Forward(record)).expect("no other subscriber");
     });
 }
 
-struct ToWorld;
+struct Forward(fn(&Event<'_>));
 
-impl Subscriber for ToWorld {
+impl Subscriber for Forward {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.is_event()
     }
 
     fn event(&self, event: &Event<'_>) {
-        let Some(world) = world::current() else { return };
-        world.record(|client| {
-            let level = *event.metadata().level();
-            let mut logged =
-                Logged { client, level, message: String::new(), fields: BTreeMap::new() };
-            event.record(&mut logged);
-            logged
-        });
+        self.0(event);
     }
 
     fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::{
-    agenda::{Event, Nanos},
-    network::{Address, ConnectionId, Direction, Network, Packet, Peer},
+    network::{Address, ConnectionId, Direction, Event, Network, Packet, Peer},
     server::{
         Value,
         cluster::slot_of,
         commands::keys_of,
         resp::{self, Words},
     },
+    time::Nanos,
 };
 
 /// The proxy that is imitated.

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, rc::Rc};
 
-use crate::agenda::Clock;
+use crate::time::Clock;
 
 /// The lines of a story. A search tells none, since that would take most of its time.
 #[derive(Clone, Debug)]

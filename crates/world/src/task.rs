@@ -14,14 +14,10 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    agenda::{Event, nanos},
-    process::Process,
-    world,
-};
+use crate::{World, network::Event, process::Process, time::nanos, world};
 
 /// A future that runs beside the scenario. Await it, or pass it to
-/// [`World::finish`](crate::World::finish), for its output. If it is dropped, the future runs on.
+/// [`World::finish`], for its output. If it is dropped, the future runs on.
 pub struct Task<T>(Rc<TaskState<T>>);
 
 struct TaskState<T> {
@@ -34,6 +30,13 @@ struct TaskState<T> {
 
 /// Owns the future for its process, so that a kill drops it.
 struct Runner<T>(Rc<TaskState<T>>);
+
+impl World {
+    /// Runs a future beside the scenario, from the next moment in which time passes.
+    pub fn start<T: 'static>(&self, future: impl Future<Output = T> + 'static) -> Task<T> {
+        Task::spawn(&self.state.scenario(), future)
+    }
+}
 
 impl<T: 'static> Task<T> {
     pub(crate) fn spawn(process: &Process, future: impl Future<Output = T> + 'static) -> Self {
@@ -53,7 +56,7 @@ impl<T: 'static> Task<T> {
         self.finished_at().is_some()
     }
 
-    /// When the future returned, by [`World::now`](crate::World::now).
+    /// When the future returned, by [`World::now`].
     #[must_use]
     pub fn finished_at(&self) -> Option<Duration> {
         self.0.finished_at.get()

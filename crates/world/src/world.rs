@@ -14,15 +14,13 @@ use std::{
 use tenure::simulation::Entered;
 
 use crate::{
-    Setup,
-    agenda::{Clock, EPOCH_US, Event, Nanos, nanos},
     datacenter::Datacenter,
     host::{SCENARIO, SimulatedHost},
     logs::{self, Logged},
-    network::{Latency, Network},
+    network::{Event, Latency, Network},
     process::{Process, Woken},
     story::Story,
-    task::Task,
+    time::{Clock, EPOCH_US, Nanos, nanos},
 };
 
 /// Clients, servers and a network, on a clock that moves only when the scenario lets it.
@@ -47,8 +45,8 @@ pub(crate) struct WorldState {
     /// The index of the process whose code runs.
     running: Cell<usize>,
     logs: RefCell<Vec<Logged>>,
-    /// What was deployed last, for the report of a failure.
-    pub(crate) setup: Cell<Option<Setup>>,
+    /// Where the story plays, for the report of a failure.
+    pub(crate) place: RefCell<String>,
     /// Identical for identical runs.
     pub(crate) fingerprint: Cell<u64>,
 }
@@ -80,7 +78,7 @@ impl World {
 
     pub(crate) fn with(seed: u64, latency: Latency, tells_story: bool) -> Self {
         if tells_story {
-            logs::collect();
+            logs::collect(record);
         }
         let network = Rc::new(RefCell::new(Network::new(latency)));
         let clock = network.borrow().agenda.clock();
@@ -94,7 +92,7 @@ impl World {
             processes: RefCell::default(),
             running: Cell::new(SCENARIO),
             logs: RefCell::default(),
-            setup: Cell::new(None),
+            place: RefCell::default(),
             fingerprint: Cell::new(seed),
         });
         let host = state.add_process("scenario", 0).enter();
@@ -125,11 +123,6 @@ impl World {
             }
             self.until("the future makes progress", || woken.is_set());
         }
-    }
-
-    /// Runs a future beside the scenario, from the next moment in which time passes.
-    pub fn start<T: 'static>(&self, future: impl Future<Output = T> + 'static) -> Task<T> {
-        Task::spawn(&self.state.processes.borrow()[SCENARIO], future)
     }
 
     /// Lets this much time pass.
@@ -194,6 +187,11 @@ impl WorldState {
         process
     }
 
+    /// The process in which the scenario's own tasks run.
+    pub(crate) fn scenario(&self) -> Rc<Process> {
+        Rc::clone(&self.processes.borrow()[SCENARIO])
+    }
+
     /// Runs the processes until none has anything to do at this time.
     pub(crate) fn run_processes(&self) {
         const MAX_POLLS: usize = 1_000_000;
@@ -220,10 +218,10 @@ impl WorldState {
     /// returns false.
     pub(crate) fn step(&self, end: Nanos) -> bool {
         let Some(at) = self.next_at().filter(|at| *at <= end) else {
-            self.network.borrow().agenda.advance_to(end);
+            self.clock.advance_to(end);
             return false;
         };
-        self.network.borrow().agenda.advance_to(at);
+        self.clock.advance_to(at);
         self.fingerprint.set(self.fingerprint.get().rotate_left(5) ^ at);
         for process in self.processes.borrow().iter().filter(|it| it.runs()) {
             process.host.ring();
@@ -245,16 +243,18 @@ impl WorldState {
         datacenter.work();
         result
     }
+}
 
-    /// Keeps an event of the log, which `read` makes from the name of the running process.
-    pub(crate) fn record(&self, read: impl FnOnce(String) -> Logged) {
-        self.story.tell(|| {
-            let logged = read(self.processes.borrow()[self.running.get()].host.name.clone());
-            let line = logged.to_string();
-            self.logs.borrow_mut().push(logged);
-            line
-        });
-    }
+/// Keeps an event of the log, if this thread has a world that tells its story.
+fn record(event: &tracing::Event<'_>) {
+    let Some(world) = current() else { return };
+    world.story.tell(|| {
+        let client = world.processes.borrow()[world.running.get()].host.name.clone();
+        let logged = Logged::of(client, event);
+        let line = logged.to_string();
+        world.logs.borrow_mut().push(logged);
+        line
+    });
 }
 
 impl Default for World {
@@ -270,7 +270,7 @@ impl Drop for World {
             let lines = self.state.story.lines();
             let skipped = lines.len().saturating_sub(MAX_LINES);
             let story = lines[skipped..].join("\n");
-            let place = self.state.setup.get().map(|it| format!(" in {it:?}")).unwrap_or_default();
+            let place = self.state.place.borrow();
             #[expect(clippy::print_stderr, reason = "the harness shows it with the failure")]
             {
                 eprintln!("The story{place}, without its first {skipped} lines:\n{story}");

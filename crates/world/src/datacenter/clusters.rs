@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use super::Datacenter;
 use crate::{
-    agenda::Nanos,
     server::{ServerId, cluster::Map},
+    time::Nanos,
 };
 
 /// The newest map of a cluster. Each node that has contact with the others gets it after its lag.

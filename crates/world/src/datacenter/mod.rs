@@ -12,11 +12,11 @@ use std::{cell::RefCell, rc::Rc};
 
 pub(crate) use self::{clusters::ClusterState, sentinels::GroupState};
 use crate::{
-    agenda::{Event, Nanos},
-    network::{Address, ConnectionId, Direction, Network, Packet, Peer},
+    network::{Address, ConnectionId, Direction, Event, Network, Packet, Peer},
     proxy::ProxyNode,
     server::{Output, Redis, ServerId},
     story::Story,
+    time::Nanos,
 };
 
 #[derive(Debug)]
@@ -111,6 +111,9 @@ impl Datacenter {
         for output in self.servers.iter_mut().flat_map(|server| server.outputs.drain(..)) {
             match output {
                 Output::Send(id, packet) => network.send(id, Direction::ToClient, packet),
+                Output::SendAfter(pause, id, packet) => {
+                    network.send_after(pause, id, Direction::ToClient, packet)
+                }
                 Output::WakeAt(at) => network.agenda.add(at, Event::Tick),
             }
         }

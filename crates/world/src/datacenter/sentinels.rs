@@ -2,8 +2,8 @@
 
 use super::Datacenter;
 use crate::{
-    agenda::Nanos,
     server::{ServerId, sentinel::Opinion},
+    time::Nanos,
 };
 
 /// Sentinels, and the servers that they monitor.

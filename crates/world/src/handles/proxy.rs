@@ -5,10 +5,10 @@ use std::{rc::Rc, time::Duration};
 use super::Server;
 use crate::{
     ProxyKind, World,
-    agenda::nanos,
     network::{Address, Peer},
     proxy::ProxyNode,
     server::cluster::slot_of,
+    time::nanos,
     world::WorldState,
 };
 

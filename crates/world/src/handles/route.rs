@@ -4,8 +4,8 @@ use std::{rc::Rc, time::Duration};
 
 use crate::{
     Gated,
-    agenda::nanos,
     network::{ConnectionId, Faults, Gate, Network, RouteId},
+    time::nanos,
     world::WorldState,
 };
 

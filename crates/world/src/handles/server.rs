@@ -6,13 +6,13 @@ use tenure_core::{LockKey, wire};
 
 use crate::{
     Instead, Received, Trouble, Value, World,
-    agenda::nanos,
     datacenter::Datacenter,
     network::Peer,
     server::{
-        Interceptor, OPERATOR, Redis, ServerId, Settings, keys,
+        Corruptor, Interceptor, OPERATOR, Redis, ServerId, Settings, keys,
         keyspace::{Data, Databases},
     },
+    time::nanos,
     world::WorldState,
 };
 
@@ -244,6 +244,16 @@ impl Server {
     pub fn intercept(&self, instead: impl FnMut(&Received) -> Option<Instead> + 'static) {
         let interceptor = Interceptor(Box::new(instead));
         self.configure("is intercepted", |it| it.interceptor = Some(interceptor));
+    }
+
+    /// Lets it carry out each command, and asks `corrupt` what the client gets in place of the
+    /// bytes of the reply: any number of parts, each after a pause. Pushes pass unchanged.
+    pub fn corrupt_replies(
+        &self,
+        corrupt: impl FnMut(&Received, Vec<u8>) -> Vec<(Duration, Instead)> + 'static,
+    ) {
+        let corruptor = Corruptor(Box::new(corrupt));
+        self.configure("corrupts its replies", |it| it.corruptor = Some(corruptor));
     }
 }
 

@@ -135,7 +135,7 @@ impl World {
     /// Starts the servers of a setup.
     #[must_use]
     pub fn deploy(&self, setup: Setup) -> Deployment {
-        self.state.setup.set(Some(setup));
+        self.state.place.replace(format!(" in {setup:?}"));
         let (url, parts) = match setup {
             Setup::Memory => {
                 // All worlds of this process share the names of tables.

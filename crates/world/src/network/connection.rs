@@ -9,7 +9,7 @@ use std::{
 use tokio::io::ReadBuf;
 
 use super::{Direction, Peer};
-use crate::agenda::Nanos;
+use crate::time::Nanos;
 
 /// What travels over a connection.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! What goes wrong between one client and one server.
 
 use super::{Direction, Packet};
-use crate::agenda::Nanos;
+use crate::time::Nanos;
 
 /// The current faults of a route.
 #[derive(Debug, Default)]

@@ -1,6 +1,6 @@
 //! How long a packet travels on a healthy route.
 
-use crate::{agenda::Nanos, random::mixed};
+use crate::{random::mixed, time::Nanos};
 
 /// The travel times of a network.
 #[derive(Clone, Copy, Debug)]

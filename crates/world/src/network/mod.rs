@@ -1,7 +1,7 @@
 //! The network: addresses, connections, and the faults of each route.
 
+mod agenda;
 mod connection;
-mod corruption;
 mod faults;
 mod latency;
 pub(crate) mod socket;
@@ -12,16 +12,18 @@ use std::{
 };
 
 pub use self::faults::Gated;
+use self::{
+    agenda::Agenda,
+    connection::{Connection, InTransit, State},
+    faults::Fate,
+};
 pub(crate) use self::{
+    agenda::Event,
     connection::Packet,
     faults::{Faults, Gate},
     latency::{Latency, Tail},
 };
-use self::{
-    connection::{Connection, InTransit, State},
-    faults::Fate,
-};
-use crate::agenda::{Agenda, Event, Nanos};
+use crate::time::Nanos;
 
 /// Identifies a connection, for both of its ends.
 pub(crate) type ConnectionId = usize;
@@ -118,6 +120,17 @@ impl Network {
     }
 
     pub(crate) fn send(&mut self, id: ConnectionId, direction: Direction, packet: Packet) {
+        self.send_after(0, id, direction, packet);
+    }
+
+    /// Sends a packet that arrives this long after the one before it, or after its usual time.
+    pub(crate) fn send_after(
+        &mut self,
+        pause: Nanos,
+        id: ConnectionId,
+        direction: Direction,
+        packet: Packet,
+    ) {
         let sent = self.agenda.now();
         let connection = &mut self.connections[id];
         connection.packets += 1;
@@ -128,7 +141,8 @@ impl Network {
         let pipe = connection.pipe(direction);
         // TCP keeps the order.
         let due = (sent.max(faults.stalled_until) + travel + delay)
-            .max(pipe.back().map_or(0, |last| last.due));
+            .max(pipe.back().map_or(0, |last| last.due))
+            + pause;
         pipe.push_back(InTransit { packet, sent, due });
         self.agenda.add(due, Event::Delivery(id, direction));
     }

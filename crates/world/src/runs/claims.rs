@@ -3,7 +3,7 @@
 use tenure::{Lease, Token};
 use tenure_core::Share;
 
-use super::invariants::Breach;
+use super::breach::Breach;
 
 /// What clients report about their holds, for the invariants.
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@ use super::{
     plan::{PlannedFault, PlannedFaultKind},
     program::key_name,
 };
-use crate::{Client, Server, agenda::nanos, now, sleep};
+use crate::{Client, Server, now, sleep, time::nanos};
 
 /// The value that another library writes.
 pub(super) const FOREIGN: &str = "another-library";

@@ -5,7 +5,7 @@
 
 use super::{
     Breach, Plan,
-    invariants::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
+    breach::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
     plan::{HoldEnd, PlannedHold},
 };
 

@@ -2,19 +2,23 @@
 //!
 //! The network delays, cuts, drops and delivers late. Servers stop, restart with or without their
 //! data, and have their clocks stepped. Clients are stopped and killed, and callers give up at any
-//! time. In other plans, an operator works on a cluster, sentinels or a proxy (`maintenance`).
+//! time. In other plans, an operator works on a cluster, sentinels or a proxy (`operated.rs`).
 //!
 //! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
 
 mod arrivals;
+mod breach;
 mod claims;
 mod crossings;
 mod faults;
 mod invariants;
 mod known;
+mod leftovers;
 mod maintenance;
 mod meeting;
+mod operated;
+mod operator;
 mod plan;
 mod program;
 mod run;
@@ -22,7 +26,7 @@ mod sharing;
 mod shrink;
 mod stage;
 
-pub use self::{invariants::Breach, plan::Plan, run::Run};
+pub use self::{breach::Breach, plan::Plan, run::Run};
 
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,7 @@ use super::{
     meeting::Meeting,
     plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
 };
-use crate::{agenda::nanos, drop_at, story::Story, timeout};
+use crate::{drop_at, story::Story, time::nanos, timeout};
 
 /// The name of the period of every job.
 const PERIOD: &str = "today";

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{
-    invariants::{self, Breach},
-    known,
+    breach::Breach,
+    invariants, known,
     plan::Plan,
     stage::{Caller, Stage},
 };

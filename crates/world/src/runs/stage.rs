@@ -6,7 +6,8 @@ use super::{
     arrivals::Arrivals,
     claims::Claims,
     faults::Targets,
-    maintenance::{Maintenance, Operator, Procedure},
+    maintenance::{Maintenance, Procedure},
+    operator::Operator,
     plan::Plan,
     program::ClientProgram,
 };

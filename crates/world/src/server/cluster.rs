@@ -9,8 +9,8 @@ use tenure_core::topology::Slot;
 
 use super::{OPERATOR, Redis, ServerId, Value, arguments::Outcome, commands::keys_of};
 use crate::{
-    agenda::Nanos,
     network::{Address, ConnectionId},
+    time::Nanos,
 };
 
 pub(crate) const SLOTS: u16 = 16_384;

@@ -109,3 +109,14 @@ impl fmt::Debug for Interceptor {
         f.write_str("Interceptor")
     }
 }
+
+/// Gets a command and the bytes of its reply, and returns the parts to send instead.
+type Corrupt = dyn FnMut(&Received, Vec<u8>) -> Vec<(Duration, Instead)>;
+
+pub(crate) struct Corruptor(pub(crate) Box<Corrupt>);
+
+impl fmt::Debug for Corruptor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Corruptor")
+    }
+}

@@ -25,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-pub(crate) use self::journal::Interceptor;
+pub(crate) use self::journal::{Corruptor, Interceptor};
 use self::{
     cluster::ClusterNode,
     commands::Kind,
@@ -41,9 +41,9 @@ pub use self::{
     value::Value,
 };
 use crate::{
-    agenda::{Clock, EPOCH_US, Nanos},
     network::{Address, ConnectionId, Packet},
     story::Story,
+    time::{Clock, EPOCH_US, Nanos, nanos},
 };
 
 /// The index of a server in the datacenter.
@@ -56,6 +56,7 @@ pub(crate) const OPERATOR: ConnectionId = usize::MAX;
 #[derive(Debug)]
 pub(crate) enum Output {
     Send(ConnectionId, Packet),
+    SendAfter(Nanos, ConnectionId, Packet),
     WakeAt(Nanos),
 }
 
@@ -72,6 +73,7 @@ pub(crate) struct Settings {
     pub(crate) hides_cluster: bool,
     pub(crate) trouble: Option<Trouble>,
     pub(crate) interceptor: Option<Interceptor>,
+    pub(crate) corruptor: Option<Corruptor>,
     /// How long the writes of its primary, and news of its peers, take to reach it.
     pub(crate) lag: Nanos,
     /// It has no contact with other servers, though clients reach it.
@@ -301,20 +303,46 @@ impl Redis {
         {
             let mut received = Received::new(Duration::from_nanos(self.now()), from, &words);
             match self.settings.interceptor.as_mut().and_then(|it| it.0(&received)) {
-                None => received.reply = self.answer(from, &words),
-                Some(Instead::Reply(reply)) => {
-                    self.reply(from, &reply);
-                    received.reply = reply;
+                Some(instead) => {
+                    if let Instead::Reply(reply) = &instead {
+                        received.reply = reply.clone();
+                    }
+                    self.send_instead(from, 0, instead);
                 }
-                Some(Instead::Bytes(bytes)) => {
-                    self.outputs.push(Output::Send(from, Packet::Reply(bytes)));
+                None => {
+                    received.reply = self.answer(from, &words);
+                    self.corrupt_reply(&received);
                 }
-                Some(Instead::Nothing) => {}
-                Some(Instead::HangUp) => self.hang_up(from),
             }
             self.story.tell(|| format!("{} #{from} {received}", self.name));
             self.journal.push(received);
         }
+    }
+
+    /// Replaces the reply that was just queued, if the scenario wants that.
+    fn corrupt_reply(&mut self, command: &Received) {
+        let Some(corruptor) = &mut self.settings.corruptor else { return };
+        let Some(Output::Send(_, Packet::Reply(reply))) = self.outputs.last() else { return };
+        let parts = corruptor.0(command, reply.clone());
+        self.outputs.pop();
+        for (pause, part) in parts {
+            self.send_instead(command.connection, nanos(pause), part);
+        }
+    }
+
+    fn send_instead(&mut self, to: ConnectionId, pause: Nanos, instead: Instead) {
+        let packet = match instead {
+            Instead::Reply(reply) => {
+                Packet::Reply(resp::encode(&reply, self.sessions[&to].is_resp3))
+            }
+            Instead::Bytes(bytes) => Packet::Reply(bytes),
+            Instead::Nothing => return,
+            Instead::HangUp => {
+                self.sessions.remove(&to);
+                Packet::Close
+            }
+        };
+        self.outputs.push(Output::SendAfter(pause, to, packet));
     }
 
     /// Carries out one command of a connection, and sends its reply.

@@ -7,7 +7,7 @@ use super::{
     arguments::Outcome,
     keyspace::{Changed, Databases, Db, Entry},
 };
-use crate::{agenda::Nanos, network::ConnectionId};
+use crate::{network::ConnectionId, time::Nanos};
 
 #[derive(Debug, Default)]
 pub(crate) struct Replication {

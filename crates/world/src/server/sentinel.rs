@@ -4,7 +4,7 @@ use super::{
     Redis, ServerId, Value,
     arguments::{Outcome, SYNTAX},
 };
-use crate::{agenda::Nanos, network::Address};
+use crate::{network::Address, time::Nanos};
 
 /// The name under which sentinels monitor their primary.
 pub(crate) const MASTER_NAME: &str = "locks";

@@ -1,11 +1,6 @@
 //! Once all clients have ended and their releases are confirmed, no key and no queue entry remains.
 
-use tenure_core::{LockKey, wire};
-
-use crate::{
-    Server,
-    runs::{plan::PlannedFaultKind, program::key_name, stage::Stage},
-};
+use crate::runs::{leftovers::left_at, plan::PlannedFaultKind, program::key_name, stage::Stage};
 
 pub(super) fn breach(stage: &Stage) -> Option<String> {
     let mut stepped_back_ms = 0;
@@ -28,21 +23,6 @@ pub(super) fn breach(stage: &Stage) -> Option<String> {
         }
     }
     (!left.is_empty()).then(|| left.join("; "))
-}
-
-/// What remains of a lock, but no key that would have expired without a step back of the clock.
-pub(in crate::runs) fn left_at(server: &Server, key: &str, stepped_back_ms: i64) -> Option<String> {
-    let lock = LockKey::new(key).expect("a key");
-    let remains = |key: &[u8]| server.pttl(key) == -1 || server.pttl(key) >= stepped_back_ms;
-    let name = server.name();
-    if remains(key.as_bytes()) {
-        return Some(format!("{key} at {name} holds {}", server.get(key)?));
-    }
-    if remains(&wire::shares_key(&lock)) {
-        return Some(format!("{key} at {name} has shares"));
-    }
-    let waiter = server.waiters(key).into_iter().next()?;
-    Some(format!("{waiter} waits for {key} at {name}"))
 }
 
 /// The longest time that a client waits for the answer to a request.

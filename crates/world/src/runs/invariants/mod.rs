@@ -14,43 +14,12 @@ mod prompt;
 mod proof;
 mod queue;
 
-use std::fmt;
+pub(super) use exclusion::left;
 
-pub(super) use self::{exclusion::left, left_behind::left_at};
-
-use super::stage::Stage;
-
-/// A broken invariant.
-#[derive(Clone, Debug)]
-pub struct Breach {
-    rule: &'static str,
-    words: String,
-}
-
-/// Once the servers are healthy, each client works again within a bound.
-pub(super) const RECOVERY: &str = "recovery";
-/// An unlimited wait outlasts trouble that passes.
-pub(super) const PATIENCE: &str = "patience";
-pub(super) const NOTHING_LEFT: &str = "nothing left behind";
-pub(super) const QUEUED_ONCE: &str = "queued once";
-
-impl Breach {
-    pub(super) const fn new(rule: &'static str, words: String) -> Self {
-        Self { rule, words }
-    }
-
-    /// The name of the invariant.
-    #[must_use]
-    pub const fn rule(&self) -> &'static str {
-        self.rule
-    }
-}
-
-impl fmt::Display for Breach {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.rule, self.words)
-    }
-}
+use super::{
+    breach::{Breach, NOTHING_LEFT, PATIENCE, QUEUED_ONCE},
+    stage::Stage,
+};
 
 type Rule = (&'static str, fn(&Stage) -> Option<String>);
 
@@ -96,5 +65,5 @@ pub(super) fn at_rest(stage: &Stage) -> Option<Breach> {
 }
 
 fn first(rules: &[Rule], stage: &Stage) -> Option<Breach> {
-    rules.iter().find_map(|(rule, breach)| breach(stage).map(|words| Breach { rule, words }))
+    rules.iter().find_map(|(rule, breach)| breach(stage).map(|words| Breach::new(rule, words)))
 }

@@ -135,7 +135,7 @@ impl<'a> Scene<'a> {
         let stage = Rc::clone(&scene.stage);
         let corrupted = Rc::clone(&scene.corrupted);
         let mut last = Vec::new();
-        world.corrupt_replies(&scene.servers[0], move |command, reply| {
+        scene.servers[0].corrupt_replies(move |command, reply| {
             let previous = mem::replace(&mut last, reply.clone());
             if !stage.get().is_some_and(|stage| stage.includes(command)) {
                 return at_once(reply);

@@ -87,7 +87,7 @@ fn one_time_out_ends_the_connection_only_for_a_waiter() {
         let world = World::new();
         let server = world.server();
         let mut is_first = true;
-        world.corrupt_replies(&server, move |command, reply| {
+        server.corrupt_replies(move |command, reply| {
             if command.runs("acquire") && mem::take(&mut is_first) {
                 // Just after the time limit.
                 return vec![(ms(2_010), Instead::Bytes(reply))];
@@ -133,7 +133,7 @@ fn a_connection_without_a_greeting_is_closed() {
 fn a_request_during_a_blip_is_sent_over_the_next_connection() {
     let world = World::new();
     let server = world.server();
-    world.corrupt_replies(&server, |command, reply| {
+    server.corrupt_replies(|command, reply| {
         let has_run = command.script.is_some() && command.reply.error().is_none();
         if has_run { last_words(&reply) } else { at_once(reply) }
     });

@@ -14,7 +14,7 @@ fn a_mismatched_reply_ends_the_connection_and_leaves_all_outcomes_unknown() {
     let world = World::new();
     let server = world.server();
     // The first request gets the reply of the second.
-    world.corrupt_replies(&server, |command, reply| {
+    server.corrupt_replies(|command, reply| {
         if command.runs("acquire") && command.mentions("first") { vec![] } else { at_once(reply) }
     });
     let alice = world.client("alice", &server.url());
@@ -39,7 +39,7 @@ fn an_unsolicited_message_is_no_reply() {
         >2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n>2\r\n$10\r\ninvalidate\r\n_\r\n";
     let world = World::new();
     let server = world.server();
-    world.corrupt_replies(&server, |_, reply| {
+    server.corrupt_replies(|_, reply| {
         let around = [PUSHES, &reply, PUSHES].concat();
         vec![(ms(0), Instead::Bytes(around)), (ms(1), Instead::Bytes(PUSHES.to_vec()))]
     });
@@ -80,7 +80,7 @@ fn a_server_of_another_protocol_is_reported() {
 fn a_reply_right_before_the_end_of_the_connection_is_read() {
     let world = World::new();
     let server = world.server();
-    cut_reply(&world, &server, "acquire", usize::MAX);
+    cut_reply(&server, "acquire", usize::MAX);
     let alice = world.client("alice", &server.url());
 
     let guard = world.finish(alice.lock("k").try_acquire()).unwrap();
@@ -94,7 +94,7 @@ fn a_reply_right_before_the_end_of_the_connection_is_read() {
 fn replies_in_single_bytes_are_assembled() {
     let world = World::new();
     let server = world.server();
-    world.corrupt_replies(&server, |_, reply| byte_by_byte(&reply, ms(1) / 100));
+    server.corrupt_replies(|_, reply| byte_by_byte(&reply, ms(1) / 100));
     let alice = world.client("alice", &server.url());
     let lock = alice.lock("k");
 
@@ -108,11 +108,11 @@ fn replies_in_single_bytes_are_assembled() {
 
 /// Lets the first reply to this script end after so many bytes, and the connection with it. The
 /// result says afterwards whether that was the whole reply.
-fn cut_reply(world: &World, server: &Server, script: &'static str, bytes: usize) -> Rc<Cell<bool>> {
+fn cut_reply(server: &Server, script: &'static str, bytes: usize) -> Rc<Cell<bool>> {
     let was_whole = Rc::new(Cell::new(false));
     let is_whole = Rc::clone(&was_whole);
     let mut is_first = true;
-    world.corrupt_replies(server, move |command, mut reply| {
+    server.corrupt_replies(move |command, mut reply| {
         if command.runs(script) && mem::take(&mut is_first) {
             is_whole.set(bytes >= reply.len());
             reply.truncate(bytes);
@@ -128,7 +128,7 @@ fn a_grant_cut_at_any_byte_gives_no_guard() {
     for bytes in 0.. {
         let world = World::new();
         let server = world.server();
-        let was_whole = cut_reply(&world, &server, "acquire", bytes);
+        let was_whole = cut_reply(&server, "acquire", bytes);
         let alice = world.client("alice", &server.url());
 
         let attempt = world.finish(alice.lock("k").ttl(LONG).try_acquire());
@@ -146,7 +146,7 @@ fn a_release_with_a_cut_reply_is_unconfirmed_and_repeated() {
     for bytes in 0.. {
         let world = World::new();
         let server = world.server();
-        let was_whole = cut_reply(&world, &server, "release", bytes);
+        let was_whole = cut_reply(&server, "release", bytes);
         let alice = world.client("alice", &server.url());
         let guard = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
 

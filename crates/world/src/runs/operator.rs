@@ -2,25 +2,22 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use super::{Maintenance, Procedure, Step};
-use crate::{
-    Client, Cluster, Deployment, SentinelGroup, Server, Trouble,
-    handles::Parts,
-    now,
-    runs::{
-        claims::Claims,
-        invariants::{self, NOTHING_LEFT, RECOVERY},
-        plan::Plan,
-        program::key_name,
-    },
+use super::{
+    breach::{NOTHING_LEFT, RECOVERY},
+    claims::Claims,
+    leftovers::left_at,
+    maintenance::{Maintenance, Procedure, Step},
+    plan::Plan,
+    program::key_name,
 };
+use crate::{Client, Cluster, Deployment, SentinelGroup, Server, Trouble, handles::Parts, now};
 
-pub(in crate::runs) struct Operator {
-    pub(in crate::runs) deployment: Deployment,
+pub(super) struct Operator {
+    pub(super) deployment: Deployment,
     /// Another cluster, whose nodes get the addresses of dead ones.
-    pub(in crate::runs) stranger: Option<Cluster>,
-    pub(in crate::runs) clients: Vec<Client>,
-    pub(in crate::runs) claims: Rc<RefCell<Claims>>,
+    pub(super) stranger: Option<Cluster>,
+    pub(super) clients: Vec<Client>,
+    pub(super) claims: Rc<RefCell<Claims>>,
 }
 
 async fn sleep(ms: u64) {
@@ -28,7 +25,7 @@ async fn sleep(ms: u64) {
 }
 
 impl Operator {
-    pub(in crate::runs) async fn run(self, plan: Plan, maintenance: Maintenance) {
+    pub(super) async fn run(self, plan: Plan, maintenance: Maintenance) {
         // The clients meet their servers first.
         sleep(1_000).await;
         for Step { pause_ms, key, procedure } in maintenance.steps {
@@ -55,7 +52,7 @@ impl Operator {
     fn check_keys(&self) {
         for key in [0, 1].map(key_name) {
             for server in self.deployment.servers_of(&key) {
-                if let Some(words) = invariants::left_at(&server, &key, 0) {
+                if let Some(words) = left_at(&server, &key, 0) {
                     self.claims.borrow_mut().notice(NOTHING_LEFT, words);
                 }
             }

@@ -1,34 +1,12 @@
-//! Virtual time, and what is planned to happen in it.
+//! What is planned to happen, and when.
 
 use std::{
-    cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    rc::Rc,
     task::Waker,
-    time::Duration,
 };
 
-use crate::network::{ConnectionId, Direction};
-
-/// Nanoseconds since the world began, by a clock that is always right.
-pub(crate) type Nanos = u64;
-
-/// What a correct wall clock shows when the world begins, in microseconds: 2025-10-09, 08:53:20 UTC.
-pub(crate) const EPOCH_US: u64 = 1_760_000_000_000_000;
-
-pub(crate) fn nanos(duration: Duration) -> Nanos {
-    u64::try_from(duration.as_nanos()).expect("less than 500 years")
-}
-
-/// The current time. Hosts read it while the rest of the world is borrowed.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Clock(Rc<Cell<Nanos>>);
-
-impl Clock {
-    pub(crate) fn now(&self) -> Nanos {
-        self.0.get()
-    }
-}
+use super::{ConnectionId, Direction};
+use crate::time::{Clock, Nanos};
 
 /// Future events, by time, and then in the order in which they were added.
 #[derive(Debug, Default)]
@@ -70,10 +48,6 @@ impl Agenda {
     /// The time of the next event.
     pub(crate) fn next_at(&self) -> Option<Nanos> {
         self.events.first_key_value().map(|((at, _), _)| *at)
-    }
-
-    pub(crate) fn advance_to(&self, at: Nanos) {
-        self.clock.0.set(self.now().max(at));
     }
 
     /// Takes the next event that is due now.

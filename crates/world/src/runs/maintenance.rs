@@ -2,9 +2,37 @@
 
 use crate::{Setup, Trouble, random::Draw};
 
+/// A deployment, and what is done to it.
+#[derive(Clone, Debug)]
+pub(super) struct Maintenance {
+    pub(super) setup: Setup,
+    /// The address names only the first node or sentinel.
+    pub(super) has_one_seed: bool,
+    /// The lag of each server, for writes and for news.
+    pub(super) lag_ms: u64,
+    pub(super) steps: Vec<Step>,
+}
+
+/// A procedure, for the servers of one lock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) pause_ms: u64,
+    pub(super) key: usize,
+    pub(super) procedure: Procedure,
+}
+
+impl Maintenance {
+    /// Whether SAFETY promises one holder at a time: no failover can lose a grant.
+    pub(super) fn promises_one_holder(&self) -> bool {
+        let is_acknowledged =
+            matches!(self.setup, Setup::AcknowledgedCluster | Setup::AcknowledgedSentinel);
+        is_acknowledged || !self.steps.iter().any(|it| it.procedure.may_lose_writes(self.lag_ms))
+    }
+}
+
 /// One piece of administration. Times are in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::runs) enum Procedure {
+pub(super) enum Procedure {
     /// The primary restarts with its data, and loads it for a while.
     Restart {
         down_ms: u64,
@@ -94,7 +122,7 @@ impl Procedure {
     }
 
     /// Whether a write that a primary has acknowledged may be missing at its successor.
-    pub(super) const fn may_lose_writes(self, lag_ms: u64) -> bool {
+    const fn may_lose_writes(self, lag_ms: u64) -> bool {
         match self {
             // The old primary goes on taking writes.
             Self::FailOver { is_by_sentinels } => is_by_sentinels,

@@ -4,40 +4,12 @@
 //! Each procedure leaves the deployment healthy. After the last one, the callers must finish, no
 //! key may remain, and the first try of each client must get a free lock.
 
-mod operator;
-mod procedure;
-
-pub(super) use self::{operator::Operator, procedure::Procedure};
-use super::plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold};
+use super::{
+    maintenance::{Maintenance, Procedure, Step},
+    plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
+    sharing,
+};
 use crate::{Setup, random::Draw};
-
-/// A deployment, and what is done to it.
-#[derive(Clone, Debug)]
-pub(super) struct Maintenance {
-    pub(super) setup: Setup,
-    /// The address names only the first node or sentinel.
-    pub(super) has_one_seed: bool,
-    /// The lag of each server, for writes and for news.
-    pub(super) lag_ms: u64,
-    pub(super) steps: Vec<Step>,
-}
-
-/// A procedure, for the servers of one lock.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
-    pub(super) pause_ms: u64,
-    pub(super) key: usize,
-    pub(super) procedure: Procedure,
-}
-
-impl Maintenance {
-    /// Whether SAFETY promises one holder at a time: no failover can lose a grant.
-    pub(super) fn promises_one_holder(&self) -> bool {
-        let is_acknowledged =
-            matches!(self.setup, Setup::AcknowledgedCluster | Setup::AcknowledgedSentinel);
-        is_acknowledged || !self.steps.iter().any(|it| it.procedure.may_lose_writes(self.lag_ms))
-    }
-}
 
 /// A key that outlives its guard blocks its lock for longer than any plan permits.
 const LONG_TTL_MS: u64 = 600_000;
@@ -88,7 +60,7 @@ impl Plan {
 
     /// How long the callers may take from the end of the maintenance: their pauses and holds, one
     /// after the other, and a time to recover.
-    fn allowed_ms(&self) -> u64 {
+    pub(super) fn allowed_ms(&self) -> u64 {
         const RECOVERY_MS: u64 = 15_000;
         let mut allowed = RECOVERY_MS;
         for client in &self.clients {
@@ -108,7 +80,7 @@ fn hold(draw: &mut Draw, setup: Setup, ttl_ms: u64) -> PlannedHold {
     let handle =
         draw.one_of(&[Handle::Lock, Handle::Lock, Handle::Set, Handle::Election, Handle::Owner]);
     let is_lock = handle == Handle::Lock;
-    let share = if is_lock && has_shares { super::sharing::terms(draw) } else { None };
+    let share = if is_lock && has_shares { sharing::terms(draw) } else { None };
     let mut end =
         draw.one_of(&[HoldEnd::Release, HoldEnd::Release, HoldEnd::Drop, HoldEnd::Extend]);
     if is_lock && has_shares && share.is_none() && draw.chance(60) {

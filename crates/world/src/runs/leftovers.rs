@@ -1,0 +1,20 @@
+//! Finds what a lock has left on a server.
+
+use tenure_core::{LockKey, wire};
+
+use crate::Server;
+
+/// What remains of a lock, but no key that would have expired without a step back of the clock.
+pub(super) fn left_at(server: &Server, key: &str, stepped_back_ms: i64) -> Option<String> {
+    let lock = LockKey::new(key).expect("a key");
+    let remains = |key: &[u8]| server.pttl(key) == -1 || server.pttl(key) >= stepped_back_ms;
+    let name = server.name();
+    if remains(key.as_bytes()) {
+        return Some(format!("{key} at {name} holds {}", server.get(key)?));
+    }
+    if remains(&wire::shares_key(&lock)) {
+        return Some(format!("{key} at {name} has shares"));
+    }
+    let waiter = server.waiters(key).into_iter().next()?;
+    Some(format!("{waiter} waits for {key} at {name}"))
+}
