@@ -200,7 +200,7 @@ impl ListeningSocket {
                 return Poll::Ready(incoming);
             }
             let listens = || shared.expects_notifications();
-            match ready!(self.silence.poll(cx, shared, self.is_checked, listens)) {
+            match ready!(self.silence.poll(cx, shared, self.is_checked, listens, || None)) {
                 Silence::Check => {
                     silence::check(&mut self.out);
                     self.is_checked = true;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use bytes::BytesMut;
-use tenure_core::Channel;
+use tenure_core::{Channel, Timestamp};
 
 use super::{
     Shared, resp,
@@ -26,11 +26,16 @@ use crate::clock::{self, Sleep};
 /// has moved. TCP notices that after seconds, and a short lease would be lost. So if a reply is
 /// late, a second connection finds out whether the server answers there. A connection that only
 /// waits for notifications expects no reply, so it sends a command once a second.
+///
+/// Ending a connection fails its requests, and one lost packet or a busy host delays a reply, too.
+/// So a reply is late only once a quarter of the time of the most urgent request has passed.
 pub(super) struct SilenceWatch {
     may_die: bool,
     state: WatchState,
     /// Whether anything was received since the watch began.
     heard: bool,
+    /// When the watch began.
+    since: Timestamp,
 }
 
 #[derive(Default)]
@@ -57,26 +62,29 @@ pub(super) enum Silence {
 impl SilenceWatch {
     pub(super) fn new(stream: &Stream) -> Self {
         let may_die = stream.may_die_silently();
-        Self { may_die, state: WatchState::default(), heard: false }
+        Self { may_die, state: WatchState::default(), heard: false, since: Timestamp::default() }
     }
 
     pub(super) fn heard(&mut self) {
         self.heard = true;
     }
 
-    /// `is_due`: a reply is expected. `listens`: somebody waits for notifications.
+    /// `is_due`: a reply is expected. `listens`: somebody waits for notifications. `deadline`:
+    /// when the first caller of an unanswered request gives up.
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
         shared: &Rc<Shared>,
         is_due: bool,
         listens: impl Fn() -> bool,
+        deadline: impl Fn() -> Option<Timestamp>,
     ) -> Poll<Silence> {
         loop {
             self.state = match &mut self.state {
                 WatchState::Idle if !self.may_die => return Poll::Pending,
                 WatchState::Idle if is_due => {
                     self.heard = false;
+                    self.since = clock::now();
                     let limit = (3 * shared.round_trip.get()).max(MIN_SILENCE);
                     WatchState::Waiting(shared.timers.sleep_until(clock::now() + limit))
                 }
@@ -98,6 +106,9 @@ impl SilenceWatch {
                     ready!(Pin::new(sleep).poll(cx));
                     if self.heard || !is_due {
                         WatchState::Idle
+                    } else if !is_late(self.since, deadline()) {
+                        // Soon again, since a more urgent request may follow.
+                        WatchState::Waiting(shared.timers.sleep_until(clock::now() + MIN_SILENCE))
                     } else {
                         WatchState::Trying(Box::pin(until_answered(Rc::clone(shared))))
                     }
@@ -108,6 +119,13 @@ impl SilenceWatch {
             };
         }
     }
+}
+
+/// Whether a silence has taken a quarter of the time until a deadline. Without a caller, no request
+/// would fail.
+fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
+    let patience = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_PATIENCE);
+    deadline.is_none_or(|deadline| clock::now().since(since) >= patience(deadline))
 }
 
 /// Ends the subscription to a channel that has none. This changes nothing, and the server confirms
@@ -146,6 +164,10 @@ async fn until_reached(shared: &Shared) {
 
 /// Healthy servers on the same continent answer sooner.
 const MIN_SILENCE: Duration = Duration::from_millis(40);
+
+/// Enough for TCP to send a lost packet again. With the interval of the check, a waiter still loses
+/// less than two seconds.
+const MAX_PATIENCE: Duration = Duration::from_millis(500);
 
 /// A waiter may miss its turn for this long. For a server this is one small command per second and
 /// client, however many waiters the client has.

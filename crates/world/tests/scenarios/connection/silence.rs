@@ -56,8 +56,8 @@ fn a_waiter_outlives_connections_that_die_silently() {
             routes.iter().for_each(Route::silence);
             world.finish(guard.release()).unwrap();
 
-            // He checks his connections once a second.
-            world.within(ms(1_200), "bob has the lock", || second.is_finished());
+            // He checks his connections once a second, and gives a request up to half a second.
+            world.within(ms(1_700), "bob has the lock", || second.is_finished());
             assert!(connects() > before);
             world.finish(world.finish(second).unwrap().release()).unwrap();
             world.finish(first).unwrap();
@@ -74,12 +74,32 @@ fn a_second_silence_is_noticed_like_the_first() {
     let alice = world.client("alice", &server.url());
     let lock = alice.lock("k").ttl(LONG).node_limit(secs(60));
 
-    // She looks for a silence at most once a second.
-    for limit in [ms(110), ms(1_110)] {
+    // She gives a request half a second, and looks for a silence at most once a second.
+    for limit in [ms(600), ms(1_110)] {
         world.finish(lock.run(async |_| ())).unwrap();
         alice.route_to(&server).silence();
         let began = world.now();
         assert_eq!(kind_of(world.finish(lock.try_acquire())), NodeErrorKind::TimedOut);
         assert!(world.now() - began < limit, "{:?}", world.now() - began);
     }
+}
+
+/// TCP sends a lost packet again after 200 ms, and the server answers new connections meanwhile.
+#[test]
+fn one_late_reply_fails_no_single_try() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let route = alice.route_to(&server);
+    world.finish(alice.lock("k").inspect()).unwrap();
+    world.advance(secs(1));
+
+    route.delay_replies(ms(300));
+    let lock = alice.lock("k");
+    let trying = alice.start(async move { lock.try_acquire().await });
+    world.until("the server has granted it", || server.exists("k"));
+    route.delay_replies(ms(0));
+
+    assert!(world.finish(trying).unwrap().is_some());
+    assert_eq!(route.connects(), 1);
 }

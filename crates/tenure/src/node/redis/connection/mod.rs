@@ -240,7 +240,8 @@ impl Connection {
         // A server that waits for its replicas is silent, too.
         let is_due = !self.in_flight.is_empty() && !self.unacknowledged.is_waiting();
         let listens = || self.greeting.has_resp3() && self.shared.expects_notifications();
-        Poll::Ready(match ready!(self.silence.poll(cx, &self.shared, is_due, listens)) {
+        let deadline = || self.in_flight.requests().map(|request| request.deadline).min();
+        Poll::Ready(match ready!(self.silence.poll(cx, &self.shared, is_due, listens, deadline)) {
             Silence::Check => {
                 self.in_flight.push(Expected::Listening(silence::check(&mut self.out)));
                 TurnEnd::More
