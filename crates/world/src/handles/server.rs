@@ -60,13 +60,19 @@ impl Server {
         format!("redis://{}", self.address())
     }
 
-    /// Gives it an address that nobody knows yet. Its old one refuses connections.
+    /// Gives it an address that nobody knows yet. Its old one refuses connections, unless another
+    /// server has taken it.
     pub fn change_address(&self) {
         self.administer("gets a new address", |datacenter| {
             let address = &mut datacenter.servers[self.id].address;
             let listeners = &mut datacenter.network.borrow_mut().listeners;
-            listeners.remove(address);
-            address.port += 1;
+            let old = address.clone();
+            while listeners.contains_key(address) {
+                address.port += 1;
+            }
+            if listeners.get(&old) == Some(&Peer::Server(self.id)) {
+                listeners.remove(&old);
+            }
             listeners.insert(address.clone(), Peer::Server(self.id));
         });
     }
@@ -323,12 +329,18 @@ impl Server {
     /// The lock tokens that hold a lock: one, or those of its shares that have not ended.
     #[must_use]
     pub fn holders(&self, lock: impl AsRef<[u8]>) -> Vec<String> {
+        let value = self.get(&lock);
+        if value.as_deref() == Some(wire::SHARED) {
+            self.shares(lock)
+        } else {
+            value.into_iter().collect()
+        }
+    }
+
+    /// The lock tokens of the shares that have not ended, whatever the lock's own key holds.
+    pub(crate) fn shares(&self, lock: impl AsRef<[u8]>) -> Vec<String> {
         /// `lib/shares.lua` adds this to the end of a share, in milliseconds.
         const ENDS: f64 = 2e10;
-        let value = self.get(&lock);
-        if value.as_deref() != Some(wire::SHARED) {
-            return value.into_iter().collect();
-        }
         let now = ENDS + (self.state().wall_us() / 1_000) as f64;
         let members = self.members(wire::shares_key(&lock_key(lock))).into_iter();
         members.filter(|(ends, _)| *ends >= now).map(|(_, token)| token).collect()

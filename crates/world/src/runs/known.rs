@@ -6,6 +6,7 @@
 use super::{
     Breach, Plan,
     breach::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
+    maintenance::Maintenance,
     plan::{HoldEnd, PlannedHold},
 };
 
@@ -30,7 +31,7 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
     KnownFailure {
         name: "a release reaches only the old primary",
         rules: &[RECOVERY, NOTHING_LEFT],
-        may_occur: |plan| !plan.promises_one_holder(),
+        may_occur: |plan| plan.maintenance.as_ref().is_some_and(Maintenance::may_lose_writes),
     },
     KnownFailure {
         name: "a cancelled set serves its minimum hold",

@@ -26,7 +26,12 @@ impl Maintenance {
     pub(super) fn promises_one_holder(&self) -> bool {
         let is_acknowledged =
             matches!(self.setup, Setup::AcknowledgedCluster | Setup::AcknowledgedSentinel);
-        is_acknowledged || !self.steps.iter().any(|it| it.procedure.may_lose_writes(self.lag_ms))
+        is_acknowledged || !self.may_lose_writes()
+    }
+
+    /// `?replicas=N` does not protect releases from that.
+    pub(super) fn may_lose_writes(&self) -> bool {
+        self.steps.iter().any(|step| step.procedure.may_lose_writes(self.lag_ms))
     }
 }
 

@@ -146,6 +146,8 @@ impl Operator {
             }
             Procedure::MoveName => {
                 replica.take_address_of(&primary);
+                primary.change_address();
+                cluster.meet(&primary);
                 cluster.meet(&replica);
                 cluster.fail_over_to(&replica);
             }

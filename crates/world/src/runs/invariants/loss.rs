@@ -1,7 +1,10 @@
 //! While a lease is valid, a majority of the servers has its key.
 
 use super::exclusion::is_valid;
-use crate::runs::{program::key_name, stage::Stage};
+use crate::{
+    Server,
+    runs::{program::key_name, stage::Stage},
+};
 
 pub(super) fn breach(stage: &Stage) -> Option<String> {
     if !stage.plan.servers_are_sound() {
@@ -13,7 +16,7 @@ pub(super) fn breach(stage: &Stage) -> Option<String> {
     claims.all.iter().filter(|claim| is_valid(stage, claim)).find_map(|claim| {
         let key = key_name(claim.key);
         let token = claim.lease.token().as_str().to_owned();
-        let has = servers.iter().filter(|server| server.holders(&key).contains(&token));
+        let has = servers.iter().filter(|server| has_lease(server, &key, &token));
         let has = has.count();
         let all = stage.plan.servers;
         (2 * has <= all).then(|| {
@@ -23,4 +26,9 @@ pub(super) fn breach(stage: &Stage) -> Option<String> {
             )
         })
     })
+}
+
+/// A migration may have taken the key of the lock to one server, and that of its shares to another.
+fn has_lease(server: &Server, key: &str, token: &str) -> bool {
+    server.get(key).as_deref() == Some(token) || server.shares(key).iter().any(|it| it == token)
 }
