@@ -178,11 +178,11 @@ async fn run(shared: Rc<Shared>) {
 }
 
 async fn connect(shared: &Rc<Shared>, old: &OldConnections) -> Result<Connection, NodeError> {
-    if let Some(routes) = shared.routes() {
-        let was_connected = shared.instance.borrow().is_some() || shared.trouble.borrow().is_some();
-        routes.verify(Arc::clone(&shared.address), was_connected).await?;
-    }
-    Connection::open(shared, old).await
+    let Some(routes) = shared.routes() else { return Connection::open(shared, old).await };
+    // Both at once, since the connection writes nothing before it is served.
+    let verified = routes.verify(Arc::clone(&shared.address));
+    let ((), connection) = tokio::try_join!(verified, Connection::open(shared, old))?;
+    Ok(connection)
 }
 
 /// Longer than the usual limit of a request.

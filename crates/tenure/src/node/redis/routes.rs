@@ -27,11 +27,7 @@ pub(super) trait Routes: fmt::Debug {
     fn next_map(self: Rc<Self>) -> Pending<()>;
 
     /// Checks, before a link connects, that its address has not gone to another cluster.
-    fn verify(
-        self: Rc<Self>,
-        address: Arc<ServerAddress>,
-        was_connected: bool,
-    ) -> Pending<Result<(), NodeError>>;
+    fn verify(self: Rc<Self>, address: Arc<ServerAddress>) -> Pending<Result<(), NodeError>>;
 
     /// Called when a server says that it is a node of a cluster.
     fn meet_cluster(self: Rc<Self>);

@@ -64,6 +64,22 @@ fn an_address_that_is_reused_before_the_failover_is_reported() {
     assert_eq!(stranger.scripts(), 0);
 }
 
+/// Her map is new, but the node that gave it has not noticed the death either.
+#[test]
+fn a_new_client_takes_no_lock_at_a_reused_address() {
+    let world = World::new();
+    let cluster = world.cluster(3, 1);
+    let primary = cluster.primary_of("k");
+    primary.kill();
+    let stranger = world.cluster(1, 0).primary_of("k");
+    stranger.take_address_of(&primary);
+
+    let alice = world.client("alice", &cluster.url());
+
+    assert!(world.finish(alice.lock("k").try_acquire()).is_err());
+    assert_eq!(stranger.scripts(), 0);
+}
+
 #[test]
 fn a_cluster_that_is_set_up_anew_at_its_seeds_is_accepted() {
     let world = World::new();

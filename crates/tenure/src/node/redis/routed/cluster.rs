@@ -9,10 +9,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{
-    Timestamp,
-    topology::{HostPort, SlotMap},
-};
+use tenure_core::topology::{HostPort, SlotMap};
 use tokio::sync::Notify;
 
 use super::{
@@ -42,7 +39,6 @@ pub(super) struct MapReader {
 struct KnownMap {
     map: SlotMap,
     source: Arc<ServerAddress>,
-    read_at: Timestamp,
 }
 
 impl MapReader {
@@ -166,25 +162,15 @@ impl MapReader {
 
     /// Checks that an address still leads to a node of this cluster. A dead node's address may have
     /// gone to another cluster, which would grant locks that are held here.
-    ///
-    /// `was_connected`: a connection to it has ended, so the age of the map proves nothing.
-    pub(super) async fn verify(
-        &self,
-        address: &Arc<ServerAddress>,
-        was_connected: bool,
-    ) -> Result<(), NodeError> {
-        let age = self.known.borrow().as_ref().map(|known| clock::now().since(known.read_at));
-        if age.is_none_or(|age| age < FRESH && !was_connected) {
+    /// Even a new map may name that address, until the cluster has noticed the death.
+    pub(super) async fn verify(&self, address: &Arc<ServerAddress>) -> Result<(), NodeError> {
+        if self.known.borrow().is_none() {
             return Ok(());
         }
         match self.read_at(Arc::clone(address)).await {
             Ok(read) if self.is_foreign(&read.map) => Err(of_another_cluster(address)),
-            Err(error)
-                if matches!(error.kind(), NodeErrorKind::Unreachable | NodeErrorKind::TimedOut) =>
-            {
-                Err(error)
-            }
-            // A node that shows no map grants nothing, or the link meets the same refusal.
+            Err(error) if error.kind() == NodeErrorKind::TimedOut => Err(error),
+            // A node that shows no map grants nothing, or the link meets the same failure.
             Ok(_) | Err(_) => Ok(()),
         }
     }
@@ -250,7 +236,7 @@ async fn read_map(inquiry: &mut Inquiry) -> Result<KnownMap, NodeError> {
             Err(NodeError::new(inquiry.name(), NodeErrorKind::Down)
                 .with_source("it knows no slots"))
         }
-        Some(map) => Ok(KnownMap { map, source, read_at: clock::now() }),
+        Some(map) => Ok(KnownMap { map, source }),
     }
 }
 
@@ -270,9 +256,6 @@ const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A request that fails meanwhile waits for the next read, so a dead source must not delay that.
 const REFRESH_LIMIT: Duration = Duration::from_millis(500);
-
-/// No node dies and is replaced at its address within this time.
-const FRESH: Duration = Duration::from_secs(1);
 
 /// At most ten reads a second.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);

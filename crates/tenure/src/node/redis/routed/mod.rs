@@ -440,14 +440,10 @@ impl Routes for RedisNode {
         })
     }
 
-    fn verify(
-        self: Rc<Self>,
-        address: Arc<ServerAddress>,
-        was_connected: bool,
-    ) -> Pending<Result<(), NodeError>> {
+    fn verify(self: Rc<Self>, address: Arc<ServerAddress>) -> Pending<Result<(), NodeError>> {
         Box::pin(async move {
             match self.directory.get() {
-                Some(Directory::Cluster(reader)) => reader.verify(&address, was_connected).await,
+                Some(Directory::Cluster(reader)) => reader.verify(&address).await,
                 Some(Directory::Sentinel(_)) | None => Ok(()),
             }
         })
