@@ -112,7 +112,7 @@ impl Datacenter {
             match output {
                 Output::Send(id, packet) => network.send(id, Direction::ToClient, packet),
                 Output::SendAfter(pause, id, packet) => {
-                    network.send_after(pause, id, Direction::ToClient, packet)
+                    network.send_after(pause, id, Direction::ToClient, packet);
                 }
                 Output::WakeAt(at) => network.agenda.add(at, Event::Tick),
             }
