@@ -112,7 +112,6 @@ fn kill_after_must_fit_into_the_ttl() {
 }
 
 /// A clock that stops during a suspend would let the command outlive its lease.
-#[cfg(target_os = "linux")]
 #[test]
 fn kill_after_counts_suspended_time() {
     if !needs(Need::Linux) {
@@ -135,7 +134,6 @@ fn kill_after_counts_suspended_time() {
 }
 
 /// The clocks of the tool's timers, and the seconds that are left on each.
-#[cfg(target_os = "linux")]
 fn timers(running: &Running) -> Vec<(u32, u64)> {
     let all = fs::read_dir(format!("/proc/{}/fdinfo", running.id())).unwrap().flatten();
     let texts = all.filter_map(|one| fs::read_to_string(one.path()).ok());
