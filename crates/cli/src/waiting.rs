@@ -4,7 +4,8 @@ use std::{cell::Cell, future::poll_fn, pin::pin, slice, task::Poll, time::Durati
 
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTSTP};
 use tenure::{
-    AcquireError, InspectError, Inspection, Lock, NodeError, NodeErrorKind, NodeReport, TtlLeft,
+    AcquireError, Client, InspectError, Inspection, Lock, NodeError, NodeErrorKind, NodeReport,
+    TtlLeft,
 };
 
 use crate::{
@@ -30,28 +31,47 @@ pub(crate) struct WaitReporting<'a> {
     pub(crate) settings: &'a AcquireSettings,
 }
 
-/// Acquires the lock, unless a signal ends the wait. Dropping the future then undoes the
-/// acquisition, and dropping the client waits until the undo is sent.
+/// Acquires the lock, unless a signal ends the wait. The client is then closed, which waits up to
+/// 2 s for the servers to remove the caller from their queues. A second signal ends that wait too.
 ///
 /// # Errors
 ///
 /// A [`Failure`] that distinguishes "held by another client", "unknown" and a signal.
 pub(crate) fn until_signal<T>(
     acquiring: impl Future<Output = Result<T, AcquireError>>,
+    client: &Client,
     lock: &Lock,
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<T, Failure> {
-    all_until_signal(acquiring, slice::from_ref(lock), events, reporting)
+    all_until_signal(acquiring, client, slice::from_ref(lock), events, reporting)
 }
 
 /// Like [`until_signal`], for one or more locks.
 pub(crate) fn all_until_signal<T>(
     acquiring: impl Future<Output = Result<T, AcquireError>>,
+    client: &Client,
     locks: &[Lock],
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<T, Failure> {
+    match wait_and_report(acquiring, locks, events, reporting) {
+        Ok(result) => result.map_err(|error| not_acquired(locks, events, &error, reporting)),
+        Err(signalled) => {
+            // If the servers do not answer, the next release skips the dead waiter.
+            _ = ready_by(None, client.clone().close(), events);
+            Err(signalled)
+        }
+    }
+}
+
+/// Awaits the acquisition, and reports a long wait. Fails, and drops the acquisition, at a signal.
+fn wait_and_report<F: Future>(
+    acquiring: F,
+    locks: &[Lock],
+    events: &mut Events,
+    reporting: WaitReporting<'_>,
+) -> Result<F::Output, Failure> {
     let mut acquiring = pin!(acquiring);
     // The reason for the wait is determined concurrently. A hung server may answer late, which must
     // not delay the lock or a signal.
@@ -59,10 +79,8 @@ pub(crate) fn all_until_signal<T>(
     let mut report = pin!(report_waiting(locks, reporting, &timer));
     let mut is_reporting = reporting.settings.explains_wait;
     loop {
-        match events.poll(acquiring.as_mut()) {
-            Some(Ok(acquired)) => return Ok(acquired),
-            Some(Err(error)) => return Err(not_acquired(locks, events, &error, reporting)),
-            None => {}
+        if let Some(result) = events.poll(acquiring.as_mut()) {
+            return Ok(result);
         }
         if is_reporting {
             is_reporting = events.poll(report.as_mut()).is_none();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{Lock, Once, PastRun, PeriodRun};
+use tenure::{Client, Lock, Once, PastRun, PeriodRun};
 
 use super::utc;
 use crate::{
@@ -24,13 +24,15 @@ use crate::{
 pub(super) fn begin(
     job: &JobArgs,
     delay: Duration,
+    client: &Client,
     lock: &Lock,
     events: &mut Events,
     reporting: WaitReporting<'_>,
 ) -> Result<PeriodRun, Failure> {
     let WaitReporting { key, settings, .. } = reporting;
     let period = job.period.clone().delayed_by(delay);
-    match waiting::until_signal(lock.once_within(&period, job.wait), lock, events, reporting)? {
+    let beginning = lock.once_within(&period, job.wait);
+    match waiting::until_signal(beginning, client, lock, events, reporting)? {
         Once::Due(run) => {
             // Even with `--quiet`, since other hosts may still have the previous one.
             if let Some(previous) = run.previous_calendar() {

@@ -20,7 +20,7 @@ use std::{
 
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP};
 use tenure::{
-    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, ReleaseError,
+    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
     RenewalFailure, Wait,
 };
 
@@ -96,7 +96,7 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
         warn();
     }
     let delay = pause(wanted.jitter, &mut events)?;
-    let mut held = acquire(wanted, &locks, delay, &mut events, record)?;
+    let mut held = acquire(wanted, &client, &locks, delay, &mut events, record)?;
     // Only on the host that runs the command, since cron sends mail for any output.
     if wanted.quiet {
         warn();
@@ -113,7 +113,7 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
         }
         *record = RunRecord::new();
         let patient: Vec<_> = locks.iter().map(through_outages).collect();
-        held = acquire(wanted, &patient, delay, &mut events, record)?;
+        held = acquire(wanted, &client, &patient, delay, &mut events, record)?;
     }
 }
 
@@ -142,7 +142,7 @@ fn hold(
             held.give_up();
             (lease.key().clone(), reason, failure)
         }
-        Ok(Ended { end, .. }) => match events.block_on(held.release(end.code(), client.clone())) {
+        Ok(Ended { end, .. }) => match release(held, end.code(), client, events) {
             Ok(()) => {
                 if is_own {
                     print_released(wanted, record);
@@ -173,6 +173,28 @@ fn hold(
     record.lost(&key, &reason);
     on_lost::run(wanted, &grants, &reason, events);
     Err(lost(&key, &reason, failure.as_ref()))
+}
+
+/// Releases the locks, and waits for the servers to confirm that.
+fn release(
+    held: HeldLock,
+    code: u8,
+    client: &Client,
+    events: &mut Events,
+) -> Result<(), ReleaseError> {
+    const MAX_WAIT: Duration = Duration::from_secs(2);
+    let end = Moment::now() + MAX_WAIT;
+    match events.block_on(held.release(code)) {
+        // The server may be restarting, or the connection may have gone silent. The engine repeats
+        // the release until it is closed.
+        Err(ReleaseError::Unconfirmed(errors)) if errors.iter().all(NodeError::is_retryable) => {
+            match waiting::ready_by(Some(end), client.clone().close(), events) {
+                Ok(Some(Ok(()))) => Ok(()),
+                _ => Err(ReleaseError::Unconfirmed(errors)),
+            }
+        }
+        released => released,
+    }
 }
 
 /// Creates the client, and a lock for each key. Sends nothing.
@@ -216,6 +238,7 @@ fn pause(jitter: Duration, events: &mut Events) -> Result<Duration, Failure> {
 /// Waits for the locks, and records the result. The call began `delay` ago.
 fn acquire(
     wanted: &RunArgs,
+    client: &Client,
     locks: &[Lock],
     delay: Duration,
     events: &mut Events,
@@ -224,7 +247,7 @@ fn acquire(
     let began = Instant::now();
     let key = wanted.shown_keys();
     let reporting = WaitReporting { key: &key, server: &wanted.server, settings: &wanted.acquire };
-    let acquired = wait_for(wanted, locks, delay, events, reporting);
+    let acquired = wait_for(wanted, client, locks, delay, events, reporting);
     record.waited(began.elapsed());
     let held = acquired?;
     let grants = held.grants(wanted);
@@ -241,6 +264,7 @@ fn acquire(
 
 fn wait_for(
     wanted: &RunArgs,
+    client: &Client,
     locks: &[Lock],
     delay: Duration,
     events: &mut Events,
@@ -248,11 +272,11 @@ fn wait_for(
 ) -> Result<HeldLock, Failure> {
     let [lock] = locks else {
         let set = LockSet::of(locks.iter().cloned());
-        let acquired = waiting::all_until_signal(set.acquire(), locks, events, reporting);
+        let acquired = waiting::all_until_signal(set.acquire(), client, locks, events, reporting);
         return acquired.map(HeldLock::Several);
     };
     if let Some(args) = &wanted.period {
-        let run = job::begin(args, delay, lock, events, reporting)?;
+        let run = job::begin(args, delay, client, lock, events, reporting)?;
         return Ok(HeldLock::Period(Box::new(run)));
     }
     if wanted.is_reentrant
@@ -260,7 +284,7 @@ fn wait_for(
     {
         return Ok(HeldLock::Outer(guard));
     }
-    waiting::until_signal(lock.acquire(), lock, events, reporting).map(HeldLock::Run)
+    waiting::until_signal(lock.acquire(), client, lock, events, reporting).map(HeldLock::Run)
 }
 
 /// Runs the command while the locks are held, and ends it if one is lost.

@@ -1,9 +1,6 @@
 //! What a command runs under: a lock, several, that of an outer run, or that of a periodic job.
 
-use tenure::{
-    Client, FencingToken, Lease, Lock, LockGuard, LockSetGuard, NodeError, NodeErrorKind,
-    PeriodRun, ReleaseError,
-};
+use tenure::{FencingToken, Lease, Lock, LockGuard, LockSetGuard, PeriodRun, ReleaseError};
 
 use super::job;
 use crate::{args::RunArgs, outer};
@@ -98,27 +95,17 @@ impl HeldLock {
     }
 
     /// Releases the locks. A periodic job records the command's exit code.
-    pub(super) async fn release(self, code: u8, client: Client) -> Result<(), ReleaseError> {
-        let released = match self {
+    pub(super) async fn release(self, code: u8) -> Result<(), ReleaseError> {
+        match self {
             Self::Run(guard) => guard.release().await,
             Self::Several(guard) => guard.release().await,
             Self::Outer(guard) => {
                 let held = guard.ensure_held();
                 drop(guard.detach());
-                return held.map_err(ReleaseError::NotHeld);
+                held.map_err(ReleaseError::NotHeld)
             }
-            Self::Period(run) if code == 0 => return run.succeed().await,
-            Self::Period(run) => return run.fail(Some(code.into())).await,
-        };
-        // A server that has hung has already taken as long as this may take.
-        let is_brief =
-            |error: &NodeError| error.is_retryable() && error.kind() != NodeErrorKind::TimedOut;
-        match released {
-            // The server may be restarting. The engine repeats the release until it is closed.
-            Err(ReleaseError::Unconfirmed(errors)) if errors.iter().all(is_brief) => {
-                client.close().await.map_err(|_| ReleaseError::Unconfirmed(errors))
-            }
-            released => released,
+            Self::Period(run) if code == 0 => run.succeed().await,
+            Self::Period(run) => run.fail(Some(code.into())).await,
         }
     }
 }

@@ -24,14 +24,14 @@ use crate::{
 ///
 /// A [`Failure`] if the lock was not acquired, or the token cannot be printed.
 pub(crate) fn acquire(wanted: &AcquireArgs) -> Result<u8, Failure> {
-    let (_client, lock) = lock(&wanted.lock, wanted.acquire.share)?;
+    let (client, lock) = lock(&wanted.lock, wanted.acquire.share)?;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(cannot_watch)?;
     let settings = &wanted.acquire;
     let lock = lock.with_options(settings.lock_options().renewal(Renewal::Manual));
     let key = wanted.lock.shown.as_str();
     let reporting = WaitReporting { key, server: &wanted.lock.server, settings };
-    let guard = waiting::until_signal(lock.acquire(), &lock, &mut events, reporting)?;
+    let guard = waiting::until_signal(lock.acquire(), &client, &lock, &mut events, reporting)?;
     hand_out(guard, wanted, &mut events)
 }
 

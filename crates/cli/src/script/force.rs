@@ -25,13 +25,13 @@ pub(crate) fn steal(wanted: &StealArgs) -> Result<u8, Failure> {
     let StealArgs { acquire, force } = wanted;
     confirm(&blocking_lock(&acquire.lock)?, &acquire.lock.shown, "take", *force)?;
     let mut events = Events::watch().map_err(cannot_watch)?;
-    let (_client, lock) = lock(&acquire.lock, None)?;
+    let (client, lock) = lock(&acquire.lock, None)?;
     let options = acquire.acquire.lock_options().renewal(Renewal::Manual);
     let lock = lock.with_options(options.overwrite_data(force.any_value));
     let key = acquire.lock.shown.as_str();
     let settings = &acquire.acquire;
     let reporting = WaitReporting { key, server: &acquire.lock.server, settings };
-    let guard = waiting::until_signal(lock.steal(), &lock, &mut events, reporting)
+    let guard = waiting::until_signal(lock.steal(), &client, &lock, &mut events, reporting)
         .map_err(|failure| with_any_value(failure, *force))?;
     hand_out(guard, acquire, &mut events)
 }

@@ -32,10 +32,8 @@ fn a_restart_of_the_server_loses_no_success_and_leaves_no_lock() {
     }
 }
 
-/// Known failure: the client gives up a silent connection after about 60 ms with `TimedOut`, which
-/// the tool takes for a server that has hung for 2 s. So it does not wait for the repeated release.
+/// The client gives up a silent connection long before the 2 s are over.
 #[test]
-#[should_panic(expected = "this connection delivers nothing")]
 fn a_release_on_a_silent_connection_is_repeated_without_a_warning() {
     let _host = beside_others();
     let server = Server::builder(ServerKind::Redis70).tcp().start();

@@ -81,7 +81,7 @@ fn the_command_gets_one_signal_when_a_supervisor_signals_the_whole_unit() {
     }
 }
 
-/// The tool waits at most 250 ms for its place in the queue to be removed.
+/// The tool waits at most 2 s for its place in the queue to be removed.
 #[test]
 fn a_signal_ends_the_wait_and_leaves_no_key() {
     let _host = beside_others();
@@ -106,10 +106,8 @@ fn a_signal_ends_the_wait_and_leaves_no_key() {
     }
 }
 
-/// Known failure: after a signal the tool only drops its client, which waits 250 ms, and not the
-/// 2 s of `Client::close`. The key also stays if the client's thread gets no processor for so long.
+/// Dropping the client would wait for only 250 ms.
 #[test]
-#[should_panic(expected = "the queue is left behind")]
 fn a_signal_leaves_no_key_if_leaving_the_queue_takes_half_a_second() {
     let _host = beside_others();
     let server = Server::builder(ServerKind::Redis70).tcp().password("secret").start();
