@@ -132,7 +132,6 @@
 
 mod address;
 pub mod blocking;
-mod busy_poll;
 #[cfg(feature = "cron")]
 mod calendar;
 mod client;
@@ -145,20 +144,15 @@ mod error;
 mod event;
 mod fence_gate;
 mod guard;
-#[cfg(feature = "simulation")]
-mod host;
 mod list;
 mod lock;
 mod node;
 mod platform;
-mod process;
-mod quiet;
-mod random;
 mod report;
+mod runtime;
 #[cfg(feature = "simulation")]
 #[doc(hidden)]
 pub mod simulation;
-mod task;
 #[cfg(feature = "testing")]
 pub mod testing;
 

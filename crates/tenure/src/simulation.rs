@@ -6,4 +6,4 @@
 
 pub use tenure_core::Timestamp;
 
-pub use crate::host::{Connecting, Entered, Host, Running, Socket, enter};
+pub use crate::platform::host::{Connecting, Entered, Host, Running, Socket, enter};

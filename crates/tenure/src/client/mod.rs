@@ -432,7 +432,7 @@ impl fmt::Debug for Client {
 /// `host/pid`. A long host name is cut; the process id still distinguishes holders.
 fn default_label() -> HolderLabel {
     #[cfg(feature = "simulation")]
-    if let Some(host) = crate::host::current() {
+    if let Some(host) = crate::platform::host::current() {
         return HolderLabel::new(host.name()).unwrap_or_default();
     }
     let host: String =

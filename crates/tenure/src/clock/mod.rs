@@ -15,7 +15,7 @@ use crate::platform::lease_time;
 /// The current time on the lease clock.
 pub(crate) fn now() -> Timestamp {
     #[cfg(feature = "simulation")]
-    if let Some(host) = crate::host::current() {
+    if let Some(host) = crate::platform::host::current() {
         return host.now();
     }
     lease_time()
@@ -24,7 +24,7 @@ pub(crate) fn now() -> Timestamp {
 /// The two clocks of a node in this process.
 pub(crate) fn node_time() -> NodeTime {
     #[cfg(feature = "simulation")]
-    if let Some(host) = crate::host::current() {
+    if let Some(host) = crate::platform::host::current() {
         return NodeTime { ttl_ms: host.now().as_nanos() / 1_000_000, wall_us: host.wall_us() };
     }
     let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();

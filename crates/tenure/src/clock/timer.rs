@@ -158,9 +158,9 @@ mod simulated {
 
     use tenure_core::Timestamp;
 
-    use crate::{
+    use crate::platform::{
+        self,
         host::{self, Host},
-        platform,
     };
 
     pub(super) enum Alarm {

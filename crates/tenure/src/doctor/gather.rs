@@ -15,7 +15,7 @@ use crate::{
     error::NodeError,
     node::{Inquiry, Node},
     report::NodeReport,
-    task,
+    runtime::task,
 };
 
 /// `trials` has one trial for each node.

@@ -18,7 +18,8 @@
 //!   Linux, a page that the kernel wipes identifies the child, since in a PID namespace it may have
 //!   its parent's process id.
 //! * Callers await replies outside the budget of a surrounding tokio task.
-//! * If all nodes are in memory, the engine finishes its work before a call returns (`quiet.rs`).
+//! * If all nodes are in memory, the engine finishes its work before a call returns
+//!   (`runtime/quiet.rs`).
 //! * Deadlines use the lease clock; on Linux, a timerfd on `CLOCK_BOOTTIME`. Rust's `Instant` and
 //!   tokio's timers stop while the machine is suspended, and a lease does not.
 
@@ -68,11 +69,9 @@ use self::{
 };
 use crate::{
     address::Address,
-    busy_poll,
     error::{ConfigError, InspectError},
-    quiet::Work,
     report::NodeReport,
-    task,
+    runtime::{busy_poll, quiet::Work, task},
 };
 
 /// A handle to an engine. Cheap to clone; the engine stops when the last one is dropped.
@@ -98,7 +97,7 @@ impl Engine {
     /// [`ConfigError::Engine`] if the operating system refuses a thread or another resource.
     pub(crate) fn start(nodes: Vec<Address>) -> Result<Self, ConfigError> {
         #[cfg(feature = "simulation")]
-        if let Some(host) = crate::host::current() {
+        if let Some(host) = crate::platform::host::current() {
             return Ok(Self::start_on(&*host, nodes));
         }
         let failed = |error: io::Error| ConfigError::Engine { reason: error.to_string() };
@@ -120,7 +119,7 @@ impl Engine {
 
     /// Has a simulated host run the engine, instead of a thread.
     #[cfg(feature = "simulation")]
-    fn start_on(host: &dyn crate::host::Host, nodes: Vec<Address>) -> Self {
+    fn start_on(host: &dyn crate::platform::host::Host, nodes: Vec<Address>) -> Self {
         let (inner, setup) = Inner::new(nodes, EngineStatus::begin(None));
         host.spawn(Box::pin(async move {
             // Dropped last, as on a thread, so that the engine has ended before its leases do.

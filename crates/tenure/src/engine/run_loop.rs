@@ -14,7 +14,10 @@ use super::{
     status::OpenRelease,
     survey::Survey,
 };
-use crate::{busy_poll, clock, task};
+use crate::{
+    clock,
+    runtime::{busy_poll, task},
+};
 
 impl Parts {
     /// Executes commands until [`Command::Stop`] or [`Command::Close`].

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use crate::{clock::Pulse, process::Process, quiet::Work};
+use crate::{clock::Pulse, platform::process::Process, runtime::quiet::Work};
 
 /// What handles can read about an engine without a request.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use crate::{
     doctor::{self, Report},
     error::InspectError,
     report::NodeReport,
-    task,
+    runtime::task,
 };
 
 /// The examination of the setup.

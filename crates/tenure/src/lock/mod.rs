@@ -51,7 +51,7 @@ use crate::{
     error::{AcquireError, ConfigError, InspectError, Loss, NodeErrors, ReleaseError},
     event,
     guard::LockGuard,
-    random,
+    platform::random,
 };
 
 /// A named lock and its settings: a cheap handle that holds nothing.

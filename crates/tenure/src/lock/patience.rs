@@ -8,7 +8,7 @@ use crate::{
     clock,
     engine::{Command, Engine},
     error::AcquireError,
-    random,
+    platform::random,
 };
 
 /// What is left of a wait, and the pauses before it begins again.

@@ -7,7 +7,7 @@ use tenure_core::LockKey;
 use super::Node;
 use crate::{
     error::{NodeError, NodeErrorKind},
-    task,
+    runtime::task,
 };
 
 /// Whether a script must concern one lock only: the node's address may lead to several servers, or

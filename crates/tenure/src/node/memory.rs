@@ -15,7 +15,11 @@ use super::{
     KeyPage, Link, Node, PendingRead, PendingReply, QueueWaiter, ReleaseListener, RetryContext,
     Rows, waiter::Waiters,
 };
-use crate::{clock, quiet::Work, random, task};
+use crate::{
+    clock,
+    platform::random,
+    runtime::{quiet::Work, task},
+};
 
 /// A table in memory: the reference model behind a mutex.
 #[derive(Debug)]

@@ -37,7 +37,7 @@ use crate::{
     address::{Address, ServerAddress},
     clock::Timers,
     error::{NodeError, NodeErrorKind},
-    quiet::Work,
+    runtime::quiet::Work,
 };
 
 /// The pending answer of a node.

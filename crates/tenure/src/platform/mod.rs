@@ -3,9 +3,15 @@
 //! `linux` and `portable` have the same items, and `unix` has what both share. `windows` has the
 //! items of both layers, except those of the embedded store. With `--cfg tenure_portable`, Linux
 //! uses the portable items, too, so that they can be tested.
+//!
+//! `host` lets a simulation replace the operating system.
 
+#[cfg(feature = "simulation")]
+pub(crate) mod host;
 #[cfg(any(test, not(target_os = "linux"), tenure_portable))]
 mod polling_alarm;
+pub(crate) mod process;
+pub(crate) mod random;
 #[cfg_attr(all(target_os = "linux", not(tenure_portable)), path = "linux/mod.rs")]
 #[cfg_attr(all(unix, any(not(target_os = "linux"), tenure_portable)), path = "portable/mod.rs")]
 #[cfg_attr(windows, path = "windows/mod.rs")]

@@ -15,7 +15,7 @@ use crate::{
         request::{AcquireRequest, How},
     },
     error::{AcquireError, ConfigError},
-    random,
+    platform::random,
 };
 
 /// One acquisition: its attempts, until it holds the lock or gives up.

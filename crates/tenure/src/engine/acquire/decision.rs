@@ -12,7 +12,8 @@ use crate::{
         request::{AcquireRequest, How, ONE_ATTEMPT},
     },
     error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind, Remedy},
-    event, random,
+    event,
+    platform::random,
 };
 
 /// The next step of an acquisition.

@@ -34,7 +34,8 @@ use crate::{
         request::AcquireRequest,
     },
     error::{AcquireError, NoQuorum},
-    event, task,
+    event,
+    runtime::task,
 };
 
 impl Parts {

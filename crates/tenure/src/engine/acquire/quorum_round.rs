@@ -24,7 +24,7 @@ use crate::{
     },
     error::{NoQuorum, NodeError, NodeErrorKind},
     node::Residue,
-    task,
+    runtime::task,
 };
 
 /// One attempt. It passes the nodes' answers to core's [`Attempt`], and sends the requests that the

@@ -28,7 +28,7 @@ use crate::{
     },
     event::{self, Class},
     node::Watch,
-    random,
+    platform::random,
 };
 
 /// The leases that this client holds.

@@ -27,7 +27,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind, NodeErrors},
     node::Node,
-    task,
+    runtime::task,
 };
 
 /// One pass over all nodes.

@@ -3,7 +3,7 @@
 use tenure_core::{LockKey, Quorum, Reply, Sighting};
 
 use super::{progress::ListProgress, reader::Reader, request::ListRequest};
-use crate::{engine::inspect::inspected, error::NodeError, task};
+use crate::{engine::inspect::inspected, error::NodeError, runtime::task};
 
 pub(super) struct VotingReaders {
     quorum: Quorum,

@@ -21,7 +21,8 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     event,
     node::{LATEST_ARRIVAL, Residue},
-    random, task,
+    platform::random,
+    runtime::task,
 };
 
 /// Sends releases, and knows which are still open.

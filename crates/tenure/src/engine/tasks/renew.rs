@@ -33,7 +33,7 @@ use crate::{
     error::{ConfigError, ExtendError, NodeError, NodeErrorKind, RevalidateError},
     event,
     node::batch::{self, Batch},
-    task,
+    runtime::task,
 };
 
 /// A lease, and the request that renews it.

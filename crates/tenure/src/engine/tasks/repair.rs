@@ -12,7 +12,7 @@ use crate::{
         limits::op_limit,
     },
     error::NodeError,
-    task,
+    runtime::task,
 };
 
 impl Renewals {

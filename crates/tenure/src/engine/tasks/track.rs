@@ -11,7 +11,7 @@ use crate::{
         voters::QuorumResult,
     },
     node::{Awaited, Watch, Watched},
-    task,
+    runtime::task,
 };
 
 impl Renewals {

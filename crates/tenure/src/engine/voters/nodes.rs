@@ -25,7 +25,7 @@ use crate::{
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind, NodeErrors},
     node::{self, Link, Node, PendingReply},
-    quiet::Work,
+    runtime::quiet::Work,
 };
 
 /// One node, or several that vote, in the order of their addresses.

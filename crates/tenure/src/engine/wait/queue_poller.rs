@@ -31,7 +31,8 @@ use crate::{
         Awaited, Link, QueueWaiter, WaiterEvent, Watch, Watched,
         batch::{self, Batch},
     },
-    random, task,
+    platform::random,
+    runtime::task,
 };
 
 /// This client's waiters that are parked in a queue.

@@ -16,7 +16,7 @@ use crate::{
     clock::{self, Timers},
     engine::voters::Nodes,
     node::ReleaseListener,
-    random,
+    platform::random,
 };
 
 /// Receives the notifications of one lock from all its nodes.
@@ -58,7 +58,7 @@ mod tests {
     use tenure_core::{Op, Wait};
 
     use super::*;
-    use crate::{address::Address, task};
+    use crate::{address::Address, runtime::task};
 
     /// Too long for any pause that a notification ends.
     const LIMIT: Duration = Duration::from_secs(20);

@@ -62,7 +62,8 @@ use crate::{
     address::Location,
     clock::{self, Timers},
     error::{NodeError, NodeErrorKind},
-    random, task,
+    platform::random,
+    runtime::task,
 };
 
 /// A store in a file. SQLite blocks, so it has its own thread, which carries out one op after the

@@ -16,7 +16,10 @@ use super::{
     table::{self, Fault, StoredTable},
     turn::Turns,
 };
-use crate::{address::Location, platform::BootUnknown, process::Process};
+use crate::{
+    address::Location,
+    platform::{BootUnknown, process::Process},
+};
 
 #[derive(Debug)]
 pub(super) struct Opened {

@@ -23,7 +23,7 @@ use crate::{
     address::Location,
     clock,
     error::{NodeError, NodeErrorKind, is_shortage},
-    random,
+    platform::random,
 };
 
 /// A table of rows in a file. Each op loads the rows that it needs, applies the model to them, and

@@ -19,7 +19,7 @@ use super::{
     pubsub_channel::PubSubChannel,
     resp,
 };
-use crate::{clock, random};
+use crate::{clock, platform::random};
 
 #[derive(Debug)]
 pub(super) struct Channels {

@@ -111,7 +111,8 @@ fn fuzz_script_replies() {
 #[test]
 fn fuzz_pushes() {
     fuzz(check!(), "pushes", |input| {
-        let mut pubsub = PubSubChannel::new(Channel::of_connection(crate::random::jitter()));
+        let mut pubsub =
+            PubSubChannel::new(Channel::of_connection(crate::platform::random::jitter()));
         let (messages, _) = read(input, input.len().max(1));
         for message in &messages {
             let Incoming::Push(fields) = message else { continue };

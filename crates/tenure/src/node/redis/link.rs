@@ -20,7 +20,8 @@ use crate::{
     node::{
         Link, PendingLevel, QueueWaiter, Reach, ReleaseListener, ServerInstance, Watch, Watched,
     },
-    random, task,
+    platform::random,
+    runtime::task,
 };
 
 /// Opens a link. `is_acknowledged`: it carries the ops that replicas must acknowledge.

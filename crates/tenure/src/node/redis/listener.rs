@@ -24,7 +24,7 @@ use super::{
     stream::{CONNECT_LIMIT, Stream},
     subscriptions::{self, Message, Subscriptions},
 };
-use crate::{clock, random};
+use crate::{clock, platform::random};
 
 /// A second connection that receives notifications, for as long as the first one lives.
 pub(super) struct Listener {

@@ -14,7 +14,7 @@ use super::{
     },
     Connection, Expected, Feature, NodeError, NodeErrorKind, OldConnections, Tracking,
 };
-use crate::{clock, task};
+use crate::{clock, runtime::task};
 
 impl Connection {
     /// Dispatches one message from the server.

@@ -36,8 +36,9 @@ use super::{
 };
 use crate::{
     address::Endpoint,
-    busy_poll, clock,
+    clock,
     error::{NodeError, NodeErrorKind, Remedy},
+    runtime::busy_poll,
 };
 
 /// An open connection with its unanswered requests.

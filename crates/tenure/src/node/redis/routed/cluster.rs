@@ -21,7 +21,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::redis::{greeting::Mode, shared::Surroundings},
-    task,
+    runtime::task,
 };
 
 /// Reads the map on demand and now and then, one read at a time.

@@ -65,7 +65,7 @@ use crate::{
     node::{
         Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Sharding,
     },
-    task,
+    runtime::task,
 };
 
 pub(in crate::node) struct RedisNode {

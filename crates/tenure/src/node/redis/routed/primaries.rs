@@ -10,7 +10,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::redis::{greeting::Mode, stream::CONNECT_LIMIT},
-    task,
+    runtime::task,
 };
 
 type Inquiries = Vec<Result<Inquiry, NodeError>>;

@@ -24,7 +24,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::redis::{greeting::Mode, shared::Surroundings},
-    task,
+    runtime::task,
 };
 
 pub(super) struct SentinelGroup {

@@ -43,14 +43,16 @@ pub(super) enum Stream {
     #[cfg(feature = "tls")]
     Tls(Box<TlsStream>),
     #[cfg(feature = "simulation")]
-    Simulated(Box<dyn crate::host::Socket>),
+    Simulated(Box<dyn crate::platform::host::Socket>),
 }
 
 impl Stream {
     /// Connects to the server, with a TLS handshake if its address requires it.
     pub(super) async fn connect(address: &ServerAddress, timers: &Rc<Timers>) -> io::Result<Self> {
         #[cfg(feature = "simulation")]
-        if let (Some(on), Endpoint::Tcp { host, port }) = (crate::host::current(), &address.place) {
+        if let (Some(on), Endpoint::Tcp { host, port }) =
+            (crate::platform::host::current(), &address.place)
+        {
             return on.connect(host, *port).await.map(Self::Simulated);
         }
         let socket = match &address.place {

@@ -1,6 +1,6 @@
 //! Detects forked children, which have their parent's memory and none of its threads.
 
-use crate::platform::process_mark;
+use super::process_mark;
 
 /// Identifies the process that created it.
 ///

@@ -16,7 +16,7 @@ thread_local! {
 /// If the operating system has no randomness. Once it is up, no supported system fails here.
 pub(crate) fn token() -> Result<u128, getrandom::Error> {
     #[cfg(feature = "simulation")]
-    if let Some(host) = crate::host::current() {
+    if let Some(host) = crate::platform::host::current() {
         return Ok(host.random());
     }
     DRAWN.with_borrow_mut(|(drawn, left)| {
