@@ -10,7 +10,7 @@ use tenure_core::{Backoff, LockKey};
 use super::{
     Feature, OldConnections, Shared,
     connection::{Connection, ConnectionEnd},
-    shared::{SETTLED, Surroundings},
+    shared::{NodeContext, SETTLED},
 };
 use crate::{
     address::ServerAddress,
@@ -27,10 +27,10 @@ use crate::{
 /// Opens a link. `is_acknowledged`: it carries the ops that replicas must acknowledge.
 pub(super) fn open(
     address: &Arc<ServerAddress>,
-    surroundings: &Rc<Surroundings>,
+    context: &Rc<NodeContext>,
     is_acknowledged: bool,
 ) -> Rc<Shared> {
-    let shared = Shared::new(address, surroundings, is_acknowledged);
+    let shared = Shared::new(address, context, is_acknowledged);
     task::spawn(run(Rc::clone(&shared)));
     shared
 }

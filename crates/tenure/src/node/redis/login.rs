@@ -46,7 +46,7 @@ async fn ask(shared: &Shared, limit: Duration) -> Result<(), NodeError> {
     let Some((login, source)) = shared.address.changing_login() else { return Ok(()) };
     // All servers of a cluster or a group have one login.
     let name = shared.address.origin.as_ref().map_or(&shared.name, |origin| &origin.name);
-    let answer = shared.surroundings.login_thread.ask(name, source);
+    let answer = shared.context.login_thread.ask(name, source);
     let answer = shared.timers.timeout_at(clock::now() + limit, answer).await;
     match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {
         Ok(credentials) => {

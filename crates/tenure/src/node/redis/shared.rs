@@ -34,7 +34,7 @@ use crate::{
 
 /// What all links of a node have in common.
 #[derive(Debug)]
-pub(super) struct Surroundings {
+pub(super) struct NodeContext {
     pub(super) timers: Rc<Timers>,
     pub(super) login_thread: LoginThread,
     pub(super) sharding: Sharding,
@@ -45,7 +45,7 @@ pub(super) struct Surroundings {
     links: Cell<u64>,
 }
 
-impl Surroundings {
+impl NodeContext {
     pub(super) fn new(timers: &Rc<Timers>, routes: Weak<dyn Routes>, is_vote: bool) -> Rc<Self> {
         Rc::new(Self {
             timers: Rc::clone(timers),
@@ -73,7 +73,7 @@ impl Surroundings {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) id: LinkId,
-    pub(super) surroundings: Rc<Surroundings>,
+    pub(super) context: Rc<NodeContext>,
     /// It carries the ops that replicas must acknowledge, and no others.
     pub(super) is_acknowledged: bool,
     /// Its server has no locks any longer, so it gets no new requests.
@@ -128,17 +128,17 @@ impl Shared {
     /// Creates the state of a link without a connection.
     pub(super) fn new(
         address: &Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
         is_acknowledged: bool,
     ) -> Rc<Self> {
         Rc::new(Self {
-            id: LinkId(surroundings.links.replace(surroundings.links.get() + 1)),
-            surroundings: Rc::clone(surroundings),
+            id: LinkId(context.links.replace(context.links.get() + 1)),
+            context: Rc::clone(context),
             is_acknowledged,
             is_retired: Cell::new(false),
             address: Arc::clone(address),
             name: address.to_string().into(),
-            timers: Rc::clone(&surroundings.timers),
+            timers: Rc::clone(&context.timers),
             accepts_replica: Cell::default(),
             opening: Cell::default(),
             queue: RefCell::default(),
@@ -177,7 +177,7 @@ impl Shared {
 
     /// The node that the link belongs to; `None` while the engine ends.
     pub(super) fn routes(&self) -> Option<Rc<dyn Routes>> {
-        self.surroundings.routes.upgrade()
+        self.context.routes.upgrade()
     }
 
     /// Has the node find out whether another server has replaced this one.

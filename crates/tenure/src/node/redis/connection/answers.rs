@@ -86,7 +86,7 @@ impl Connection {
             return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
         }
         if fault::is_cross_slot(words) {
-            self.shared.surroundings.sharding.discover();
+            self.shared.context.sharding.discover();
             if request.lacks_slot() {
                 error = self.shared.error(NodeErrorKind::KeyWithoutSlot);
             }

@@ -116,7 +116,7 @@ impl Connection {
         }
         match self.greeting.mode() {
             Some(Mode::Cluster) => true,
-            Some(Mode::Standalone) if !shared.surroundings.sharding.is_known() => {
+            Some(Mode::Standalone) if !shared.context.sharding.is_known() => {
                 let level = shared.features.known_level();
                 if level.is_none() {
                     shared.to_probe.borrow_mut().get_or_insert_with(|| Some(permitted.clone()));
@@ -197,7 +197,7 @@ impl Connection {
         if fault::is_noscript(words) {
             self.sent_scripts.clear();
         } else if fault::is_cross_slot(words) {
-            self.shared.surroundings.sharding.discover();
+            self.shared.context.sharding.discover();
         } else if !fault::is_of_slot(words) {
             let error = self.shared.refusal(words);
             let is_of_key = error.kind() == NodeErrorKind::NoPermission;

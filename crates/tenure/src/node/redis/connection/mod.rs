@@ -93,10 +93,7 @@ impl Connection {
             &shared.address,
             shared.opening.get(),
             old,
-            Accepted {
-                replica: shared.accepts_replica.get(),
-                cluster: !shared.surroundings.is_vote,
-            },
+            Accepted { replica: shared.accepts_replica.get(), cluster: !shared.context.is_vote },
             &mut out,
         );
         Ok(Self {
@@ -258,7 +255,7 @@ impl Connection {
     fn is_cluster(&self) -> bool {
         match self.greeting.mode() {
             Some(mode) => mode == Mode::Cluster,
-            None => !self.greeting.is_over() && self.shared.surroundings.is_cluster(),
+            None => !self.greeting.is_over() && self.shared.context.is_cluster(),
         }
     }
 

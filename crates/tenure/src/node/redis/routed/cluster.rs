@@ -20,14 +20,14 @@ use crate::{
     address::{ServerAddress, Topology},
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, shared::Surroundings},
+    node::redis::{greeting::Mode, shared::NodeContext},
     runtime::task,
 };
 
 /// Reads the map on demand and now and then, one read at a time.
 pub(super) struct MapReader {
     address: Arc<ServerAddress>,
-    surroundings: Rc<Surroundings>,
+    context: Rc<NodeContext>,
     report: Report,
     asked: Notify,
     /// The last map.
@@ -44,12 +44,12 @@ struct KnownMap {
 impl MapReader {
     pub(super) fn begin(
         address: &Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
         report: Report,
     ) -> Rc<Self> {
         let reader = Rc::new(Self {
             address: Arc::clone(address),
-            surroundings: Rc::clone(surroundings),
+            context: Rc::clone(context),
             report,
             asked: Notify::new(),
             known: RefCell::default(),
@@ -65,7 +65,7 @@ impl MapReader {
     }
 
     async fn run(self: Rc<Self>) {
-        let timers = &self.surroundings.timers;
+        let timers = &self.context.timers;
         // The connection of the regular reads, so that each of them is one command.
         let mut kept = None;
         let mut interval = REFRESH_INTERVAL;
@@ -110,12 +110,12 @@ impl MapReader {
         let source = Arc::clone(&self.known.borrow().as_ref()?.source);
         let read = async {
             if kept.is_none() {
-                *kept = Inquiry::open(source, &self.surroundings).await.ok();
+                *kept = Inquiry::open(source, &self.context).await.ok();
             }
             read_map(kept.as_mut()?).await.ok()
         };
         let limit = clock::now() + REFRESH_LIMIT;
-        let read = self.surroundings.timers.timeout_at(limit, read).await.flatten()?;
+        let read = self.context.timers.timeout_at(limit, read).await.flatten()?;
         (!self.is_foreign(&read.map)).then_some(read)
     }
 
@@ -132,7 +132,7 @@ impl MapReader {
         let read_in_turn = |(address, turn): (Arc<ServerAddress>, u32)| {
             Box::pin(async move {
                 if turn > 0 {
-                    self.surroundings.timers.sleep_until(began + HEAD_START * turn).await;
+                    self.context.timers.sleep_until(began + HEAD_START * turn).await;
                 }
                 self.read_at(address).await
             })
@@ -217,7 +217,7 @@ impl MapReader {
     }
 
     async fn read_at(&self, address: Arc<ServerAddress>) -> Result<KnownMap, NodeError> {
-        read_map(&mut Inquiry::open(address, &self.surroundings).await?).await
+        read_map(&mut Inquiry::open(address, &self.context).await?).await
     }
 }
 

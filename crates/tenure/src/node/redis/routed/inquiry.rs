@@ -23,7 +23,7 @@ use crate::{
         Shared,
         greeting::{self, Mode},
         resp::{self, Decoder, Incoming},
-        shared::Surroundings,
+        shared::NodeContext,
         stream::{self, CONNECT_LIMIT, Stream},
     },
 };
@@ -65,9 +65,9 @@ impl Inquiry {
     /// Connects and logs in.
     pub(super) async fn open(
         address: Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
     ) -> Result<Self, NodeError> {
-        let mut inquiry = Self::connect(&address, surroundings, Decoder::for_directory()).await?;
+        let mut inquiry = Self::connect(&address, context, Decoder::for_directory()).await?;
         inquiry.hello().await?;
         Ok(inquiry)
     }
@@ -76,9 +76,9 @@ impl Inquiry {
     /// does without `HELLO` if the server refuses that, or closes the connection on it.
     pub(super) async fn at_server(
         address: Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
     ) -> Result<Self, NodeError> {
-        let connect = || Self::connect(&address, surroundings, Decoder::for_keys());
+        let connect = || Self::connect(&address, context, Decoder::for_keys());
         let mut inquiry = connect().await?;
         if let Err(error) = inquiry.hello().await {
             if !greeting::is_of_hello(&error) && error.kind() != NodeErrorKind::Disconnected {
@@ -98,10 +98,10 @@ impl Inquiry {
 
     async fn connect(
         address: &Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
         decoder: Decoder,
     ) -> Result<Self, NodeError> {
-        let server = Shared::new(address, surroundings, false);
+        let server = Shared::new(address, context, false);
         Ok(Self {
             stream: stream::open(&server).await?,
             server,
@@ -145,7 +145,7 @@ impl Inquiry {
 
     /// Whether the server is a node of a cluster.
     pub(crate) fn is_cluster(&self) -> bool {
-        self.server.surroundings.is_cluster()
+        self.server.context.is_cluster()
     }
 
     /// Whether the server has called itself a replica.

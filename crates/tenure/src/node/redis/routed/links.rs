@@ -6,7 +6,7 @@ use tenure_core::topology::HostPort;
 
 use crate::{
     address::{ServerAddress, Topology},
-    node::redis::{Shared, link, request::LinkId, shared::Surroundings},
+    node::redis::{Shared, link, request::LinkId, shared::NodeContext},
 };
 
 /// Where a link leads.
@@ -26,7 +26,7 @@ impl Place {
 
 pub(super) struct Links {
     address: Arc<ServerAddress>,
-    surroundings: Rc<Surroundings>,
+    context: Rc<NodeContext>,
     /// By place, and by whether the link waits for replicas.
     open: RefCell<BTreeMap<(Place, bool), Rc<Shared>>>,
     /// The node or sentinel that has last said where locks are.
@@ -34,10 +34,10 @@ pub(super) struct Links {
 }
 
 impl Links {
-    pub(super) fn new(address: &Arc<ServerAddress>, surroundings: &Rc<Surroundings>) -> Self {
+    pub(super) fn new(address: &Arc<ServerAddress>, context: &Rc<NodeContext>) -> Self {
         Self {
             address: Arc::clone(address),
-            surroundings: Rc::clone(surroundings),
+            context: Rc::clone(context),
             open: RefCell::default(),
             announcer: RefCell::default(),
         }
@@ -53,7 +53,7 @@ impl Links {
                     Arc::new(self.address.at(server, self.announcer.borrow().clone()))
                 }
             };
-            link::open(&address, &self.surroundings, is_acknowledged)
+            link::open(&address, &self.context, is_acknowledged)
         });
         Rc::clone(link)
     }

@@ -55,7 +55,7 @@ use super::{
     Shared, acknowledgement,
     request::{LinkId, Request, Route},
     routes::{Pending, Routes},
-    shared::Surroundings,
+    shared::NodeContext,
 };
 use crate::{
     address::{ServerAddress, Topology},
@@ -72,7 +72,7 @@ pub(in crate::node) struct RedisNode {
     me: Weak<Self>,
     name: Arc<str>,
     address: Arc<ServerAddress>,
-    surroundings: Rc<Surroundings>,
+    context: Rc<NodeContext>,
     next_request: Cell<u64>,
     links: Links,
     owners: RefCell<Owners>,
@@ -110,16 +110,16 @@ impl RedisNode {
             Topology::Cluster(_) | Topology::Sentinel(_) => Owners::Unknown,
         };
         Rc::new_cyclic(|me: &Weak<Self>| {
-            let surroundings = Surroundings::new(timers, Weak::clone(me) as _, is_vote);
+            let context = NodeContext::new(timers, Weak::clone(me) as _, is_vote);
             if matches!(address.topology, Topology::Cluster(_)) {
-                surroundings.learn_cluster();
+                context.learn_cluster();
             }
             Self {
                 me: Weak::clone(me),
                 name: address.to_string().into(),
                 address: Arc::clone(address),
-                links: Links::new(address, &surroundings),
-                surroundings,
+                links: Links::new(address, &context),
+                context,
                 next_request: Cell::new(1),
                 announced: RefCell::new(owners.clone()),
                 owners: RefCell::new(owners),
@@ -154,7 +154,7 @@ impl RedisNode {
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
-        let timers = Rc::clone(&self.surroundings.timers);
+        let timers = Rc::clone(&self.context.timers);
         Box::pin(async move {
             match (timers.timeout_at(deadline, answered).await, node.upgrade()) {
                 (Some(Ok(result)), _) => result,
@@ -173,7 +173,7 @@ impl RedisNode {
     /// A script without a lock declares the marker. Outside of a cluster, the slot is irrelevant.
     fn slot_of(&self, key: Option<&LockKey>) -> Option<Slot> {
         let key = key.map_or(MARKER_KEY, LockKey::as_bytes);
-        self.surroundings.is_cluster().then(|| Slot::of(key))
+        self.context.is_cluster().then(|| Slot::of(key))
     }
 
     /// The link to the owner of a slot; `None` until an owner is known.
@@ -187,7 +187,7 @@ impl RedisNode {
     }
 
     fn dispatch(&self, mut request: Request) {
-        if self.surroundings.is_cluster() && request.lacks_slot() {
+        if self.context.is_cluster() && request.lacks_slot() {
             return request.answer(Err(NodeError::new(&self.name, NodeErrorKind::KeyWithoutSlot)));
         }
         request.route.is_asking = false;
@@ -238,10 +238,10 @@ impl RedisNode {
         });
         let directory = match &self.address.topology {
             Topology::Sentinel(_) => self.directory.get_or_init(|| {
-                Directory::Sentinel(SentinelGroup::begin(&self.address, &self.surroundings, report))
+                Directory::Sentinel(SentinelGroup::begin(&self.address, &self.context, report))
             }),
-            _ if self.surroundings.is_cluster() => self.directory.get_or_init(|| {
-                Directory::Cluster(MapReader::begin(&self.address, &self.surroundings, report))
+            _ if self.context.is_cluster() => self.directory.get_or_init(|| {
+                Directory::Cluster(MapReader::begin(&self.address, &self.context, report))
             }),
             _ => return None,
         };
@@ -310,7 +310,7 @@ impl RedisNode {
     fn send_later(self: Rc<Self>, request: Request, pause: Duration) {
         self.paused.set(self.paused.get() + 1);
         task::spawn(async move {
-            self.surroundings.timers.sleep_until(clock::now() + pause).await;
+            self.context.timers.sleep_until(clock::now() + pause).await;
             self.paused.set(self.paused.get() - 1);
             self.dispatch(request);
         });
@@ -367,7 +367,7 @@ impl Node for RedisNode {
     }
 
     fn sharding(&self) -> Option<&Sharding> {
-        Some(&self.surroundings.sharding)
+        Some(&self.context.sharding)
     }
 
     fn needs_acknowledgement(&self) -> bool {
@@ -391,10 +391,10 @@ impl Node for RedisNode {
 
 impl Routes for RedisNode {
     fn redirect(self: Rc<Self>, mut request: Request, redirection: Redirection, error: NodeError) {
-        if self.surroundings.is_vote {
+        if self.context.is_vote {
             return request.answer(Err(error));
         }
-        self.surroundings.learn_cluster();
+        self.context.learn_cluster();
         if let Redirection::Moved(slot, owner) = &redirection {
             self.links.set_announcer(error.node().into());
             self.owners.borrow_mut().correct(*slot, owner.clone());
@@ -434,8 +434,8 @@ impl Routes for RedisNode {
         Box::pin(async move {
             let learned = self.learned.notified();
             self.ask_directory();
-            if self.surroundings.is_cluster() {
-                self.surroundings.timers.timeout_at(clock::now() + MAP_LIMIT, learned).await;
+            if self.context.is_cluster() {
+                self.context.timers.timeout_at(clock::now() + MAP_LIMIT, learned).await;
             }
         })
     }
@@ -450,7 +450,7 @@ impl Routes for RedisNode {
     }
 
     fn meet_cluster(self: Rc<Self>) {
-        self.surroundings.learn_cluster();
+        self.context.learn_cluster();
         // The other nodes must be known before this one fails.
         if self.directory.get().is_none() {
             self.ask_directory();

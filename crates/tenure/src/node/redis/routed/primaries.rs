@@ -36,14 +36,14 @@ impl RedisNode {
 
     /// The user's address may be that of one node of a cluster.
     async fn inquire_at_address(&self) -> Result<Inquiries, NodeError> {
-        let inquiry = Inquiry::at_server(Arc::clone(&self.address), &self.surroundings).await?;
+        let inquiry = Inquiry::at_server(Arc::clone(&self.address), &self.context).await?;
         match inquiry.mode {
             Mode::Sentinel => return Err(inquiry.wrong_address()),
-            Mode::Cluster if self.surroundings.is_vote => return Err(inquiry.wrong_address()),
-            Mode::Cluster => self.surroundings.learn_cluster(),
+            Mode::Cluster if self.context.is_vote => return Err(inquiry.wrong_address()),
+            Mode::Cluster => self.context.learn_cluster(),
             Mode::Standalone | Mode::Other => {}
         }
-        if self.surroundings.is_cluster() {
+        if self.context.is_cluster() {
             return self.inquire_in_cluster(Some(inquiry)).await;
         }
         Ok(vec![Ok(inquiry)])
@@ -85,7 +85,7 @@ impl RedisNode {
         if *self.owners.borrow() == Owners::Unknown {
             let learned = self.learned.notified();
             self.ask_directory();
-            self.surroundings.timers.timeout_at(clock::now() + 2 * CONNECT_LIMIT, learned).await;
+            self.context.timers.timeout_at(clock::now() + 2 * CONNECT_LIMIT, learned).await;
         }
         if let Owners::Primary(primary) = &*self.owners.borrow() {
             return Ok(primary.clone());
@@ -96,6 +96,6 @@ impl RedisNode {
 
     async fn inquire_at(&self, server: &HostPort) -> Result<Inquiry, NodeError> {
         let address = self.address.at(server, None);
-        Inquiry::at_server(Arc::new(address), &self.surroundings).await
+        Inquiry::at_server(Arc::new(address), &self.context).await
     }
 }

@@ -23,13 +23,13 @@ use crate::{
     address::{Login, ServerAddress, Topology},
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, shared::Surroundings},
+    node::redis::{greeting::Mode, shared::NodeContext},
     runtime::task,
 };
 
 pub(super) struct SentinelGroup {
     address: Arc<ServerAddress>,
-    surroundings: Rc<Surroundings>,
+    context: Rc<NodeContext>,
     report: Report,
     master_name: String,
     listed: Vec<HostPort>,
@@ -50,7 +50,7 @@ pub(super) struct SentinelGroup {
 impl SentinelGroup {
     pub(super) fn begin(
         address: &Arc<ServerAddress>,
-        surroundings: &Rc<Surroundings>,
+        context: &Rc<NodeContext>,
         report: Report,
     ) -> Rc<Self> {
         let sentinels = match &address.topology {
@@ -59,7 +59,7 @@ impl SentinelGroup {
         };
         let group = Rc::new(Self {
             address: Arc::clone(address),
-            surroundings: Rc::clone(surroundings),
+            context: Rc::clone(context),
             report,
             master_name: sentinels.map(|it| it.master_name.clone()).unwrap_or_default(),
             listed: sentinels.map(|it| it.listed.clone()).unwrap_or_default(),
@@ -90,7 +90,7 @@ impl SentinelGroup {
 
     /// Stays connected to a sentinel. Forgets a learned one that has not answered for a long time.
     async fn follow(self: Rc<Self>, sentinel: HostPort) {
-        let timers = &self.surroundings.timers;
+        let timers = &self.context.timers;
         let mut last_answer = clock::now();
         loop {
             let Err(error) = self.converse(&sentinel, &mut last_answer).await;
@@ -111,7 +111,7 @@ impl SentinelGroup {
         sentinel: &HostPort,
         last_answer: &mut Timestamp,
     ) -> Result<std::convert::Infallible, NodeError> {
-        let timers = &self.surroundings.timers;
+        let timers = &self.context.timers;
         let mut inquiry = self.connect(sentinel).await?;
         // If that is refused, the regular questions notice a switch.
         if let Err(error) = inquiry.subscribe(b"+switch-master").await
@@ -168,7 +168,7 @@ impl SentinelGroup {
     pub(super) async fn connect(&self, sentinel: &HostPort) -> Result<Inquiry, NodeError> {
         let open = |login: Option<Arc<Login>>| {
             let address = ServerAddress { login, database: 0, ..self.address.at(sentinel, None) };
-            Inquiry::open(Arc::new(address), &self.surroundings)
+            Inquiry::open(Arc::new(address), &self.context)
         };
         let mut opened = open(self.login.clone()).await;
         let is_kind = |opened: &Result<_, NodeError>, kind| {
@@ -214,7 +214,7 @@ impl SentinelGroup {
             self.patience.set(Some(end));
             let group = Rc::clone(self);
             task::spawn(async move {
-                group.surroundings.timers.sleep_until(end).await;
+                group.context.timers.sleep_until(end).await;
                 group.decide();
             });
         }
