@@ -5,6 +5,7 @@
 mod advice;
 mod close;
 mod hostile;
+mod logins;
 mod messages;
 mod reconnection;
 mod refusals;

@@ -2,5 +2,6 @@
 
 mod healthy;
 mod proxies;
+mod refusals;
 mod stale_map;
 mod stale_sources;

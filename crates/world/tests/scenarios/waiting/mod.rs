@@ -18,5 +18,6 @@ mod outage;
 mod parked;
 mod polling;
 mod queue_keys;
+mod queued_once;
 mod requests;
 mod shards;
