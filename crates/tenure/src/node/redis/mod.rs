@@ -69,12 +69,14 @@
 mod acknowledgement;
 mod channels;
 mod connection;
+mod directory;
 mod fault;
 mod features;
 #[cfg(test)]
 mod fuzz;
 mod greeting;
 mod in_flight;
+mod inquiry;
 mod link;
 mod listener;
 mod login;
@@ -91,6 +93,6 @@ mod stream;
 mod subscriptions;
 mod tracking;
 
+pub(crate) use self::inquiry::{Inquiry, Pipeline};
 pub(super) use self::routed::RedisNode;
-pub(crate) use self::routed::{Inquiry, Pipeline};
 use self::{features::Feature, old_connections::OldConnections, request::Request, shared::Shared};

@@ -3,9 +3,8 @@
 //! It sends each request over the link to the server that has the request's lock. A link never
 //! changes its server: when a lock moves, its requests take another link.
 //!
-//! `Owners` says which server has a lock. `MapReader` reads `CLUSTER SLOTS` and `SentinelGroup`
-//! asks the sentinels, each over connections of its own. Any failure or silence of a link makes
-//! them ask again, and so does a timer.
+//! `Owners` says which server has a lock, by the findings of the `Directory`. Any failure or silence
+//! of a link makes the directory ask again.
 //!
 //! * `MOVED`: the node corrects the slot, reads the map, and sends the request to the owner, at
 //!   most five times. If it names the link's own address, the link connects anew first.
@@ -20,13 +19,9 @@
 //! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
 //!   repeats the attempt with a place in the queue.
 
-mod cluster;
-mod inquiry;
 mod links;
 mod owners;
-mod primaries;
 mod redirect;
-mod sentinel;
 
 use std::{
     cell::{Cell, OnceCell, RefCell},
@@ -42,17 +37,14 @@ use tenure_core::{
 };
 use tokio::sync::{Notify, oneshot};
 
-pub(crate) use self::inquiry::{Inquiry, Pipeline};
 use self::{
-    cluster::MapReader,
-    inquiry::Finding,
     links::{Links, Place},
     owners::Owners,
     redirect::Detour,
-    sentinel::SentinelGroup,
 };
 use super::{
     Shared, acknowledgement,
+    directory::{Directory, Finding},
     request::{LinkId, Request, Route},
     routes::{Pending, Routes},
     shared::NodeContext,
@@ -86,16 +78,12 @@ pub(in crate::node) struct RedisNode {
     paused: Cell<usize>,
     /// Why no owner is known.
     trouble: RefCell<Option<NodeError>>,
-    directory: OnceCell<Directory>,
+    directory: Rc<Directory>,
+    /// Whether the task that reads the directory's findings runs.
+    is_following: Cell<bool>,
     /// Notified of each finding of the directory.
     learned: Notify,
     on_move: OnceCell<OnMove>,
-}
-
-/// Who says where the locks are.
-enum Directory {
-    Cluster(Rc<MapReader>),
-    Sentinel(Rc<SentinelGroup>),
 }
 
 impl RedisNode {
@@ -119,6 +107,7 @@ impl RedisNode {
                 name: address.to_string().into(),
                 address: Arc::clone(address),
                 links: Links::new(address, &context),
+                directory: Directory::new(address, &context),
                 context,
                 next_request: Cell::new(1),
                 announced: RefCell::new(owners.clone()),
@@ -127,7 +116,7 @@ impl RedisNode {
                 unrouted: RefCell::default(),
                 paused: Cell::new(0),
                 trouble: RefCell::default(),
-                directory: OnceCell::new(),
+                is_following: Cell::new(false),
                 learned: Notify::new(),
                 on_move: OnceCell::new(),
             }
@@ -204,9 +193,7 @@ impl RedisNode {
     /// The error of a request without an answer.
     fn time_out(&self, sent: Option<LinkId>, aim: Aim, most: u32) -> NodeError {
         let timed_out = || NodeError::new(&self.name, NodeErrorKind::TimedOut);
-        if self.directory.get().is_some() {
-            self.ask_directory();
-        }
+        self.ask_directory();
         match sent {
             Some(id) => match self.links.by_id(id) {
                 Some(link) => link.time_out(true, most),
@@ -221,31 +208,21 @@ impl RedisNode {
 
     /// Asks where the locks are, if there is anybody to ask.
     fn ask_directory(&self) {
-        match self.directory() {
-            Some(Directory::Cluster(reader)) => reader.ask(),
-            Some(Directory::Sentinel(group)) => group.ask(),
-            None => {}
+        if matches!(self.address.topology, Topology::Single) && !self.context.is_cluster() {
+            return;
+        }
+        self.directory.refresh();
+        if !self.is_following.replace(true) {
+            task::spawn(Self::follow(Weak::clone(&self.me), Rc::clone(&self.directory)));
         }
     }
 
-    /// Who says where the locks are. It begins its work at the first call.
-    fn directory(&self) -> Option<&Directory> {
-        let node = Weak::clone(&self.me);
-        let report = Box::new(move |finding| {
-            if let Some(node) = node.upgrade() {
-                node.learn(finding);
-            }
-        });
-        let directory = match &self.address.topology {
-            Topology::Sentinel(_) => self.directory.get_or_init(|| {
-                Directory::Sentinel(SentinelGroup::begin(&self.address, &self.context, report))
-            }),
-            _ if self.context.is_cluster() => self.directory.get_or_init(|| {
-                Directory::Cluster(MapReader::begin(&self.address, &self.context, report))
-            }),
-            _ => return None,
-        };
-        Some(directory)
+    async fn follow(node: Weak<Self>, directory: Rc<Directory>) {
+        loop {
+            let finding = directory.next_finding().await;
+            let Some(node) = node.upgrade() else { return };
+            node.learn(finding);
+        }
     }
 
     /// Handles what the directory has found out.
@@ -359,11 +336,11 @@ impl Node for RedisNode {
     }
 
     fn primaries(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(self.inquire_at_primaries())
+        Box::pin(Rc::clone(&self.directory).inquire_at_primaries())
     }
 
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(self.inquire_at_sentinels())
+        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels())
     }
 
     fn sharding(&self) -> Option<&Sharding> {
@@ -441,18 +418,13 @@ impl Routes for RedisNode {
     }
 
     fn verify(self: Rc<Self>, address: Arc<ServerAddress>) -> Pending<Result<(), NodeError>> {
-        Box::pin(async move {
-            match self.directory.get() {
-                Some(Directory::Cluster(reader)) => reader.verify(&address).await,
-                Some(Directory::Sentinel(_)) | None => Ok(()),
-            }
-        })
+        Box::pin(async move { self.directory.verify(&address).await })
     }
 
     fn meet_cluster(self: Rc<Self>) {
         self.context.learn_cluster();
         // The other nodes must be known before this one fails.
-        if self.directory.get().is_none() {
+        if !self.is_following.get() {
             self.ask_directory();
         }
     }

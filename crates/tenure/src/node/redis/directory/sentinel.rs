@@ -18,19 +18,19 @@ use tenure_core::{
 };
 use tokio::sync::Notify;
 
-use super::inquiry::{Finding, Inquiry, Report, most_telling};
+use super::finding::{Finding, Findings, most_telling};
 use crate::{
     address::{Login, ServerAddress, Topology},
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, shared::NodeContext},
+    node::redis::{greeting::Mode, inquiry::Inquiry, shared::NodeContext},
     runtime::task,
 };
 
 pub(super) struct SentinelGroup {
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
-    report: Report,
+    findings: Rc<Findings>,
     master_name: String,
     listed: Vec<HostPort>,
     /// The sentinels' own login.
@@ -51,7 +51,7 @@ impl SentinelGroup {
     pub(super) fn begin(
         address: &Arc<ServerAddress>,
         context: &Rc<NodeContext>,
-        report: Report,
+        findings: &Rc<Findings>,
     ) -> Rc<Self> {
         let sentinels = match &address.topology {
             Topology::Sentinel(sentinels) => Some(sentinels),
@@ -60,7 +60,7 @@ impl SentinelGroup {
         let group = Rc::new(Self {
             address: Arc::clone(address),
             context: Rc::clone(context),
-            report,
+            findings: Rc::clone(findings),
             master_name: sentinels.map(|it| it.master_name.clone()).unwrap_or_default(),
             listed: sentinels.map(|it| it.listed.clone()).unwrap_or_default(),
             login: sentinels.and_then(|it| it.login.clone()),
@@ -232,7 +232,7 @@ impl SentinelGroup {
                 answer.take_if(|answer| answer.as_ref().is_ok_and(|it| adopted.supersedes(it)));
             }
         }
-        (self.report)(finding);
+        self.findings.add(finding);
     }
 
     fn finding(&self) -> Option<Result<Finding, NodeError>> {

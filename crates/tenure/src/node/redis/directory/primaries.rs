@@ -4,19 +4,19 @@ use std::{rc::Rc, sync::Arc};
 
 use tenure_core::topology::{HostPort, SlotMap};
 
-use super::{Directory, RedisNode, inquiry::Inquiry, owners::Owners};
+use super::{Directory, Finding, Sources};
 use crate::{
     address::Topology,
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, stream::CONNECT_LIMIT},
+    node::redis::{greeting::Mode, inquiry::Inquiry, stream::CONNECT_LIMIT},
     runtime::task,
 };
 
 type Inquiries = Vec<Result<Inquiry, NodeError>>;
 
-impl RedisNode {
-    pub(super) async fn inquire_at_primaries(self: Rc<Self>) -> Inquiries {
+impl Directory {
+    pub(in crate::node::redis) async fn inquire_at_primaries(self: Rc<Self>) -> Inquiries {
         let inquiries = match self.address.topology {
             Topology::Single => self.inquire_at_address().await,
             Topology::Cluster(_) => self.inquire_in_cluster(None).await,
@@ -28,9 +28,9 @@ impl RedisNode {
         inquiries.unwrap_or_else(|error| vec![Err(error)])
     }
 
-    pub(super) async fn inquire_at_sentinels(self: Rc<Self>) -> Inquiries {
+    pub(in crate::node::redis) async fn inquire_at_sentinels(self: Rc<Self>) -> Inquiries {
         let Topology::Sentinel(sentinels) = &self.address.topology else { return Vec::new() };
-        let Some(Directory::Sentinel(group)) = self.directory() else { return Vec::new() };
+        let Some(Sources::Sentinel(group)) = self.sources() else { return Vec::new() };
         task::all(sentinels.listed.iter().map(|sentinel| group.connect(sentinel))).await
     }
 
@@ -67,31 +67,35 @@ impl RedisNode {
             _ => task::all(primaries.into_iter().map(at_shard)).await,
         };
         if !map.is_complete() {
-            let error = NodeError::new(&self.name, NodeErrorKind::Down);
+            let error = NodeError::new(&self.name(), NodeErrorKind::Down);
             inquiries.push(Err(error.with_source("some slots have no primary")));
         }
         Ok(inquiries)
     }
 
     async fn fresh_map(&self) -> Result<SlotMap, NodeError> {
-        match self.directory() {
-            Some(Directory::Cluster(reader)) => reader.read().await,
-            _ => Err(NodeError::new(&self.name, NodeErrorKind::Protocol)),
+        match self.sources() {
+            Some(Sources::Cluster(reader)) => reader.read().await,
+            _ => Err(NodeError::new(&self.name(), NodeErrorKind::Protocol)),
         }
     }
 
     /// The primary that the sentinels name. Once they have named one, the node follows them.
     async fn named_primary(&self) -> Result<HostPort, NodeError> {
-        if *self.owners.borrow() == Owners::Unknown {
-            let learned = self.learned.notified();
-            self.ask_directory();
-            self.context.timers.timeout_at(clock::now() + 2 * CONNECT_LIMIT, learned).await;
+        if !matches!(self.findings.latest(), Some(Ok(_))) {
+            self.refresh();
+            let limit = clock::now() + 2 * CONNECT_LIMIT;
+            self.context.timers.timeout_at(limit, self.findings.added()).await;
         }
-        if let Owners::Primary(primary) = &*self.owners.borrow() {
-            return Ok(primary.clone());
+        match self.findings.latest() {
+            Some(Ok(Finding::Primary { primary, .. })) => Ok(primary),
+            Some(Err(error)) => Err(error),
+            _ => Err(NodeError::new(&self.name(), NodeErrorKind::TimedOut)),
         }
-        let trouble = self.trouble.borrow().clone();
-        Err(trouble.unwrap_or_else(|| NodeError::new(&self.name, NodeErrorKind::TimedOut)))
+    }
+
+    fn name(&self) -> Arc<str> {
+        self.address.to_string().into()
     }
 
     async fn inquire_at(&self, server: &HostPort) -> Result<Inquiry, NodeError> {

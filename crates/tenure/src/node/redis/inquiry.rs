@@ -28,23 +28,6 @@ use crate::{
     },
 };
 
-/// Where the locks are. `source` is the name of the server that says so.
-pub(super) enum Finding {
-    Slots {
-        map: SlotMap,
-        source: Arc<str>,
-        /// The source is the one server whose address the user has written.
-        is_from_address: bool,
-    },
-    Primary {
-        primary: HostPort,
-        source: Arc<str>,
-    },
-}
-
-/// Gets each finding, or the reason why there is none.
-pub(super) type Report = Box<dyn Fn(Result<Finding, NodeError>)>;
-
 pub(crate) struct Inquiry {
     server: Rc<Shared>,
     stream: Stream,
@@ -324,11 +307,6 @@ fn answer_of(reply: Incoming) -> Answer {
         }
         Incoming::Error(_) | Incoming::Push(_) => Answer::Other,
     }
-}
-
-/// The error to report if no server has answered: one that somebody must act on, if there is any.
-pub(super) fn most_telling(errors: impl IntoIterator<Item = NodeError>) -> Option<NodeError> {
-    errors.into_iter().min_by_key(NodeError::is_retryable)
 }
 
 const CHUNK: usize = 8 * 1_024;

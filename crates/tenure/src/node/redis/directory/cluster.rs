@@ -12,15 +12,12 @@ use std::{
 use tenure_core::topology::{HostPort, SlotMap};
 use tokio::sync::Notify;
 
-use super::{
-    inquiry::{Finding, Inquiry, Report, most_telling},
-    links::Place,
-};
+use super::finding::{Finding, Findings, most_telling};
 use crate::{
     address::{ServerAddress, Topology},
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, shared::NodeContext},
+    node::redis::{greeting::Mode, inquiry::Inquiry, shared::NodeContext},
     runtime::task,
 };
 
@@ -28,7 +25,7 @@ use crate::{
 pub(super) struct MapReader {
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
-    report: Report,
+    findings: Rc<Findings>,
     asked: Notify,
     /// The last map.
     known: RefCell<Option<KnownMap>>,
@@ -45,12 +42,12 @@ impl MapReader {
     pub(super) fn begin(
         address: &Arc<ServerAddress>,
         context: &Rc<NodeContext>,
-        report: Report,
+        findings: &Rc<Findings>,
     ) -> Rc<Self> {
         let reader = Rc::new(Self {
             address: Arc::clone(address),
             context: Rc::clone(context),
-            report,
+            findings: Rc::clone(findings),
             asked: Notify::new(),
             known: RefCell::default(),
             reads: Cell::new(0),
@@ -84,7 +81,7 @@ impl MapReader {
                 Err(_) if self.knows_one_node() => RETRY_INTERVAL,
                 _ => REFRESH_INTERVAL,
             };
-            (self.report)(read.map(|read| self.adopt(read)));
+            self.findings.add(read.map(|read| self.adopt(read)));
             timers.sleep_until(clock::now() + MIN_INTERVAL).await;
         }
     }
@@ -204,7 +201,9 @@ impl MapReader {
         let mut nodes = known.map.nodes().to_vec();
         let first = self.reads.replace(self.reads.get() + 1).checked_rem(nodes.len());
         nodes.rotate_left(first.unwrap_or(0));
-        nodes.retain(|node| Place::of(node, &self.address) != Place::Address);
+        if matches!(self.address.topology, Topology::Single) {
+            nodes.retain(|node| !self.address.is_at(node));
+        }
         nodes.truncate(MAX_NODES);
         let mut sources: Vec<_> = nodes.iter().map(|node| self.at(node)).collect();
         let mut seeds = self.seeds();
