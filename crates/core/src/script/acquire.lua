@@ -42,8 +42,9 @@ end
 local function in_general()
   require 'lib/arguments'
   require 'lib/rights'
+  require 'lib/role'
   require 'lib/acquire'
-  local refusal = proves_rights and missing_rights()
+  local refusal = proves_rights and (missing_rights() or replica_refusal())
   if refusal then return refusal end
   if not is_ttl(ttl) then return redis.error_reply('ERR bad TTL') end
   local reply = acquire({

@@ -65,8 +65,9 @@ impl<'a> Call<'a> {
     }
 
     /// Makes a script that begins a lease first check the permissions for all later steps. If one
-    /// is missing, it does nothing, and the server answers `NOPERM`. A caller that has to wait also
-    /// gets an empty test message on its channel. Returns whether the script begins a lease.
+    /// is missing, it does nothing, and the server answers `NOPERM`. A replica sets no new key,
+    /// even if it accepts writes. A caller that has to wait also gets an empty test message on its
+    /// channel. Returns whether the script begins a lease.
     #[must_use]
     pub fn prove_rights(&mut self) -> bool {
         let Ops::One(op) = self.ops else { return false };

@@ -10,6 +10,7 @@
 require 'lib/arguments'
 require 'lib/primary'
 require 'lib/rights'
+require 'lib/role'
 require 'lib/late'
 require 'lib/serve'
 require 'lib/join'
@@ -58,7 +59,7 @@ end
 
 local proves_rights = ARGV[11] == 'prove'
 -- After the write in not_primary, a server that is out of memory still admits waiters.
-local refusal = proves_rights and missing_rights(true) or not_primary(QUEUE)
+local refusal = proves_rights and (missing_rights(true) or replica_refusal()) or not_primary(QUEUE)
 if refusal then return refusal end
 local reply = acquire_share({
   request = ARGV[1],

@@ -15,10 +15,11 @@ require 'lib/late'
 require 'lib/numbers'
 require 'lib/primary'
 require 'lib/rights'
+require 'lib/role'
 
 local request, token, ttl, retention = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
-local unpermitted = ARGV[6] == 'prove' and missing_rights()
-if unpermitted then return unpermitted end
+local unfit = ARGV[6] == 'prove' and (missing_rights() or replica_refusal())
+if unfit then return unfit end
 if not is_ttl(ttl) then return redis.error_reply('ERR bad TTL') end
 local late = refuse_if_late(request, token)
 if late then return late end
