@@ -33,7 +33,7 @@ pub use self::credentials::Credentials;
 pub(crate) use self::credentials::{CredentialSource, Login, SourceError};
 #[cfg(feature = "tls")]
 pub(crate) use self::tls::{Tls, Trust, without_resumption};
-pub(crate) use self::topology::{Origin, Sentinels, Topology};
+pub(crate) use self::topology::{Origin, Sentinels, Source, Topology};
 use self::{dialect::QUOTES, password::Secret, pipes::Pipes, server::Hosts};
 use crate::error::ConfigError;
 
@@ -126,7 +126,11 @@ impl ServerAddress {
             place: Endpoint::Tcp { host: server.host().to_owned(), port: server.port() },
             topology: Topology::Single,
             replicas: self.replicas,
-            origin: Some(Origin { name: self.to_string().into(), announced_by }),
+            origin: Some(Origin {
+                name: self.to_string().into(),
+                source: self.topology.source(),
+                announced_by,
+            }),
             login: self.login.clone(),
             database: self.database,
             durable: self.durable,

@@ -30,8 +30,26 @@ pub(crate) struct Sentinels {
 pub(crate) struct Origin {
     /// The name of the address that the user has written.
     pub(crate) name: Arc<str>,
+    pub(crate) source: Source,
     /// The node or sentinel that has announced it; `None` if the user has listed it.
     pub(crate) announced_by: Option<Arc<str>>,
+}
+
+/// Who says which server is the primary.
+#[derive(Clone, Copy)]
+pub(crate) enum Source {
+    Cluster,
+    Sentinels,
+}
+
+impl Topology {
+    /// A single server names other servers only if it is a node of a cluster.
+    pub(super) const fn source(&self) -> Source {
+        match self {
+            Self::Single | Self::Cluster(_) => Source::Cluster,
+            Self::Sentinel(_) => Source::Sentinels,
+        }
+    }
 }
 
 impl fmt::Display for Topology {

@@ -21,7 +21,7 @@ impl NodeError {
             Kind::TooFar => "use a longer TTL",
             Kind::TooManyClients => "raise its maxclients, or close unused connections",
             Kind::PasswordMissing => {
-                "put it into the address (redis://user:password@host), or use ?password_file=/path"
+                "put it before the host (user:password@host), or use ?password_file=/path"
             }
             Kind::Denied => {
                 "check the user name and password: in the address, in ?password_file=/path, or \
@@ -46,8 +46,13 @@ impl NodeError {
                 "use one that is valid now, is for clients (clientAuth), and is signed by an \
                  authority that the server trusts"
             }
-            Kind::NoTls => "use the server's TLS port, or redis:// without the settings of TLS",
-            Kind::TlsRequired => "use rediss:// instead of redis://",
+            Kind::NoTls => {
+                "use the server's TLS port, or redis:// without the settings of TLS (redis-cluster:// \
+                 for a cluster, redis-sentinel:// for sentinels)"
+            }
+            Kind::TlsRequired => {
+                "use rediss:// (rediss-cluster:// for a cluster, rediss-sentinel:// for sentinels)"
+            }
             Kind::TlsRefused => {
                 "enable TLS 1.3 on it, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
             }
@@ -64,7 +69,9 @@ impl NodeError {
             Kind::Migrating => {
                 "try again later; if the migration is stuck, `redis-cli --cluster fix` ends it"
             }
-            Kind::NotAcknowledged => "check its replicas, or lower ?replicas=N",
+            Kind::NotAcknowledged => {
+                "bring its replicas back; lower ?replicas=N only if it is more than their number"
+            }
             Kind::KeyWithoutSlot => "remove the `}` from the key, or give it a hash tag: {TAG}",
             Kind::UnknownCommand => {
                 "tenure needs Redis 6 or later, or Valkey, with no command renamed"

@@ -107,7 +107,7 @@ pub enum NodeErrorKind {
     /// Fewer replicas than `?replicas=N` have acknowledged a grant or a renewal.
     NotAcknowledged,
     /// Bad input: it is another kind of server than its address says, such as a sentinel at
-    /// `redis://`, or the sentinels do not know the `master_name`.
+    /// `redis://`, it lacks the database, or the sentinels do not know the `master_name`.
     WrongAddress,
     /// Bad input: the lock's key has a `}` but no hash tag, so a cluster has no place for the other
     /// keys of the lock.

@@ -1,36 +1,64 @@
-//! Classifies error replies.
+//! Classifies error replies: what failed, whether time can cure it, and whether the op may have run.
 
 use std::sync::Arc;
 
 use tenure_core::Shown;
 
 use crate::{
-    address::ServerAddress,
+    address::{ServerAddress, Source},
     error::{NodeError, NodeErrorKind, Remedy},
 };
 
-/// Converts an error reply into a [`NodeError`]. A server has not applied the op, since a script's
-/// first write already fails. A proxy that has lost its server cannot know.
+/// Converts an error reply into a [`NodeError`], whose text does not repeat the password.
 ///
-/// The text does not repeat the password.
+/// The op counts as possibly applied unless the reply is known to rule that out: a script keeps the
+/// writes before its error, and a proxy that has lost its server cannot know what that has done.
 pub(super) fn of_reply(node: &Arc<str>, address: &ServerAddress, words: &str) -> NodeError {
+    let is_from_script = words.contains("@user_script");
     let words = without_place(words);
-    let kind = match kind(words) {
+    let shown = shortened(&address.blot_out(words));
+    if lacks_database(words) {
+        return NodeError::new(node, NodeErrorKind::WrongAddress)
+            .described_as("does not have the database of this address")
+            .with_source(format!("{shown}; write the address without a database"));
+    }
+    let (kind, effect) = classify(words);
+    let mut error = match kind {
+        NodeErrorKind::ReadOnly => of_replica(node, address),
         // The login of this connection has ended.
-        NodeErrorKind::PasswordMissing if address.login.is_some() => NodeErrorKind::Denied,
-        kind => kind,
+        NodeErrorKind::PasswordMissing if address.login.is_some() => {
+            NodeError::new(node, NodeErrorKind::Denied)
+        }
+        kind => NodeError::new(node, kind),
     };
-    let error = NodeError::new(node, kind).with_source(shortened(&address.blot_out(words)));
-    if matches!(kind, NodeErrorKind::TimedOut | NodeErrorKind::Disconnected) {
-        return error.maybe_applied();
+    // The server checks its state only at a script's first write, but permissions at each command.
+    let is_midway = is_from_script && kind == NodeErrorKind::NoPermission;
+    if effect == Effect::Possible || is_midway {
+        error = error.maybe_applied();
     }
     // There may soon be other credentials.
-    let may_end = kind == NodeErrorKind::Denied && address.changing_login().is_some();
-    if may_end {
-        return error.remedied_by(Remedy::NewCredentials);
+    if error.kind() == NodeErrorKind::Denied && address.changing_login().is_some() {
+        error = error.remedied_by(Remedy::NewCredentials);
     }
-    // The node itself works, and may have other locks.
-    if first_word(words) == "CLUSTERDOWN" { error.remedied_by(Remedy::Wait) } else { error }
+    // A node of a cluster that is down works itself, and may have other locks.
+    if kind == NodeErrorKind::Down && first_word(words) != "MASTERDOWN" {
+        error = error.remedied_by(Remedy::Wait);
+    }
+    error.with_source(shown)
+}
+
+/// The error of a server that is a replica. Only a user who wrote its address can write another.
+pub(super) fn of_replica(node: &Arc<str>, address: &ServerAddress) -> NodeError {
+    let error = NodeError::new(node, NodeErrorKind::ReadOnly);
+    match address.origin.as_ref().map(|origin| origin.source) {
+        None => error,
+        Some(Source::Cluster) => error.reworded(None, "try again: its cluster is failing over"),
+        Some(Source::Sentinels) => error.reworded(
+            Some("is a replica, but the sentinels name it as the primary"),
+            "try again after the failover; if the roles were changed without the sentinels, as by \
+             FAILOVER, send one of them `SENTINEL FAILOVER NAME`",
+        ),
+    }
 }
 
 /// Whether the server does not have the script in its cache.
@@ -85,9 +113,41 @@ fn names_messages(text: &str) -> bool {
     words.any(|word| commands.iter().any(|command| word.eq_ignore_ascii_case(command)))
 }
 
-fn kind(words: &str) -> NodeErrorKind {
+/// Whether the server refuses `SELECT`: it has fewer databases, or is a cluster or a proxy with one.
+fn lacks_database(words: &str) -> bool {
+    let is_unknown = first_word(words) == "ERR" && refuses(words, "select");
+    is_unknown
+        || words.starts_with("ERR SELECT is not allowed")
+        || words.starts_with("ERR DB index is out of range")
+}
+
+/// What a request has written on the server, or may still write, after an error reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Effect {
+    None,
+    Possible,
+}
+
+/// The kind of an error reply decides whether it passes with time; an unknown one does not.
+fn classify(words: &str) -> (NodeErrorKind, Effect) {
+    if let Some(kind) = kind_of_code(first_word(words)) {
+        return (kind, Effect::None);
+    }
+    let words = without_arguments(words).to_ascii_lowercase();
+    // twemproxy has no `errno` to report if its server closes the connection in good order.
+    if words == "err unknown" {
+        return (NodeErrorKind::Disconnected, Effect::Possible);
+    }
+    match TEXTS.iter().find(|(part, ..)| words.contains(part)) {
+        Some((_, kind, effect)) => (*kind, *effect),
+        None => (NodeErrorKind::Refused, Effect::Possible),
+    }
+}
+
+/// The codes by which a server refuses a whole command, or the first write of a script.
+fn kind_of_code(code: &str) -> Option<NodeErrorKind> {
     use NodeErrorKind as Kind;
-    match first_word(words) {
+    Some(match code {
         // A client that sent a password gets WRONGPASS.
         "NOAUTH" => Kind::PasswordMissing,
         "WRONGPASS" => Kind::Denied,
@@ -102,38 +162,63 @@ fn kind(words: &str) -> NodeErrorKind {
         "ASK" | "TRYAGAIN" => Kind::Migrating,
         "MOVED" | "CROSSSLOT" => Kind::WrongNode,
         "NOPROTO" => Kind::Protocol,
-        _ => kind_of_err(words),
-    }
+        "NOSCRIPT" | "DENIED" => Kind::Refused,
+        _ => return None,
+    })
 }
 
-/// Errors that begin only with ERR, recognised by their texts in Redis 6 to 8 and Valkey 8 and 9,
-/// and those by which twemproxy and Envoy report a failure of their server.
-fn kind_of_err(words: &str) -> NodeErrorKind {
+/// Errors without a code of their own, each by a part of its text in lower case. The first match
+/// counts.
+const TEXTS: &[(&str, NodeErrorKind, Effect)] = {
     use NodeErrorKind as Kind;
-    let words = without_arguments(words).to_ascii_lowercase();
-    let any = |parts: &[&str]| parts.iter().any(|part| words.contains(part));
-    if any(&["unknown command", "unknown redis command", "unknown subcommand"]) {
-        Kind::UnknownCommand
-    } else if any(&["can't run this command", "acl failure in script", "no permissions"]) {
-        Kind::NoPermission
-    } else if any(&["invalid password", "without any password", "client sent auth"]) {
-        Kind::Denied
-    } else if any(&["access a non local key"]) {
-        Kind::Migrating
-    } else if any(&["cannot be used with replica instances"]) {
-        Kind::ReadOnly
-    } else if any(&["max number of clients"]) {
-        Kind::TooManyClients
-    } else if any(&["connection timed out"]) {
-        Kind::TimedOut
-    } else if any(&["upstream failure", "connection reset", "broken pipe"]) {
-        Kind::Disconnected
-    } else if any(&["no upstream host", "connection refused", "no route to host", "host is down"]) {
-        Kind::Unreachable
-    } else {
-        Kind::Refused
-    }
-}
+    &[
+        // Redis 6 to 8 and Valkey check each command of a script, perhaps after the script's writes.
+        ("unknown redis command called from", Kind::UnknownCommand, Effect::Possible),
+        ("unknown command called from", Kind::UnknownCommand, Effect::Possible),
+        ("the user executing the script", Kind::NoPermission, Effect::Possible),
+        ("acl failure in script", Kind::NoPermission, Effect::Possible),
+        ("access a non local key", Kind::Migrating, Effect::Possible),
+        ("during rehashing of the slot", Kind::Migrating, Effect::Possible),
+        ("hash to the same slot", Kind::WrongNode, Effect::Possible),
+        // These states cannot begin during a script, so its first write has failed.
+        ("while the cluster is down", Kind::Down, Effect::None),
+        ("access a slot not served", Kind::Down, Effect::None),
+        ("on a stale replica", Kind::ReadOnly, Effect::None),
+        // SCRIPT KILL spares a script that has written.
+        ("script killed by user", Kind::Busy, Effect::None),
+        // A server or a proxy refuses a whole command.
+        ("unknown command", Kind::UnknownCommand, Effect::None),
+        ("unknown subcommand", Kind::UnknownCommand, Effect::None),
+        ("unsupported command", Kind::UnknownCommand, Effect::None),
+        ("no permissions", Kind::NoPermission, Effect::None),
+        ("invalid password", Kind::Denied, Effect::None),
+        ("without any password", Kind::Denied, Effect::None),
+        ("client sent auth", Kind::Denied, Effect::None),
+        ("cannot be used with replica instances", Kind::ReadOnly, Effect::None),
+        ("max number of clients", Kind::TooManyClients, Effect::None),
+        // Envoy.
+        ("invalid request", Kind::Refused, Effect::None),
+        ("no upstream host", Kind::Unreachable, Effect::None),
+        ("upstream failure", Kind::Disconnected, Effect::Possible),
+        ("upstream protocol error", Kind::Disconnected, Effect::Possible),
+        // twemproxy sends the `strerror` of its connection to the server, as glibc or musl words
+        // it. Only a refusal proves that the connection was never open.
+        ("connection refused", Kind::Unreachable, Effect::None),
+        ("connection timed out", Kind::TimedOut, Effect::Possible),
+        ("operation timed out", Kind::TimedOut, Effect::Possible),
+        ("connection reset", Kind::Disconnected, Effect::Possible),
+        ("connection abort", Kind::Disconnected, Effect::Possible),
+        ("broken pipe", Kind::Disconnected, Effect::Possible),
+        ("endpoint is not connected", Kind::Disconnected, Effect::Possible),
+        ("socket not connected", Kind::Disconnected, Effect::Possible),
+        ("no route to host", Kind::Unreachable, Effect::Possible),
+        ("host is down", Kind::Unreachable, Effect::Possible),
+        ("host is unreachable", Kind::Unreachable, Effect::Possible),
+        ("network is down", Kind::Unreachable, Effect::Possible),
+        ("network is unreachable", Kind::Unreachable, Effect::Possible),
+        ("network unreachable", Kind::Unreachable, Effect::Possible),
+    ]
+};
 
 /// Redis 6 reports an error inside a script as `ERR Error running script (call to f_…):
 /// @user_script:3: @user_script: 3: -READONLY …`. Returns the words of the command that failed.
@@ -159,6 +244,10 @@ fn shortened(words: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn kind(words: &str) -> NodeErrorKind {
+        classify(words).0
+    }
 
     #[test]
     fn each_refusal_has_its_kind() {
@@ -186,6 +275,30 @@ mod tests {
             ("ERR syntax error", Kind::Refused),
         ] {
             assert_eq!(kind(words), expected, "{words}");
+        }
+    }
+
+    #[test]
+    fn only_a_known_refusal_rules_out_an_effect() {
+        for words in [
+            "OOM command not allowed when used memory > 'maxmemory'.",
+            "ERR unknown command 'EVALSHA', with args beginning with: 'x'",
+            "ERR Script attempted to execute a command while the cluster is down",
+            "ERR Connection refused",
+            "no upstream host",
+        ] {
+            assert_eq!(classify(words).1, Effect::None, "{words}");
+        }
+        for words in [
+            "ERR Unknown command called from script",
+            "ERR ACL failure in script: User u has no permissions to run the 'zrem' command",
+            "ERR Script attempted to access a non local key in a cluster node",
+            "WRONGTYPE Operation against a key holding the wrong kind of value",
+            "ERR No route to host",
+            "ERR Invalid argument",
+            "",
+        ] {
+            assert_eq!(classify(words).1, Effect::Possible, "{words}");
         }
     }
 

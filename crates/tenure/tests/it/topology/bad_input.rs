@@ -1,7 +1,7 @@
 //! Addresses that do not fit their servers. Each error shows the one to write.
 
 use tenure::{AcquireError, Client, ConfigError};
-use tenure_testkit::{SentinelGroup, Server, unique_key};
+use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, unique_key};
 
 use super::lock;
 use crate::{LIMIT, servers};
@@ -58,6 +58,20 @@ fn a_scheme_for_another_kind_of_server_is_refused() {
     assert_refused(&as_cluster(primary), &[], &format!("`{}`", primary.url()));
     assert_refused(&as_sentinel(primary), &[], &format!("`{}`", primary.url()));
     assert_refused(&as_sentinel(node), &[], &as_cluster(node));
+}
+
+#[test]
+fn a_cluster_has_only_the_databases_that_its_servers_offer() {
+    let start = |kind| Cluster::builder(kind).primaries(1).replicas(0);
+    let redis = start(ServerKind::Redis70).start();
+    assert_refused(&format!("{}/3", redis.url()), redis.servers(), "without a database");
+
+    let valkey = start(ServerKind::Valkey91).args(["--cluster-databases", "4"]).start();
+    assert_refused(&format!("{}/4", valkey.url()), valkey.servers(), "without a database");
+    let guard = lock(&format!("{}/3", valkey.url()), "k").acquire_within(LIMIT).unwrap();
+    let mut raw = valkey.primary_of("k").raw();
+    raw.cmd(&["SELECT", "3"]);
+    assert_eq!(raw.cmd(&["GET", "k"]).bytes(), Some(guard.token().as_bytes()));
 }
 
 #[test]

@@ -1,14 +1,12 @@
 //! No request is sent before the user and the database are confirmed. In the wrong database, or as
 //! the wrong user, other clients would not see the lock.
 
-use std::error::Error;
-
-use tenure::{LockOptions, NodeErrorKind, Wait};
+use tenure::{AcquireError, LockOptions, NodeErrorKind, Wait};
 use tenure_testkit::{FakeServer, Server, unique_key};
 
 use crate::{
     LIMIT, LONG, fake,
-    results::{kind_of, node_error},
+    results::kind_of,
     servers::{connect, private, with_each_kind},
 };
 
@@ -23,20 +21,14 @@ fn nothing_is_done_where_the_database_does_not_exist() {
             let lock =
                 client.lock(unique_key("no-database")).with_options(LockOptions::new().ttl(LONG));
             let error = lock.acquire_within(LIMIT).unwrap_err();
-            assert_eq!(node_error(&error).kind(), NodeErrorKind::Refused, "{kind}");
-            assert!(error_and_cause(&error).contains("DB index"), "{}", error_and_cause(&error));
+            assert!(matches!(error, AcquireError::Config { .. }), "{kind}: {error}");
+            assert!(error.to_string().contains("DB index"), "{kind}: {error}");
             assert!(lock.force_release().is_err());
         }
         let sent = monitor.so_far();
         assert!(!sent.iter().any(|line| line.contains("EVAL")), "{kind}: {sent:?}");
         assert_eq!(server.cmd(&["DBSIZE"]).int(), 0, "{kind}");
     });
-}
-
-fn error_and_cause(error: &tenure::AcquireError) -> String {
-    let node = node_error(error);
-    let cause = Error::source(node).map(ToString::to_string).unwrap_or_default();
-    format!("{error}: {node}: {cause}")
 }
 
 /// The default user has all permissions: after a refused AUTH the connection could do everything.
@@ -101,8 +93,8 @@ fn ops_wait_for_the_answers_that_they_depend_on() {
             }
         });
         let client = connect(&format!("{}{address}", fake.url()));
-        let kind = kind_of(client.lock(unique_key("select")).acquire());
-        assert_eq!(kind, NodeErrorKind::Refused);
+        let error = client.lock(unique_key("select")).acquire().unwrap_err();
+        assert!(matches!(error, AcquireError::Config { .. }), "{error}");
         assert!(fake::asked(&fake.commands()).is_empty(), "{:?}", fake.commands());
     }
 }

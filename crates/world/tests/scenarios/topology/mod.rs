@@ -1,5 +1,6 @@
 //! Clusters, sentinels, replicas and proxies.
 
+mod conditions;
 mod healthy;
 mod proxies;
 mod refusals;
