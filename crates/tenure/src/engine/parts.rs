@@ -40,7 +40,7 @@ impl Parts {
         let nodes = Nodes::open(addresses, &timers, status.work.as_ref())
             .ok_or(io::ErrorKind::AddrNotAvailable)?;
         let nodes = Rc::new(nodes);
-        let leases = Rc::new(Leases::new(status));
+        let leases = Rc::new(Leases::new(status, nodes.first()));
         let moved = Rc::downgrade(&leases);
         nodes.first().on_move(Box::new(move |has_moved| {
             if let Some(leases) = moved.upgrade() {

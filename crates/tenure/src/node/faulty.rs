@@ -125,6 +125,10 @@ impl Node for FaultyNode {
         self.node.needs_acknowledgement()
     }
 
+    fn in_use(&self) -> super::InUse {
+        self.node.in_use()
+    }
+
     fn on_move(&self, callback: OnMove) {
         self.node.on_move(callback);
     }

@@ -9,6 +9,7 @@ pub(crate) mod batch;
 mod faulty;
 #[cfg(all(feature = "sqlite", unix))]
 mod file;
+mod in_use;
 mod instance;
 mod link;
 mod memory;
@@ -21,6 +22,7 @@ mod watch;
 pub(crate) use batch::Sharding;
 #[cfg(feature = "testing")]
 pub(crate) use faulty::{Fault, set_fault};
+pub(crate) use in_use::InUse;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};
@@ -116,6 +118,11 @@ pub(crate) trait Node: fmt::Debug {
     /// Whether a grant counts only after a renewal, which replicas acknowledge.
     fn needs_acknowledgement(&self) -> bool {
         false
+    }
+
+    /// The caller keeps the result for as long as it holds a lease or acquires one.
+    fn in_use(&self) -> InUse {
+        InUse::default()
     }
 
     /// Sets what to call after a failover or a migration.

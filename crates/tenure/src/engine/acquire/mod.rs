@@ -71,6 +71,7 @@ impl Parts {
         reply: AcquireReply,
         _acquiring: Counted,
     ) {
+        let _in_use = self.nodes.first().in_use();
         self.acquire::<AtPrimary<'_>>(&request, reply).await;
     }
 

@@ -27,7 +27,7 @@ use crate::{
         voters::{KeyState, QuorumResult},
     },
     event::{self, Class},
-    node::Watch,
+    node::{InUse, Node, Watch},
     platform::random,
 };
 
@@ -35,6 +35,8 @@ use crate::{
 #[derive(Debug)]
 pub(in crate::engine) struct Leases {
     status: Arc<EngineStatus>,
+    /// Only a sole node can fail over, so only the first one is told that it is in use.
+    node: Rc<dyn Node>,
     next_id: Cell<u64>,
     /// Boxed, since up to half of a hash table is empty. The hasher has no random key, so that a
     /// simulation ends all leases in the same order each time. Callers cannot choose identifiers.
@@ -81,6 +83,7 @@ pub(in crate::engine) struct LeaseEntry {
     due: Timestamp,
     /// Watches the lease's key for as long as it exists.
     pub(in crate::engine) watch: Option<Rc<Watch>>,
+    _in_use: InUse,
 }
 
 impl LeaseEntry {
@@ -102,9 +105,10 @@ impl Drop for LeaseEntry {
 }
 
 impl Leases {
-    pub(in crate::engine) fn new(status: &Arc<EngineStatus>) -> Self {
+    pub(in crate::engine) fn new(status: &Arc<EngineStatus>, node: &Rc<dyn Node>) -> Self {
         Self {
             status: Arc::clone(status),
+            node: Rc::clone(node),
             next_id: Cell::default(),
             entries: RefCell::default(),
             due: DueTimes::new(),
@@ -146,6 +150,7 @@ impl Leases {
             repair: *repair,
             due,
             watch: None,
+            _in_use: self.node.in_use(),
             lease,
         };
         self.watch_later(id, &entry);

@@ -13,12 +13,14 @@ use super::shared::NodeContext;
 use crate::{
     address::{ServerAddress, Topology},
     error::NodeError,
+    node::InUse,
 };
 
 pub(super) struct Directory {
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
     findings: Rc<Findings>,
+    in_use: InUse,
     sources: OnceCell<Sources>,
 }
 
@@ -34,6 +36,7 @@ impl Directory {
             address: Arc::clone(address),
             context: Rc::clone(context),
             findings: Rc::default(),
+            in_use: InUse::default(),
             sources: OnceCell::new(),
         })
     }
@@ -45,6 +48,17 @@ impl Directory {
             Some(Sources::Sentinel(group)) => group.ask(),
             None => {}
         }
+    }
+
+    pub(super) fn in_use(&self) -> InUse {
+        self.in_use.clone()
+    }
+
+    /// Notes a request, and says whether the node may route it by the findings that it has read.
+    /// If not, the node keeps the request until the next finding.
+    pub(super) fn admit_request(&self) -> bool {
+        _ = self.in_use.has_clones();
+        true
     }
 
     /// Waits for news of where the locks are, or for the reason why there is none. It is for one

@@ -55,7 +55,8 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     event,
     node::{
-        Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Sharding,
+        InUse, Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext,
+        Sharding,
     },
     runtime::task,
 };
@@ -72,7 +73,7 @@ pub(in crate::node) struct RedisNode {
     announced: RefCell<Owners>,
     /// How often the owners have changed.
     changes: Cell<u64>,
-    /// Requests that wait for the first owner to be known.
+    /// Requests that wait for the directory's next finding.
     unrouted: RefCell<VecDeque<Request>>,
     /// The number of requests that wait for the end of a migration.
     paused: Cell<usize>,
@@ -181,9 +182,10 @@ impl RedisNode {
         }
         request.route.is_asking = false;
         request.route.changes = self.changes.get();
+        let is_admitted = self.directory.admit_request();
         match self.link_to(self.aim(&request.op)) {
-            Some(link) => link.push(request),
-            None => {
+            Some(link) if is_admitted => link.push(request),
+            _ => {
                 self.unrouted.borrow_mut().push_back(request);
                 self.ask_directory();
             }
@@ -248,6 +250,9 @@ impl RedisNode {
         }
         self.learned.notify_waiters();
         self.announce_moves();
+        for request in self.unrouted.take() {
+            self.dispatch(request);
+        }
     }
 
     fn set_owners(&self, owners: Owners) {
@@ -266,7 +271,7 @@ impl RedisNode {
             return;
         }
         let has_moved = |slot| self.place_of(&before, slot) != self.place_of(&now, slot);
-        let mut unsent = self.unrouted.take();
+        let mut unsent = Vec::new();
         for link in self.links.all() {
             unsent.extend(link.queue.take());
             link.waiters.wake_if(|channel| match Channel::slot_of(channel.as_bytes()) {
@@ -277,6 +282,7 @@ impl RedisNode {
         for link in self.links.retire(|place| now.has_locks_at(place, &self.address)) {
             event::primary_replaced(&self.name, &link);
         }
+        unsent.extend(self.unrouted.take());
         unsent.into_iter().for_each(|request| self.dispatch(request));
         if let Some(on_move) = self.on_move.get() {
             on_move(&|key| has_moved(self.slot_of(Some(key))));
@@ -349,6 +355,10 @@ impl Node for RedisNode {
 
     fn needs_acknowledgement(&self) -> bool {
         self.address.replicas > 0
+    }
+
+    fn in_use(&self) -> InUse {
+        self.directory.in_use()
     }
 
     fn on_move(&self, callback: OnMove) {
