@@ -20,6 +20,8 @@ pub(crate) enum Event {
     NewPrimary,
     /// The new primary has all its replicas.
     Replicated,
+    /// The probe of a fault has got its lock, or failed.
+    Probe { fault: Fault, error: Option<String> },
     /// A client asks for a lock.
     Wait { client: usize, lock: Workload },
     /// A call ended with an error. A waiter then asks again.

@@ -102,4 +102,4 @@ usage: cargo xtask soak failover [WORD...]       the runs whose names contain al
 A run is named SERVER-TOPOLOGY-MODE, such as redis-8.8-cluster-replicas.
   SERVER    redis-7.0, redis-8.8 or valkey-9.1
   TOPOLOGY  cluster or sentinel
-  MODE      replicas, default or control";
+  MODE      replicas, default, control or probes";

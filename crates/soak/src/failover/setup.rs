@@ -15,7 +15,7 @@ pub(crate) struct Setup {
 impl Setup {
     /// Every topology in every mode.
     pub(crate) fn all() -> Vec<Self> {
-        let modes = [Mode::Replicas, Mode::Default, Mode::Control];
+        let modes = [Mode::Replicas, Mode::Default, Mode::Control, Mode::Probes];
         let in_all_modes = |topology| modes.map(|mode| Self { topology, mode });
         [Topology::Cluster, Topology::Sentinel].into_iter().flat_map(in_all_modes).collect()
     }
@@ -24,6 +24,12 @@ impl Setup {
     pub(crate) fn faults(self) -> Vec<Fault> {
         if self.mode == Mode::Control {
             return vec![Fault::Lag; 3];
+        }
+        if self.mode == Mode::Probes {
+            return match self.topology {
+                Topology::Cluster => vec![Fault::StaleSeed, Fault::KillUnseen, Fault::OpenSlot],
+                Topology::Sentinel => vec![Fault::LateRelease, Fault::KillUnseen],
+            };
         }
         let mut faults = vec![Fault::Kill, Fault::Stop, Fault::CutOff, Fault::ByHand];
         if self.topology == Topology::Cluster {
@@ -71,6 +77,8 @@ pub(crate) enum Mode {
     Default,
     /// Nothing, and every failover loses writes. Holds must overlap, or the soak cannot see it.
     Control,
+    /// Nothing, and each fault has a probe: one more client, which must get a lock of its own.
+    Probes,
 }
 
 /// What happens to the primary of the locks.
@@ -90,6 +98,22 @@ pub(crate) enum Fault {
     MoveKeys,
     /// The slot moves at once: atomically, where the server can do that.
     MoveSlot,
+    /// It is killed while another node is cut off. The probe has that node as its first seed.
+    StaleSeed,
+    /// It is killed while the probe is idle. After the failover, the probe has a single try.
+    KillUnseen,
+    /// The slot stays open for longer than a request may take. The probe waits without a limit.
+    OpenSlot,
+    /// An operator promotes a replica, and the holder of a long lease then releases it at the old
+    /// primary. The probe waits for that lock.
+    LateRelease,
+}
+
+impl Fault {
+    /// Whether the history must have the result of a probe for it.
+    pub(crate) fn has_probe(self) -> bool {
+        matches!(self, Self::StaleSeed | Self::KillUnseen | Self::OpenSlot | Self::LateRelease)
+    }
 }
 
 /// The locks that every client contends for.

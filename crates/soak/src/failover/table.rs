@@ -28,7 +28,7 @@ pub(crate) fn table(verdicts: &[Verdict]) -> String {
 
 type Cell = fn(&Figures) -> String;
 
-const ROWS: [(&str, Cell); 11] = [
+const ROWS: [(&str, Cell); 12] = [
     ("faults", |f| f.faults.to_string()),
     ("holds", |f| f.holds.to_string()),
     ("overlaps", |f| f.overlaps.to_string()),
@@ -36,7 +36,8 @@ const ROWS: [(&str, Cell); 11] = [
     ("lost leases", |f| f.losses.to_string()),
     ("holds that outlasted their validity", |f| f.late_ends.to_string()),
     ("lost waiters", |f| f.lost_waiters.to_string()),
-    ("slowest recovery, s", |f| format!("{:.2}", seconds(f.longest_stall))),
+    ("failed probes", |f| f.failed_probes.to_string()),
+    ("longest time without a holder, s", |f| format!("{:.2}", seconds(f.longest_stall))),
     ("updates lost without a fence", |f| f.plain_error.to_string()),
     ("updates lost with a fence", |f| f.fenced_error.to_string()),
     ("writes that the fence refused", |f| f.refused_writes.to_string()),

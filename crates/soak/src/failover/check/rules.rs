@@ -23,6 +23,7 @@ pub(crate) struct Figures {
     pub(crate) losses: usize,
     pub(crate) late_ends: usize,
     pub(crate) lost_waiters: usize,
+    pub(crate) failed_probes: usize,
     /// The longest time outside of outages in which a lock had no holder.
     pub(crate) longest_stall: Micros,
     pub(crate) refused_writes: usize,
@@ -43,6 +44,7 @@ impl Figures {
             losses: self.losses + other.losses,
             late_ends: self.late_ends + other.late_ends,
             lost_waiters: self.lost_waiters + other.lost_waiters,
+            failed_probes: self.failed_probes + other.failed_probes,
             longest_stall: self.longest_stall.max(other.longest_stall),
             refused_writes: self.refused_writes + other.refused_writes,
             fenced_error: self.fenced_error + other.fenced_error,
@@ -77,6 +79,8 @@ pub(crate) enum Rule {
     Recovery,
     /// Each fenced counter equals the number of writes that it accepted.
     FencedCounter,
+    /// The probe of each fault that has one gets its lock.
+    ServedProbe,
 }
 
 /// Checks a history, which is in the order of its times. An error means that it is malformed.
@@ -94,6 +98,7 @@ pub(crate) fn judge(history: &[Entry]) -> Result<Verdict, String> {
         verdict.check_recovery(&spans, lock);
         verdict.check_counters(history, lock);
     }
+    verdict.check_probes(history, &spans);
     verdict.check_control();
     Ok(verdict)
 }
@@ -233,6 +238,22 @@ impl Verdict {
         }
     }
 
+    fn check_probes(&mut self, history: &[Entry], spans: &Spans) {
+        let mut probes = 0;
+        for entry in history {
+            let Event::Probe { error, .. } = &entry.event else { continue };
+            probes += 1;
+            if error.is_some() {
+                self.figures.failed_probes += 1;
+                self.broken(Rule::ServedProbe, entry.line());
+            }
+        }
+        let expected = spans.outages.iter().filter(|outage| outage.fault.has_probe()).count();
+        if probes != expected {
+            self.broken(Rule::Complete, format!("{probes} of {expected} probes have a result"));
+        }
+    }
+
     fn check_control(&mut self) {
         let Figures { overlaps, plain_error, .. } = self.figures;
         if self.setup.mode == Mode::Control && (overlaps == 0 || plain_error == 0) {
@@ -252,9 +273,10 @@ fn may_overlap(spans: &Spans, at: Micros) -> bool {
     };
     let can_lose_writes = match outage.fault {
         Fault::Kill | Fault::Stop | Fault::CutOff | Fault::Lag => true,
+        Fault::StaleSeed | Fault::KillUnseen | Fault::LateRelease => true,
         // A cluster pauses the old primary until its replica has caught up; sentinels do not.
         Fault::ByHand => spans.setup.topology == Topology::Sentinel,
-        Fault::MoveKeys | Fault::MoveSlot => false,
+        Fault::MoveKeys | Fault::MoveSlot | Fault::OpenSlot => false,
     };
     let is_recent = at.saturating_sub(outage.end) <= micros(RECOVERY);
     spans.setup.mode != Mode::Replicas && can_lose_writes && is_recent

@@ -192,6 +192,16 @@ fn a_fenced_counter_must_equal_its_accepted_writes() {
 }
 
 #[test]
+fn a_fault_with_a_probe_needs_its_success() {
+    let fault = Fault::KillUnseen;
+    let story = || Story::sound(Mode::Probes, fault);
+    let probed = |error| story().event(19_000, Event::Probe { fault, error });
+    assert_eq!(probed(None).broken(), []);
+    assert_eq!(probed(Some("refused".to_owned())).broken(), [Rule::ServedProbe]);
+    assert_eq!(story().broken(), [Rule::Complete]);
+}
+
+#[test]
 fn the_control_needs_an_overlap_and_a_lost_update() {
     let control = || Story::sound(Mode::Control, Fault::Lag);
     let overlapping = || control().hold(1, [14_500, 15_000, 15_001]);

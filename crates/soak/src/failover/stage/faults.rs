@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use tenure_testkit::{Cluster, Server, ServerKind, Value};
 
+use super::probe::{Outcome, Probe};
 use super::servers::Servers;
 use crate::failover::event::Event;
-use crate::failover::setup::{Fault, RECOVERY, TTL, Topology, Workload};
+use crate::failover::setup::{Fault, RECOVERY, Setup, TTL, Workload};
 use crate::history::Recorder;
 
 /// Returns when the locks have a new primary with all its replicas.
-pub(super) fn inflict(fault: Fault, topology: Topology, servers: &Servers, recorder: &Recorder) {
+pub(super) fn inflict(fault: Fault, setup: Setup, servers: &Servers, recorder: &Recorder) {
     wait_for("the sentinels know all roles", || servers.is_settled().then_some(()));
     let old = servers.primary();
     let replicas = servers.replicas();
@@ -26,6 +27,10 @@ pub(super) fn inflict(fault: Fault, topology: Topology, servers: &Servers, recor
             scope.spawn(|| servers.fail_over(is_lagging));
             promotion()
         })
+    };
+    let address = servers.address(setup);
+    let record_probe = |outcome: Outcome| {
+        recorder.record(Event::Probe { fault, error: outcome.err() });
     };
 
     wait_for_a_fresh_hold(old);
@@ -66,9 +71,55 @@ pub(super) fn inflict(fault: Fault, topology: Topology, servers: &Servers, recor
             recorder.record(Event::NewPrimary);
             servers.primary()
         }
+        Fault::StaleSeed => {
+            let stale = servers.isolate_a_bystander();
+            old.kill();
+            let new = promotion();
+            let seed = stale.url().replace("redis://", "//");
+            let stale_first = address.replacen("//", &format!("{seed},"), 1);
+            record_probe(Probe::new(&stale_first).wait_briefly());
+            servers.reconnect(stale);
+            servers.restart(old);
+            new
+        }
+        Fault::KillUnseen => {
+            let idle = Probe::connected(&address);
+            old.kill();
+            let new = promotion();
+            sleep(ABSENCE);
+            record_probe(idle.try_once());
+            servers.restart(old);
+            new
+        }
+        Fault::OpenSlot => {
+            let Servers::Cluster(cluster, _) = servers else { panic!("only a cluster has slots") };
+            let probe = Probe::connected(&address);
+            let migration = cluster.begin_migration(Workload::Renewed.key());
+            let wait = probe.begin_wait();
+            sleep(ABSENCE);
+            migration.finish();
+            recorder.record(Event::NewPrimary);
+            record_probe(wait.finish());
+            servers.primary()
+        }
+        Fault::LateRelease => {
+            let holder = Probe::new(&address);
+            let guard = holder.hold();
+            let new = thread::scope(|scope| {
+                scope.spawn(|| servers.fail_over(false));
+                // The sentinels notice the promotion, and tell the holder, up to a second later.
+                let new = promotion();
+                // If the switch interrupts it, the holder's client repeats it.
+                drop(guard.release());
+                new
+            });
+            wait_for("all sentinels name the new primary", || servers.all_name(new).then_some(()));
+            record_probe(Probe::new(&address).wait_briefly());
+            new
+        }
     };
     wait_for("the new primary has all its replicas", || {
-        (replicas_online(new) == topology.replicas()).then_some(())
+        (replicas_online(new) == setup.topology.replicas()).then_some(())
     });
     recorder.record(Event::Replicated);
 }

@@ -2,6 +2,7 @@
 
 mod bus;
 mod faults;
+mod probe;
 mod servers;
 
 use std::path::Path;
@@ -34,7 +35,7 @@ pub(crate) fn run(setup: Setup, kind: ServerKind, history: &Path) {
     let mut clients: Vec<_> = (0..CLIENTS).map(start).collect();
     sleep(WARM_UP);
     for fault in setup.faults() {
-        faults::inflict(fault, setup.topology, &servers, &recorder);
+        faults::inflict(fault, setup, &servers, &recorder);
         sleep(CALM);
     }
     process::finish(&mut clients);

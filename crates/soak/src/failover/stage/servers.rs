@@ -121,7 +121,27 @@ impl Servers {
         }
     }
 
-    /// Undoes [`Servers::starve_replicas`] and [`Servers::cut_off`].
+    /// Cuts the replica of another shard off from the bus, and returns it. It keeps its map.
+    pub(super) fn isolate_a_bystander(&self) -> &Server {
+        let Self::Cluster(cluster, bus) = self else { panic!("only a cluster has other shards") };
+        let mut others = cluster.primaries();
+        others.extend(self.replicas());
+        let is_bystander = |node: &&Server| others.iter().all(|other| other.port() != node.port());
+        let bystander = cluster.servers().iter().find(is_bystander).expect("another shard");
+        bus.isolate(bystander);
+        bystander
+    }
+
+    /// Whether no sentinel sends a new client to another server than this one.
+    pub(super) fn all_name(&self, primary: &Server) -> bool {
+        let Self::Sentinel(group) = self else { return true };
+        group.sentinels().iter().all(|sentinel| {
+            let named = sentinel.cmd(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", SentinelGroup::NAME]);
+            named.array().last().map(Value::int) == primary.port().map(i64::from)
+        })
+    }
+
+    /// Undoes [`Servers::starve_replicas`], [`Servers::cut_off`] and the isolation of a bystander.
     pub(super) fn reconnect(&self, server: &Server) {
         order(server, &["ACL", "SETUSER", PEER, "+@all"]);
         if let Self::Cluster(_, bus) = self {
