@@ -6,6 +6,7 @@
 mod acknowledged;
 mod bad_input;
 mod cluster;
+mod maintenance;
 mod migration;
 mod sentinel;
 

@@ -1,0 +1,55 @@
+#!/bin/sh
+# A planned failover with sentinels that loses no write, and so no lease and no release.
+#
+#   sh docs/examples/sentinel-failover.sh SENTINEL_HOST SENTINEL_PORT MASTER_NAME
+#
+# It needs Redis 6.2 or later, or Valkey. For a login or TLS, add their options to `at`.
+set -eu
+
+sentinel="$1 $2"
+name=$3
+
+# at "HOST PORT" COMMAND...
+at() {
+    server=$1
+    shift
+    redis-cli -e --raw -h "${server% *}" -p "${server#* }" "$@"
+}
+
+# Repeats a check for at least ten seconds.
+wait_for() {
+    for _ in $(seq 200); do
+        if "$@"; then return; fi
+        sleep 0.05
+    done
+    echo "gave up waiting for: $*" >&2
+    exit 1
+}
+
+primary() { at "$sentinel" SENTINEL GET-MASTER-ADDR-BY-NAME "$name" | paste -s -d ' ' -; }
+is_primary() { [ "$(at "$1" ROLE | sed -n 1p)" = master ]; }
+is_replaced() { new=$(primary) && [ -n "$new" ] && [ "$new" != "$old" ]; }
+has_caught_up() { [ "$(at "$1" ROLE | sed -n 4,5p | paste -s -d ' ' -)" = "connected $(offset)" ]; }
+offset() { at "$old" ROLE | sed -n 2p; }
+
+old=$(primary)
+wait_for is_primary "$old"
+replicas=$(at "$sentinel" SENTINEL REPLICAS "$name" | sed -n '/^ip$/{n;p;}; /^port$/{n;p;}')
+
+# 1. Stop writes, so that the old primary confirms nothing that its successor lacks.
+trap 'at "$old" CLIENT UNPAUSE >/dev/null' EXIT
+at "$old" CLIENT PAUSE 30000 WRITE >/dev/null
+
+# 2. The sentinels may choose any replica, so each must have all writes.
+echo "$replicas" | while read -r host && read -r port; do
+    wait_for has_caught_up "$host $port"
+done
+
+# 3. Fail over.
+at "$sentinel" SENTINEL FAILOVER "$name"
+wait_for is_replaced
+
+# 4. Demote the old primary before its pause ends. The sentinels would take ten seconds for that.
+at "$old" REPLICAOF "${new% *}" "${new#* }" >/dev/null
+at "$old" CONFIG REWRITE >/dev/null 2>&1 || echo "$old could not save its new role" >&2
+echo "the primary is $new"
