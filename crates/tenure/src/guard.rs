@@ -87,7 +87,7 @@ impl LockGuard {
     #[doc(alias("fencing token", "getToken"))]
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
-        self.holding.cell().number()
+        self.holding.cell().fencing_token()
     }
 
     /// The first of [`slots`](Self::slots), which is the only one of a single permit or a reader.
@@ -406,7 +406,7 @@ impl Lease {
     #[doc(alias = "fencing token")]
     #[must_use]
     pub fn fencing_token(&self) -> FencingToken {
-        self.cell.number()
+        self.cell.fencing_token()
     }
 
     /// See [`LockGuard::slot`].
@@ -472,7 +472,7 @@ impl fmt::Debug for Lease {
 fn describe(f: &mut fmt::Formatter<'_>, name: &str, cell: &LeaseCell) -> fmt::Result {
     f.debug_struct(name)
         .field("key", cell.key())
-        .field("fencing_token", &cell.number())
+        .field("fencing_token", &cell.fencing_token())
         .field("valid_for", &cell.valid_for())
         .finish_non_exhaustive()
 }

@@ -160,7 +160,6 @@ pub use address::Credentials;
 #[cfg(feature = "cron")]
 pub use calendar::Calendar;
 pub use client::{Client, ClientBuilder};
-pub use engine::ListProgress;
 pub use error::{
     AcquireError, CloseError, ConfigError, ExtendError, InspectError, ListError, Loss, NoQuorum,
     NodeError, NodeErrorKind, NodeErrors, ReleaseError, RenewalFailure, RevalidateError, RunError,
@@ -168,6 +167,7 @@ pub use error::{
 };
 pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
 pub use guard::{Lease, LockGuard};
+pub use list::ListProgress;
 pub use list::{ListOptions, ListedLock, Listing, LockKind};
 #[cfg(feature = "cron")]
 pub use lock::Schedule;

@@ -307,7 +307,7 @@ impl Client {
     pub async fn nodes(&self) -> Result<Vec<NodeReport>, InspectError> {
         let max_ttl = self.options.checked_max_ttl();
         let max_ttl = max_ttl.map_err(|error| InspectError::Config { key: None, error })?;
-        self.engine.report(None, max_ttl, MarkerMode::Peek, None).await
+        self.engine.report(None, max_ttl, None).await
     }
 
     /// Declares that servers without a marker have lost no lock, so that they vote at once, for
@@ -382,8 +382,9 @@ impl Client {
             );
             return Err(bad(ConfigError::Address { reason }));
         }
-        let longest = Ttl::new(longest).map_err(|error| bad(ConfigError::Ttl(error)))?;
-        self.engine.report(None, longest, marker_use, None).await
+        let max_ttl = Ttl::new(longest).map_err(|error| bad(ConfigError::Ttl(error)))?;
+        let command = |reply| Command::OpenMarkers { max_ttl, marker_use, reply };
+        self.engine.ask(command).await.ok_or(InspectError::EngineStopped { key: None })
     }
 
     /// Waits for the answers to all releases, at most 2 s, and stops the engine.

@@ -11,18 +11,22 @@ use super::{
 };
 use crate::{
     address::{ServerAddress, Topology},
-    engine::Survey,
+    engine::ProtocolKind,
     error::NodeError,
-    node::{Inquiry, Node},
+    node::{Backend, Inquiry, Survey},
     report::NodeReport,
     runtime::task,
 };
 
 /// `trials` has one trial for each node.
-pub(crate) async fn gather(survey: Survey, trials: Vec<NodeReport>) -> Facts {
+pub(crate) async fn gather(
+    survey: Survey,
+    protocol: ProtocolKind,
+    trials: Vec<NodeReport>,
+) -> Facts {
     let nodes = survey.nodes.into_iter().zip(trials);
-    let mut each = task::all(nodes.map(|(node, trial)| of_node(node, trial))).await;
-    if each.len() == 1
+    let mut each = task::all(nodes.map(|(opened, trial)| of_node(opened.backend, trial))).await;
+    if protocol == ProtocolKind::Primary
         && let Some(only) = each.pop()
     {
         return only;
@@ -46,8 +50,8 @@ fn empty(setup: Setup) -> Facts {
     }
 }
 
-async fn of_node(node: Rc<dyn Node>, trial: NodeReport) -> Facts {
-    let Some(address) = node.address().map(Arc::clone) else {
+async fn of_node(backend: Rc<dyn Backend>, trial: NodeReport) -> Facts {
+    let Some(address) = backend.address().map(Arc::clone) else {
         let setup = if trial.is_store { Setup::Store } else { Setup::Memory };
         let name = trial.node.clone();
         let trial = Some(trial.into());
@@ -55,7 +59,7 @@ async fn of_node(node: Rc<dyn Node>, trial: NodeReport) -> Facts {
         return Facts { servers: vec![table], ..empty(setup) };
     };
     let (mut primaries, sentinels) =
-        tokio::join!(Rc::clone(&node).primaries(), of_sentinels(node, &address));
+        tokio::join!(Rc::clone(&backend).primaries(), of_sentinels(backend, &address));
     let setup = match address.topology {
         Topology::Sentinel(_) => Setup::Sentinel,
         Topology::Cluster(_) => Setup::Cluster,
@@ -108,7 +112,7 @@ async fn of_primary(opened: Result<Inquiry, NodeError>, address: &ServerAddress)
     }
 }
 
-async fn of_sentinels(node: Rc<dyn Node>, address: &ServerAddress) -> Vec<SentinelFacts> {
+async fn of_sentinels(backend: Rc<dyn Backend>, address: &ServerAddress) -> Vec<SentinelFacts> {
     let Topology::Sentinel(group) = &address.topology else { return Vec::new() };
     let ask = async |opened: Result<Inquiry, NodeError>| match opened {
         Ok(inquiry) => {
@@ -118,5 +122,5 @@ async fn of_sentinels(node: Rc<dyn Node>, address: &ServerAddress) -> Vec<Sentin
             SentinelFacts::Silent { name: error.node().to_owned(), reason: error.with_causes() }
         }
     };
-    task::all(node.sentinels().await.into_iter().map(ask)).await
+    task::all(backend.sentinels().await.into_iter().map(ask)).await
 }

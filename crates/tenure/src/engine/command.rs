@@ -2,19 +2,23 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Held, Holder, JobRecord, LockKey, Op, RecordName, Reply, Timestamp, Token, Ttl};
+use tenure_core::{
+    Held, Holder, Inspection, JobRecord, LockKey, Recorded, Release, Timestamp, Token, Ttl,
+};
 use tokio::sync::oneshot;
 
 use super::{
     inbox::Inbox,
     lease::{LeaseCell, LeaseId, Leased},
+    marker_use::MarkerUse,
+    ops,
+    release::ReleaseReply,
     request::AcquireRequest,
     status::OpenRelease,
-    survey::SurveyWork,
-    voters::MarkerUse,
 };
 use crate::{
-    error::{AcquireError, ExtendError, NodeErrors, ReleaseError, RevalidateError},
+    error::{AcquireError, ExtendError, NodeErrors, RevalidateError},
+    node::SurveyWork,
     report::NodeReport,
 };
 
@@ -31,27 +35,27 @@ pub(crate) enum Command {
     Release { lease: LeaseId, reply: Option<ReleaseReply>, open: OpenRelease },
     /// Stop renewing a lease, and leave its key for its TTL.
     Detach { lease: LeaseId, open: OpenRelease },
-    /// Send one op to the nodes: an inspection, a forced release, or a release by token. No client
-    /// of the lock uses a longer TTL than `max_ttl`.
-    Ask { op: Op, max_ttl: Option<Ttl>, reply: oneshot::Sender<Result<Reply, NodeErrors>> },
+    /// Release a hold that is not in this client's table.
+    ReleaseByToken { release: ops::Release, reply: NodesReply<Release> },
+    /// Take a lock from any holder.
+    ForceRelease { force: ops::ForceRelease, reply: NodesReply<Release> },
+    /// Read the state of a lock. None of its clients uses a longer TTL than `max_ttl`.
+    Inspect { inspect: ops::Inspect, max_ttl: Ttl, reply: NodesReply<Inspection> },
     /// Read the record of a job. With `since`, also find out whether a newer one may have been
     /// written within this time.
-    ReadRecord {
-        key: LockKey,
-        name: RecordName,
-        since: Option<Ttl>,
-        reply: oneshot::Sender<Result<RecordRead, NodeErrors>>,
-    },
-    /// Ask each node whether it would vote, on this lock if one is named, for locks with at most
-    /// this TTL. Or open the nodes that have no marker. With a token, also acquire and release the
-    /// lock at each node.
-    Nodes {
+    ReadRecord { read: ops::ReadRecord, since: Option<Ttl>, reply: NodesReply<RecordRead> },
+    /// Write the record of a job.
+    WriteRecord { write: ops::WriteRecord, reply: NodesReply<Recorded> },
+    /// Ask each node whether it would grant locks with at most this TTL, or this lock if one is
+    /// named. With a token, also acquire and release the lock at each node.
+    Report {
         key: Option<LockKey>,
         max_ttl: Ttl,
-        mode: MarkerUse,
         trial: Option<Token>,
         reply: oneshot::Sender<Vec<NodeReport>>,
     },
+    /// Open the markers of the nodes for locks with at most this TTL.
+    OpenMarkers { max_ttl: Ttl, marker_use: MarkerUse, reply: oneshot::Sender<Vec<NodeReport>> },
     /// Run work that looks at the servers as a whole.
     Survey(SurveyWork),
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
@@ -70,8 +74,8 @@ pub(crate) enum Command {
     Stop,
 }
 
-/// Receives the result of a release.
-pub(crate) type ReleaseReply = oneshot::Sender<Result<(), ReleaseError>>;
+/// Receives what the nodes have answered, or why that is not enough.
+pub(crate) type NodesReply<T> = oneshot::Sender<Result<T, NodeErrors>>;
 
 /// Receives the result of an acquisition.
 pub(crate) type AcquireReply = oneshot::Sender<Result<Acquired, AcquireError>>;

@@ -1,13 +1,10 @@
 //! Time limits for the answers of nodes.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use tenure_core::{LockKey, NodeId, Ttl, Wait, Waiting, loss_margin};
+use tenure_core::{Ttl, Wait, Waiting, loss_margin};
 
-use super::{
-    request::{AcquireRequest, How},
-    voters::Nodes,
-};
+use super::request::AcquireRequest;
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
@@ -31,13 +28,27 @@ enum LimitSource {
     Wait,
 }
 
+/// Which part of the TTL an attempt may take.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum LimitRule {
+    /// The attempt needs this very answer.
+    Command,
+    /// Other nodes can stand in for one that hangs.
+    Vote,
+}
+
 impl Limit {
     /// The limit of the next attempt: the lock's setting, or else computed from the TTL and the
     /// distance to the nodes. It is never longer than the rest of the wait.
-    pub(super) fn of(nodes: &Nodes, request: &AcquireRequest, waiting: &Waiting) -> Self {
+    pub(super) fn of(
+        request: &AcquireRequest,
+        waiting: &Waiting,
+        rule: LimitRule,
+        round_trips: impl Iterator<Item = Duration>,
+    ) -> Self {
         let own = match request.node_limit {
             Some(span) => Self { span, source: LimitSource::Setting },
-            None => by_ttl(nodes, request),
+            None => by_ttl(request, rule, round_trips),
         };
         match request.wait {
             Wait::Within(budget) if !budget.is_zero() => {
@@ -76,15 +87,19 @@ pub(super) fn too_late(error: NodeError, min_validity: Option<Duration>) -> Node
 
 /// The limit is a part of the TTL. A far server gets as many round trips as it needs, as long as
 /// its answer can still be useful.
-fn by_ttl(nodes: &Nodes, request: &AcquireRequest) -> Limit {
+fn by_ttl(
+    request: &AcquireRequest,
+    rule: LimitRule,
+    round_trips: impl Iterator<Item = Duration>,
+) -> Limit {
     let ttl = request.settings.ttl;
-    let (base, most) = match (nodes.sole(), &request.how) {
-        (None, How::Try | How::Steal { .. }) => (vote_limit(ttl.get()), MAX_VOTE),
-        _ => (command_limit(ttl.get()), MAX_LIMIT),
+    let (base, most) = match rule {
+        LimitRule::Vote => (vote_limit(ttl.get()), MAX_VOTE),
+        LimitRule::Command => (command_limit(ttl.get()), MAX_LIMIT),
     };
     let least = request.min_validity.unwrap_or_default().max(loss_margin(ttl));
     let of_use = ttl.validity().saturating_sub(least);
-    let trips = nodes.iter().map(|(id, _)| match nodes.link(id, Some(&request.key)).round_trip() {
+    let trips = round_trips.map(|trip| match trip {
         Duration::ZERO => UNMEASURED,
         trip => trip * TRIPS,
     });
@@ -94,8 +109,8 @@ fn by_ttl(nodes: &Nodes, request: &AcquireRequest) -> Limit {
 }
 
 /// The time limit of a node for a request about a lease with this TTL.
-pub(super) fn op_limit(nodes: &Nodes, node: NodeId, key: &LockKey, ttl: Ttl) -> Duration {
-    let trips = nodes.link(node, Some(key)).round_trip() * TRIPS;
+pub(super) fn op_limit(round_trip: Duration, ttl: Ttl) -> Duration {
+    let trips = round_trip * TRIPS;
     command_limit(ttl.get()).max(trips.min(MAX_LIMIT))
 }
 
@@ -105,16 +120,8 @@ pub(super) fn can_be_renewed(ttl: Ttl, round_trip: Duration) -> bool {
     sent + round_trip < ttl.validity().saturating_sub(loss_margin(ttl))
 }
 
-/// The measured round trip within which a majority of the nodes answers.
-pub(super) fn round_trip(nodes: &Nodes, key: &LockKey) -> Duration {
-    let trip = |(id, _)| nodes.link(id, Some(key)).round_trip();
-    let mut trips: Vec<_> = nodes.iter().map(trip).collect();
-    trips.sort_unstable();
-    trips.get(nodes.quorum().needed() - 1).copied().unwrap_or_default()
-}
-
 /// The error if the nodes are too far away for a lease with this TTL.
-pub(super) fn too_far(nodes: &Nodes, ttl: Ttl, round_trip: Duration) -> NodeError {
+pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeError {
     let wanted = whole_ms(round_trip * TRIPS + MIN_LIMIT * 2);
     let words = format!(
         "a round trip takes {:?}, so a lease with a TTL of {:?} expires before a renewal is \
@@ -122,7 +129,7 @@ pub(super) fn too_far(nodes: &Nodes, ttl: Ttl, round_trip: Duration) -> NodeErro
         whole_ms(round_trip),
         ttl.get()
     );
-    NodeError::new(nodes.first().name(), NodeErrorKind::TooFar).with_source(words)
+    NodeError::new(name, NodeErrorKind::TooFar).with_source(words)
 }
 
 fn whole_ms(span: Duration) -> Duration {

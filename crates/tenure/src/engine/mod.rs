@@ -3,6 +3,11 @@
 //! Handles send it commands and await the replies. So renewals never wait for a caller's executor,
 //! and the same engine serves async callers on any executor, and blocking callers.
 //!
+//! A client has one of two protocols, `primary` or `quorum`, and `protocol_kind` chooses it when the
+//! client is created. Each acquires, renews, releases and inspects in its own way. They share the
+//! loop of an acquisition (`acquire`), the table of leases (`lease`), the repetition of releases
+//! (`release`), and the typed requests to a node (`ops`).
+//!
 //! # Contract
 //!
 //! Each of these has a test:
@@ -25,23 +30,23 @@
 
 mod acquire;
 mod command;
+mod context;
 mod count;
 mod due_times;
 mod exit;
 mod inbox;
-mod inspect;
 mod lease;
 mod limits;
-mod list;
-mod parts;
-mod records;
+mod marker_use;
+pub(crate) mod ops;
+mod primary;
+mod protocol;
+mod protocol_kind;
+mod quorum;
+mod release;
 mod request;
 mod run_loop;
 mod status;
-mod survey;
-mod tasks;
-mod voters;
-mod wait;
 
 use std::{
     fmt, io,
@@ -49,27 +54,25 @@ use std::{
     thread::ThreadId,
 };
 
-use tenure_core::{LockKey, Quorum, Token, Ttl};
+use tenure_core::{LockKey, Token, Ttl};
 use tokio::sync::oneshot;
 
-pub use self::list::ListProgress;
 pub(crate) use self::{
-    command::{Acquired, Command, Holding, RecordRead},
+    command::{Acquired, Command, Holding, NodesReply, RecordRead},
     lease::{LeaseCell, Leased},
-    list::{ListMessage, ListRequest, list},
-    request::{AcquireRequest, How, ONE_ATTEMPT},
-    survey::{Survey, SurveyWork},
-    voters::MarkerUse,
+    marker_use::MarkerUse,
+    protocol_kind::ProtocolKind,
+    request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
 };
 use self::{
     exit::{EXIT_FLUSH, EXIT_GRACE},
     inbox::{Commands, Inbox, WeakInbox},
-    parts::Parts,
     status::EngineStatus,
 };
 use crate::{
     address::Address,
     error::{ConfigError, InspectError},
+    node::{Survey, SurveyWork},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
 };
@@ -81,6 +84,7 @@ pub(crate) struct Engine(Arc<Inner>);
 struct Inner {
     /// The addresses of the servers, without user and password.
     servers: Vec<String>,
+    protocol: ProtocolKind,
     inbox: Inbox<Command>,
     thread: ThreadId,
     reports: Mutex<Reports>,
@@ -124,10 +128,10 @@ impl Engine {
         host.spawn(Box::pin(async move {
             // Dropped last, as on a thread, so that the engine has ended before its leases do.
             let tasks = tokio::task::LocalSet::new();
-            let Setup { nodes, commands, inbox, end: _end } = setup;
+            let Setup { nodes, protocol, commands, inbox, end: _end } = setup;
             let run = async {
-                if let Ok(parts) = Parts::new(&nodes, inbox) {
-                    parts.run(commands).await;
+                if let Ok(run_loop) = protocol.start(&nodes, inbox, commands) {
+                    run_loop.await;
                 }
             };
             tasks.run_until(run).await;
@@ -140,14 +144,8 @@ impl Engine {
         shown.field("servers", &self.0.servers).field("is_running", &self.is_running());
     }
 
-    /// Whether several servers vote on each lock.
-    pub(crate) fn has_several_nodes(&self) -> bool {
-        self.0.servers.len() > 1
-    }
-
-    /// The number of servers that make a majority.
-    pub(crate) fn majority(&self) -> usize {
-        Quorum::new(self.0.servers.len()).unwrap_or(Quorum::ONE).needed()
+    pub(crate) fn protocol(&self) -> ProtocolKind {
+        self.0.protocol
     }
 
     fn is_running(&self) -> bool {
@@ -193,8 +191,8 @@ impl Engine {
         self.ask(command).await
     }
 
-    /// Checks whether each server would vote, on this lock if one is named, or opens those without
-    /// a marker. With a token, also acquires and releases the lock at each server.
+    /// Checks whether each server would vote, on this lock if one is named. With a
+    /// token, also acquires and releases the lock at each server.
     ///
     /// # Errors
     ///
@@ -203,12 +201,10 @@ impl Engine {
         &self,
         key: Option<LockKey>,
         max_ttl: Ttl,
-        mode: impl Into<MarkerUse>,
         trial: Option<Token>,
     ) -> Result<Vec<NodeReport>, InspectError> {
         let asked = key.clone();
-        let mode = mode.into();
-        let command = |reply| Command::Nodes { key: asked, max_ttl, mode, trial, reply };
+        let command = |reply| Command::Report { key: asked, max_ttl, trial, reply };
         self.ask(command).await.ok_or(InspectError::EngineStopped { key })
     }
 }
@@ -221,10 +217,11 @@ impl Inner {
         let (inbox, commands) = inbox::channel(Arc::clone(&status));
         let (reports, receiver) = std_mpsc::channel();
         let end = End { status, reports };
-        let setup = Setup { nodes, commands, inbox: inbox.downgrade(), end };
+        let protocol = ProtocolKind::of(&nodes);
+        let setup = Setup { nodes, protocol, commands, inbox: inbox.downgrade(), end };
         let thread = std::thread::current().id();
         let reports = Mutex::new(receiver);
-        (Self { servers, inbox, thread, reports }, setup)
+        (Self { servers, protocol, inbox, thread, reports }, setup)
     }
 
     fn reports(&mut self) -> &Reports {
@@ -270,6 +267,7 @@ impl Drop for End {
 
 struct Setup {
     nodes: Vec<Address>,
+    protocol: ProtocolKind,
     commands: Commands<Command>,
     inbox: WeakInbox<Command>,
     end: End,
@@ -277,7 +275,7 @@ struct Setup {
 
 impl Setup {
     fn run(self) {
-        let Self { nodes, commands, inbox, end } = self;
+        let Self { nodes, protocol, commands, inbox, end } = self;
         // The receiver waits for exactly one message, so sending cannot fail.
         let report = |result| _ = end.reports.send(result);
         let mut builder = tokio::runtime::Builder::new_current_thread();
@@ -296,15 +294,15 @@ impl Setup {
         };
         let tasks = tokio::task::LocalSet::new();
         tasks.block_on(&runtime, async {
-            let parts = match Parts::new(&nodes, inbox) {
-                Ok(parts) => parts,
+            let run_loop = match protocol.start(&nodes, inbox, commands) {
+                Ok(run_loop) => run_loop,
                 Err(error) => return report(Err(error)),
             };
             report(Ok(()));
             tokio::select! {
                 biased;
                 () = task::given_up() => {}
-                () = busy_poll::during(parts.run(commands)) => {}
+                () = busy_poll::during(run_loop) => {}
             }
         });
         // Marks the engine as ended before the leases are dropped one by one. So no handle reports

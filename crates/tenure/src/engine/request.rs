@@ -6,6 +6,7 @@ use tenure_core::{
     FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Share, Token, Ttl, Wait,
 };
 
+use super::ops;
 use crate::event::Class;
 
 /// Without a wait, an acquisition neither queues nor needs a second connection.
@@ -15,7 +16,7 @@ pub(crate) const ONE_ATTEMPT: Wait = Wait::Within(Duration::ZERO);
 #[derive(Debug)]
 pub(crate) struct AcquireRequest {
     pub(crate) key: LockKey,
-    pub(crate) how: How,
+    pub(crate) kind: AcquireKind,
     /// The terms of new tokens, unless they take the whole lock. Never with several nodes.
     pub(crate) share: Option<Share>,
     pub(crate) settings: LeaseSettings,
@@ -35,31 +36,35 @@ pub(crate) struct AcquireRequest {
 }
 
 impl AcquireRequest {
-    /// The request to a node for an attempt with this token. With several nodes it proposes a
-    /// number.
+    pub(super) const fn is_resumption(&self) -> bool {
+        matches!(self.kind, AcquireKind::Resume(_))
+    }
+
+    /// The request to a node for an attempt with this token. A quorum proposes a fencing
+    /// token.
     pub(super) fn op(&self, token: Token, proposal: Option<FencingToken>) -> Op {
         let key = self.key.clone();
         let ttl = self.settings.ttl;
         let policy = self.policy;
-        match self.how {
-            How::Try => Op::Acquire { key, token, policy, ttl, proposal, place: None },
-            How::Steal { any } => Op::Steal { key, token, policy, ttl, any },
-            How::Resume(_) => Op::Resume { key, token, policy, ttl },
+        match self.kind {
+            AcquireKind::IfFree => Op::Acquire { key, token, policy, ttl, proposal, place: None },
+            AcquireKind::Steal { any } => Op::Steal { key, token, policy, ttl, any },
+            AcquireKind::Resume(_) => Op::Resume { key, token, policy, ttl },
         }
     }
 
-    /// The request to a node to raise its last number to that of this attempt.
-    pub(super) fn confirmation(&self, token: Token, number: FencingToken) -> Op {
+    /// The request to a node to raise its counter to the fencing token of this attempt.
+    pub(super) fn confirmation(&self, token: Token, fencing_token: FencingToken) -> ops::Confirm {
         let ttl = self.settings.ttl;
-        Op::Confirm { key: self.key.clone(), token, policy: self.policy, ttl, number }
+        ops::Confirm { key: self.key.clone(), token, policy: self.policy, ttl, fencing_token }
     }
 }
 
 /// How to get the lease.
 #[derive(Clone, Debug)]
-pub(crate) enum How {
+pub(crate) enum AcquireKind {
     /// Acquire the lock if it is free.
-    Try,
+    IfFree,
     /// Take the lock from its holder.
     Steal {
         /// Also replace a value that no lock library writes.
@@ -69,12 +74,12 @@ pub(crate) enum How {
     Resume(Token),
 }
 
-impl How {
+impl AcquireKind {
     /// Whether this kind of request refuses a value at the key as "not a lock". Waiting for it is
     /// useless.
     pub(crate) fn refuses(&self, found: &Held) -> bool {
         match self {
-            Self::Try => found.is_data(),
+            Self::IfFree => found.is_data(),
             // A steal is refused for no other reason.
             Self::Steal { .. } => true,
             Self::Resume(_) => false,

@@ -1,62 +1,63 @@
-//! The loop that hands commands to the parts of the engine.
+//! The loop that hands commands to the client's protocol.
 
-use std::rc::Rc;
+use std::{io, rc::Rc, time::Duration};
 
-use tenure_core::{Op, Timestamp};
+use tenure_core::{Recorded, Timestamp};
 use tokio::sync::oneshot;
 
 use super::{
-    command::{Command, ReleaseReply},
+    acquire,
+    command::Command,
+    context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
-    inbox::Commands,
-    lease::LeaseId,
-    parts::Parts,
-    status::OpenRelease,
-    survey::Survey,
+    inbox::{Commands, WeakInbox},
+    limits::MAX_LIMIT,
+    ops,
+    protocol::{Answering, Protocol},
 };
 use crate::{
+    address::Address,
     clock,
+    error::{NodeError, NodeErrors},
+    node::{self, OpenedNode, Survey},
     runtime::{busy_poll, task},
 };
 
-impl Parts {
-    /// Executes commands until [`Command::Stop`] or [`Command::Close`].
-    pub(super) async fn run(self: Rc<Self>, mut commands: Commands<Command>) {
-        let timers = Rc::clone(&self.timers);
-        task::spawn(async move {
-            if let Err(error) = timers.run().await {
-                tracing::error!(%error, "the timers failed");
-                task::give_up();
-            }
-        });
-        task::spawn(Rc::clone(&self.renewals).run());
-        task::spawn(Rc::clone(&self.renewals).watch_keys());
-        task::spawn(Rc::clone(&self.poller).run());
+/// Opens the nodes. The future executes commands until [`Command::Stop`] or [`Command::Close`].
+pub(super) fn start<P: Protocol>(
+    addresses: &[Address],
+    inbox: WeakInbox<Command>,
+    commands: Commands<Command>,
+) -> io::Result<Answering<()>> {
+    let context = EngineContext::new(inbox)?;
+    let timers = Rc::clone(&context.timers);
+    task::spawn(async move {
+        if let Err(error) = timers.run().await {
+            tracing::error!(%error, "the timers failed");
+            task::give_up();
+        }
+    });
+    let work = context.inbox.status.work.as_ref();
+    let open = |address| node::open(address, &context.timers, work, P::NODES_VOTE);
+    let nodes: Vec<_> = addresses.iter().map(open).collect();
+    let addressed: Vec<_> = nodes.iter().map(|it| Rc::clone(&it.node)).zip(addresses).collect();
+    let protocol = P::start(context, &addressed).ok_or(io::ErrorKind::AddrNotAvailable)?;
+    Ok(Box::pin(Rc::new(RunLoop { protocol, nodes }).run(commands)))
+}
+
+struct RunLoop<P> {
+    protocol: Rc<P>,
+    nodes: Vec<OpenedNode>,
+}
+
+impl<P: Protocol> RunLoop<P> {
+    async fn run(self: Rc<Self>, mut commands: Commands<Command>) {
         while let Some(command) = commands.recv().await {
             busy_poll::command_received();
             match command {
-                // All callers are gone, so acquisitions undo themselves, and only the releases
-                // remain to be written.
-                Command::Stop => {
-                    let is_done = || {
-                        while let Some(command) = commands.try_recv() {
-                            self.handle(command);
-                        }
-                        self.acquiring.get() == 0 && self.is_written()
-                    };
-                    return self.flush(is_done).await;
-                }
+                Command::Stop => return self.stop(&mut commands).await,
                 Command::Close { reply } => {
-                    self.end_acquisitions().await;
-                    // A caller may have stopped waiting just when it got the lock. Its release was
-                    // queued after `Close`.
-                    while let Some(command) = commands.try_recv() {
-                        if let Command::Release { .. } | Command::Detach { .. } = command {
-                            self.handle(command);
-                        }
-                    }
-                    let unanswered = self.reaper.answers().await;
-                    self.leases.clear();
+                    let unanswered = self.close(&mut commands).await;
                     // Sending fails if the caller has stopped waiting.
                     _ = reply.send(unanswered);
                     return;
@@ -67,44 +68,57 @@ impl Parts {
     }
 
     fn handle(self: &Rc<Self>, command: Command) {
+        let protocol = &self.protocol;
         match command {
-            Command::Acquire { request, reply } => self.begin_acquisition(request, reply),
+            Command::Acquire { request, reply } => acquire::begin(protocol, request, reply),
             Command::Extend { lease, ttl, reply } => {
-                answer(reply, Rc::clone(&self.renewals).extended(lease, ttl));
+                answer(reply, Rc::clone(protocol).extend(lease, ttl));
             }
             Command::Revalidate { lease, reply } => {
-                answer(reply, Rc::clone(&self.renewals).proved(lease));
+                answer(reply, Rc::clone(protocol).revalidate(lease));
             }
-            Command::Release { lease, reply, open } => self.release(lease, reply, &open),
+            // `_open` counts the release until the protocol does, or an exit could miss it.
+            Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
+            Command::Detach { lease, open: _open } => protocol.detach(lease),
+            Command::ReleaseByToken { release, reply } => {
+                answer(reply, protocol.release_by_token(release));
+            }
+            Command::ForceRelease { force, reply } => {
+                answer(reply, protocol.force_release(force));
+            }
+            Command::Inspect { inspect, max_ttl, reply } => {
+                answer(reply, protocol.inspect(inspect, max_ttl));
+            }
+            Command::ReadRecord { read, since, reply } => {
+                answer(reply, protocol.read_record(read, since));
+            }
+            Command::WriteRecord { write, reply } => {
+                answer(reply, Rc::clone(self).write_record(write));
+            }
+            Command::Report { key, max_ttl, trial, reply } => {
+                answer(reply, protocol.report(key, max_ttl, trial));
+            }
+            Command::OpenMarkers { max_ttl, marker_use, reply } => {
+                answer(reply, protocol.open_markers(max_ttl, marker_use));
+            }
+            Command::Survey(work) => {
+                let timers = Rc::clone(&self.context().timers);
+                task::spawn(work.begin(Survey { nodes: self.nodes.clone(), timers }));
+            }
+            Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Flush { reply } => {
                 let this = Rc::clone(self);
                 answer(reply, async move { this.flush(|| this.is_written()).await });
             }
-            Command::Sleep { until, reply } => self.sleep(until, reply),
-            Command::Detach { lease, open } => self.detach(lease, &open),
-            Command::Ask { op: op @ Op::WriteRecord { .. }, reply, .. } => {
-                answer(reply, Rc::clone(self).write_record(op));
-            }
-            Command::Ask { op, max_ttl, reply } => answer(reply, self.ask_all(op, max_ttl)),
-            Command::ReadRecord { key, name, since, reply } => {
-                answer(reply, self.read_record(key, name, since));
-            }
-            Command::Nodes { key, max_ttl, mode, trial, reply } => {
-                answer(reply, self.report(key, max_ttl, mode, trial.as_ref()));
-            }
-            Command::Survey(work) => {
-                let nodes = self.nodes.iter().map(|(_, node)| Rc::clone(node)).collect();
-                task::spawn(work.begin(Survey { nodes, timers: Rc::clone(&self.timers) }));
-            }
             #[cfg(feature = "testing")]
-            Command::SetFault(fault) => crate::node::set_fault(fault),
+            Command::SetFault(fault) => node::set_fault(fault),
             #[cfg(feature = "testing")]
             Command::CheckLeases { reply } => {
-                let renewals = Rc::clone(&self.renewals);
-                let leases = self.leases.all();
+                let protocol = Rc::clone(protocol);
+                let leases = protocol.all_leases();
                 answer(reply, async move {
                     for lease in leases {
-                        _ = Rc::clone(&renewals).proved(lease).await;
+                        _ = Rc::clone(&protocol).revalidate(lease).await;
                     }
                 });
             }
@@ -112,21 +126,53 @@ impl Parts {
         }
     }
 
-    fn release(self: &Rc<Self>, lease: LeaseId, reply: Option<ReleaseReply>, _open: &OpenRelease) {
-        // If the lease is not in the table, an earlier command has ended it.
-        if let Some(entry) = self.leases.remove(lease) {
-            self.reaper.release_lease(entry, reply);
-        }
+    fn context(&self) -> &EngineContext {
+        self.protocol.context()
     }
 
-    fn detach(&self, lease: LeaseId, _open: &OpenRelease) {
-        if let Some(entry) = self.leases.remove(lease) {
-            self.reaper.detach_lease(entry);
+    /// All callers are gone, so acquisitions undo themselves, and only the releases remain to be
+    /// written.
+    async fn stop(self: &Rc<Self>, commands: &mut Commands<Command>) {
+        let is_done = || {
+            while let Some(command) = commands.try_recv() {
+                self.handle(command);
+            }
+            self.context().acquiring.get() == 0 && self.is_written()
+        };
+        self.flush(is_done).await;
+    }
+
+    /// Ends all acquisitions and leases. Returns the number of releases without an answer.
+    async fn close(self: &Rc<Self>, commands: &mut Commands<Command>) -> usize {
+        self.context().end_acquisitions().await;
+        // A caller may have stopped waiting just when it got the lock. Its release was queued after
+        // `Close`.
+        while let Some(command) = commands.try_recv() {
+            if let Command::Release { .. } | Command::Detach { .. } = command {
+                self.handle(command);
+            }
+        }
+        let unanswered = self.context().releases.await_answers().await;
+        self.protocol.abandon_leases();
+        unanswered
+    }
+
+    /// Writes a record. Repeats the request while a server restarts: without the record, a job that
+    /// succeeded would run again.
+    async fn write_record(self: Rc<Self>, write: ops::WriteRecord) -> Result<Recorded, NodeErrors> {
+        let end = clock::now() + MAX_LIMIT;
+        loop {
+            let answer = self.protocol.write_record(write.clone()).await;
+            let may_change = |errors: &NodeErrors| errors.iter().any(NodeError::is_retryable);
+            if !answer.as_ref().is_err_and(may_change) || clock::now() >= end {
+                return answer;
+            }
+            self.context().timers.sleep_until(clock::now() + RECORD_PAUSE).await;
         }
     }
 
     fn sleep(&self, until: Timestamp, mut reply: oneshot::Sender<()>) {
-        let sleep = self.timers.sleep_until(until);
+        let sleep = self.context().timers.sleep_until(until);
         task::spawn(async move {
             tokio::select! {
                 () = sleep => {}
@@ -146,12 +192,12 @@ impl Parts {
             if is_done() || clock::now() >= end {
                 return;
             }
-            self.timers.sleep_until(clock::now() + FLUSH_POLL).await;
+            self.context().timers.sleep_until(clock::now() + FLUSH_POLL).await;
         }
     }
 
     fn is_written(&self) -> bool {
-        !self.reaper.is_retrying() && self.nodes.is_drained()
+        !self.context().releases.is_retrying() && self.nodes.iter().all(|it| it.node.is_drained())
     }
 }
 
@@ -160,3 +206,6 @@ fn answer<T: 'static>(reply: oneshot::Sender<T>, result: impl Future<Output = T>
     // Sending fails if the caller has stopped waiting; the servers' changes remain.
     task::spawn(async move { _ = reply.send(result.await) });
 }
+
+/// Between two requests to write a record.
+const RECORD_PAUSE: Duration = Duration::from_millis(50);

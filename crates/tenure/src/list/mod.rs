@@ -2,6 +2,9 @@
 
 mod entry;
 mod options;
+mod pass;
+mod progress;
+mod request;
 
 use std::{
     fmt,
@@ -14,13 +17,16 @@ use std::{
 use tenure_core::{LockKey, Sighting};
 use tokio::sync::mpsc;
 
+use self::request::{ListMessage, ListRequest};
 pub use self::{
     entry::{ListedLock, LockKind},
     options::ListOptions,
+    progress::ListProgress,
 };
 use crate::{
-    engine::{self, Command, Engine, ListMessage, ListProgress, ListRequest, SurveyWork},
+    engine::{Command, Engine},
     error::ListError,
+    node::SurveyWork,
 };
 
 /// The locks that [`Client::list`](crate::Client::list) finds, in no particular order.
@@ -117,7 +123,9 @@ impl Listing {
     fn begin(&mut self, request: ListRequest) {
         let (sender, messages) = mpsc::channel(MESSAGES_AHEAD);
         let progress = self.progress();
-        let work = SurveyWork::new(|survey| engine::list(survey, request, progress, sender));
+        let protocol = self.engine.protocol();
+        let work =
+            SurveyWork::new(move |survey| pass::list(survey, protocol, request, progress, sender));
         self.engine.send(Command::Survey(work));
         self.stage = ListStage::Running(messages);
     }

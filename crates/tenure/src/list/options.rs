@@ -2,7 +2,8 @@
 
 use tenure_core::{KeyPattern, LockKey};
 
-use crate::{engine::ListRequest, error::ListError};
+use super::request::ListRequest;
+use crate::error::ListError;
 
 /// Which locks [`Client::list`](crate::Client::list) shows. By default, all of tenure's locks whose
 /// keys begin with the client's prefix.

@@ -40,7 +40,9 @@ impl Lock {
         let request = self.inspected_request()?;
         let key = &request.key;
         let trials = self.try_nodes().await?;
-        let facts = self.engine.survey(|survey| doctor::gather(survey, trials)).await;
+        let protocol = self.engine.protocol();
+        let facts =
+            self.engine.survey(move |survey| doctor::gather(survey, protocol, trials)).await;
         let mut facts = facts.ok_or_else(|| stopped(key))?;
         if let Some(slots) = &facts.slots {
             let trials = facts.servers.iter().map(|it| self.try_primary(key, &it.name, slots));

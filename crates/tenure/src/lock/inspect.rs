@@ -1,9 +1,10 @@
 //! What servers report about a lock, and whether they would grant it.
 
-use tenure_core::{Inspection, MarkerMode, Op, Reply, Token};
+use tenure_core::{Inspection, Token};
 
-use super::{Lock, stopped};
+use super::Lock;
 use crate::{
+    engine::{Command, ops},
     error::{InspectError, Remedy},
     report::NodeReport,
 };
@@ -34,7 +35,7 @@ impl Lock {
     /// # }).unwrap();
     /// ```
     pub async fn inspect(&self) -> Result<Inspection, InspectError> {
-        self.inspected(false).await
+        self.read_state(false).await
     }
 
     /// Like [`Lock::inspect`], but also reads at a replica, or as a user without write permission.
@@ -51,7 +52,7 @@ impl Lock {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn inspect_stale(&self) -> Result<Inspection, InspectError> {
-        self.inspected(true).await
+        self.read_state(true).await
     }
 
     /// As [`Lock::inspect`], for callers that interpret the state: other data at the key is an
@@ -66,12 +67,11 @@ impl Lock {
         }
     }
 
-    async fn inspected(&self, allow_stale: bool) -> Result<Inspection, InspectError> {
-        let key = self.inspected_key()?;
-        match self.ask_node(&key, Op::Inspect { key: key.clone(), allow_stale }).await? {
-            Reply::Inspected(inspection) => Ok(inspection),
-            _ => Err(stopped(&key)),
-        }
+    async fn read_state(&self, allow_stale: bool) -> Result<Inspection, InspectError> {
+        let request = self.inspected_request()?;
+        let inspect = ops::Inspect { key: request.key.clone(), allow_stale };
+        let max_ttl = request.max_ttl;
+        self.ask_nodes(&request.key, |reply| Command::Inspect { inspect, max_ttl, reply }).await
     }
 
     /// Checks whether each server would vote on this lock now, in the order of the addresses.
@@ -123,6 +123,6 @@ impl Lock {
         let key = self.inspected_key()?;
         let bad = |error| InspectError::Config { key: Some(key.clone()), error };
         let max_ttl = self.options.checked_max_ttl().map_err(bad)?;
-        self.engine.report(Some(key), max_ttl, MarkerMode::Peek, trial).await
+        self.engine.report(Some(key), max_ttl, trial).await
     }
 }

@@ -22,7 +22,7 @@ mod setters;
 use std::{fmt, time::Duration};
 
 use tenure_core::{
-    Held, Holder, HolderLabel, KeyError, LockKey, LossReason, Op, Release, Reply, Token, Wait, wire,
+    Held, Holder, HolderLabel, KeyError, LockKey, LossReason, Release, Token, Wait, wire,
 };
 use tracing::Instrument as _;
 
@@ -47,8 +47,10 @@ pub(crate) use self::{
     setters::setters,
 };
 use crate::{
-    engine::{AcquireRequest, Acquired, Command, Engine, How, ONE_ATTEMPT},
-    error::{AcquireError, ConfigError, InspectError, Loss, NodeErrors, ReleaseError},
+    engine::{
+        AcquireKind, AcquireRequest, Acquired, Command, Engine, NodesReply, ONE_ATTEMPT, ops,
+    },
+    error::{AcquireError, ConfigError, InspectError, Loss, ReleaseError},
     event,
     guard::LockGuard,
     platform::random,
@@ -227,7 +229,7 @@ impl Lock {
     /// ```
     #[doc(alias("tryLock", "try_lock"))]
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, AcquireError> {
-        Ok(self.acquire_as(How::Try, ONE_ATTEMPT).await?.ok())
+        Ok(self.acquire_as(AcquireKind::IfFree, ONE_ATTEMPT).await?.ok())
     }
 
     /// Resumes the lease of a token, from [`LockGuard::detach`] or another process.
@@ -260,7 +262,7 @@ impl Lock {
     /// # }).unwrap();
     /// ```
     pub async fn resume(&self, token: Token) -> Result<Option<LockGuard>, AcquireError> {
-        Ok(self.acquire_as(How::Resume(token), ONE_ATTEMPT).await?.ok())
+        Ok(self.acquire_as(AcquireKind::Resume(token), ONE_ATTEMPT).await?.ok())
     }
 
     /// Releases the lock if this token holds it. This is for a token from [`LockGuard::detach`],
@@ -293,18 +295,16 @@ impl Lock {
     #[doc(alias = "unlock")]
     pub async fn release(&self, token: &Token) -> Result<(), ReleaseError> {
         // Checked like a resumption, since the token may be that of a share.
-        let request = self.request(How::Resume(token.clone()), ONE_ATTEMPT);
+        let request = self.request(AcquireKind::Resume(token.clone()), ONE_ATTEMPT);
         let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
-        let op = release_by_token(&request, token.clone());
+        let release = release_by_token(&request, token.clone());
         let of = request.key;
-        let reply = self.ask_node(&of, op).await;
-        let reason = match reply {
-            Ok(Reply::Released { release: Release::Released(_), .. }) => return Ok(()),
-            Ok(Reply::Released { release: Release::Other(holder), .. }) => {
-                LossReason::Taken { holder }
-            }
-            Ok(Reply::Released { release: Release::Free, .. }) => LossReason::Gone,
-            Ok(Reply::Released { release: Release::AlreadyReleased, .. }) => {
+        let answer = self.ask_nodes(&of, |reply| Command::ReleaseByToken { release, reply }).await;
+        let reason = match answer {
+            Ok(Release::Released(_)) => return Ok(()),
+            Ok(Release::Other(holder)) => LossReason::Taken { holder },
+            Ok(Release::Free) => LossReason::Gone,
+            Ok(Release::AlreadyReleased) => {
                 return Err(ReleaseError::AlreadyReleased { key: of });
             }
             Err(InspectError::Unanswered(errors)) => return Err(ReleaseError::Unconfirmed(errors)),
@@ -344,7 +344,10 @@ impl Lock {
     /// ```
     pub async fn steal(&self) -> Result<LockGuard, AcquireError> {
         self.mode.require_exclusive("steal").map_err(|error| self.bad_input(error))?;
-        match self.acquire_as(How::Steal { any: self.options.overwrite_data }, ONE_ATTEMPT).await? {
+        match self
+            .acquire_as(AcquireKind::Steal { any: self.options.overwrite_data }, ONE_ATTEMPT)
+            .await?
+        {
             Ok(guard) => Ok(guard),
             Err(missed) => Err(missed.into_error()),
         }
@@ -383,12 +386,10 @@ impl Lock {
         let AcquireRequest { key, policy, .. } = *self.inspected_request()?;
         let token = self.new_token(&key)?;
         let any = self.options.overwrite_data;
-        let op = Op::ForceRelease { key: key.clone(), token, policy, any };
-        match self.ask_node(&key, op).await? {
-            Reply::Released { release: Release::Released(holder), .. } => Ok(Some(holder)),
-            Reply::Released { release: Release::Other(found), .. } => {
-                Err(InspectError::NotALock { key, found })
-            }
+        let force = ops::ForceRelease { key: key.clone(), token, policy, any };
+        match self.ask_nodes(&key, |reply| Command::ForceRelease { force, reply }).await? {
+            Release::Released(holder) => Ok(Some(holder)),
+            Release::Other(found) => Err(InspectError::NotALock { key, found }),
             _ => Ok(None),
         }
     }
@@ -396,22 +397,22 @@ impl Lock {
     /// Makes the request for a lease, and so checks the key and all settings.
     fn request(
         &self,
-        how: How,
+        kind: AcquireKind,
         wait: Wait,
     ) -> Result<Box<AcquireRequest>, (Option<LockKey>, ConfigError)> {
         let key = self.key().map_err(|error| (None, ConfigError::Key(error)))?;
         let with_key = |error| (Some(key.clone()), error);
         let label = &self.default_label;
-        let has_several_nodes = self.engine.has_several_nodes();
-        let request = self.options.request(key.clone(), how, wait, label, has_several_nodes);
+        let request = self.options.request(key.clone(), kind, wait, label);
         let mut request = request.map_err(with_key)?;
-        self.mode.apply(&mut request, has_several_nodes).map_err(with_key)?;
+        self.mode.apply(&mut request).map_err(with_key)?;
+        self.engine.protocol().check(&request).map_err(with_key)?;
         Ok(request)
     }
 
     /// The request for one attempt, for callers that must find bad input before they act.
     fn checked_request(&self) -> Result<Box<AcquireRequest>, AcquireError> {
-        let request = self.request(How::Try, ONE_ATTEMPT);
+        let request = self.request(AcquireKind::IfFree, ONE_ATTEMPT);
         request.map_err(|(key, error)| AcquireError::Config { key, error })
     }
 
@@ -425,7 +426,7 @@ impl Lock {
     }
 
     fn inspected_request(&self) -> Result<Box<AcquireRequest>, InspectError> {
-        let request = self.request(How::Try, ONE_ATTEMPT);
+        let request = self.request(AcquireKind::IfFree, ONE_ATTEMPT);
         request.map_err(|(key, error)| InspectError::Config { key, error })
     }
 
@@ -439,7 +440,7 @@ impl Lock {
     }
 
     async fn acquire_waiting(&self, wait: Wait) -> Result<LockGuard, AcquireError> {
-        match self.acquire_as(How::Try, wait).await? {
+        match self.acquire_as(AcquireKind::IfFree, wait).await? {
             Ok(guard) => Ok(guard),
             Err(missed) => Err(missed.into_error()),
         }
@@ -447,10 +448,10 @@ impl Lock {
 
     async fn acquire_as(
         &self,
-        how: How,
+        kind: AcquireKind,
         wait: Wait,
     ) -> Result<Result<LockGuard, Missed>, AcquireError> {
-        let request = self.request(how, wait);
+        let request = self.request(kind, wait);
         let request = request.map_err(|(key, error)| AcquireError::Config { key, error })?;
         let key = request.key.clone();
         let engine = &self.engine;
@@ -474,10 +475,12 @@ impl Lock {
         }
     }
 
-    async fn ask_node(&self, key: &LockKey, op: Op) -> Result<Reply, InspectError> {
-        let max_ttl = self.options.checked_max_ttl().ok();
-        let answer = self.engine.ask(|reply| Command::Ask { op, max_ttl, reply }).await;
-        let answer: Result<Reply, NodeErrors> = answer.ok_or_else(|| stopped(key))?;
+    async fn ask_nodes<T>(
+        &self,
+        key: &LockKey,
+        command: impl FnOnce(NodesReply<T>) -> Command,
+    ) -> Result<T, InspectError> {
+        let answer = self.engine.ask(command).await.ok_or_else(|| stopped(key))?;
         answer.map_err(|errors| InspectError::of_nodes(errors, key))
     }
 }
@@ -503,18 +506,10 @@ impl fmt::Debug for Lock {
 }
 
 /// The release of a lease that no guard holds.
-fn release_by_token(request: &AcquireRequest, token: Token) -> Op {
-    Op::Release {
-        key: request.key.clone(),
-        token,
-        policy: request.policy,
-        entries: Vec::new(),
-        // The client that acquired the lock may be gone, and nobody knows whether its requests have
-        // arrived. The tombstone makes late ones harmless.
-        leave_tombstone: true,
-        cool_down: None,
-        number: None,
-    }
+fn release_by_token(request: &AcquireRequest, token: Token) -> ops::Release {
+    // The client that acquired the lock may be gone, and nobody knows whether its requests have
+    // arrived. The tombstone makes late ones harmless.
+    ops::Release::new(request.key.clone(), token, request.policy).with_tombstone()
 }
 
 fn stopped(key: &LockKey) -> InspectError {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tenure_core::{HolderLabel, Share, wire};
 
 use crate::{
-    engine::{AcquireRequest, How},
+    engine::{AcquireKind, AcquireRequest},
     error::ConfigError,
 };
 
@@ -31,17 +31,13 @@ impl Mode {
     ///
     /// # Errors
     ///
-    /// [`ConfigError`] if they are invalid, or do not go with the request or the servers.
-    pub(super) fn apply(
-        &self,
-        request: &mut AcquireRequest,
-        has_several_nodes: bool,
-    ) -> Result<(), ConfigError> {
+    /// [`ConfigError`] if they are invalid, or do not go with the request.
+    pub(super) fn apply(&self, request: &mut AcquireRequest) -> Result<(), ConfigError> {
         match self {
             Self::Exclusive => {}
             Self::Shared { permits, limit } => {
                 request.share = Some(share(*permits, *limit)?);
-                permit_share(request, has_several_nodes)?;
+                refuse_min_hold(request, NO_MIN_HOLD)?;
                 request.label = cut(&request.label);
             }
             Self::Candidate { value } => {
@@ -50,10 +46,10 @@ impl Mode {
             }
         }
         // A token keeps the terms that it was acquired with, whichever handle it is given to.
-        if let How::Resume(token) = &request.how {
+        if let AcquireKind::Resume(token) = &request.kind {
             request.share = token.share();
             if request.share.is_some() {
-                permit_share(request, has_several_nodes)?;
+                refuse_min_hold(request, NO_MIN_HOLD)?;
             }
         }
         Ok(())
@@ -83,17 +79,7 @@ fn share(permits: u32, limit: u32) -> Result<Share, ConfigError> {
     })
 }
 
-fn permit_share(request: &AcquireRequest, has_several_nodes: bool) -> Result<(), ConfigError> {
-    if has_several_nodes {
-        return Err(ConfigError::setting(
-            "the number of servers",
-            "more than one",
-            "permits and readers need one server, Sentinel or Cluster: majorities cannot count \
-             permits, and without a queue readers could starve a writer",
-        ));
-    }
-    refuse_min_hold(request, "a permit or a reader has no minimum hold, so leave it unset")
-}
+const NO_MIN_HOLD: &str = "a permit or a reader has no minimum hold, so leave it unset";
 
 fn refuse_min_hold(request: &AcquireRequest, why: &'static str) -> Result<(), ConfigError> {
     match request.min_hold {

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 use super::{Lock, Missed, run::unless};
 use crate::{
-    engine::{How, ONE_ATTEMPT},
+    engine::{AcquireKind, ONE_ATTEMPT},
     error::{AcquireError, ReleaseError},
     guard::{Lease, LockGuard},
 };
@@ -105,7 +105,7 @@ impl Owner {
         let wanted = request.share;
         let id = (lock.engine.id(), request.key);
         // Re-entry is polled first, so nothing is sent if the owner holds the lock already.
-        match unless(lock.acquire_as(How::Try, wait), self.reenter(&id, wanted)).await {
+        match unless(lock.acquire_as(AcquireKind::IfFree, wait), self.reenter(&id, wanted)).await {
             Err(reentered) => reentered.map(Ok),
             Ok(acquired) => match acquired? {
                 Ok(guard) => self.add(id, guard).map(Ok),

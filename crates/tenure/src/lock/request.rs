@@ -6,7 +6,7 @@ use tenure_core::{HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, W
 
 use super::{LockOptions, Renewal};
 use crate::{
-    engine::{AcquireRequest, How},
+    engine::{AcquireKind, AcquireRequest},
     error::ConfigError,
     event::Class,
 };
@@ -48,10 +48,9 @@ impl LockOptions {
     pub(super) fn request(
         &self,
         key: LockKey,
-        how: How,
+        kind: AcquireKind,
         wait: Wait,
         default_label: &HolderLabel,
-        has_several_nodes: bool,
     ) -> Result<Box<AcquireRequest>, ConfigError> {
         let ttl = self.checked_ttl()?;
         let max_ttl = self.checked_max_ttl()?;
@@ -68,8 +67,6 @@ impl LockOptions {
                 Some("it must be at most max_hold")
             } else if !self.is_renewed() && least > lasts {
                 Some("a lease that is not renewed ends earlier: use a longer TTL")
-            } else if has_several_nodes && least > max_ttl.get() {
-                Some("with several servers, it must be at most the lock's max_ttl")
             } else {
                 None
             };
@@ -99,7 +96,7 @@ impl LockOptions {
         let label = self.label.as_deref().map(HolderLabel::new).transpose();
         Ok(Box::new(AcquireRequest {
             key,
-            how,
+            kind,
             share: None,
             settings: LeaseSettings { ttl, renewed: self.is_renewed(), max_hold: self.max_hold },
             policy: Policy { retention, other_libraries: self.other_libraries },

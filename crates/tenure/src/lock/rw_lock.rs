@@ -1,11 +1,11 @@
 //! A lock for many readers or one writer.
 
-use tenure_core::{LockKey, LossReason, Op, Share, Shown, wire};
+use tenure_core::{LockKey, LossReason, Share, Shown, wire};
 use tokio::sync::oneshot;
 
 use super::{Lock, LockOptions, mode::Mode, release_by_token};
 use crate::{
-    engine::{Command, Engine, How, ONE_ATTEMPT},
+    engine::{AcquireKind, Command, Engine, ONE_ATTEMPT, ops},
     error::{AcquireError, ConfigError, Loss},
     guard::LockGuard,
 };
@@ -91,7 +91,7 @@ impl RwLock {
         let token = wire::share_token(&writing.detach(), Share::READER);
         let release = release_by_token(&request, token.clone());
         let mut unowned = Unowned { engine: &reader.engine, release: Some(release) };
-        match reader.acquire_as(How::Resume(token), ONE_ATTEMPT).await? {
+        match reader.acquire_as(AcquireKind::Resume(token), ONE_ATTEMPT).await? {
             Ok(reading) => {
                 unowned.release = None;
                 Ok(reading)
@@ -125,15 +125,15 @@ impl RwLock {
 /// it into a share yet.
 struct Unowned<'a> {
     engine: &'a Engine,
-    release: Option<Op>,
+    release: Option<ops::Release>,
 }
 
 impl Drop for Unowned<'_> {
     fn drop(&mut self) {
-        if let Some(op) = self.release.take() {
+        if let Some(release) = self.release.take() {
             // Nobody awaits the answer. Nothing renews the hold, so it ends with its TTL at worst.
             let (reply, _) = oneshot::channel();
-            self.engine.send(Command::Ask { op, max_ttl: None, reply });
+            self.engine.send(Command::ReleaseByToken { release, reply });
         }
     }
 }

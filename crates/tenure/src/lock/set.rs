@@ -11,7 +11,7 @@ use super::{
     set_guard::{LockSetGuard, Member},
 };
 use crate::{
-    engine::{How, ONE_ATTEMPT},
+    engine::{AcquireKind, ONE_ATTEMPT},
     error::{AcquireError, BoxError, ConfigError, RunError, WorkError},
     guard::Lease,
 };
@@ -276,7 +276,7 @@ async fn acquire_each(
     guard: &mut LockSetGuard,
 ) -> Result<Option<Missed>, AcquireError> {
     for &Entry { position, lock } in entries {
-        let acquisition = lock.acquire_as(How::Try, patience.left());
+        let acquisition = lock.acquire_as(AcquireKind::IfFree, patience.left());
         match unless(acquisition, guard.lost()).await.map_err(AcquireError::Lost)?? {
             Ok(acquired) => guard.push(Member { position, lock: lock.clone(), guard: acquired }),
             Err(missed) => return Ok(Some(missed)),

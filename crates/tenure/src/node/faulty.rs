@@ -5,7 +5,8 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{LockKey, Op};
 
 use super::{
-    Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext, Rows, Sharding,
+    Backend, Link, Node, OnMove, OpenedNode, PendingInquiries, PendingReply, QueueWaiter,
+    RetryContext, Rows, Sharding,
 };
 use crate::{
     address::ServerAddress,
@@ -36,12 +37,14 @@ pub(crate) fn set_fault(fault: Option<Fault>) {
 #[derive(Debug)]
 pub(super) struct FaultyNode {
     node: Rc<dyn Node>,
+    backend: Rc<dyn Backend>,
     timers: Rc<Timers>,
 }
 
 impl FaultyNode {
-    pub(super) fn before(node: Rc<dyn Node>, timers: &Rc<Timers>) -> Rc<dyn Node> {
-        Rc::new(Self { node, timers: Rc::clone(timers) })
+    pub(super) fn before(opened: OpenedNode, timers: &Rc<Timers>) -> OpenedNode {
+        let OpenedNode { node, backend } = opened;
+        OpenedNode::of(Rc::new(Self { node, backend, timers: Rc::clone(timers) }))
     }
 
     /// The answer to a request, if there is a fault.
@@ -96,27 +99,6 @@ impl Node for FaultyNode {
         Rc::clone(&self.node).link(key)
     }
 
-    fn address(&self) -> Option<&Arc<ServerAddress>> {
-        self.node.address()
-    }
-
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
-        match self.failure(Duration::ZERO) {
-            Some(failure) => {
-                Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
-            }
-            None => Rc::clone(&self.node).primaries(),
-        }
-    }
-
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Rc::clone(&self.node).sentinels()
-    }
-
-    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
-        if FAULT.get().is_some() { None } else { Rc::clone(&self.node).rows() }
-    }
-
     fn sharding(&self) -> Option<&Sharding> {
         self.node.sharding()
     }
@@ -139,5 +121,28 @@ impl Node for FaultyNode {
 
     fn refusal(&self, words: &str) -> NodeError {
         self.node.refusal(words)
+    }
+}
+
+impl Backend for FaultyNode {
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        self.backend.address()
+    }
+
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        match self.failure(Duration::ZERO) {
+            Some(failure) => {
+                Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
+            }
+            None => Rc::clone(&self.backend).primaries(),
+        }
+    }
+
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Rc::clone(&self.backend).sentinels()
+    }
+
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        if FAULT.get().is_some() { None } else { Rc::clone(&self.backend).rows() }
     }
 }

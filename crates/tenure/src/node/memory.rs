@@ -12,8 +12,8 @@ use tenure_core::{Channel, LockKey, Notification, Op, RecordName, Reply, Sightin
 use tokio::sync::mpsc;
 
 use super::{
-    KeyPage, Link, Node, PendingRead, PendingReply, QueueWaiter, ReleaseListener, RetryContext,
-    Rows, waiter::Waiters,
+    Backend, KeyPage, Link, Node, PendingRead, PendingReply, QueueWaiter, ReleaseListener,
+    RetryContext, Rows, waiter::Waiters,
 };
 use crate::{
     clock,
@@ -151,10 +151,6 @@ impl Node for MemoryNode {
         self
     }
 
-    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
-        Some(self)
-    }
-
     fn is_drained(&self) -> bool {
         true
     }
@@ -178,6 +174,12 @@ impl Rows for MemoryNode {
         let last_run = |key| row(&wire::record_key(key, &RecordName::last()));
         let sightings = keys.iter().map(|key| Sighting::of_rows(at, row(key), last_run(key)));
         Box::pin(ready(Ok(sightings.collect())))
+    }
+}
+
+impl Backend for MemoryNode {
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        Some(self)
     }
 }
 

@@ -16,6 +16,7 @@ mod memory;
 mod redis;
 mod release_listener;
 mod rows;
+mod survey;
 mod waiter;
 mod watch;
 
@@ -28,15 +29,16 @@ pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
+pub(crate) use survey::{Backend, OpenedNode, PendingInquiries, Survey, SurveyWork};
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
-use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};
+use std::{fmt, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op, Reply};
 
 use crate::{
-    address::{Address, ServerAddress},
+    address::Address,
     clock::Timers,
     error::{NodeError, NodeErrorKind},
     runtime::quiet::Work,
@@ -44,9 +46,6 @@ use crate::{
 
 /// The pending answer of a node.
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
-
-/// New connections to servers, or the reason why each is missing.
-pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
 
 /// Called after locks have come to another server, with a test for their keys.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
@@ -90,26 +89,6 @@ pub(crate) trait Node: fmt::Debug {
     /// The link to the server that has this lock now, or without a lock to any of its servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
 
-    /// Its address, unless it is a table on this host.
-    fn address(&self) -> Option<&Arc<ServerAddress>> {
-        None
-    }
-
-    /// Opens a connection for plain commands to each of its primaries. A table has none.
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(ready(Vec::new()))
-    }
-
-    /// The same for each sentinel in its address.
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(ready(Vec::new()))
-    }
-
-    /// Its rows, if it is a table on this host.
-    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
-        None
-    }
-
     /// `None` if all locks are certainly in one place.
     fn sharding(&self) -> Option<&Sharding> {
         None
@@ -145,16 +124,18 @@ pub(crate) fn open(
     timers: &Rc<Timers>,
     work: Option<&Arc<Work>>,
     is_vote: bool,
-) -> Rc<dyn Node> {
-    let node: Rc<dyn Node> = match address {
+) -> OpenedNode {
+    let node = match address {
         Address::Memory(name) => {
-            Rc::new(memory::MemoryNode::open(address.to_string(), name.as_deref(), work))
+            let table = memory::MemoryNode::open(address.to_string(), name.as_deref(), work);
+            OpenedNode::of(Rc::new(table))
         }
         #[cfg(all(feature = "sqlite", unix))]
         Address::File(location) => {
-            Rc::new(file::FileNode::open(address.to_string(), location.clone(), timers))
+            let store = file::FileNode::open(address.to_string(), location.clone(), timers);
+            OpenedNode::of(Rc::new(store))
         }
-        Address::Server(server) => redis::RedisNode::open(server, timers, is_vote),
+        Address::Server(server) => OpenedNode::of(redis::RedisNode::open(server, timers, is_vote)),
     };
     #[cfg(feature = "testing")]
     let node = faulty::FaultyNode::before(node, timers);

@@ -1,51 +1,76 @@
-//! What the two protocols have in common: that of one primary, and that of a quorum.
+//! What the loop of an acquisition needs from a protocol.
 
-use tenure_core::{FencingToken, LeaseState, Timestamp, Token, Waiting, wire};
+use std::{rc::Rc, sync::Arc, time::Duration};
 
-use super::{
-    attempt_result::AttemptResult,
-    decision::{Pause, Standing},
-};
+use tenure_core::{FencingToken, LockKey, Policy, Quorum, Timestamp, Token, Waiting, wire};
+
+use super::decision::{Decision, Progress};
 use crate::{
-    clock,
     engine::{
         command::Holding,
-        lease::{LeaseId, NodeHold, Placement},
-        parts::Parts,
-        request::{AcquireRequest, How},
+        context::EngineContext,
+        lease::Leased,
+        request::{AcquireKind, AcquireRequest},
     },
     error::{AcquireError, ConfigError},
     platform::random,
 };
 
+/// The part of a protocol that acquires.
+pub(in crate::engine) trait Acquiring: 'static {
+    type Acquisition<'a>: Acquisition;
+
+    fn context(&self) -> &EngineContext;
+
+    /// Prepares an acquisition. Sends nothing.
+    fn begin<'a>(
+        self: &'a Rc<Self>,
+        request: &'a AcquireRequest,
+    ) -> Result<Self::Acquisition<'a>, AcquireError>;
+
+    /// The settings of a lock as these nodes need them.
+    fn adapt(&self, policy: Policy) -> Policy;
+
+    /// Whether this client holds the lock. Examines every lease.
+    fn holds(&self, key: &LockKey) -> bool;
+
+    fn quorum(&self) -> Quorum;
+
+    /// The name in errors that concern the nodes as a whole.
+    fn name(&self) -> &Arc<str>;
+
+    /// The known round trip within which enough nodes answer about this lock.
+    fn round_trip(&self, key: &LockKey) -> Duration;
+
+    /// Sends a request that changes nothing, and waits until enough nodes have answered it, or for
+    /// `limit`. That opens the connections.
+    async fn probe(&self, key: &LockKey, limit: Duration);
+}
+
 /// One acquisition: its attempts, until it holds the lock or gives up.
 ///
 /// Dropping it sends a release behind every request of it, so no key and no place in a queue remain
 /// on any node.
-pub(super) trait Acquisition<'a>: Sized {
-    fn begin(parts: &'a Parts, request: &'a AcquireRequest) -> Result<Self, AcquireError>;
-
-    /// Undoes the attempts so far, and continues with a new token.
-    fn start_over(&mut self) -> Result<(), AcquireError>;
-
-    async fn attempt(&mut self, waiting: &mut Waiting) -> AttemptResult;
+pub(in crate::engine) trait Acquisition {
+    /// Makes one attempt, and decides what follows.
+    async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision;
 
     /// When the last attempt was sent.
     fn sent(&self) -> Timestamp;
 
-    /// How the last attempt has left the token.
-    fn standing(&self) -> Standing;
+    /// Undoes the attempts so far, and continues with a new token.
+    fn start_over(&mut self) -> Result<(), AcquireError>;
 
-    /// Sleeps until it is time for the next attempt.
-    async fn pause(&mut self, waiting: &mut Waiting, pause: Pause);
+    /// Sleeps until the next attempt is due, or until a notification makes it worthwhile.
+    async fn pause(&mut self, waiting: &mut Waiting, until: Timestamp);
 
     /// Turns the grant of the last attempt into a lease.
-    fn hold(self, number: FencingToken) -> Result<Holding, AcquireError>;
+    fn hold(self, fencing_token: FencingToken) -> Leased;
 }
 
 /// The token for the next attempts.
-pub(super) fn token_for(request: &AcquireRequest) -> Result<Token, AcquireError> {
-    if let How::Resume(token) = &request.how {
+pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, AcquireError> {
+    if let AcquireKind::Resume(token) = &request.kind {
         return Ok(token.clone());
     }
     let random = random::token().map_err(|error| AcquireError::Config {
@@ -59,31 +84,11 @@ pub(super) fn token_for(request: &AcquireRequest) -> Result<Token, AcquireError>
     })
 }
 
-/// A grant that becomes a lease.
-pub(super) struct Grant {
-    pub(super) lease: LeaseState,
-    pub(super) token: Token,
-    pub(super) number: FencingToken,
-    /// The slots of a share.
-    pub(super) slots: Box<[u32]>,
-    /// What is known about it on each node.
-    pub(super) holds: Vec<NodeHold>,
-}
-
-impl Grant {
-    /// Adds the lease to the table, and calls `added` with its id.
-    pub(super) fn hold(
-        self,
-        parts: &Parts,
-        request: &AcquireRequest,
-        added: impl FnOnce(LeaseId),
-    ) -> Result<Holding, AcquireError> {
-        let Self { lease, token, number, slots, holds } = self;
-        let placement = Placement::new(holds, clock::now());
-        let (id, cell) = parts.leases.insert(lease, request, token, number, slots, placement);
-        added(id);
-        let stopped = || AcquireError::EngineStopped { key: request.key.clone() };
-        let inbox = parts.inbox.upgrade().ok_or_else(stopped)?;
-        Ok(Holding::new(id, cell, inbox))
+/// Wraps a new lease for its guard.
+pub(super) fn holding(context: &EngineContext, lease: Leased) -> Result<Holding, AcquireError> {
+    let (id, cell) = lease;
+    match context.inbox.upgrade() {
+        Some(inbox) => Ok(Holding::new(id, cell, inbox)),
+        None => Err(AcquireError::EngineStopped { key: cell.key().clone() }),
     }
 }

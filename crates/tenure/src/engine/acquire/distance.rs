@@ -1,48 +1,47 @@
 //! Declines a grant whose renewals would not arrive in time.
 
-use std::{pin::Pin, rc::Rc, time::Duration};
+use std::time::Duration;
 
-use tenure_core::{NodeId, Timestamp};
+use tenure_core::Timestamp;
 
+use super::acquisition::Acquiring;
 use crate::{
     clock,
-    engine::{
-        limits,
-        request::{AcquireRequest, How},
-        voters::Nodes,
-    },
+    engine::{limits, request::AcquireRequest},
     error::{NodeError, NodeErrorKind},
 };
 
-/// Measures the distance to the nodes if the renewals of a lease that was asked for at `sent` might
-/// not arrive in time. The future returns an error if they would not, or if the lease has expired
-/// meanwhile. `None` if nothing needs measuring; a resumed lease has been renewed before. Boxed,
-/// since it is rare.
-pub(super) fn too_far<'a>(
-    nodes: &'a Rc<Nodes>,
-    request: &'a AcquireRequest,
+/// Whether the known round trip is too long for the renewals of this request's lease. A resumed
+/// lease has been renewed before.
+pub(super) fn may_be_too_far(protocol: &impl Acquiring, request: &AcquireRequest) -> bool {
+    request.settings.renewed
+        && !request.is_resumption()
+        && !limits::can_be_renewed(request.settings.ttl, protocol.round_trip(&request.key))
+}
+
+/// Measures the distance to the nodes, for a lease that was asked for at `sent`. Returns an error
+/// if its renewals would not arrive in time, or if it has expired meanwhile.
+pub(super) async fn measure(
+    protocol: &impl Acquiring,
+    request: &AcquireRequest,
     sent: Timestamp,
-) -> Option<Pin<Box<impl Future<Output = Option<NodeError>> + use<'a>>>> {
-    let AcquireRequest { key, settings, how, .. } = request;
-    let ttl = settings.ttl;
-    let is_kept = settings.renewed && !matches!(how, How::Resume(_));
-    if !is_kept || limits::can_be_renewed(ttl, limits::round_trip(nodes, key)) {
-        return None;
-    }
-    let expiry = sent + ttl.validity();
-    Some(Box::pin(async move {
-        let mut least = Duration::MAX;
-        // A single slow answer does not prove a long distance.
-        for _ in 0..MEASUREMENTS {
-            least = least.min(nodes.measure(key, ttl.get()).await);
-            if limits::can_be_renewed(ttl, least) {
-                // This process may have been stopped in the meantime.
-                let late = || nodes.error(NodeId(0), NodeErrorKind::TimedOut);
-                return (clock::now() >= expiry).then(late);
+) -> Result<(), NodeError> {
+    let ttl = request.settings.ttl;
+    let mut shortest = Duration::MAX;
+    // A single slow answer does not prove a long distance.
+    for _ in 0..MEASUREMENTS {
+        let began = clock::now();
+        protocol.probe(&request.key, ttl.get()).await;
+        shortest = shortest.min(clock::now().since(began));
+        if limits::can_be_renewed(ttl, shortest) {
+            // This process may have been stopped in the meantime.
+            if clock::now() >= sent + ttl.validity() {
+                return Err(NodeError::new(protocol.name(), NodeErrorKind::TimedOut));
             }
+            return Ok(());
         }
-        Some(limits::too_far(nodes, ttl, least))
-    }))
+    }
+    Err(limits::too_far(protocol.name(), ttl, shortest))
 }
 
 /// A server that stalls, or a busy host, can make one or two measurements slow.

@@ -32,7 +32,7 @@ pub(crate) type Leased = (LeaseId, Arc<LeaseCell>);
 pub(crate) struct LeaseCell {
     key: LockKey,
     token: Token,
-    number: FencingToken,
+    fencing_token: FencingToken,
     /// The slots of a share.
     slots: Box<[u32]>,
     status: Arc<EngineStatus>,
@@ -60,14 +60,14 @@ impl LeaseCell {
     pub(in crate::engine) fn new(
         key: LockKey,
         token: Token,
-        number: FencingToken,
+        fencing_token: FencingToken,
         slots: Box<[u32]>,
         status: Arc<EngineStatus>,
     ) -> Self {
         Self {
             key,
             token,
-            number,
+            fencing_token,
             slots,
             status,
             deadline: AtomicU64::new(RAN_OUT),
@@ -119,8 +119,8 @@ impl LeaseCell {
         &self.token
     }
 
-    pub(crate) fn number(&self) -> FencingToken {
-        self.number
+    pub(crate) fn fencing_token(&self) -> FencingToken {
+        self.fencing_token
     }
 
     /// One slot for each permit of a share; none for an exclusive lease.
@@ -247,8 +247,8 @@ mod tests {
         let status = EngineStatus::begin(None);
         let key = LockKey::new(b"k").unwrap();
         let token = wire::token(7, &label());
-        let number = FencingToken::new(7).unwrap();
-        let cell = LeaseCell::new(key, token, number, Box::default(), status);
+        let fencing_token = FencingToken::new(7).unwrap();
+        let cell = LeaseCell::new(key, token, fencing_token, Box::default(), status);
         cell.set_deadline(in_an_hour(), Timestamp::default());
         cell
     }

@@ -1,12 +1,15 @@
-//! The leases that a client holds, and what each node knows of them.
+//! The leases that a client holds, for both protocols.
 
 mod cell;
-mod placement;
+mod holder_requests;
+mod key_state;
+mod pace;
 mod table;
 
 pub(crate) use self::cell::{LeaseCell, Leased};
 pub(super) use self::{
     cell::LeaseId,
-    placement::{NodeHold, Placement},
-    table::{LeaseEntry, Leases, Purpose},
+    key_state::{KeyState, Verdict},
+    pace::{MAX_IN_A_BATCH, RenewalPace},
+    table::{Grant, LeaseDetails, LeaseEntry, LeaseRenewal, Leases, Purpose},
 };

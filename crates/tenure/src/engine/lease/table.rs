@@ -1,4 +1,4 @@
-//! The table of held leases: when to renew each, which nodes have its key, and whether it is lost.
+//! The table of held leases: when to renew each, and whether it is lost.
 
 use std::{
     cell::{Cell, RefCell},
@@ -10,41 +10,49 @@ use std::{
 };
 
 use tenure_core::{
-    FencingToken, LeaseState, LockKey, LossReason, NodeId, Policy, RenewRequest, Timestamp, Token,
-    Ttl,
+    FencingToken, LeaseState, LockKey, LossReason, Policy, RenewRequest, Timestamp, Token, Ttl,
 };
 
 use super::{
     cell::{LeaseCell, LeaseId, Leased},
-    placement::Placement,
+    key_state::Verdict,
 };
 use crate::{
     clock::{self, Timers},
-    engine::{
-        due_times::DueTimes,
-        request::AcquireRequest,
-        status::EngineStatus,
-        voters::{KeyState, QuorumResult},
-    },
+    engine::{due_times::DueTimes, request::AcquireRequest, status::EngineStatus},
+    error::NodeError,
     event::{self, Class},
-    node::{InUse, Node, Watch},
     platform::random,
 };
 
 /// The leases that this client holds.
 #[derive(Debug)]
-pub(in crate::engine) struct Leases {
+pub(in crate::engine) struct Leases<D: LeaseDetails> {
     status: Arc<EngineStatus>,
-    /// Only a sole node can fail over, so only the first one is told that it is in use.
-    node: Rc<dyn Node>,
     next_id: Cell<u64>,
     /// Boxed, since up to half of a hash table is empty. The hasher has no random key, so that a
     /// simulation ends all leases in the same order each time. Callers cannot choose identifiers.
-    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry>, BuildHasherDefault<DefaultHasher>>>,
+    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry<D>>, BuildHasherDefault<DefaultHasher>>>,
     /// When to check which lease, earliest first.
     due: DueTimes<LeaseId>,
-    /// Leases whose keys will be watched once they have been held for a while.
-    to_watch: DueTimes<LeaseId>,
+}
+
+/// What a protocol knows about a lease at its nodes.
+pub(in crate::engine) trait LeaseDetails {
+    /// The lease has ended, or expired.
+    fn handle_loss(&mut self) {}
+}
+
+/// A lease, and the request that renews it.
+pub(in crate::engine) type LeaseRenewal = (LeaseId, RenewRequest);
+
+/// A grant that becomes a lease.
+pub(in crate::engine) struct Grant {
+    pub(in crate::engine) lease: LeaseState,
+    pub(in crate::engine) token: Token,
+    pub(in crate::engine) fencing_token: FencingToken,
+    /// The slots of a share.
+    pub(in crate::engine) slots: Box<[u32]>,
 }
 
 /// Why a TTL is raised.
@@ -63,30 +71,27 @@ pub(in crate::engine) enum Purpose {
 
 /// A lease. Dropping it reports to the holder that nothing renews it any longer.
 #[derive(Debug)]
-pub(in crate::engine) struct LeaseEntry {
+pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     pub(in crate::engine) lease: LeaseState,
     pub(in crate::engine) cell: Arc<LeaseCell>,
     pub(in crate::engine) class: Class,
     pub(in crate::engine) policy: Policy,
     /// The lock stays held for at least this long.
     pub(in crate::engine) min_hold: Option<Duration>,
-    /// Which nodes have the key.
-    pub(in crate::engine) placement: Placement,
-    /// Whether to set the key again on nodes that have lost it.
-    repair: bool,
-    /// The longest TTL that any client uses for the lock, if several nodes vote on it.
-    max_ttl: Option<Ttl>,
+    pub(in crate::engine) details: D,
     /// The longest TTL that the nodes were asked for. Without an answer, they may have set it.
     requested_ttl: Ttl,
     /// From when on renewals also raise the TTL of the fence key, until one of them succeeds.
-    number_due: Timestamp,
+    fence_key_due: Timestamp,
     due: Timestamp,
-    /// Watches the lease's key for as long as it exists.
-    pub(in crate::engine) watch: Option<Rc<Watch>>,
-    _in_use: InUse,
 }
 
-impl LeaseEntry {
+impl<D: LeaseDetails> LeaseEntry<D> {
+    /// Whether the key may have expired on a node.
+    pub(in crate::engine) fn has_run_out(&self) -> bool {
+        self.lease.lost().is_some() || clock::now() >= self.lease.deadline()
+    }
+
     /// Ends the lease because its holder released or detached it.
     pub(in crate::engine) fn settle(self) {
         self.cell.lose(LossReason::Released);
@@ -98,68 +103,59 @@ impl LeaseEntry {
     }
 }
 
-impl Drop for LeaseEntry {
+impl<D: LeaseDetails> Drop for LeaseEntry<D> {
     fn drop(&mut self) {
         self.cell.lose(LossReason::EngineStopped);
     }
 }
 
-impl Leases {
-    pub(in crate::engine) fn new(status: &Arc<EngineStatus>, node: &Rc<dyn Node>) -> Self {
+impl<D: LeaseDetails> Leases<D> {
+    pub(in crate::engine) fn new(status: &Arc<EngineStatus>) -> Self {
         Self {
             status: Arc::clone(status),
-            node: Rc::clone(node),
             next_id: Cell::default(),
             entries: RefCell::default(),
             due: DueTimes::new(),
-            to_watch: DueTimes::new(),
         }
     }
 
     /// Adds a lease that was granted to a request.
     pub(in crate::engine) fn insert(
         &self,
-        lease: LeaseState,
         request: &AcquireRequest,
-        token: Token,
-        number: FencingToken,
-        slots: Box<[u32]>,
-        placement: Placement,
+        grant: Grant,
+        details: D,
     ) -> Leased {
-        let AcquireRequest { key, settings, min_hold, class, repair, max_ttl, policy, .. } =
-            request;
+        let AcquireRequest { key, settings, min_hold, class, policy, .. } = request;
+        let Grant { lease, token, fencing_token, slots } = grant;
         let id = LeaseId(self.next_id.get());
         self.next_id.set(id.0 + 1);
-        let cell = LeaseCell::new(key.clone(), token, number, slots, Arc::clone(&self.status));
+        let cell =
+            LeaseCell::new(key.clone(), token, fencing_token, slots, Arc::clone(&self.status));
         let cell = Arc::new(cell);
         cell.set_deadline(lease.deadline(), lease.excuse());
         cell.set_provisional(lease.is_provisional());
         let due = lease.poll_timeout();
-        // The life of the number depends on the TTL, which a provisional grant does not have.
-        let number_kept =
-            if lease.is_provisional() { Duration::ZERO } else { keep_number_every(*policy) };
+        // The life of the fence key depends on the TTL, which a provisional grant does not have.
+        let fence_key_kept =
+            if lease.is_provisional() { Duration::ZERO } else { renew_fence_key_every(*policy) };
         let entry = LeaseEntry {
             cell: Arc::clone(&cell),
             class: class.clone(),
             policy: *policy,
             min_hold: *min_hold,
-            max_ttl: (placement.holds.len() > 1).then_some(*max_ttl),
             requested_ttl: settings.ttl,
-            number_due: lease.granted() + number_kept,
-            placement,
-            repair: *repair,
+            fence_key_due: lease.granted() + fence_key_kept,
+            details,
             due,
-            watch: None,
-            _in_use: self.node.in_use(),
             lease,
         };
-        self.watch_later(id, &entry);
         self.entries.borrow_mut().insert(id, Box::new(entry));
         self.due.insert(due, id);
         (id, cell)
     }
 
-    pub(in crate::engine) fn remove(&self, id: LeaseId) -> Option<LeaseEntry> {
+    pub(in crate::engine) fn remove(&self, id: LeaseId) -> Option<LeaseEntry<D>> {
         let entry = self.entries.borrow_mut().remove(&id)?;
         self.due.remove(entry.due, id);
         Some(*entry)
@@ -171,7 +167,7 @@ impl Leases {
     }
 
     /// Changes a lease, and publishes the result to its holder. `None` if the lease was released.
-    fn update<T>(&self, id: LeaseId, change: impl FnOnce(&mut LeaseEntry) -> T) -> Option<T> {
+    fn update<T>(&self, id: LeaseId, change: impl FnOnce(&mut LeaseEntry<D>) -> T) -> Option<T> {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.get_mut(&id)?;
         let was_lost = entry.lease.lost().is_some();
@@ -184,12 +180,11 @@ impl Leases {
             Some(reason) => {
                 event::lost(entry.cell.key(), &entry.class, reason);
                 entry.cell.lose(reason.clone());
-                entry.watch = None;
+                entry.details.handle_loss();
             }
             None => {
                 if was_lost {
                     event::held_again(entry.cell.key(), &entry.class);
-                    self.watch_later(id, entry);
                 }
                 entry.cell.set_provisional(entry.lease.is_provisional());
                 entry.cell.set_deadline(entry.lease.deadline(), entry.lease.excuse());
@@ -205,81 +200,73 @@ impl Leases {
         Some(result)
     }
 
+    /// Sleeps until renewals are due, and returns them. Meanwhile reports the leases that expire.
+    pub(in crate::engine) async fn next_due(&self, timers: &Rc<Timers>) -> Vec<LeaseRenewal> {
+        while !self.due.sleep_until(timers, self.due.first()).await {}
+        self.take_due(clock::now())
+    }
+
     /// The renewals to send now: those that are due, and those that are due soon enough to join
     /// them.
-    pub(in crate::engine) fn take_due(&self, now: Timestamp) -> Vec<(LeaseId, RenewRequest)> {
+    fn take_due(&self, now: Timestamp) -> Vec<LeaseRenewal> {
         if self.due.first() > now {
             return Vec::new();
         }
         let renewal = |(was, id)| {
             self.due.insert(was, id);
-            let wanted = self.update(id, |entry| {
-                let lease = &mut entry.lease;
-                let ahead = (lease.ttl().validity() / GO_ALONG).min(MAX_AHEAD);
-                lease.poll_renewal(now, ahead).then(|| lease.ttl())
+            let is_due = self.update(id, |entry| {
+                let ahead = (entry.lease.ttl().validity() / GO_ALONG).min(MAX_AHEAD);
+                entry.lease.poll_renewal(now, ahead)
             });
-            Some((id, self.renewal(id, wanted??)?))
+            if !is_due? {
+                return None;
+            }
+            Some((id, self.renewal(id, Purpose::Renewal)?))
         };
         let due = self.due.take_until(now + MAX_AHEAD, usize::MAX, |_, _| true);
         due.into_iter().filter_map(renewal).collect()
     }
 
-    /// Renews the leases whose locks have come to another server, and watches them there.
-    pub(in crate::engine) fn follow(&self, has_moved: &dyn Fn(&LockKey) -> bool) {
+    /// Makes the renewals of the leases with these keys due now, and returns those leases.
+    pub(in crate::engine) fn renew_at_once(
+        &self,
+        is_meant: &dyn Fn(&LockKey) -> bool,
+    ) -> Vec<LeaseId> {
         let entries = self.entries.borrow();
-        let moved = entries.iter().filter(|(_, entry)| has_moved(entry.cell.key()));
-        let moved: Vec<_> = moved.map(|(id, _)| *id).collect();
+        let meant = entries.iter().filter(|(_, entry)| is_meant(entry.cell.key()));
+        let meant: Vec<_> = meant.map(|(id, _)| *id).collect();
         drop(entries);
         let now = clock::now();
-        for id in moved {
-            self.update(id, |entry| {
-                entry.lease.handle_move(now);
-                entry.watch = None;
-                self.watch_later(id, entry);
-            });
+        for id in &meant {
+            self.update(*id, |entry| entry.lease.handle_move(now));
         }
-    }
-
-    /// Plans to watch the key of a lease that was just granted or restored. With several nodes, or
-    /// with a short TTL, renewals notice a change as quickly. The key says nothing about one share.
-    fn watch_later(&self, id: LeaseId, entry: &LeaseEntry) {
-        let is_exclusive = entry.cell.slots().is_empty();
-        if is_exclusive && entry.max_ttl.is_none() && entry.lease.ttl().get() >= MIN_WATCHED_TTL {
-            self.to_watch.insert(clock::now() + MIN_HOLD, id);
-        }
-    }
-
-    /// Waits until leases have been held for a while, and returns them, so that their keys are
-    /// watched.
-    pub(in crate::engine) async fn next_to_watch(&self, timers: &Rc<Timers>) -> Vec<LeaseId> {
-        // Waking up for many at once is cheaper, and most leases are released long before.
-        let next = self.to_watch.first().max(clock::now() + MIN_PAUSE);
-        if !self.to_watch.sleep_until(timers, next).await {
-            return Vec::new();
-        }
-        let due = self.to_watch.take_until(clock::now(), usize::MAX, |_, _| true);
-        due.into_iter().map(|(_, id)| id).collect()
+        meant
     }
 
     /// Reads or changes what is known about a lease, except its state. `None` if it was released.
     pub(in crate::engine) fn with<T>(
         &self,
         id: LeaseId,
-        visit: impl FnOnce(&mut LeaseEntry) -> T,
+        visit: impl FnOnce(&mut LeaseEntry<D>) -> T,
     ) -> Option<T> {
         self.entries.borrow_mut().get_mut(&id).map(|entry| visit(entry))
     }
 
     /// The request that raises a lease's TTL.
-    pub(in crate::engine) fn renewal(&self, id: LeaseId, ttl: Ttl) -> Option<RenewRequest> {
+    pub(in crate::engine) fn renewal(&self, id: LeaseId, purpose: Purpose) -> Option<RenewRequest> {
         self.with(id, |entry| {
-            let keeps_number = ttl > entry.lease.ttl() || clock::now() >= entry.number_due;
+            let ttl = match purpose {
+                Purpose::Renewal | Purpose::Proof => entry.lease.ttl(),
+                Purpose::Extension(ttl) => ttl,
+                Purpose::Check => Ttl::MIN_TTL,
+            };
+            let renews_fence_key = ttl > entry.lease.ttl() || clock::now() >= entry.fence_key_due;
             entry.requested_ttl = entry.requested_ttl.max(ttl);
             RenewRequest {
                 key: entry.cell.key().clone(),
                 token: entry.cell.token().clone(),
                 ttl,
-                retention: keeps_number.then_some(entry.policy.retention),
+                retention: renews_fence_key.then_some(entry.policy.retention),
             }
         })
     }
@@ -291,12 +278,12 @@ impl Leases {
     }
 
     /// Why the lease was lost; `None` while it is held.
-    pub(in crate::engine) fn lost(&self, id: LeaseId) -> Option<LossReason> {
+    pub(super) fn lost(&self, id: LeaseId) -> Option<LossReason> {
         self.with(id, |entry| entry.lease.lost().cloned()).unwrap_or(Some(LossReason::Released))
     }
 
     /// Why the lease is permanently lost; `None` if it is held, or only expired.
-    pub(in crate::engine) fn final_loss(&self, id: LeaseId) -> Option<LossReason> {
+    pub(super) fn final_loss(&self, id: LeaseId) -> Option<LossReason> {
         let now = clock::now();
         // This reports an expiry before a proof can restore the lease.
         let over = self.update(id, |entry| {
@@ -312,92 +299,51 @@ impl Leases {
         entries.values().any(|entry| entry.cell.key() == key && entry.lease.lost().is_none())
     }
 
-    /// The TTL that renewals of a lease ask for.
-    pub(in crate::engine) fn ttl(&self, id: LeaseId) -> Option<Ttl> {
-        self.with(id, |entry| entry.lease.ttl())
-    }
-
-    /// The longest TTL that any client uses for the lease's lock. `None` with a single node, whose
-    /// vote does not depend on it.
-    pub(in crate::engine) fn max_ttl(&self, id: LeaseId) -> Option<Ttl> {
-        self.with(id, |entry| entry.max_ttl)?
-    }
-
     /// The shared state of a lease, if it is held.
     pub(in crate::engine) fn held(&self, id: LeaseId) -> Option<Arc<LeaseCell>> {
         self.with(id, |entry| entry.lease.lost().is_none().then(|| Arc::clone(&entry.cell)))?
     }
 
-    /// The shared state, the TTL and `max_ttl` of a lease whose lost keys may be set again. `None`
-    /// if it is lost, or if its lock does not permit that.
-    pub(in crate::engine) fn repairable(&self, id: LeaseId) -> Option<(Arc<LeaseCell>, Ttl, Ttl)> {
-        let entries = self.entries.borrow();
-        let entry = entries.get(&id)?;
-        if !entry.repair || entry.lease.lost().is_some() {
-            return None;
-        }
-        Some((Arc::clone(&entry.cell), entry.lease.ttl(), entry.max_ttl?))
+    pub(in crate::engine) fn log_failed_renewal(&self, id: LeaseId, error: &NodeError) {
+        self.with(id, |entry| event::renewal_failed(entry.cell.key(), &entry.class, error));
     }
 
-    /// Sleeps until the first lease is due. Returns false if another has become due earlier.
-    pub(in crate::engine) async fn sleep_until_due(&self, timers: &Rc<Timers>) -> bool {
-        self.due.sleep_until(timers, self.due.first()).await
-    }
-
-    /// Evaluates the state that one node reported, when asked to renew a lease. `None` if the lease
-    /// was released.
-    pub(in crate::engine) fn counted(
-        &self,
-        id: LeaseId,
-        node: NodeId,
-        state: KeyState,
-    ) -> Option<KeyState> {
-        self.with(id, |entry| {
-            let now = clock::now();
-            let has_run_out = entry.lease.lost().is_some() || now >= entry.lease.deadline();
-            entry.placement.renewed(now, node, state, has_run_out)
-        })
-    }
-
-    /// Applies the merged result of a request that was queued at `sent`. A holder's request that
-    /// was not answered changes nothing.
-    pub(in crate::engine) fn answer(
+    /// Applies the verdict on a renewal that was queued at `sent`. A holder's request that was not
+    /// answered changes nothing.
+    pub(in crate::engine) fn apply(
         &self,
         id: LeaseId,
         sent: Timestamp,
         purpose: Purpose,
-        result: &QuorumResult,
+        verdict: &Verdict,
     ) {
         let now = clock::now();
-        let is_ours = matches!(result, QuorumResult::Ours);
+        let is_ours = matches!(verdict, Verdict::Ours);
         if is_ours && purpose == Purpose::Proof {
             // This reports an expiry before the proof can restore the lease.
             self.update(id, |entry| entry.lease.handle_time(now));
         }
-        self.update(id, |LeaseEntry { lease, cell, placement, policy, number_due, .. }| {
-            if is_ours {
-                placement.prove(sent);
+        self.update(id, |LeaseEntry { lease, cell, policy, fence_key_due, .. }| {
+            if is_ours && purpose == Purpose::Renewal && sent >= *fence_key_due {
+                *fence_key_due = sent + renew_fence_key_every(*policy);
             }
-            if is_ours && purpose == Purpose::Renewal && sent >= *number_due {
-                *number_due = sent + keep_number_every(*policy);
-            }
-            match (result, purpose) {
-                (QuorumResult::Ours, Purpose::Renewal) => lease.handle_renewed(now, sent),
-                (QuorumResult::Ours, Purpose::Extension(ttl)) => {
+            match (verdict, purpose) {
+                (Verdict::Ours, Purpose::Renewal) => lease.handle_renewed(now, sent),
+                (Verdict::Ours, Purpose::Extension(ttl)) => {
                     lease.handle_extended(now, sent, ttl);
                 }
-                (QuorumResult::Ours, Purpose::Proof) => lease.handle_proved(now, sent),
-                (QuorumResult::Gone | QuorumResult::AlreadyReleased, _) => {
+                (Verdict::Ours, Purpose::Proof) => lease.handle_proved(now, sent),
+                (Verdict::Gone | Verdict::AlreadyReleased, _) => {
                     lease.lose(LossReason::Gone);
                 }
-                (QuorumResult::Other(holder), _) => {
+                (Verdict::Other(holder), _) => {
                     lease.lose(LossReason::Taken { holder: holder.clone() });
                 }
-                (QuorumResult::Indeterminate(errors), Purpose::Renewal) => {
+                (Verdict::Indeterminate(errors), Purpose::Renewal) => {
                     cell.renewal_ended(sent, Some(errors.clone()));
                     return lease.handle_unknown(now, random::jitter());
                 }
-                (QuorumResult::Indeterminate(_), _) | (_, Purpose::Check) => return,
+                (Verdict::Indeterminate(_), _) | (_, Purpose::Check) => return,
             }
             cell.renewal_ended(sent, None);
         });
@@ -410,18 +356,9 @@ const GO_ALONG: u32 = 36;
 
 /// How often a renewal also raises the TTL of the fence key. So that key always outlives the lock
 /// by at least nine tenths of its retention.
-fn keep_number_every(policy: Policy) -> Duration {
+fn renew_fence_key_every(policy: Policy) -> Duration {
     policy.retention.get() / 10
 }
 
 /// No renewal joins a batch earlier than this.
 const MAX_AHEAD: Duration = Duration::from_millis(100);
-
-/// How long a lease is held before its key is watched. Most are released earlier.
-const MIN_HOLD: Duration = Duration::from_millis(250);
-
-/// With this TTL, renewals are a third of a second apart.
-const MIN_WATCHED_TTL: Duration = Duration::from_secs(1);
-
-/// Limits how often a client with many short leases wakes up.
-const MIN_PAUSE: Duration = Duration::from_millis(20);

@@ -10,7 +10,7 @@ use super::{
     run::Start,
 };
 use crate::{
-    engine::{How, RecordRead},
+    engine::{AcquireKind, RecordRead},
     error::{AcquireError, FailedStep},
     guard::LockGuard,
     lock::{Lock, patience::Patience, period::micros},
@@ -79,7 +79,7 @@ impl Lock {
             }
             return Ok(settled);
         }
-        let guard = match self.acquire_as(How::Try, wait).await? {
+        let guard = match self.acquire_as(AcquireKind::IfFree, wait).await? {
             Ok(guard) => guard,
             Err(missed) => return Ok(Once::Running(missed.held.map(|held| held.holder))),
         };

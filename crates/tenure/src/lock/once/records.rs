@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use tenure_core::{JobRecord, Op, RecordName, Recorded, Reply, Ttl};
+use tenure_core::{JobRecord, RecordName, Recorded, Ttl};
 
 use super::call::{Call, ServerTime};
 use crate::{
     clock,
-    engine::{Command, How, ONE_ATTEMPT, RecordRead},
+    engine::{AcquireKind, Command, ONE_ATTEMPT, RecordRead, ops},
     error::{AcquireError, ConfigError, FailedStep, InspectError, NoQuorum, NodeError, NodeErrors},
     guard::LockGuard,
-    lock::{Lock, period::KEEP_RUN, stopped},
+    lock::{Lock, period::KEEP_RUN},
 };
 
 impl Lock {
@@ -20,10 +20,8 @@ impl Lock {
         since: Option<Ttl>,
     ) -> Result<RecordRead, InspectError> {
         let key = self.inspected_key()?;
-        let command =
-            |reply| Command::ReadRecord { key: key.clone(), name: name.clone(), since, reply };
-        let read = self.engine.ask(command).await.ok_or_else(|| stopped(&key))?;
-        read.map_err(|errors| InspectError::of_nodes(errors, &key))
+        let read = ops::ReadRecord { key: key.clone(), name: name.clone() };
+        self.ask_nodes(&key, |reply| Command::ReadRecord { read, since, reply }).await
     }
 
     /// Reads a record for a caller that wants to run the job.
@@ -65,7 +63,7 @@ impl Lock {
         record: &JobRecord,
         keep: Ttl,
     ) -> Result<Recorded, InspectError> {
-        let op = Op::WriteRecord {
+        let write = ops::WriteRecord {
             key: guard.key().clone(),
             token: guard.token().clone(),
             name: name.clone(),
@@ -73,15 +71,12 @@ impl Lock {
             keep,
             keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
         };
-        match self.ask_node(guard.key(), op).await? {
-            Reply::Recorded(recorded) => Ok(recorded),
-            _ => Err(stopped(guard.key())),
-        }
+        self.ask_nodes(guard.key(), |reply| Command::WriteRecord { write, reply }).await
     }
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
     pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
-        let guard = self.acquire_as(How::Try, ONE_ATTEMPT).await.ok()?.ok()?;
+        let guard = self.acquire_as(AcquireKind::IfFree, ONE_ATTEMPT).await.ok()?.ok()?;
         if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
             // The server that lacks it may not be among those that answered this time.
             let read = RecordRead { is_missing_somewhere: true, ..read };
@@ -127,7 +122,8 @@ impl Lock {
 
     pub(super) fn no_quorum(&self, step: FailedStep, errors: &NodeErrors) -> AcquireError {
         let failed = errors.iter().cloned().collect();
-        let mut none = NoQuorum::new(0, self.engine.majority(), failed).of_step(step);
+        let mut none =
+            NoQuorum::new(0, self.engine.protocol().quorum().needed(), failed).of_step(step);
         none.key = self.key().ok().cloned();
         AcquireError::NoQuorum(none)
     }

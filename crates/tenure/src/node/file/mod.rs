@@ -57,7 +57,7 @@ use self::{
     store::{Store, patience},
     worker::{StoreRequest, StoreWork, Worker},
 };
-use super::{Link, Node, PendingReply, QueueWaiter, RetryContext, Rows, waiter::Waiters};
+use super::{Backend, Link, Node, PendingReply, QueueWaiter, RetryContext, Rows, waiter::Waiters};
 use crate::{
     address::Location,
     clock::{self, Timers},
@@ -169,12 +169,14 @@ impl Node for FileNode {
         self
     }
 
-    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
-        Some(self)
-    }
-
     fn is_drained(&self) -> bool {
         self.pending.load(Ordering::Acquire) == 0
+    }
+}
+
+impl Backend for FileNode {
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        Some(self)
     }
 }
 

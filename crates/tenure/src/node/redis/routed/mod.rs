@@ -55,8 +55,8 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     event,
     node::{
-        InUse, Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter, RetryContext,
-        Sharding,
+        Backend, InUse, Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter,
+        RetryContext, Sharding,
     },
     runtime::task,
 };
@@ -337,18 +337,6 @@ impl Node for RedisNode {
         }
     }
 
-    fn address(&self) -> Option<&Arc<ServerAddress>> {
-        Some(&self.address)
-    }
-
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_primaries())
-    }
-
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels())
-    }
-
     fn sharding(&self) -> Option<&Sharding> {
         Some(&self.context.sharding)
     }
@@ -373,6 +361,20 @@ impl Node for RedisNode {
 
     fn refusal(&self, words: &str) -> NodeError {
         super::fault::of_reply(&self.name, &self.address, words)
+    }
+}
+
+impl Backend for RedisNode {
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        Some(&self.address)
+    }
+
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(Rc::clone(&self.directory).inquire_at_primaries())
+    }
+
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels())
     }
 }
 

@@ -1,0 +1,40 @@
+//! What both protocols work with.
+
+use std::{io, rc::Rc};
+
+use tokio::sync::Notify;
+
+use super::{command::Command, count::OpenCount, inbox::WeakInbox, release::Releases};
+use crate::clock::Timers;
+
+/// The state of an engine that does not depend on its protocol. Only the engine's thread uses it,
+/// so `Rc` and `Cell` are enough.
+#[derive(Debug)]
+pub(super) struct EngineContext {
+    pub(super) timers: Rc<Timers>,
+    pub(super) releases: Releases,
+    /// Where a dropped guard sends its release.
+    pub(super) inbox: WeakInbox<Command>,
+    /// Acquisitions in progress.
+    pub(super) acquiring: Rc<OpenCount>,
+    /// Notified when the client is being closed, so that acquisitions undo themselves.
+    pub(super) closing: Notify,
+}
+
+impl EngineContext {
+    /// Must be called inside the engine's runtime.
+    pub(super) fn new(inbox: WeakInbox<Command>) -> io::Result<Self> {
+        let timers = Timers::new(&inbox.status.pulse)?;
+        let releases = Releases::new(&timers, &inbox.status);
+        Ok(Self { timers, releases, inbox, acquiring: Rc::default(), closing: Notify::new() })
+    }
+
+    /// Ends all acquisitions, which then undo themselves. Their callers get `EngineStopped`.
+    pub(super) async fn end_acquisitions(&self) {
+        while self.acquiring.get() > 0 {
+            // Repeated, since a task that has not run yet does not listen.
+            self.closing.notify_waiters();
+            tokio::task::yield_now().await;
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! What a holder is told when it extends or revalidates its lease.
+//!
+//! A lease that expired by the local clock need not have gone to another client. Only a request of
+//! the lease's own attempt can create its key. So if the TTL can still be raised, on nodes to which
+//! no such request was under way, the key has been there all the time. `revalidate` asks for that
+//! proof, and the lease is then held again.
+//!
+//! In both functions, `renewal` is the protocol's request to raise the TTL. It sends nothing until
+//! it is awaited, and returns `None` if the lease was released in the meantime.
+
+use tenure_core::LossReason;
+
+use super::{
+    cell::Leased,
+    key_state::Verdict,
+    table::{LeaseDetails, Leases},
+};
+use crate::error::{ExtendError, RevalidateError};
+
+impl<D: LeaseDetails> Leases<D> {
+    pub(in crate::engine) async fn extend(
+        &self,
+        (id, cell): &Leased,
+        renewal: impl Future<Output = Option<Verdict>>,
+    ) -> Result<(), ExtendError> {
+        let not_held = |reason| Err(ExtendError::NotHeld(cell.lost_by(reason)));
+        if let Some(reason) = self.lost(*id) {
+            return not_held(reason);
+        }
+        match renewal.await {
+            Some(Verdict::Indeterminate(errors)) => {
+                Err(ExtendError::Unconfirmed(errors.of_lock(cell.key())))
+            }
+            _ => self.lost(*id).map_or(Ok(()), not_held),
+        }
+    }
+
+    pub(in crate::engine) async fn revalidate(
+        &self,
+        (id, cell): &Leased,
+        renewal: impl Future<Output = Option<Verdict>>,
+    ) -> Result<(), RevalidateError> {
+        let not_held = |reason| Err(RevalidateError::NotHeld(cell.lost_by(reason)));
+        if let Some(reason) = self.final_loss(*id) {
+            return not_held(reason);
+        }
+        match renewal.await {
+            Some(Verdict::Indeterminate(errors)) => {
+                Err(RevalidateError::Unconfirmed(errors.of_lock(cell.key())))
+            }
+            Some(Verdict::Gone | Verdict::AlreadyReleased) => not_held(LossReason::Gone),
+            Some(Verdict::Other(holder)) => not_held(LossReason::Taken { holder }),
+            Some(Verdict::Ours) | None => self.lost(*id).map_or(Ok(()), not_held),
+        }
+    }
+}

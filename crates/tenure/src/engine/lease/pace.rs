@@ -1,0 +1,36 @@
+//! How fast batches of renewals follow each other.
+
+use std::{rc::Rc, time::Duration};
+
+use crate::{
+    clock::{self, Timers},
+    engine::count::{Counted, OpenCount},
+};
+
+/// The batches of renewals that are not answered yet.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct RenewalPace(OpenCount);
+
+impl RenewalPace {
+    /// Counts a batch for as long as the returned value lives.
+    pub(in crate::engine) fn begin_batch(&self) -> Counted {
+        self.0.begin()
+    }
+
+    /// Lets other requests be queued between the batches, and bounds the memory of thousands of
+    /// renewals. A hung node must not delay the other batches, so this waits only briefly.
+    pub(in crate::engine) async fn pause(&self, timers: &Rc<Timers>) {
+        tokio::task::yield_now().await;
+        if self.0.get() >= MAX_OPEN_BATCHES {
+            timers.timeout_at(clock::now() + MAX_PAUSE, self.0.one_ended()).await;
+        }
+    }
+}
+
+/// One such script blocks a server for about 0.4 ms.
+pub(in crate::engine) const MAX_IN_A_BATCH: usize = 128;
+
+const MAX_OPEN_BATCHES: usize = 16;
+
+/// A server answers a batch in about this time.
+const MAX_PAUSE: Duration = Duration::from_millis(1);

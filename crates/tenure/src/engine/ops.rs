@@ -1,0 +1,469 @@
+//! Requests to a node, each with the type of its answer.
+//!
+//! Nodes take any [`Op`] and return any [`Reply`]. Only this file pairs them, so no caller has to
+//! handle a reply that its request cannot get.
+
+use std::{
+    marker::PhantomData,
+    pin::Pin,
+    rc::Rc,
+    task::{self, Context, ready},
+    time::Duration,
+};
+
+use tenure_core::{
+    Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, JobRecord, LockKey, Next,
+    Op, Policy, PollAnswer, RecordName, Recorded, RenewRequest, RenewalAnswer, Reply, Ticket,
+    Timestamp, Token, Ttl,
+};
+
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::{Node, PendingReply, Residue},
+};
+
+/// A request that knows the type of its answer.
+pub(super) trait Request: 'static {
+    type Answer;
+
+    fn into_op(self) -> Op;
+
+    /// `None` if the reply is not one to this request.
+    fn read(reply: Reply) -> Option<Self::Answer>;
+}
+
+/// Where requests go: to a node directly, or to one whose answers must be checked first.
+pub(super) trait Recipient {
+    fn node(&self) -> &Rc<dyn Node>;
+
+    /// Queues an op, as [`Node::call`] does.
+    fn send(&self, op: Op, limit: Duration) -> PendingReply;
+
+    /// Queues a request. The future resolves with its answer.
+    fn ask<R: Request>(&self, request: R, limit: Duration) -> PendingAnswer<R> {
+        PendingAnswer::of(self.node(), request, |op| self.send(op, limit))
+    }
+}
+
+impl Recipient for Rc<dyn Node> {
+    fn node(&self) -> &Rc<dyn Node> {
+        self
+    }
+
+    fn send(&self, op: Op, limit: Duration) -> PendingReply {
+        self.call(op, limit)
+    }
+}
+
+/// The answer to a request that is queued.
+pub(super) struct PendingAnswer<R> {
+    reply: PendingReply,
+    reader: ReplyReader<R>,
+}
+
+impl<R: Request> PendingAnswer<R> {
+    /// Has `send` queue the request at this node.
+    pub(super) fn of(
+        node: &Rc<dyn Node>,
+        request: R,
+        send: impl FnOnce(Op) -> PendingReply,
+    ) -> Self {
+        let (op, reader) = ReplyReader::of(node, request);
+        Self { reply: send(op), reader }
+    }
+}
+
+impl<R: Request> Future for PendingAnswer<R> {
+    type Output = Result<R::Answer, NodeError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> task::Poll<Self::Output> {
+        let reply = ready!(self.reply.as_mut().poll(cx));
+        task::Poll::Ready(reply.and_then(|reply| self.reader.read(reply)))
+    }
+}
+
+/// Turns a node's reply to one request into its answer, or into an error of that node.
+pub(super) struct ReplyReader<R> {
+    node: Rc<dyn Node>,
+    key: Option<LockKey>,
+    request: PhantomData<fn(R)>,
+}
+
+impl<R: Request> ReplyReader<R> {
+    /// The op of a request, and the reader for its reply.
+    pub(super) fn of(node: &Rc<dyn Node>, request: R) -> (Op, Self) {
+        let op = request.into_op();
+        let key = op.first_key().cloned();
+        (op, Self { node: Rc::clone(node), key, request: PhantomData })
+    }
+
+    pub(super) fn read(&self, reply: Reply) -> Result<R::Answer, NodeError> {
+        let fault = if let Reply::Faulty(fault) = reply { Some(fault) } else { None };
+        R::read(reply).ok_or_else(|| match (fault, &self.key) {
+            (Some(fault), Some(key)) => NodeError::of_fault(self.node.name(), fault, key),
+            _ => NodeError::new(self.node.name(), NodeErrorKind::Protocol).maybe_applied(),
+        })
+    }
+}
+
+/// An [`Op::Acquire`], [`Op::Steal`] or [`Op::Resume`].
+#[derive(Clone, Debug)]
+pub(super) struct Acquire(pub(super) Op);
+
+/// A node's answer to [`Acquire`].
+#[derive(Clone, Debug)]
+pub(super) enum AcquireAnswer {
+    /// `slots` is empty unless the token has a share.
+    Granted {
+        fencing_token: FencingToken,
+        slots: Vec<u32>,
+    },
+    Held(Held),
+    /// The lock is held, and the caller is in the queue.
+    Queued {
+        held: Held,
+        ticket: Ticket,
+        position: u64,
+        last_fencing_token: Option<FencingToken>,
+    },
+    /// The node has removed many dead waiters, and has more. The caller must ask again.
+    More,
+    /// Nobody holds the lock, so there is nothing to resume.
+    Free,
+}
+
+impl Request for Acquire {
+    type Answer = AcquireAnswer;
+
+    fn into_op(self) -> Op {
+        self.0
+    }
+
+    fn read(reply: Reply) -> Option<AcquireAnswer> {
+        Some(match reply {
+            Reply::Granted(fencing_token) => {
+                AcquireAnswer::Granted { fencing_token, slots: Vec::new() }
+            }
+            Reply::Shared { number, slots } => {
+                AcquireAnswer::Granted { fencing_token: number, slots }
+            }
+            Reply::Held(held) => AcquireAnswer::Held(held),
+            Reply::Queued { held, ticket, position, last_number } => {
+                AcquireAnswer::Queued { held, ticket, position, last_fencing_token: last_number }
+            }
+            Reply::More => AcquireAnswer::More,
+            Reply::Free => AcquireAnswer::Free,
+            _ => return None,
+        })
+    }
+}
+
+/// The error of a node that has answered only [`AcquireAnswer::More`] until the time was over.
+pub(super) fn still_cleaning(node: &dyn Node) -> NodeError {
+    let error = NodeError::new(node.name(), NodeErrorKind::TimedOut).maybe_applied();
+    error.with_source("it is still removing old entries from the lock's queue")
+}
+
+/// Like [`Acquire`], at one of several nodes.
+#[derive(Clone, Debug)]
+pub(super) struct Vote(pub(super) Op);
+
+/// A node's answer to [`Vote`].
+#[derive(Clone, Debug)]
+pub(super) struct Ballot {
+    pub(super) answer: Result<AcquireAnswer, FenceFault>,
+    /// Only if the op proposed a fencing token.
+    pub(super) counter: Option<Counter>,
+}
+
+/// The last fencing token of a node, and its wall clock at that moment.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Counter {
+    pub(super) last: Option<FencingToken>,
+    pub(super) wall_us: u64,
+}
+
+impl Request for Vote {
+    type Answer = Ballot;
+
+    fn into_op(self) -> Op {
+        self.0
+    }
+
+    fn read(reply: Reply) -> Option<Ballot> {
+        let (reply, counter) = match reply {
+            Reply::Voted { reply, last_number, wall_us } => {
+                (*reply, Some(Counter { last: last_number, wall_us }))
+            }
+            reply => (reply, None),
+        };
+        let answer = match reply {
+            Reply::Faulty(fault) => Err(fault),
+            reply => Ok(Acquire::read(reply)?),
+        };
+        Some(Ballot { answer, counter })
+    }
+}
+
+/// See [`Op::Confirm`].
+#[derive(Clone, Debug)]
+pub(super) struct Confirm {
+    pub(super) key: LockKey,
+    pub(super) token: Token,
+    pub(super) policy: Policy,
+    pub(super) ttl: Ttl,
+    pub(super) fencing_token: FencingToken,
+}
+
+impl Request for Confirm {
+    type Answer = Confirmation;
+
+    fn into_op(self) -> Op {
+        let Self { key, token, policy, ttl, fencing_token } = self;
+        Op::Confirm { key, token, policy, ttl, number: fencing_token }
+    }
+
+    fn read(reply: Reply) -> Option<Confirmation> {
+        let Reply::Confirmed { answer, .. } = reply else { return None };
+        Some(answer)
+    }
+}
+
+/// See [`Op::Renew`].
+pub(super) struct Renew(pub(super) Vec<RenewRequest>);
+
+impl Request for Renew {
+    type Answer = Vec<RenewalAnswer>;
+
+    fn into_op(self) -> Op {
+        Op::Renew(self.0)
+    }
+
+    fn read(reply: Reply) -> Option<Self::Answer> {
+        let Reply::Renewed(answers) = reply else { return None };
+        Some(answers)
+    }
+}
+
+/// [`Renew`] for a single lease.
+pub(super) struct RenewOne(pub(super) RenewRequest);
+
+impl Request for RenewOne {
+    type Answer = RenewalAnswer;
+
+    fn into_op(self) -> Op {
+        Op::Renew(vec![self.0])
+    }
+
+    fn read(reply: Reply) -> Option<RenewalAnswer> {
+        Renew::read(reply)?.pop()
+    }
+}
+
+/// See [`Op::Release`].
+#[derive(Clone, Debug)]
+pub(crate) struct Release {
+    pub(super) key: LockKey,
+    pub(super) token: Token,
+    pub(super) policy: Policy,
+    pub(super) residue: Residue,
+    /// Keeps waiters from the lock until this time. The token holds it meanwhile.
+    pub(super) cool_down: Option<(Token, Timestamp)>,
+    /// Raises the node's counter to this, and has the node notify all waiters.
+    pub(super) fencing_token: Option<FencingToken>,
+}
+
+impl Release {
+    /// The release of a token that is in no queue, and has no request under way.
+    pub(crate) fn new(key: LockKey, token: Token, policy: Policy) -> Self {
+        let residue = Residue::default();
+        Self { key, token, policy, residue, cool_down: None, fencing_token: None }
+    }
+
+    /// Also makes the node refuse requests of the token that arrive later.
+    pub(crate) fn with_tombstone(mut self) -> Self {
+        self.residue.ambiguous = true;
+        self
+    }
+}
+
+/// A node's answer to [`Release`] or [`ForceRelease`].
+#[derive(Clone, Debug)]
+pub(super) struct Released {
+    pub(super) result: tenure_core::Release,
+    /// Who got the lock next.
+    pub(super) next: Next,
+}
+
+impl Request for Release {
+    type Answer = Released;
+
+    fn into_op(self) -> Op {
+        let Self { key, token, policy, residue, cool_down, fencing_token: number } = self;
+        let Residue { entries, ambiguous: leave_tombstone } = residue;
+        let cool_down = cool_down.and_then(|(token, until)| {
+            let ms = until.since(clock::now()).as_nanos().div_ceil(1_000_000);
+            let ms = u64::try_from(ms).unwrap_or(u64::MAX);
+            (ms > 0).then_some(CoolDown { token, ms })
+        });
+        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number }
+    }
+
+    fn read(reply: Reply) -> Option<Released> {
+        let Reply::Released { release, next } = reply else { return None };
+        Some(Released { result: release, next })
+    }
+}
+
+/// See [`Op::ForceRelease`].
+#[derive(Clone, Debug)]
+pub(crate) struct ForceRelease {
+    pub(crate) key: LockKey,
+    pub(crate) token: Token,
+    pub(crate) policy: Policy,
+    pub(crate) any: bool,
+}
+
+impl ForceRelease {
+    /// Makes a node refuse this request: if it arrived late, it would delete the next holder's key.
+    pub(super) fn undo(&self) -> Release {
+        Release::new(self.key.clone(), self.token.clone(), self.policy).with_tombstone()
+    }
+}
+
+impl Request for ForceRelease {
+    type Answer = Released;
+
+    fn into_op(self) -> Op {
+        let Self { key, token, policy, any } = self;
+        Op::ForceRelease { key, token, policy, any }
+    }
+
+    fn read(reply: Reply) -> Option<Released> {
+        Release::read(reply)
+    }
+}
+
+/// See [`Op::Inspect`].
+#[derive(Clone, Debug)]
+pub(crate) struct Inspect {
+    pub(crate) key: LockKey,
+    pub(crate) allow_stale: bool,
+}
+
+impl Request for Inspect {
+    type Answer = Inspection;
+
+    fn into_op(self) -> Op {
+        Op::Inspect { key: self.key, allow_stale: self.allow_stale }
+    }
+
+    fn read(reply: Reply) -> Option<Inspection> {
+        let Reply::Inspected(inspection) = reply else { return None };
+        Some(inspection)
+    }
+}
+
+/// See [`Op::Poll`].
+pub(super) struct Poll(pub(super) Vec<tenure_core::Poll>);
+
+impl Request for Poll {
+    type Answer = Vec<PollAnswer>;
+
+    fn into_op(self) -> Op {
+        Op::Poll(self.0)
+    }
+
+    fn read(reply: Reply) -> Option<Self::Answer> {
+        let Reply::Polled(answers) = reply else { return None };
+        Some(answers)
+    }
+}
+
+/// See [`Op::ReadRecord`].
+#[derive(Clone, Debug)]
+pub(crate) struct ReadRecord {
+    pub(crate) key: LockKey,
+    pub(crate) name: RecordName,
+}
+
+/// A node's answer to [`ReadRecord`].
+pub(super) struct StoredRecord {
+    pub(super) record: Option<JobRecord>,
+    pub(super) wall_us: u64,
+}
+
+impl Request for ReadRecord {
+    type Answer = StoredRecord;
+
+    fn into_op(self) -> Op {
+        Op::ReadRecord { key: self.key, name: self.name }
+    }
+
+    fn read(reply: Reply) -> Option<StoredRecord> {
+        let Reply::Record { record, wall_us } = reply else { return None };
+        Some(StoredRecord { record, wall_us })
+    }
+}
+
+/// See [`Op::WriteRecord`].
+#[derive(Clone, Debug)]
+pub(crate) struct WriteRecord {
+    pub(crate) key: LockKey,
+    pub(crate) token: Token,
+    pub(crate) name: RecordName,
+    pub(crate) record: JobRecord,
+    pub(crate) keep: Ttl,
+    pub(crate) keep_last: Ttl,
+}
+
+impl Request for WriteRecord {
+    type Answer = Recorded;
+
+    fn into_op(self) -> Op {
+        let Self { key, token, name, record, keep, keep_last } = self;
+        Op::WriteRecord { key, token, name, record, keep, keep_last }
+    }
+
+    fn read(reply: Reply) -> Option<Recorded> {
+        let Reply::Recorded(recorded) = reply else { return None };
+        Some(recorded)
+    }
+}
+
+/// A request whose caller only wants to know whether, or when, the node carries it out.
+pub(super) struct Probe(Op);
+
+impl Probe {
+    pub(super) const CLOCK: Self = Self(Op::Clock);
+
+    /// Changes nothing, and reaches the server of this lock. The clock is read wherever the marker
+    /// is, which may be another shard.
+    pub(super) fn toward(key: &LockKey, node: &dyn Node) -> Self {
+        match node.sharding() {
+            Some(sharding) if sharding.is_known() => {
+                Self(Op::ReadRecord { key: key.clone(), name: RecordName::last() })
+            }
+            _ => Self::CLOCK,
+        }
+    }
+
+    /// Acquires, for the shortest TTL, the lock that `release` gives back.
+    pub(super) fn trial(release: &Release, proposal: Option<FencingToken>) -> Self {
+        let Release { key, token, policy, .. } = release.clone();
+        Self(Op::Acquire { key, token, policy, ttl: Ttl::MIN_TTL, proposal, place: None })
+    }
+}
+
+impl Request for Probe {
+    type Answer = ();
+
+    fn into_op(self) -> Op {
+        self.0
+    }
+
+    fn read(_: Reply) -> Option<()> {
+        Some(())
+    }
+}

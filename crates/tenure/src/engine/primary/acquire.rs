@@ -1,0 +1,381 @@
+//! An acquisition at one primary, which has a queue and hands locks over.
+
+use std::{iter, rc::Rc, sync::Arc, time::Duration};
+
+use tenure_core::{
+    FencingToken, GrantProof, Held, LeaseState, LockKey, OtherLibraries, Policy, Quorum,
+    RenewRequest, RenewalAnswer, Ticket, Timestamp, Ttl, Waiting,
+};
+
+use super::{PrimaryProtocol, lease::PrimaryLease, queue_poller::Parking};
+use crate::{
+    clock,
+    engine::{
+        acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
+        context::EngineContext,
+        lease::{Grant, Leased},
+        limits::{self, Limit, LimitRule, MAX_LIMIT},
+        ops::{self, AcquireAnswer, PendingAnswer, Recipient as _},
+        request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
+    },
+    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+    node::{InUse, QueueWaiter, RetryContext},
+    platform::random,
+};
+
+impl Acquiring for PrimaryProtocol {
+    type Acquisition<'a> = PrimaryAcquisition<'a>;
+
+    fn context(&self) -> &EngineContext {
+        &self.context
+    }
+
+    fn begin<'a>(
+        self: &'a Rc<Self>,
+        request: &'a AcquireRequest,
+    ) -> Result<PrimaryAcquisition<'a>, AcquireError> {
+        let grant_ttl = grant_ttl(request.settings.ttl, self.round_trip(&request.key));
+        Ok(PrimaryAcquisition {
+            primary: self,
+            request,
+            waiter: QueueWaiter::new(token_for(request)?, grant_ttl),
+            needs_undo: false,
+            sent: Timestamp::default(),
+            parking: None,
+            notified: None,
+            grant: None,
+            in_use: self.node.in_use(),
+        })
+    }
+
+    fn adapt(&self, mut policy: Policy) -> Policy {
+        if !self.node.is_server() {
+            policy.other_libraries = OtherLibraries::Absent;
+        }
+        policy
+    }
+
+    fn holds(&self, key: &LockKey) -> bool {
+        self.leases.holds(key)
+    }
+
+    fn quorum(&self) -> Quorum {
+        Quorum::ONE
+    }
+
+    fn name(&self) -> &Arc<str> {
+        self.node.name()
+    }
+
+    fn round_trip(&self, key: &LockKey) -> Duration {
+        self.link(key).round_trip()
+    }
+
+    async fn probe(&self, key: &LockKey, limit: Duration) {
+        _ = self.node.ask(ops::Probe::toward(key, &*self.node), limit).await;
+    }
+}
+
+pub(in crate::engine) struct PrimaryAcquisition<'a> {
+    primary: &'a Rc<PrimaryProtocol>,
+    request: &'a AcquireRequest,
+    waiter: Rc<QueueWaiter>,
+    /// The node may have a key or a queue entry for this token.
+    needs_undo: bool,
+    sent: Timestamp,
+    /// Whether the queue poller polls for this waiter during the next pause.
+    parking: Option<Parking>,
+    /// The fencing token of a provisional grant that has ended the last pause.
+    notified: Option<FencingToken>,
+    /// What the last attempt was granted.
+    grant: Option<PrimaryGrant>,
+    in_use: InUse,
+}
+
+#[derive(Default)]
+struct PrimaryGrant {
+    /// The slots of a share.
+    slots: Box<[u32]>,
+    has_queued: bool,
+    /// The key has the short TTL of a hand-over, which counts from `sent`.
+    is_provisional: bool,
+}
+
+impl Acquisition for PrimaryAcquisition<'_> {
+    /// Sends no request after a provisional grant, if it is safe to rely on that.
+    async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision {
+        if let Some(fencing_token) = self.rely_on_hand_over() {
+            return Decision::Hold(fencing_token);
+        }
+        let round_trip = iter::once(self.primary.round_trip(&self.request.key));
+        let limit = Limit::of(self.request, &progress.waiting, LimitRule::Command, round_trip);
+        self.sent = clock::now();
+        // The token of a resumed lease holds the lock already, so its requests are never undone.
+        self.needs_undo = !self.request.is_resumption();
+        let answer = self.send(&progress.waiting, limit.span).await;
+        progress.jitter = random::jitter();
+        let fencing_token = match self.decide(answer, progress, limit) {
+            Decision::Hold(it) if self.primary.node.needs_acknowledgement() => it,
+            decision => return decision,
+        };
+        // Boxed, since it is rare, and waiters must be small.
+        match Box::pin(self.acknowledge()).await {
+            Ok(()) => Decision::Hold(fencing_token),
+            Err(error) => self.after_failure(error, progress),
+        }
+    }
+
+    fn sent(&self) -> Timestamp {
+        self.sent
+    }
+
+    fn start_over(&mut self) -> Result<(), AcquireError> {
+        *self = self.primary.begin(self.request)?;
+        Ok(())
+    }
+
+    async fn pause(&mut self, waiting: &mut Waiting, until: Timestamp) {
+        let key = &self.request.key;
+        let parking = self.parking.take();
+        self.notified = self.primary.poller.pause(key, &self.waiter, waiting, until, parking).await;
+    }
+
+    fn hold(mut self, fencing_token: FencingToken) -> Leased {
+        self.needs_undo = false;
+        let PrimaryGrant { slots, has_queued, is_provisional } =
+            self.grant.take().unwrap_or_default();
+        let settings = self.request.settings;
+        let lease = if is_provisional {
+            let grant_ttl = self.waiter.grant_ttl();
+            let end = self.sent + grant_ttl.validity();
+            LeaseState::provisional(clock::now(), end, grant_ttl, settings)
+        } else {
+            LeaseState::new(self.sent, settings)
+        };
+        let grant = Grant { lease, token: self.waiter.token().clone(), fencing_token, slots };
+        let residue = self.waiter.residue_as_holder(has_queued);
+        let details = PrimaryLease::new(residue, self.request.is_resumption(), self.in_use.clone());
+        let leased = self.primary.leases.insert(self.request, grant, details);
+        self.primary.watch_later(leased.0);
+        leased
+    }
+}
+
+impl PrimaryAcquisition<'_> {
+    fn send(&self, waiting: &Waiting, limit: Duration) -> PendingAnswer<ops::Acquire> {
+        let acquire = ops::Acquire(self.request.op(self.waiter.token().clone(), None));
+        let node = &self.primary.node;
+        if !matches!(self.request.kind, AcquireKind::IfFree) || self.request.wait == ONE_ATTEMPT {
+            return node.ask(acquire, limit);
+        }
+        let suspect = if self.names_suspect(waiting) { waiting.suspect().cloned() } else { None };
+        let context = RetryContext { ticket: waiting.ticket(), suspect };
+        PendingAnswer::of(node, acquire, |op| node.call_waiting(op, &self.waiter, context, limit))
+    }
+
+    /// A share may ask before the suspect's grant has ended, for example to confirm its own. The
+    /// node would then skip the waiters of a client that runs.
+    fn names_suspect(&self, waiting: &Waiting) -> bool {
+        self.waiter.token().share().is_none() || waiting.is_suspect_due(self.sent)
+    }
+
+    /// Decides what follows from the node's answer to an attempt.
+    fn decide(
+        &mut self,
+        answer: Result<AcquireAnswer, NodeError>,
+        progress: &mut Progress<'_>,
+        limit: Limit,
+    ) -> Decision {
+        let waiting = &mut progress.waiting;
+        if self.names_suspect(waiting) && !matches!(answer, Ok(AcquireAnswer::More)) {
+            drop(waiting.take_suspect());
+        }
+        let spare = if self.request.wait == ONE_ATTEMPT { MAX_LIMIT } else { Duration::ZERO };
+        let error = match answer {
+            Ok(AcquireAnswer::Granted { fencing_token, slots }) => match self.check_in_time() {
+                Ok(()) => {
+                    let slots = slots.into();
+                    let has_queued = waiting.ticket().is_some();
+                    self.grant = Some(PrimaryGrant { slots, has_queued, is_provisional: false });
+                    return Decision::Hold(fencing_token);
+                }
+                // A grant that arrives too late is undone like an unknown one.
+                Err(late) => late.maybe_applied(),
+            },
+            Ok(AcquireAnswer::Queued { held, .. }) if held.is_data() => {
+                return Decision::NotALock(held.holder);
+            }
+            Ok(AcquireAnswer::Queued { held, ticket, position, last_fencing_token }) => {
+                // A share always confirms its grant, since it needs a fencing token and its slots.
+                if self.waiter.token().share().is_none() {
+                    self.waiter.proof.set(Some(GrantProof::new(self.sent, last_fencing_token)));
+                }
+                return self.in_queue(held, ticket, position, progress);
+            }
+            Ok(AcquireAnswer::Held(held)) => return self.after_refusal(held, progress),
+            Ok(AcquireAnswer::Free) => return Decision::Free,
+            Ok(AcquireAnswer::More) if clock::now() < waiting.deadline() + spare => {
+                return Decision::Retry(Retry::default());
+            }
+            Ok(AcquireAnswer::More) => ops::still_cleaning(&*self.primary.node),
+            Err(error) => error,
+        };
+        if error.may_be_applied() {
+            self.waiter.set_ambiguous();
+        } else {
+            self.needs_undo &= self.waiter.is_queued();
+        }
+        self.after_failure(limit.explain(error), progress)
+    }
+
+    /// Another client holds the lock, and the node has not queued the token.
+    fn after_refusal(&mut self, held: Held, progress: &mut Progress<'_>) -> Decision {
+        self.needs_undo &= self.waiter.is_queued();
+        if self.request.kind.refuses(&held) {
+            return Decision::NotALock(held.holder);
+        }
+        progress.record_holder(&held);
+        match progress.next_poll(&held) {
+            Some(next) => Decision::Retry(Retry::anew_at(next)),
+            None => Decision::GiveUp(held),
+        }
+    }
+
+    fn in_queue(
+        &mut self,
+        held: Held,
+        ticket: Ticket,
+        position: u64,
+        progress: &mut Progress<'_>,
+    ) -> Decision {
+        let key = &self.request.key;
+        progress.record_holder(&held);
+        let is_notified = self.primary.link(key).notifies_waiters();
+        let next = if is_notified {
+            progress.waiting.handle_queued(clock::now(), &held, ticket, position, progress.jitter)
+        } else {
+            progress.next_poll(&held)
+        };
+        let Some(mut next) = next else { return Decision::GiveUp(held) };
+        if is_notified && !progress.waiting.loses_races() {
+            next = self.primary.poller.first_poll(key, &held, next);
+            let is_next_after_foreign = position == 0 && held.holder.is_foreign();
+            self.parking = Some(Parking { is_next_after_foreign });
+        }
+        Decision::Retry(Retry { pause_until: Some(next), ..Retry::default() })
+    }
+
+    /// It is unknown whether the lock is free, or its grant does not count.
+    fn after_failure(&mut self, error: NodeError, progress: &mut Progress<'_>) -> Decision {
+        let may_change = error.is_retryable();
+        // Other processes keep it busy. It is on this host, so an unlimited wait survives any load.
+        let is_busy_store = error.is_store()
+            && matches!(error.kind(), NodeErrorKind::Busy | NodeErrorKind::TimedOut);
+        let failure = NoQuorum::new(0, 1, vec![error]);
+        if must_ask_again(&failure) {
+            return Decision::Retry(Retry::ANEW);
+        }
+        progress.record_failure(&failure);
+        // A token with a grant that does not count must give the lock up.
+        let keeps_place = self.waiter.is_queued() && self.grant.is_none();
+        match progress.retry_after(&failure, is_busy_store) {
+            Some(retry) if may_change => {
+                Decision::Retry(Retry { starts_over: !keeps_place, ..retry })
+            }
+            _ => progress.fail(failure),
+        }
+    }
+
+    /// An error if the answer to the last request leaves too little of the lease.
+    fn check_in_time(&self) -> Result<(), NodeError> {
+        let AcquireRequest { settings, min_validity, .. } = self.request;
+        if clock::now() < settings.ttl.latest_grant(self.sent, min_validity.unwrap_or_default()) {
+            return Ok(());
+        }
+        let late = NodeError::new(self.primary.name(), NodeErrorKind::TimedOut);
+        Err(limits::too_late(late, *min_validity))
+    }
+
+    /// Renews a grant, which counts only once replicas have acknowledged that. A `WAIT` behind the
+    /// grant itself would delay all other locks, and a hand-over is written by another client.
+    async fn acknowledge(&mut self) -> Result<(), NodeError> {
+        let renewal = RenewRequest {
+            key: self.request.key.clone(),
+            token: self.waiter.token().clone(),
+            ttl: self.request.settings.ttl,
+            retention: None,
+        };
+        let limit = self.primary.renewal_limit(&renewal);
+        self.sent = clock::now();
+        if self.primary.node.ask(ops::RenewOne(renewal), limit).await? != RenewalAnswer::Renewed {
+            let error = NodeError::new(self.primary.name(), NodeErrorKind::NotAcknowledged);
+            return Err(error.with_source("the grant had ended before they were asked"));
+        }
+        self.check_in_time()
+    }
+
+    /// Takes the provisional grant that has ended the pause, if it needs no confirmation.
+    fn rely_on_hand_over(&mut self) -> Option<FencingToken> {
+        let (proof, fencing_token) = self.waiter.proof.take().zip(self.notified.take())?;
+        if !self.may_rely_on(proof, fencing_token) {
+            return None;
+        }
+        self.sent = proof.sent();
+        let slots = Box::default();
+        self.grant = Some(PrimaryGrant { slots, has_queued: true, is_provisional: true });
+        Some(fencing_token)
+    }
+
+    /// Whether the lease may begin with the short TTL of a provisional grant. A lease needs its own
+    /// TTL at once if it is not renewed, or not in time, or if its key must outlast its holder.
+    fn may_rely_on(&self, proof: GrantProof, fencing_token: FencingToken) -> bool {
+        let AcquireRequest { key, settings, min_validity, min_hold, .. } = self.request;
+        let grant_ttl = self.waiter.grant_ttl();
+        proof.covers(clock::now(), fencing_token, grant_ttl)
+            && !self.waiter.is_ambiguous()
+            && settings.renewed
+            && settings.max_hold.is_none_or(|longest| longest > grant_ttl.get())
+            && min_validity.is_none()
+            && min_hold.is_none()
+            && !self.primary.node.needs_acknowledgement()
+            && limits::can_be_renewed(grant_ttl, self.primary.round_trip(key))
+    }
+}
+
+impl Drop for PrimaryAcquisition<'_> {
+    fn drop(&mut self) {
+        if self.needs_undo {
+            let AcquireRequest { key, policy, settings, .. } = self.request;
+            let mut release = ops::Release::new(key.clone(), self.waiter.token().clone(), *policy);
+            release.residue = self.waiter.residue();
+            self.primary.undo(release, self.sent + settings.ttl.get());
+        }
+    }
+}
+
+/// The short TTL of a provisional grant, at most the TTL that the waiter wants.
+fn grant_ttl(ttl: Ttl, round_trip: Duration) -> Ttl {
+    let grant_ttl = MIN_GRANT_TTL.max(round_trip.saturating_mul(10));
+    Ttl::new(grant_ttl).map_or(ttl, |grant_ttl| grant_ttl.min(ttl))
+}
+
+/// Enough for ten round trips to another continent. A dead waiter that seems alive blocks the queue
+/// for this long.
+const MIN_GRANT_TTL: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::acquire::acquire;
+
+    fn size<A, B, C, D, F: Future>(_: impl Fn(A, B, C, D) -> F) -> usize {
+        size_of::<F>()
+    }
+
+    /// Ten thousand may wait at a time.
+    #[test]
+    fn an_acquisition_at_one_node_is_small() {
+        let size = size(acquire::<PrimaryProtocol>);
+        assert!(size <= 992, "{size} bytes");
+    }
+}

@@ -1,0 +1,98 @@
+//! Requests to one primary that leave no lease behind: inspections, records of jobs, and reports.
+
+use std::rc::Rc;
+
+use tenure_core::{Inspection, LockKey, Policy, Recorded, Token, Ttl};
+
+use super::PrimaryProtocol;
+use crate::{
+    clock,
+    engine::{
+        acquire::Acquiring as _,
+        command::RecordRead,
+        limits::MAX_LIMIT,
+        marker_use::MarkerUse,
+        ops::{self, Recipient as _, StoredRecord},
+        protocol::{Answering, Inspecting, blank_report},
+        quorum,
+    },
+    error::{NodeError, NodeErrors},
+    report::NodeReport,
+};
+
+impl Inspecting for PrimaryProtocol {
+    fn inspect(&self, inspect: ops::Inspect, _: Ttl) -> Answering<Result<Inspection, NodeErrors>> {
+        let answer = self.node.ask(inspect, MAX_LIMIT);
+        Box::pin(async move { Ok(answer.await?) })
+    }
+
+    fn read_record(
+        &self,
+        read: ops::ReadRecord,
+        _since: Option<Ttl>,
+    ) -> Answering<Result<RecordRead, NodeErrors>> {
+        let answer = self.node.ask(read, MAX_LIMIT);
+        Box::pin(async move {
+            let StoredRecord { record, wall_us } = answer.await?;
+            Ok(RecordRead { record, wall_us, is_missing_somewhere: false, doubt: None })
+        })
+    }
+
+    fn write_record(&self, write: ops::WriteRecord) -> Answering<Result<Recorded, NodeErrors>> {
+        let answer = self.node.ask(write, MAX_LIMIT);
+        Box::pin(async move { Ok(answer.await?) })
+    }
+
+    fn report(
+        self: &Rc<Self>,
+        key: Option<LockKey>,
+        _: Ttl,
+        trial: Option<Token>,
+    ) -> Answering<Vec<NodeReport>> {
+        let policy = self.adapt(Policy::default());
+        let trial = key.clone().zip(trial).map(|(key, it)| ops::Release::new(key, it, policy));
+        let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, None));
+        let answer = self.node.ask(probe, MAX_LIMIT);
+        let inspect = key.clone().map(|key| ops::Inspect { key, allow_stale: false });
+        let inspection = inspect.map(|inspect| self.node.ask(inspect, MAX_LIMIT));
+        let primary = Rc::clone(self);
+        Box::pin(async move {
+            let mut answer = answer.await;
+            if let Some(release) = trial {
+                answer = primary.end_trial(release, answer).await;
+            }
+            let node = &primary.node;
+            let mut report = blank_report(node, key.as_ref(), answer.is_ok(), MAX_LIMIT).await;
+            report.trouble = answer.err();
+            if let Some((key, inspection)) = key.zip(inspection)
+                && let Ok(Inspection { fault: Some(fault), .. }) = inspection.await
+            {
+                report.trouble.get_or_insert_with(|| NodeError::of_fault(node.name(), fault, &key));
+            }
+            vec![report]
+        })
+    }
+
+    /// A primary needs no marker. But an operator may prepare a server that will join a quorum.
+    fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>> {
+        quorum::prepare_voter(&self.node, &self.address, max_ttl, marker_use)
+    }
+}
+
+impl PrimaryProtocol {
+    /// Releases the lock after a trial. Returns the error of the trial, or that of the release.
+    async fn end_trial(
+        self: &Rc<Self>,
+        release: ops::Release,
+        mut answer: Result<(), NodeError>,
+    ) -> Result<(), NodeError> {
+        let expiry = clock::now() + Ttl::MIN;
+        if answer.is_ok() {
+            answer = self.node.ask(release.clone(), MAX_LIMIT).await.map(drop);
+        }
+        if answer.as_ref().is_err_and(NodeError::may_be_applied) {
+            self.undo(release.with_tombstone(), expiry);
+        }
+        answer
+    }
+}

@@ -1,0 +1,81 @@
+//! What is known about a lease at its primary.
+
+use std::rc::Rc;
+
+use crate::{
+    engine::lease::{KeyState, LeaseDetails},
+    node::{InUse, Residue, Watch},
+};
+
+#[derive(Debug)]
+pub(super) struct PrimaryLease {
+    /// What may remain of the lease's wait on the node.
+    residue: Residue,
+    /// The lease was resumed, so requests of its earlier client may still arrive.
+    is_resumed: bool,
+    /// The node has once said that it does not have the key.
+    was_denied: bool,
+    /// Watches the lease's key for as long as it exists.
+    pub(super) watch: Option<Rc<Watch>>,
+    _in_use: InUse,
+}
+
+impl LeaseDetails for PrimaryLease {
+    fn handle_loss(&mut self) {
+        self.watch = None;
+    }
+}
+
+impl PrimaryLease {
+    pub(super) const fn new(residue: Residue, is_resumed: bool, in_use: InUse) -> Self {
+        Self { residue, is_resumed, was_denied: false, watch: None, _in_use: in_use }
+    }
+
+    /// Judges the node's answer to a renewal. A key with our token proves nothing if it may have
+    /// been away, since another client may have held the lock in between.
+    ///
+    /// After an expiry, the key may have ended unnoticed, and a request that was still on its way
+    /// may have created it again.
+    pub(super) fn judge(&mut self, state: KeyState, has_run_out: bool) -> KeyState {
+        self.was_denied |= state.is_denial();
+        let may_be_new = self.was_denied || has_run_out && self.may_have_late_requests();
+        match state {
+            KeyState::Ours if may_be_new => KeyState::Gone,
+            state => state,
+        }
+    }
+
+    /// Whether a request for the key may still arrive.
+    pub(super) const fn may_have_late_requests(&self) -> bool {
+        self.residue.ambiguous
+    }
+
+    /// What a release must remove or guard against.
+    pub(super) fn residue_at_release(&self) -> Residue {
+        let mut residue = self.residue.clone();
+        residue.ambiguous |= self.is_resumed;
+        residue
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn counts(lease: &mut PrimaryLease, has_run_out: bool) -> bool {
+        matches!(lease.judge(KeyState::Ours, has_run_out), KeyState::Ours)
+    }
+
+    #[test]
+    fn a_key_that_may_have_been_away_does_not_count() {
+        let mut plain = PrimaryLease::new(Residue::default(), false, InUse::default());
+        assert!(counts(&mut plain, true));
+        plain.judge(KeyState::Gone, true);
+        assert!(!counts(&mut plain, true), "a failover has brought it back");
+
+        let residue = Residue { ambiguous: true, ..Residue::default() };
+        let mut with_late_request = PrimaryLease::new(residue, false, InUse::default());
+        assert!(counts(&mut with_late_request, false));
+        assert!(!counts(&mut with_late_request, true), "the request may have set it again");
+    }
+}

@@ -1,0 +1,75 @@
+//! The protocol of one primary: a server, a cluster, the primary that sentinels name, or a table.
+//!
+//! The node's answer decides, so nothing here counts votes. A caller that must wait joins a queue
+//! on the node, and a release hands the lock to the first live waiter. Only this protocol has
+//! shares, and has the node watch the keys of its leases.
+
+mod acquire;
+mod inspect;
+mod lease;
+mod queue_poller;
+mod release;
+mod renew;
+mod watch;
+
+use std::rc::Rc;
+
+use tenure_core::LockKey;
+
+use self::{lease::PrimaryLease, queue_poller::QueuePoller};
+use super::{
+    context::EngineContext,
+    due_times::DueTimes,
+    lease::{LeaseId, Leases, RenewalPace},
+    protocol::Protocol,
+};
+use crate::{
+    address::Address,
+    node::{Link, Node},
+    runtime::task,
+};
+
+pub(super) struct PrimaryProtocol {
+    context: EngineContext,
+    node: Rc<dyn Node>,
+    address: Address,
+    leases: Leases<PrimaryLease>,
+    pace: RenewalPace,
+    /// Leases whose keys will be watched once they have been held for a while.
+    to_watch: DueTimes<LeaseId>,
+    poller: Rc<QueuePoller>,
+}
+
+impl Protocol for PrimaryProtocol {
+    const NODES_VOTE: bool = false;
+
+    fn start(context: EngineContext, nodes: &[(Rc<dyn Node>, &Address)]) -> Option<Rc<Self>> {
+        let (node, address) = nodes.first()?;
+        let primary = Rc::new(Self {
+            node: Rc::clone(node),
+            address: Address::clone(address),
+            leases: Leases::new(&context.inbox.status),
+            pace: RenewalPace::default(),
+            to_watch: DueTimes::new(),
+            poller: Rc::new(QueuePoller::new(node, &context.timers, &context.acquiring)),
+            context,
+        });
+        let follower = Rc::downgrade(&primary);
+        node.on_move(Box::new(move |has_moved| {
+            if let Some(primary) = follower.upgrade() {
+                primary.follow_leases(has_moved);
+            }
+        }));
+        task::spawn(Rc::clone(&primary).renew_leases());
+        task::spawn(Rc::clone(&primary).watch_keys());
+        task::spawn(Rc::clone(&primary.poller).run());
+        Some(primary)
+    }
+}
+
+impl PrimaryProtocol {
+    /// The link to the server that has this lock now.
+    fn link(&self, key: &LockKey) -> Rc<dyn Link> {
+        Rc::clone(&self.node).link(Some(key))
+    }
+}

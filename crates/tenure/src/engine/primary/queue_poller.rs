@@ -1,0 +1,438 @@
+//! The queue poller: polls for many queued waiters in one request.
+//!
+//! A waiter is notified of its turn, and its timer only covers lost notifications. With ten
+//! thousand waiters these timers would cause hundreds of scripts per second, nearly all of which
+//! would find nothing new. So the queue poller runs the timers, and wakes a waiter only when it may
+//! acquire.
+//!
+//! One script polls for up to 64 waiters that are due, or due soon. A client's first waiter for a
+//! lock polls soon after each lease ends, and the others later, by their position. A poll grants
+//! nothing and changes no place, so it cannot break the protocol. The waiter itself makes only the
+//! last try of its wait, and the poll of a successor watch.
+//!
+//! `cargo xtask bench waiters` measures what ten thousand waiters cost.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::{BTreeSet, HashMap},
+    rc::Rc,
+    time::Duration,
+};
+
+use tenure_core::{Channel, FencingToken, Held, LockKey, Poll, PollAnswer, Timestamp, Waiting};
+
+use crate::{
+    clock::{self, Timers},
+    engine::{
+        count::OpenCount,
+        due_times::DueTimes,
+        limits::MAX_LIMIT,
+        ops::{self, Recipient as _},
+    },
+    error::NodeError,
+    node::{
+        Awaited, Link, Node, QueueWaiter, WaiterEvent, Watch, Watched,
+        batch::{self, Batch},
+    },
+    platform::random,
+    runtime::task,
+};
+
+/// This client's waiters that are parked in a queue.
+#[derive(Debug)]
+pub(super) struct QueuePoller {
+    node: Rc<dyn Node>,
+    timers: Rc<Timers>,
+    /// This client's acquisitions in progress, parked or not.
+    acquiring: Rc<OpenCount>,
+    parked: RefCell<HashMap<u64, Parked>>,
+    /// The parked waiters of each lock. The first polls soon after each lease that it has read,
+    /// wherever it is in the queue, so the others can poll rarely.
+    by_lock: RefCell<BTreeSet<(LockKey, u64)>>,
+    /// When to poll for which waiter, earliest first. Waiters with a poll in progress are not in
+    /// it.
+    due: DueTimes<u64>,
+    /// Polls in progress.
+    calls: OpenCount,
+    /// Each stay of a waiter has its own id, so that a late answer cannot reach a later stay.
+    next_id: Cell<u64>,
+}
+
+/// How a waiter is to be parked.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Parking {
+    /// It is the first in the queue, and a client of another library has the lock.
+    pub(super) is_next_after_foreign: bool,
+}
+
+/// A parked waiter.
+#[derive(Debug)]
+struct Parked {
+    key: LockKey,
+    waiter: Rc<QueueWaiter>,
+    /// When the wait ends. The waiter makes the last attempt itself.
+    deadline: Timestamp,
+    /// When the latest request for the waiter was sent.
+    asked: Timestamp,
+    due: Timestamp,
+    /// The poll repeats a request whose reply was late.
+    repeats: bool,
+    /// For the head of the queue: notifies it as soon as the key is gone.
+    watch: Option<Rc<Watch>>,
+}
+
+impl Parked {
+    /// Sets and returns the time of the next poll, after a reply that suggests `next`.
+    fn plan(&mut self, next: Timestamp) -> Timestamp {
+        // If the reply is late, this process may have been stopped, and the waiter skipped. The
+        // request is repeated only once, since the node may be overloaded instead.
+        let now = clock::now();
+        self.repeats = !self.repeats && now.since(self.asked) > self.waiter.grant_ttl().get() / 2;
+        // The waiter has left by the later time, so only a stop of this process causes a poll.
+        let next = if next < self.deadline { next } else { self.deadline + 2 * MAX_AHEAD };
+        self.due = if self.repeats { now } else { next };
+        self.due
+    }
+
+    /// Makes the node watch the key for the head of the queue, since no message reports that a lock
+    /// was deleted by hand, or released by another library. Returns false if the head must poll
+    /// often instead. `is_foreign`: a client of another library has the lock.
+    fn is_watched(&mut self, is_foreign: bool, link: &dyn Link) -> bool {
+        if self.watch.is_some() {
+            return true;
+        }
+        let awaited = if is_foreign { Awaited::ForeignRelease } else { Awaited::Release };
+        let watch = watch_for(&self.waiter, self.key.clone(), awaited);
+        match link.watch(&watch) {
+            Watched::Yes => {
+                self.watch = Some(watch);
+                true
+            }
+            // With so many heads, polling often for each would cost too much.
+            Watched::Full => !is_foreign,
+            Watched::Never => false,
+        }
+    }
+}
+
+/// A watch that has the waiter acquire.
+fn watch_for(waiter: &Rc<QueueWaiter>, key: LockKey, awaited: Awaited) -> Rc<Watch> {
+    let waiter = Rc::downgrade(waiter);
+    Watch::new(key, awaited, move || {
+        if let Some(waiter) = waiter.upgrade() {
+            waiter.notify(WaiterEvent::Acquire);
+        }
+    })
+}
+
+/// The registration of a parked waiter. The poller polls for it until this is dropped.
+struct Registration<'a> {
+    poller: &'a QueuePoller,
+    id: u64,
+}
+
+impl Drop for Registration<'_> {
+    fn drop(&mut self) {
+        self.poller.unregister(self.id);
+    }
+}
+
+impl QueuePoller {
+    pub(super) fn new(node: &Rc<dyn Node>, timers: &Rc<Timers>, acquiring: &Rc<OpenCount>) -> Self {
+        Self {
+            node: Rc::clone(node),
+            timers: Rc::clone(timers),
+            acquiring: Rc::clone(acquiring),
+            parked: RefCell::default(),
+            by_lock: RefCell::default(),
+            due: DueTimes::new(),
+            calls: OpenCount::default(),
+            next_id: Cell::default(),
+        }
+    }
+
+    fn link(&self, key: &LockKey) -> Rc<dyn Link> {
+        Rc::clone(&self.node).link(Some(key))
+    }
+
+    /// Sleeps until it is time to try again, or until the waiter is notified. Returns the fencing
+    /// token of a provisional grant, if that is what it was notified of.
+    ///
+    /// With `parking`, the poller polls for the waiter from `next` on. The waiter itself makes the
+    /// last attempt, exactly at its deadline.
+    pub(super) async fn pause(
+        &self,
+        key: &LockKey,
+        waiter: &Rc<QueueWaiter>,
+        waiting: &mut Waiting,
+        next: Timestamp,
+        parking: Option<Parking>,
+    ) -> Option<FencingToken> {
+        let deadline = waiting.deadline();
+        let mut registration = parking.map(|parking| {
+            let key = key.clone();
+            let waiter = Rc::clone(waiter);
+            let asked = waiter.proof.get().map_or_else(clock::now, |proof| proof.sent());
+            let mut parked =
+                Parked { key, waiter, deadline, asked, due: next, repeats: false, watch: None };
+            if parking.is_next_after_foreign {
+                // It may hold the lock for a moment only, and others take it again at once.
+                let link = self.link(&parked.key);
+                parked.is_watched(true, &*link);
+            }
+            self.register(parked)
+        });
+        let mut until = if registration.is_some() { deadline } else { next };
+        let mut turn_of_others = None;
+        loop {
+            let event = tokio::select! {
+                biased;
+                () = self.timers.sleep_until(until) => return None,
+                event = waiter.event() => event,
+            };
+            match event {
+                WaiterEvent::Acquire => return None,
+                WaiterEvent::Granted(fencing_token) => return Some(fencing_token),
+                WaiterEvent::SuccessorWatch { grant_ttl_ms, granted } => {
+                    // A successor watch polls by itself, since it must name the suspect.
+                    let own_poll = if registration.take().is_some() { next } else { until };
+                    if granted == Channel::nobody() {
+                        // Their turn ends when one of them takes the lock.
+                        let watch = watch_for(waiter, key.clone(), Awaited::Change);
+                        self.link(key).watch(&watch);
+                        drop(turn_of_others.replace(watch));
+                    }
+                    let now = clock::now();
+                    if waiter.proof.get().is_some_and(|it| it.is_stale(now, waiter.grant_ttl())) {
+                        self.link(key).update_proof(key, waiter);
+                    }
+                    until =
+                        waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
+                    // Several shares can be provisional at once, and each may end unconfirmed.
+                    if waiter.token().share().is_some() {
+                        until = until.min(own_poll);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Polls for a waiter from now on, and notifies it when it should acquire.
+    fn register(&self, mut parked: Parked) -> Registration<'_> {
+        let id = self.next_id.replace(self.next_id.get() + 1);
+        self.due.insert(parked.plan(parked.due), id);
+        self.by_lock.borrow_mut().insert((parked.key.clone(), id));
+        self.parked.borrow_mut().insert(id, parked);
+        self.due.wake_by(self.next(clock::now()));
+        Registration { poller: self, id }
+    }
+
+    /// Stops polling for a waiter. The first one of a lock leaves its next poll to the second.
+    fn unregister(&self, id: u64) {
+        let mut parked = self.parked.borrow_mut();
+        let Some(leaving) = parked.remove(&id) else { return };
+        self.due.remove(leaving.due, id);
+        self.by_lock.borrow_mut().remove(&(leaving.key.clone(), id));
+        let Some(next_id) = self.first_of(&leaving.key).filter(|next_id| *next_id > id) else {
+            return;
+        };
+        let Some(next) = parked.get_mut(&next_id) else { return };
+        let due = leaving.due.max(clock::now() + MAX_AHEAD);
+        // A due time in the past belongs to a poll in progress, whose answer plans the next.
+        if due < next.due {
+            self.due.remove(next.due, next_id);
+            next.due = due;
+            self.due.insert(due, next_id);
+        }
+    }
+
+    /// This client's first parked waiter for a lock.
+    fn first_of(&self, key: &LockKey) -> Option<u64> {
+        let by_lock = self.by_lock.borrow();
+        let (first_key, id) = by_lock.range((key.clone(), 0)..).next()?;
+        (first_key == key).then_some(*id)
+    }
+
+    /// When to poll for a waiter that is about to be parked, if its place suggests `next`.
+    pub(super) fn first_poll(&self, key: &LockKey, held: &Held, next: Timestamp) -> Timestamp {
+        match self.first_of(key) {
+            Some(_) => next,
+            None => next.min(Waiting::latest_poll(clock::now(), held)),
+        }
+    }
+
+    /// When to wake up: when the first poll is due. With several acquisitions, also often enough to
+    /// notice that this process was stopped. Only the first of them gets a message if they are
+    /// skipped, and that one need not be parked.
+    fn next(&self, now: Timestamp) -> Timestamp {
+        let longest = if self.acquiring.get() > 1 { MAX_SLEEP } else { Duration::MAX };
+        self.due.first().min(now + longest)
+    }
+
+    /// Makes all polls due now. This process was stopped, perhaps for longer than a provisional
+    /// grant, so its waiters may have been skipped, and only the first of them is notified.
+    fn poll_for_all(&self, now: Timestamp) {
+        let mut parked = self.parked.borrow_mut();
+        for (at, id) in self.due.take_until(Timestamp::MAX, usize::MAX, |_, _| true) {
+            if let Some(one) = parked.get_mut(&id) {
+                one.due = now.min(at);
+                self.due.insert(one.due, id);
+            }
+        }
+    }
+
+    /// The polls to send now in one request: those that are due, and those that are due soon enough
+    /// to join them.
+    fn take_due(&self, now: Timestamp) -> Vec<(u64, Poll)> {
+        let mut parked = self.parked.borrow_mut();
+        if self.due.first() > now {
+            return Vec::new();
+        }
+        let goes_along = |at: Timestamp, id| {
+            parked.get(&id).is_none_or(|one| at <= now + ahead(at.since(one.asked)))
+        };
+        let taken = self.due.take_until(now + MAX_AHEAD, MAX_IN_A_BATCH, goes_along);
+        let poll = |(_, id)| {
+            let Parked { key, waiter, asked, .. } = parked.get_mut(&id)?;
+            *asked = now;
+            // Only an acquisition finds out whether a share fits.
+            if waiter.token().share().is_some() {
+                waiter.notify(WaiterEvent::Acquire);
+                return None;
+            }
+            // A parked waiter has an entry in the queue.
+            let key = key.clone();
+            let token = waiter.token().clone();
+            let entry = waiter.entry()?;
+            Some((id, Poll { key, token, entry }))
+        };
+        let mut polls: Vec<_> = taken.into_iter().filter_map(poll).collect();
+        // Sorted by lock, since a node reads each lock only once.
+        polls.sort_by(|(_, one), (_, other)| one.key.cmp(&other.key));
+        polls
+    }
+
+    /// Handles one answer. If the waiter has left the queue poller in the meantime, the answer is
+    /// not needed.
+    fn answer(&self, id: u64, answer: &PollAnswer) {
+        let mut parked = self.parked.borrow_mut();
+        let Some(one) = parked.get_mut(&id) else { return };
+        let now = clock::now();
+        let next = match answer {
+            PollAnswer::Go => None,
+            PollAnswer::Waits { held, position } => {
+                let link = self.link(&one.key);
+                let watched = *position > 0 || one.is_watched(held.holder.is_foreign(), &*link);
+                let random = random::jitter();
+                let next = Waiting::next_poll(one.deadline, now, held, *position, watched, random);
+                if self.first_of(&one.key) == Some(id) {
+                    next.map(|next| next.min(Waiting::latest_poll(now, held)))
+                } else {
+                    next
+                }
+            }
+        };
+        match next {
+            Some(next) => self.due.insert(one.plan(next), id),
+            None => one.waiter.notify(WaiterEvent::Acquire),
+        }
+    }
+
+    /// Polls for the waiters, for as long as the engine runs.
+    pub(super) async fn run(self: Rc<Self>) {
+        loop {
+            if self.calls.get() >= MAX_CALLS {
+                self.calls.one_ended().await;
+                continue;
+            }
+            let next = self.next(clock::now());
+            if !self.due.sleep_until(&self.timers, next).await {
+                continue;
+            }
+            let now = clock::now();
+            if now.since(next) >= OVERSLEPT {
+                self.poll_for_all(now);
+            }
+            let polls = self.take_due(now);
+            if !polls.is_empty() {
+                let node = Rc::clone(&self.node);
+                let asked = batch::ask(node, Polls(Rc::clone(&self)), polls);
+                let calling = self.calls.begin();
+                task::spawn(async move {
+                    asked.await;
+                    drop(calling);
+                });
+            }
+            // Lets other requests be queued between the batches.
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+/// The polls for parked waiters, by their ids.
+struct Polls(Rc<QueuePoller>);
+
+impl Batch for Polls {
+    type Item = (u64, Poll);
+    type Answer = PollAnswer;
+
+    fn lock((_, poll): &Self::Item) -> &LockKey {
+        &poll.key
+    }
+
+    /// A wrong `Go` costs only the waiter's own attempt.
+    fn denies(_: &PollAnswer) -> bool {
+        false
+    }
+
+    fn ask(
+        &self,
+        polls: &[Self::Item],
+    ) -> impl Future<Output = Result<Vec<PollAnswer>, NodeError>> + use<> {
+        let polls = polls.iter().map(|(_, poll)| poll.clone()).collect();
+        self.0.node.ask(ops::Poll(polls), MAX_LIMIT)
+    }
+
+    fn answered(&self, (id, _): Self::Item, answer: Result<PollAnswer, NodeError>) {
+        // The waiter's own attempt finds out what is wrong, and whether to keep waiting.
+        self.0.answer(id, &answer.unwrap_or(PollAnswer::Go));
+    }
+}
+
+/// How much earlier than planned a poll may join others, if it is due `pause` after the last one.
+fn ahead(pause: Duration) -> Duration {
+    (pause / GO_ALONG).min(MAX_AHEAD)
+}
+
+/// For 64 locks this blocks a server for about 0.4 ms; for a single lock, half of that.
+const MAX_IN_A_BATCH: usize = 64;
+
+/// Limits the memory for ten thousand polls that are due at once, and how long other requests wait
+/// behind them.
+const MAX_CALLS: usize = 8;
+
+/// A poll joins others if it is due within 1/16 of its pause. So batching adds at most 7 % more
+/// polls, and a foreign holder is polled at most 11 times a second.
+const GO_ALONG: u32 = 16;
+
+/// No poll joins others earlier than this. One request per second is cheap enough.
+const MAX_AHEAD: Duration = Duration::from_secs(1);
+
+/// The longest sleep while several acquisitions are in progress.
+const MAX_SLEEP: Duration = Duration::from_millis(500);
+
+/// If a sleep takes this much longer than planned, the process was stopped. This detects every stop
+/// that is as long as the shortest provisional grant.
+const OVERSLEPT: Duration = Duration::from_millis(300);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_pause_is_cut_by_a_second_and_a_short_one_by_little() {
+        assert_eq!(ahead(Duration::from_secs(60)), MAX_AHEAD);
+        assert_eq!(ahead(Duration::from_secs(8)), Duration::from_millis(500));
+        assert_eq!(ahead(Duration::from_millis(96)), Duration::from_millis(6));
+    }
+}

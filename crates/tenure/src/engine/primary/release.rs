@@ -1,0 +1,204 @@
+//! Releases at one primary, which hands the lock to the next waiter.
+
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::{HolderLabel, Next, Release, RenewRequest, Share, Timestamp, wire};
+
+use super::PrimaryProtocol;
+use crate::{
+    clock,
+    engine::{
+        acquire::Acquiring as _,
+        lease::{KeyState, LeaseId},
+        limits::MAX_LIMIT,
+        ops::{self, Recipient as _, Released},
+        protocol::{Answering, Releasing},
+        release::{
+            MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, release_of,
+        },
+    },
+    error::{NodeError, NodeErrors},
+    event::{self, Class},
+    node::{LATEST_ARRIVAL, Node},
+    platform::random,
+    runtime::task,
+};
+
+type Pending = PendingRelease<Rc<dyn Node>>;
+
+impl Releasing for PrimaryProtocol {
+    fn release(self: &Rc<Self>, lease: LeaseId, reply: Option<ReleaseReply>) {
+        let Some(entry) = self.leases.remove(lease) else { return };
+        let outcome = ReleaseOutcome::new(&entry, reply);
+        let residue = entry.details.residue_at_release();
+        let release = ops::Release { residue, ..release_of(&entry) };
+        let mut until = entry.latest_expiry();
+        if entry.details.may_have_late_requests() {
+            // Such a request could set the key again after its expiry.
+            until = until.max(clock::now() + LATEST_ARRIVAL);
+        }
+        let pending = Pending { recipient: Rc::clone(&self.node), release, until };
+        let first = pending.send();
+        let in_progress = self.context.releases.begin();
+        entry.settle();
+
+        let primary = Rc::clone(self);
+        // The rare steps are boxed, since a large task takes much longer to create.
+        task::spawn(async move {
+            let first = first.await;
+            let next = first.as_ref().ok().map(|answer| answer.next);
+            if next == Some(Next::More) {
+                // Before the caller gets its answer, since its process may end then.
+                Box::pin(primary.serve_queue(&pending.release)).await;
+            }
+            outcome.report(KeyState::of_release(&first).into_verdict());
+            if !matches!(next, Some(Next::Nobody | Next::Waiter)) {
+                Box::pin(primary.finish_release(&pending, first, in_progress)).await;
+            }
+        });
+    }
+
+    /// If the key still has the short TTL of a provisional grant, it gets that of the lease.
+    /// Closing the client waits for that as for a release.
+    fn detach(self: &Rc<Self>, lease: LeaseId) {
+        let Some(entry) = self.leases.remove(lease) else { return };
+        if entry.lease.is_provisional() && entry.lease.lost().is_none() {
+            let renewal = RenewRequest {
+                key: entry.cell.key().clone(),
+                token: entry.cell.token().clone(),
+                ttl: entry.lease.ttl(),
+                retention: Some(entry.policy.retention),
+            };
+            self.renew_detached(renewal, entry.class.clone(), entry.lease.deadline());
+        }
+        entry.settle();
+    }
+
+    fn release_by_token(
+        self: &Rc<Self>,
+        mut release: ops::Release,
+    ) -> Answering<Result<Release, NodeErrors>> {
+        release.policy = self.adapt(release.policy);
+        let answer = self.node.ask(release.clone(), MAX_LIMIT);
+        let primary = Rc::clone(self);
+        Box::pin(async move {
+            let answer = answer.await?;
+            if answer.next == Next::More {
+                primary.serve_queue(&release).await;
+            }
+            Ok(answer.result)
+        })
+    }
+
+    fn force_release(
+        self: &Rc<Self>,
+        mut force: ops::ForceRelease,
+    ) -> Answering<Result<Release, NodeErrors>> {
+        force.policy = self.adapt(force.policy);
+        let undo = force.undo();
+        let answer = self.node.ask(force, MAX_LIMIT);
+        let primary = Rc::clone(self);
+        Box::pin(async move {
+            let answer = answer.await;
+            match &answer {
+                Ok(Released { next: Next::More, .. }) => primary.serve_queue(&undo).await,
+                Err(error) if error.may_be_applied() => primary.undo(undo, clock::now()),
+                Ok(_) | Err(_) => {}
+            }
+            Ok(answer?.result)
+        })
+    }
+
+    fn abandon_leases(&self) {
+        self.leases.clear();
+    }
+}
+
+impl PrimaryProtocol {
+    /// Undoes an attempt whose key would expire at `expiry`, and takes its token out of the queue.
+    pub(super) fn undo(self: &Rc<Self>, release: ops::Release, expiry: Timestamp) {
+        let mut pending = Pending::undo(Rc::clone(&self.node), release, expiry);
+        let first = pending.send();
+        let in_progress = self.context.releases.begin();
+        let primary = Rc::clone(self);
+        task::spawn(async move {
+            let _in_progress = in_progress;
+            let releases = &primary.context.releases;
+            let first = first.await;
+            let Ok(answer) = releases.until_undone(&mut pending, first).await else { return };
+            let has_waited = !pending.release.residue.entries.is_empty();
+            let group = Release::Other(wire::holder(wire::SHARED.as_bytes()));
+            if has_waited && answer.result == group {
+                primary.admit_shares(&pending.release).await;
+            }
+            releases.outlast_old_connections(&mut pending).await;
+        });
+    }
+
+    /// Continues a release that its first answer has not finished.
+    async fn finish_release(
+        &self,
+        pending: &Pending,
+        first: Result<Released, NodeError>,
+        in_progress: ReleaseInProgress,
+    ) {
+        let is_left_free = matches!(first, Ok(Released { next: Next::Others, .. }));
+        _ = self.context.releases.until_answered(pending, first).await;
+        drop(in_progress);
+        if is_left_free {
+            // The next waiter should have polled by then. If it died, this release serves the one
+            // behind it.
+            self.context.timers.sleep_until(clock::now() + LEFT_FREE_CHECK).await;
+            _ = pending.send().await;
+        }
+    }
+
+    /// A writer has left the queue, so the readers behind it may enter. Only the script that
+    /// releases a share admits readers, so this calls it with an unused token.
+    async fn admit_shares(&self, writer: &ops::Release) {
+        let Ok(random) = random::token() else { return };
+        let unused = wire::token(random, &HolderLabel::default());
+        let unused = wire::share_token(&unused, Share::READER);
+        self.serve_queue(&ops::Release::new(writer.key.clone(), unused, writer.policy)).await;
+    }
+
+    /// Goes on serving a queue after a release has stopped at many dead waiters. The token no
+    /// longer holds the lock, so releasing it again takes the lock from nobody.
+    async fn serve_queue(&self, released: &ops::Release) {
+        let ops::Release { key, token, policy, .. } = released;
+        let again = ops::Release::new(key.clone(), token.clone(), *policy);
+        let end = clock::now() + MAX_SERVING;
+        // After an error, the waiters' own polls find the free lock.
+        while let Ok(answer) = self.node.ask(again.clone(), MAX_LIMIT).await
+            && answer.next == Next::More
+            && clock::now() < end
+        {}
+    }
+
+    /// Repeats the last renewal of a detached lease until it is answered, or until `deadline`.
+    fn renew_detached(self: &Rc<Self>, renewal: RenewRequest, class: Class, deadline: Timestamp) {
+        let in_progress = self.context.releases.begin();
+        let retrying = self.context.releases.begin_retrying();
+        let mut answer = self.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
+        let primary = Rc::clone(self);
+        task::spawn(async move {
+            while let Err(error) = answer.await {
+                event::renewal_failed(&renewal.key, &class, &error);
+                if !error.is_retryable() || clock::now() >= deadline {
+                    break;
+                }
+                primary.context.timers.sleep_until(clock::now() + MIN_PAUSE).await;
+                answer = primary.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
+            }
+            drop(in_progress);
+            drop(retrying);
+        });
+    }
+}
+
+/// When to check whether a lock has a holder again that was left free for other libraries. This is
+/// after the end of their turn.
+const LEFT_FREE_CHECK: Duration = Duration::from_millis(400);
+
+/// Each request removes dead waiters, so only a server that lies needs this limit.
+const MAX_SERVING: Duration = Duration::from_secs(10);

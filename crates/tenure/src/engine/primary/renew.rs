@@ -1,0 +1,161 @@
+//! Renews leases at one primary, in the background and on request of their holders.
+//!
+//! The table says which leases are due. One script renews up to 128 of them, or 8 shares of one
+//! lock. The node's answer moves the deadline in the cell that the guard reads, or ends the lease.
+
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::{LockKey, RenewRequest, Timestamp, Ttl};
+
+use super::PrimaryProtocol;
+use crate::{
+    clock,
+    engine::{
+        count::Counted,
+        lease::{KeyState, LeaseId, LeaseRenewal, Leased, MAX_IN_A_BATCH, Purpose, Verdict},
+        limits::{MAX_LIMIT, op_limit},
+        ops::{self, Recipient as _},
+        protocol::Renewing,
+    },
+    error::{ExtendError, NodeError, RevalidateError},
+    node::batch::{self, Batch},
+    runtime::task,
+};
+
+impl PrimaryProtocol {
+    /// Renews leases and reports losses, for as long as the engine runs.
+    pub(super) async fn renew_leases(self: Rc<Self>) {
+        loop {
+            let mut due = self.leases.next_due(&self.context.timers).await;
+            // A script renews either whole locks, or the shares of one lock.
+            due.sort_by_cached_key(|renewal| shared_lock(renewal).cloned());
+            for alike in due.chunk_by(|one, other| shared_lock(one) == shared_lock(other)) {
+                let are_shares = alike.first().and_then(shared_lock).is_some();
+                for renewals in alike.chunks(if are_shares { MAX_SHARES } else { MAX_IN_A_BATCH }) {
+                    let batch = RenewalBatch {
+                        primary: Rc::clone(&self),
+                        sent: clock::now(),
+                        _open: self.pace.begin_batch(),
+                    };
+                    task::spawn(batch::ask(Rc::clone(&self.node), batch, renewals.to_vec()));
+                    self.pace.pause(&self.context.timers).await;
+                }
+            }
+        }
+    }
+}
+
+/// The renewals that were due at one time.
+struct RenewalBatch {
+    primary: Rc<PrimaryProtocol>,
+    sent: Timestamp,
+    _open: Counted,
+}
+
+impl Batch for RenewalBatch {
+    type Item = LeaseRenewal;
+    type Answer = KeyState;
+
+    fn lock((_, renewal): &LeaseRenewal) -> &LockKey {
+        &renewal.key
+    }
+
+    fn denies(state: &KeyState) -> bool {
+        state.is_denial()
+    }
+
+    fn ask(
+        &self,
+        batch: &[LeaseRenewal],
+    ) -> impl Future<Output = Result<Vec<KeyState>, NodeError>> + use<> {
+        let renewals: Vec<_> = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
+        let shortest = renewals.iter().min_by_key(|renewal| renewal.ttl);
+        let limit = shortest.map_or(MAX_LIMIT, |renewal| self.primary.renewal_limit(renewal));
+        let node = Rc::clone(&self.primary.node);
+        let answers = node.ask(ops::Renew(renewals), limit);
+        async move {
+            let answers = answers.await?.into_iter();
+            Ok(answers.map(|answer| KeyState::of_renewal(answer, &*node)).collect())
+        }
+    }
+
+    fn answered(&self, (id, _): LeaseRenewal, answer: Result<KeyState, NodeError>) {
+        let state = answer.unwrap_or_else(KeyState::Indeterminate);
+        if let KeyState::Indeterminate(error) = &state {
+            self.primary.leases.log_failed_renewal(id, error);
+        }
+        self.primary.apply_renewal(id, self.sent, Purpose::Renewal, state);
+    }
+}
+
+impl PrimaryProtocol {
+    /// Applies the answer to a renewal that was queued at `sent`. `None` if the lease was released.
+    fn apply_renewal(
+        &self,
+        id: LeaseId,
+        sent: Timestamp,
+        purpose: Purpose,
+        state: KeyState,
+    ) -> Option<Verdict> {
+        let state = self.leases.with(id, |entry| {
+            let has_run_out = entry.has_run_out();
+            entry.details.judge(state, has_run_out)
+        })?;
+        let verdict = state.into_verdict();
+        self.leases.apply(id, sent, purpose, &verdict);
+        Some(verdict)
+    }
+
+    /// Raises the TTL of one lease now. `None` if it was released in the meantime.
+    pub(super) async fn renew_now(&self, id: LeaseId, purpose: Purpose) -> Option<Verdict> {
+        let renewal = self.leases.renewal(id, purpose)?;
+        let limit = self.renewal_limit(&renewal);
+        let sent = clock::now();
+        let state = match self.node.ask(ops::RenewOne(renewal), limit).await {
+            Ok(answer) => KeyState::of_renewal(answer, &*self.node),
+            Err(error) => KeyState::Indeterminate(error),
+        };
+        self.apply_renewal(id, sent, purpose, state)
+    }
+
+    pub(super) fn renewal_limit(&self, renewal: &RenewRequest) -> Duration {
+        op_limit(self.link(&renewal.key).round_trip(), renewal.ttl)
+    }
+
+    /// Renews the leases whose locks have come to another server, and watches them there.
+    pub(super) fn follow_leases(&self, has_moved: &dyn Fn(&LockKey) -> bool) {
+        for id in self.leases.renew_at_once(has_moved) {
+            self.watch_later(id);
+        }
+    }
+}
+
+impl Renewing for PrimaryProtocol {
+    async fn extend(self: Rc<Self>, lease: Leased, ttl: Ttl) -> Result<(), ExtendError> {
+        self.leases.extend(&lease, self.renew_now(lease.0, Purpose::Extension(ttl))).await
+    }
+
+    async fn revalidate(self: Rc<Self>, lease: Leased) -> Result<(), RevalidateError> {
+        let id = lease.0;
+        self.leases.revalidate(&lease, self.renew_now(id, Purpose::Proof)).await?;
+        // An expiry has ended the watch.
+        if self.leases.with(id, |entry| entry.details.watch.is_none()) == Some(true) {
+            self.watch_later(id);
+        }
+        Ok(())
+    }
+
+    #[cfg(feature = "testing")]
+    fn all_leases(&self) -> Vec<Leased> {
+        self.leases.all()
+    }
+}
+
+/// The lock of a renewal, if it is for a share.
+fn shared_lock((_, renewal): &LeaseRenewal) -> Option<&LockKey> {
+    renewal.token.share().map(|_| &renewal.key)
+}
+
+/// A share takes several times as long as a whole lock. Every fiftieth script also collects garbage
+/// for about 0.6 ms, and should still end within 1 ms.
+const MAX_SHARES: usize = 8;

@@ -1,0 +1,119 @@
+//! What the engine asks of a protocol. `primary` and `quorum` each implement all of it.
+
+use std::{pin::Pin, rc::Rc, time::Duration};
+
+use tenure_core::{Inspection, LockKey, Recorded, Release, Token, Ttl};
+
+use super::{
+    acquire::Acquiring,
+    command::RecordRead,
+    context::EngineContext,
+    lease::{LeaseId, Leased},
+    marker_use::MarkerUse,
+    ops,
+    release::ReleaseReply,
+};
+use crate::{
+    address::Address,
+    error::{ExtendError, NodeErrors, RevalidateError},
+    node::Node,
+    report::NodeReport,
+};
+
+/// The pending result of requests that are already queued.
+pub(super) type Answering<T> = Pin<Box<dyn Future<Output = T>>>;
+
+/// How a client holds locks at its nodes.
+pub(super) trait Protocol: Acquiring + Renewing + Releasing + Inspecting {
+    /// Whether each node is one vote among several, and so must be a single server.
+    const NODES_VOTE: bool;
+
+    /// Spawns the protocol's tasks, which run for as long as the engine does. Sends nothing. `None`
+    /// without a node.
+    fn start(context: EngineContext, nodes: &[(Rc<dyn Node>, &Address)]) -> Option<Rc<Self>>;
+}
+
+/// What holders can ask about their leases. The protocol also renews them in the background.
+pub(super) trait Renewing {
+    /// Raises a lease's TTL, once.
+    async fn extend(self: Rc<Self>, lease: Leased, ttl: Ttl) -> Result<(), ExtendError>;
+
+    /// Asks the nodes to prove that a lease's key has existed since the grant.
+    async fn revalidate(self: Rc<Self>, lease: Leased) -> Result<(), RevalidateError>;
+
+    #[cfg(feature = "testing")]
+    fn all_leases(&self) -> Vec<Leased>;
+}
+
+/// The ways in which a hold ends. A lease that an earlier command has ended is ignored.
+pub(super) trait Releasing {
+    /// Releases a lease, and repeats that until the nodes have answered.
+    fn release(self: &Rc<Self>, lease: LeaseId, reply: Option<ReleaseReply>);
+
+    /// Stops renewing a lease, and leaves its key for its TTL.
+    fn detach(self: &Rc<Self>, lease: LeaseId);
+
+    /// Releases a hold that is not in this client's table.
+    fn release_by_token(
+        self: &Rc<Self>,
+        release: ops::Release,
+    ) -> Answering<Result<Release, NodeErrors>>;
+
+    /// Takes the lock from any holder.
+    fn force_release(
+        self: &Rc<Self>,
+        force: ops::ForceRelease,
+    ) -> Answering<Result<Release, NodeErrors>>;
+
+    /// Tells the holders of all leases that nothing renews them any longer.
+    fn abandon_leases(&self);
+}
+
+/// Requests that leave no lease behind. No client of the lock uses a longer TTL than `max_ttl`.
+pub(super) trait Inspecting {
+    fn inspect(
+        &self,
+        inspect: ops::Inspect,
+        max_ttl: Ttl,
+    ) -> Answering<Result<Inspection, NodeErrors>>;
+
+    /// With `since`, also finds out whether a newer record may have been written within this time.
+    fn read_record(
+        &self,
+        read: ops::ReadRecord,
+        since: Option<Ttl>,
+    ) -> Answering<Result<RecordRead, NodeErrors>>;
+
+    fn write_record(&self, write: ops::WriteRecord) -> Answering<Result<Recorded, NodeErrors>>;
+
+    /// Checks whether each node would grant locks now, or this lock if one is named. With a token,
+    /// also acquires and releases that lock at each node.
+    fn report(
+        self: &Rc<Self>,
+        key: Option<LockKey>,
+        max_ttl: Ttl,
+        trial: Option<Token>,
+    ) -> Answering<Vec<NodeReport>>;
+
+    /// Opens the markers of the nodes for an operator.
+    fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>>;
+}
+
+/// The report about a node without trouble. Tries what its server offers if it `has_answered`.
+pub(super) async fn blank_report(
+    node: &Rc<dyn Node>,
+    key: Option<&LockKey>,
+    has_answered: bool,
+    limit: Duration,
+) -> NodeReport {
+    let link = || Rc::clone(node).link(key);
+    let level = if has_answered { link().level(key.cloned(), limit).await } else { None };
+    NodeReport {
+        node: node.name().to_string(),
+        is_store: node.is_store(),
+        is_opened: false,
+        trouble: None,
+        level,
+        eviction_policy: link().eviction_policy(),
+    }
+}

@@ -1,0 +1,286 @@
+//! An acquisition at several nodes, which vote and have no queue.
+//!
+//! Each attempt is a `Round` with a new token. A release writes the lease's fencing token to every
+//! node, so their counters are equal again and the next attempt takes one round trip.
+
+use std::{rc::Rc, sync::Arc, time::Duration};
+
+use tenure_core::{
+    FencingToken, Held, LeaseState, LockKey, Policy, Quorum, Timestamp, Token, Waiting,
+};
+
+use super::{
+    QuorumLease, QuorumProtocol,
+    attempt_result::AttemptResult,
+    placement::{NodeHold, Placement},
+    release_subscription::ReleaseSubscription,
+    resume::resume,
+    round::Round,
+    voters::each_until,
+};
+use crate::{
+    clock,
+    engine::{
+        acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
+        context::EngineContext,
+        lease::{Grant, Leased},
+        limits::{Limit, LimitRule},
+        ops,
+        request::AcquireRequest,
+    },
+    error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind},
+    platform::random,
+};
+
+impl Acquiring for QuorumProtocol {
+    type Acquisition<'a> = QuorumAcquisition<'a>;
+
+    fn context(&self) -> &EngineContext {
+        &self.context
+    }
+
+    fn begin<'a>(
+        self: &'a Rc<Self>,
+        request: &'a AcquireRequest,
+    ) -> Result<QuorumAcquisition<'a>, AcquireError> {
+        Ok(QuorumAcquisition {
+            protocol: self,
+            request,
+            token: token_for(request)?,
+            sent: Timestamp::default(),
+            largest_seen: None,
+            round: None,
+            holds: Vec::new(),
+            subscription: None,
+            knows_roles: false,
+        })
+    }
+
+    fn adapt(&self, mut policy: Policy) -> Policy {
+        policy.retention = policy.retention.for_votes();
+        policy
+    }
+
+    fn holds(&self, key: &LockKey) -> bool {
+        self.leases.holds(key)
+    }
+
+    fn quorum(&self) -> Quorum {
+        self.voters.quorum()
+    }
+
+    fn name(&self) -> &Arc<str> {
+        self.voters.first().name()
+    }
+
+    fn round_trip(&self, _key: &LockKey) -> Duration {
+        let mut trips: Vec<_> = self.voters.round_trips().collect();
+        trips.sort_unstable();
+        trips.get(self.quorum().needed() - 1).copied().unwrap_or_default()
+    }
+
+    async fn probe(&self, key: &LockKey, limit: Duration) {
+        let voters = &self.voters;
+        let ask = |id| voters.ask(id, ops::Probe::toward(key, &**voters.get(id)), limit);
+        let needed = self.quorum().needed();
+        let are_enough = |answers: Vec<Result<(), _>>| answers.iter().flatten().count() >= needed;
+        drop(each_until(voters.ids().map(ask), are_enough).await);
+    }
+}
+
+pub(in crate::engine) struct QuorumAcquisition<'a> {
+    protocol: &'a Rc<QuorumProtocol>,
+    request: &'a AcquireRequest,
+    token: Token,
+    sent: Timestamp,
+    /// The largest fencing token that any node reported.
+    largest_seen: Option<FencingToken>,
+    /// The votes on this token.
+    round: Option<Round<'a>>,
+    /// What is known about the granted lease on each node.
+    holds: Vec<NodeHold>,
+    /// Begins with the first pause.
+    subscription: Option<ReleaseSubscription>,
+    /// The nodes were asked for their roles, since one of them is a replica.
+    knows_roles: bool,
+}
+
+impl Acquisition for QuorumAcquisition<'_> {
+    async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision {
+        let result = if self.request.is_resumption() {
+            self.resume(&progress.waiting).await
+        } else {
+            self.vote(&mut progress.waiting).await
+        };
+        progress.jitter = random::jitter();
+        match result {
+            AttemptResult::Acquired(fencing_token) => Decision::Hold(fencing_token),
+            AttemptResult::Free => Decision::Free,
+            AttemptResult::NotALock(found) => Decision::NotALock(found),
+            AttemptResult::Held(held) => {
+                progress.record_holder(&held);
+                match self.next_try(&held, progress) {
+                    Some(next) => Decision::Retry(Retry::anew_at(next)),
+                    None => Decision::GiveUp(held),
+                }
+            }
+            AttemptResult::Indeterminate(failure, held) => {
+                self.after_failure(failure, held, progress)
+            }
+        }
+    }
+
+    fn sent(&self) -> Timestamp {
+        self.sent
+    }
+
+    fn start_over(&mut self) -> Result<(), AcquireError> {
+        let token = token_for(self.request)?;
+        self.undo();
+        self.token = token;
+        Ok(())
+    }
+
+    async fn pause(&mut self, waiting: &mut Waiting, until: Timestamp) {
+        let QuorumProtocol { voters, context, .. } = &**self.protocol;
+        let subscribe = || ReleaseSubscription::begin(voters, &context.timers, &self.request.key);
+        self.subscription.get_or_insert_with(subscribe).pause(waiting, until).await;
+    }
+
+    fn hold(mut self, fencing_token: FencingToken) -> Leased {
+        let AcquireRequest { settings, repair, max_ttl, .. } = *self.request;
+        let lease = LeaseState::new(self.sent, settings);
+        let token = self.token.clone();
+        let grant = Grant { lease, token, fencing_token, slots: Box::default() };
+        let placement = Placement::new(std::mem::take(&mut self.holds), clock::now());
+        let details = QuorumLease { placement, repairs: repair, max_ttl };
+        let leased = self.protocol.leases.insert(self.request, grant, details);
+        if let Some(round) = self.round.take() {
+            round.follow(self.protocol, leased.0);
+        }
+        leased
+    }
+}
+
+impl QuorumAcquisition<'_> {
+    async fn vote(&mut self, waiting: &mut Waiting) -> AttemptResult {
+        let QuorumProtocol { voters, context, .. } = &**self.protocol;
+        let limit = Limit::of(self.request, waiting, LimitRule::Vote, voters.round_trips());
+        let proposal = tenure_core::proposal(self.largest_seen, voters.wall_us());
+        let round = Round::begin(voters, self.request, self.token.clone(), proposal, limit);
+        let round = self.round.insert(round);
+        self.sent = round.attempt.sent();
+        let result = round.settle(&context.timers).await;
+        self.largest_seen = self.largest_seen.max(round.attempt.seen());
+        match &result {
+            AttemptResult::Acquired(_) => self.holds = round.placement(),
+            AttemptResult::Held(_) | AttemptResult::Indeterminate(_, Some(_)) => {
+                waiting.handle_round(clock::now().since(self.sent));
+            }
+            _ => {}
+        }
+        result
+    }
+
+    async fn resume(&mut self, waiting: &Waiting) -> AttemptResult {
+        let voters = &self.protocol.voters;
+        let limit = Limit::of(self.request, waiting, LimitRule::Command, voters.round_trips());
+        self.sent = clock::now();
+        let (result, holds) = resume(voters, self.request, &self.token, limit).await;
+        self.holds = holds;
+        result
+    }
+
+    /// When to try again after a refusal; `None` to give up.
+    fn next_try(&self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
+        // This token has some of the votes, and so have others: possibly nobody holds the lock.
+        if self.round.as_ref().is_some_and(|round| round.attempt.is_split()) {
+            return progress.waiting.handle_split(clock::now(), held.ttl_left, progress.jitter);
+        }
+        progress.next_poll(held)
+    }
+
+    /// It is unknown whether the lock is free. `held`: a holder that it may help to wait for.
+    fn after_failure(
+        &mut self,
+        failure: NoQuorum,
+        held: Option<Held>,
+        progress: &mut Progress<'_>,
+    ) -> Decision {
+        if must_ask_again(&failure) {
+            return Decision::Retry(Retry::ANEW);
+        }
+        if !progress.waiting.was_refused()
+            && let Some(decision) = self.among_replicas(&failure)
+        {
+            return decision;
+        }
+        progress.record_failure(&failure);
+        let retry = match &held {
+            Some(held) => self.next_try(held, progress).map(Retry::anew_at),
+            None => progress.retry_after(&failure, may_agree(&failure)),
+        };
+        match retry {
+            Some(retry) if may_change(self.protocol.quorum(), &failure) => Decision::Retry(retry),
+            _ => progress.fail(failure),
+        }
+    }
+
+    /// Ends the acquisition if the nodes are a primary with its replicas, and so no quorum. The
+    /// first attempt may have failed before all of them had answered.
+    fn among_replicas(&mut self, failure: &NoQuorum) -> Option<Decision> {
+        let voters = &self.protocol.voters;
+        let is_replica = |error: &NodeError| error.kind() == NodeErrorKind::ReadOnly;
+        let last_errors = voters.ids().filter_map(|id| voters.link(id).trouble());
+        let replicas = last_errors.filter(is_replica).count();
+        let quorum = voters.quorum();
+        if quorum.nodes() - replicas < quorum.needed() {
+            let reason = format!(
+                "{replicas} of the {} servers are replicas, which cannot vote; write only the \
+                 primary's address, or that of its sentinels: \
+                 `redis-sentinel://s1,s2,s3?master_name=NAME`",
+                quorum.nodes()
+            );
+            let key = Some(self.request.key.clone());
+            let error = ConfigError::Address { reason };
+            return Some(Decision::Fail(AcquireError::Config { key, error }));
+        }
+        if self.knows_roles || replicas == 0 && !failure.failed.iter().any(is_replica) {
+            return None;
+        }
+        self.knows_roles = true;
+        Some(Decision::Retry(Retry { connects_first: true, ..Retry::ANEW }))
+    }
+
+    /// Releases the token on each node that may have granted it.
+    fn undo(&mut self) {
+        let Some(mut round) = self.round.take() else { return };
+        let AcquireRequest { key, policy, settings, .. } = self.request;
+        while let Some((node, residue)) = round.poll_undo() {
+            let mut release = ops::Release::new(key.clone(), self.token.clone(), *policy);
+            release.residue = residue;
+            self.protocol.undo(node, release, self.sent + settings.ttl.get());
+        }
+    }
+}
+
+impl Drop for QuorumAcquisition<'_> {
+    fn drop(&mut self) {
+        self.undo();
+    }
+}
+
+/// Whether the same attempt may succeed later without a change of settings.
+fn may_change(quorum: Quorum, failure: &NoQuorum) -> bool {
+    let permanent = failure.failed.iter().filter(|error| !error.is_retryable()).count();
+    quorum.nodes().saturating_sub(permanent) >= quorum.needed()
+}
+
+/// Whether there may be a majority once the ineligible nodes vote. That includes nodes without an
+/// answer, since the others may have decided the attempt before it arrived.
+fn may_agree(failure: &NoQuorum) -> bool {
+    let errors = || failure.failed.iter();
+    let ineligible = errors().filter(|error| error.is_ineligible()).count();
+    let late = errors().filter(|error| error.kind() == NodeErrorKind::TimedOut).count();
+    ineligible > 0 && failure.granted + ineligible + late >= failure.needed
+}

@@ -1,0 +1,167 @@
+//! What a majority of all nodes says about a lease's key.
+
+use tenure_core::{Holder, Quorum};
+
+use crate::{
+    engine::lease::{KeyState, Verdict},
+    error::{NodeError, NodeErrors},
+};
+
+/// Merges the states of all nodes. Unreachable nodes are part of the total, since two disjoint
+/// majorities of the reachable ones could exist.
+///
+/// The verdict is "gone" or "other" once so many nodes lack our key that a majority is impossible,
+/// according to what most of them have. It is "already released" if a majority had the key until it
+/// was released, but too few until this release.
+#[derive(Debug)]
+pub(super) struct MajorityCount {
+    quorum: Quorum,
+    ours: usize,
+    gone: usize,
+    others: Vec<Holder>,
+    already_released: usize,
+    failed: Vec<NodeError>,
+    /// [`MajorityCount::add`] has returned a result.
+    is_settled: bool,
+}
+
+impl MajorityCount {
+    pub(super) const fn new(quorum: Quorum) -> Self {
+        Self {
+            quorum,
+            ours: 0,
+            gone: 0,
+            others: Vec::new(),
+            already_released: 0,
+            failed: Vec::new(),
+            is_settled: false,
+        }
+    }
+
+    /// Adds the state of one more node. Returns the verdict once, as soon as no further
+    /// answer can change it.
+    pub(super) fn add(&mut self, state: KeyState) -> Option<Verdict> {
+        match state {
+            KeyState::Ours => self.ours += 1,
+            KeyState::Gone => self.gone += 1,
+            KeyState::Other(holder) => self.others.push(holder),
+            KeyState::AlreadyReleased => self.already_released += 1,
+            KeyState::Indeterminate(error) => self.failed.push(error),
+        }
+        if self.is_settled {
+            return None;
+        }
+        let result = self.verdict();
+        self.is_settled = result.is_some();
+        result
+    }
+
+    /// Whether a majority of all nodes has the key.
+    pub(super) const fn is_ours(&self) -> bool {
+        self.ours >= self.quorum.needed()
+    }
+
+    /// The verdict, as soon as no further answer can change it.
+    pub(super) fn verdict(&self) -> Option<Verdict> {
+        let needed = self.quorum.needed();
+        let nodes = self.quorum.nodes();
+        let against = self.gone + self.others.len();
+        let had_it = self.ours + self.already_released;
+        let open = nodes.saturating_sub(had_it + against + self.failed.len());
+        if self.is_ours() {
+            return Some(Verdict::Ours);
+        }
+        if had_it >= needed && self.ours + open < needed {
+            return Some(Verdict::AlreadyReleased);
+        }
+        if against > nodes - needed {
+            if let Some(holder) = self.others.first()
+                && self.others.len() >= self.gone
+            {
+                return Some(Verdict::Other(holder.clone()));
+            }
+            return Some(Verdict::Gone);
+        }
+        let is_certain = had_it + open < needed && against + open <= nodes - needed;
+        if !is_certain && open > 0 {
+            return None;
+        }
+        // If all have answered, at least one failed: otherwise one of the results above would
+        // apply.
+        NodeErrors::of(self.failed.iter().cloned()).map(Verdict::Indeterminate)
+    }
+}
+
+/// The holder that most nodes have, and how many have it.
+pub(super) fn most_frequent(holders: Vec<Holder>) -> (Option<Holder>, usize) {
+    let count = |holder: &Holder| holders.iter().filter(|other| *other == holder).count();
+    let most = holders.iter().max_by_key(|holder| count(holder));
+    (most.cloned(), most.map_or(0, count))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::NodeErrorKind;
+    use tenure_core::wire;
+
+    fn result(nodes: usize, votes: &str) -> &'static str {
+        let mut majority = MajorityCount::new(Quorum::new(nodes).unwrap());
+        for one in votes.chars() {
+            majority.add(match one {
+                'y' => KeyState::Ours,
+                'g' => KeyState::Gone,
+                'o' => KeyState::Other(wire::holder(b"x")),
+                'u' => KeyState::AlreadyReleased,
+                _ => KeyState::Indeterminate(NodeError::new(&"n".into(), NodeErrorKind::TimedOut)),
+            });
+        }
+        match majority.verdict() {
+            None => "open",
+            Some(Verdict::Ours) => "ours",
+            Some(Verdict::Gone) => "gone",
+            Some(Verdict::Other(_)) => "other",
+            Some(Verdict::AlreadyReleased) => "given up",
+            Some(Verdict::Indeterminate(_)) => "unknown",
+        }
+    }
+
+    #[test]
+    fn a_majority_of_all_decides_as_soon_as_it_is_certain() {
+        for (nodes, votes, means) in [
+            (1, "y", "ours"),
+            (1, "g", "gone"),
+            (1, "o", "other"),
+            (1, "e", "unknown"),
+            (3, "y", "open"),
+            (3, "yy", "ours"),
+            (3, "gg", "gone"),
+            (3, "go", "other"),
+            (3, "ye", "open"),
+            (3, "yeg", "unknown"),
+            (3, "ee", "unknown"),
+            (4, "yy", "open"),
+            (4, "gg", "gone"),
+            (4, "yyg", "open"),
+            (4, "yyge", "unknown"),
+            (4, "yyy", "ours"),
+            (5, "yyegg", "unknown"),
+            (5, "eyygg", "unknown"),
+            (5, "ggg", "gone"),
+            (1, "u", "given up"),
+            (3, "uu", "given up"),
+            (3, "uy", "open"),
+            (3, "yu", "open"),
+            (3, "uyy", "ours"),
+            (3, "yug", "given up"),
+            (3, "uye", "given up"),
+            (3, "ug", "open"),
+            (3, "ugg", "gone"),
+            (3, "uge", "unknown"),
+            (5, "uug", "open"),
+            (5, "uuyee", "given up"),
+        ] {
+            assert_eq!(result(nodes, votes), means, "{nodes} nodes: {votes}");
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The protocol of a quorum: several nodes, a majority of which must agree.
+//!
+//! There is no queue, since each node would have its own order. A release notifies all waiters, and
+//! each tries again after a random delay. A lease is held while a majority of all nodes has had its
+//! key without a gap (`placement`), and a node that has lost the key gets it back (`repair`). A
+//! node that may have forgotten a grant has no vote (`voters`).
+
+mod acquire;
+mod attempt_result;
+mod inspect;
+mod majority;
+mod node_request;
+mod placement;
+mod records;
+mod release;
+mod release_subscription;
+mod renew;
+mod repair;
+mod report;
+mod resume;
+mod round;
+mod voters;
+
+use std::rc::Rc;
+
+use tenure_core::Ttl;
+
+pub(super) use self::{inspect::merge_inspections, report::prepare_voter};
+use self::{placement::Placement, voters::Voters};
+use super::{
+    context::EngineContext,
+    lease::{LeaseDetails, Leases, RenewalPace},
+    protocol::Protocol,
+    request::AcquireRequest,
+};
+use crate::{address::Address, error::ConfigError, node::Node, runtime::task};
+
+pub(super) struct QuorumProtocol {
+    context: EngineContext,
+    voters: Rc<Voters>,
+    leases: Leases<QuorumLease>,
+    pace: RenewalPace,
+}
+
+/// What is known about a lease at a quorum.
+#[derive(Debug)]
+struct QuorumLease {
+    placement: Placement,
+    /// Whether to set the key again on nodes that have lost it.
+    repairs: bool,
+    /// The longest TTL that any client uses for the lock.
+    max_ttl: Ttl,
+}
+
+impl LeaseDetails for QuorumLease {}
+
+impl Protocol for QuorumProtocol {
+    const NODES_VOTE: bool = true;
+
+    fn start(context: EngineContext, nodes: &[(Rc<dyn Node>, &Address)]) -> Option<Rc<Self>> {
+        let (first, others) = nodes.split_first()?;
+        let quorum = Rc::new(Self {
+            voters: Voters::new(first, others),
+            leases: Leases::new(&context.inbox.status),
+            pace: RenewalPace::default(),
+            context,
+        });
+        task::spawn(Rc::clone(&quorum).renew_leases());
+        Some(quorum)
+    }
+}
+
+/// Refuses the requests that a quorum cannot serve.
+pub(super) fn check(request: &AcquireRequest) -> Result<(), ConfigError> {
+    if let Some(least) = request.min_hold
+        && least > request.max_ttl.get()
+    {
+        let bound = "with several servers, it must be at most the lock's max_ttl";
+        return Err(ConfigError::setting("min_hold", format!("{least:?}"), bound));
+    }
+    if request.share.is_some() {
+        return Err(ConfigError::setting(
+            "the number of servers",
+            "more than one",
+            "permits and readers need one server, Sentinel or Cluster: majorities cannot count \
+             permits, and without a queue readers could starve a writer",
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,245 @@
+//! Which nodes have the key of a lease.
+
+use tenure_core::{NodeId, Timestamp};
+
+use crate::{engine::lease::KeyState, node::Residue};
+
+/// What is known about a lease on one node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct NodeHold {
+    /// What may remain of the lease's wait on the node.
+    pub(super) residue: Residue,
+    /// When the node first reported that it has the key. `None` if it has reported losing it since.
+    since: Option<Timestamp>,
+    /// A request for the key was not answered, so it may still arrive.
+    pub(super) is_unsure: bool,
+    /// The node did not answer when the lease was resumed, so it may have the key.
+    is_unanswered: bool,
+    /// The lease was resumed, so requests of its earlier client may still arrive.
+    is_resumed: bool,
+}
+
+impl NodeHold {
+    /// The node reported at `now` that it has the key.
+    pub(super) fn granted(residue: Residue, now: Timestamp) -> Self {
+        Self { residue, since: Some(now), ..Self::default() }
+    }
+
+    /// The same for a resumed lease.
+    pub(super) fn resumed(self) -> Self {
+        Self { is_resumed: true, ..self }
+    }
+
+    /// What a release must remove or guard against.
+    pub(super) fn residue_at_release(&self) -> Residue {
+        let mut residue = self.residue.clone();
+        residue.ambiguous |= self.is_resumed;
+        residue
+    }
+
+    /// Whether the node has nothing of the lease, and nothing can still arrive there.
+    pub(super) fn is_vacant(&self) -> bool {
+        self.since.is_none() && !self.may_have_late_requests()
+    }
+
+    /// Whether a request may still arrive that was sent when the lease was acquired or resumed.
+    pub(super) fn may_have_late_requests(&self) -> bool {
+        self.is_unanswered || self.may_still_be_set()
+    }
+
+    /// Whether a request for the key may still arrive.
+    fn may_still_be_set(&self) -> bool {
+        self.is_unsure || self.residue.ambiguous
+    }
+
+    /// The node was asked for the key, and has not answered yet.
+    pub(super) fn asked() -> Self {
+        Self { is_unsure: true, ..Self::default() }
+    }
+
+    /// The node did not answer when the lease was resumed.
+    pub(super) fn unanswered() -> Self {
+        Self { is_unanswered: true, is_resumed: true, ..Self::default() }
+    }
+}
+
+/// Which nodes have the key of a lease, and which have had it without a gap.
+///
+/// At every moment a majority of the nodes must have had the key; otherwise another client may have
+/// held the lock in between. So a node that got its key later does not count until the next
+/// renewal: by then, it already had the key when the last renewal with a majority was sent.
+///
+/// A node that was asked along with the others, and granted after the outcome but within its time
+/// limit, counts like them. This assumes that the others kept their keys during that short time.
+#[derive(Debug)]
+pub(super) struct Placement {
+    pub(super) holds: Box<[NodeHold]>,
+    /// A majority is known to have had the key at this time.
+    proved_at: Timestamp,
+}
+
+impl Placement {
+    /// The placement of a lease that a majority granted before `now`.
+    pub(super) fn new(holds: Vec<NodeHold>, now: Timestamp) -> Self {
+        Self { holds: holds.into(), proved_at: now }
+    }
+
+    /// Evaluates the state that a node reported at `now`, when asked to renew the lease.
+    ///
+    /// After an expiry, the key may have ended on the node unnoticed, and a request that was still
+    /// on its way may have created it again. So then a node counts only if no such request can
+    /// exist.
+    pub(super) fn renewed(
+        &mut self,
+        now: Timestamp,
+        node: NodeId,
+        state: KeyState,
+        has_run_out: bool,
+    ) -> KeyState {
+        let Some(hold) = self.holds.get_mut(node.0) else { return state };
+        match state {
+            KeyState::Ours => {
+                let since = *hold.since.get_or_insert(now);
+                let may_be_new = has_run_out && hold.may_still_be_set();
+                if since <= self.proved_at && !may_be_new { KeyState::Ours } else { KeyState::Gone }
+            }
+            KeyState::Indeterminate(_) => state,
+            KeyState::Gone | KeyState::Other(_) | KeyState::AlreadyReleased => {
+                hold.since = None;
+                state
+            }
+        }
+    }
+
+    /// Records that a majority had the key when the renewal sent at `sent` reached it.
+    pub(super) fn prove(&mut self, sent: Timestamp) {
+        self.proved_at = self.proved_at.max(sent);
+    }
+
+    /// Records that the node is asked for the key again.
+    pub(super) fn request(&mut self, node: NodeId) {
+        if let Some(hold) = self.holds.get_mut(node.0) {
+            hold.is_unsure = true;
+        }
+    }
+
+    /// Records the answer: the node has the key now, or another client has it.
+    pub(super) fn reported(&mut self, now: Timestamp, node: NodeId, has_key: bool) {
+        if let Some(hold) = self.holds.get_mut(node.0) {
+            hold.is_unsure = false;
+            if has_key {
+                hold.since.get_or_insert(now);
+            }
+        }
+    }
+
+    /// Records a grant that arrived after the outcome, but in time.
+    pub(super) fn voted(&mut self, node: NodeId) {
+        self.reported(self.proved_at, node, true);
+    }
+
+    /// Records that the node did not answer, so that the request may be executed at any time.
+    pub(super) fn indeterminate(&mut self, node: NodeId) {
+        if let Some(hold) = self.holds.get_mut(node.0) {
+            hold.residue.ambiguous = true;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_core::wire;
+
+    use super::*;
+
+    fn at(ms: u64) -> Timestamp {
+        Timestamp::from_nanos(ms * 1_000_000)
+    }
+
+    fn is_ours(placement: &mut Placement, now: u64, node: usize, has_run_out: bool) -> bool {
+        let state = placement.renewed(at(now), NodeId(node), KeyState::Ours, has_run_out);
+        matches!(state, KeyState::Ours)
+    }
+
+    fn renew(placement: &mut Placement, now: u64, node: usize) -> bool {
+        is_ours(placement, now, node, false)
+    }
+
+    /// The second node has its key since after the first renewal was sent.
+    #[test]
+    fn a_key_with_a_gap_does_not_count() {
+        let granted = NodeHold::granted(Residue::default(), at(1));
+        let mut placement = Placement::new(vec![granted, NodeHold::asked()], at(1));
+        assert!(renew(&mut placement, 10, 0));
+        assert!(!renew(&mut placement, 11, 1), "seen for the first time");
+        assert!(!renew(&mut placement, 12, 1), "no renewal was proved since");
+        placement.prove(at(10));
+        assert!(!renew(&mut placement, 13, 1), "it was sent before");
+        placement.prove(at(11));
+        assert!(renew(&mut placement, 14, 1));
+        placement.prove(at(5));
+        assert!(renew(&mut placement, 15, 1), "an answer that comes late proves no less");
+        // What was lost and granted again is new.
+        let other = KeyState::Other(wire::holder(b"x"));
+        for (lost, now) in [(KeyState::Gone, 20), (other, 30)] {
+            let state = placement.renewed(at(now), NodeId(1), lost, false);
+            assert!(matches!(state, KeyState::Gone | KeyState::Other(_)));
+            placement.reported(at(now + 1), NodeId(1), true);
+            assert!(!renew(&mut placement, now + 2, 1));
+            assert!(renew(&mut placement, now + 2, 0));
+            placement.prove(at(now + 2));
+            assert!(renew(&mut placement, now + 3, 1));
+        }
+    }
+
+    /// The node may still set the key, over a connection that has broken since.
+    #[test]
+    fn a_node_that_was_asked_for_the_key_is_not_vacant_until_it_answers() {
+        let mut placement = Placement::new(vec![NodeHold::default()], at(1));
+        assert!(placement.holds[0].is_vacant());
+        placement.request(NodeId(0));
+        assert!(!placement.holds[0].is_vacant());
+        placement.reported(at(2), NodeId(0), false);
+        assert!(placement.holds[0].is_vacant());
+    }
+
+    /// A release skips only a node that has nothing of the lease and never will.
+    #[test]
+    fn a_release_covers_everything_that_may_be_on_the_node() {
+        let mut indeterminate = Placement::new(vec![NodeHold::default()], at(1));
+        indeterminate.indeterminate(NodeId(0));
+        let indeterminate = indeterminate.holds[0].clone();
+        let granted = NodeHold::granted(Residue::default(), at(1));
+        for (hold, is_vacant, is_ambiguous) in [
+            (NodeHold::default(), true, false),
+            (granted.clone(), false, false),
+            (NodeHold::asked(), false, false),
+            (indeterminate, false, true),
+            (granted.resumed(), false, true),
+            (NodeHold::unanswered(), false, true),
+        ] {
+            let found = (hold.is_vacant(), hold.residue_at_release().ambiguous);
+            assert_eq!(found, (is_vacant, is_ambiguous), "{hold:?}");
+        }
+    }
+
+    /// The second was asked once more than it has answered, the third has its key since after the
+    /// last proof.
+    #[test]
+    fn after_expiry_only_a_key_that_cannot_be_new_counts() {
+        let granted = || NodeHold::granted(Residue::default(), at(1));
+        let mut placement = Placement::new(vec![granted(), granted(), NodeHold::default()], at(1));
+        placement.request(NodeId(1));
+        placement.indeterminate(NodeId(1));
+        placement.reported(at(5), NodeId(1), true);
+        placement.reported(at(9), NodeId(2), true);
+        assert!(renew(&mut placement, 10, 1), "while it is held, others prove that it was");
+        assert!(is_ours(&mut placement, 20, 0, true));
+        assert!(!is_ours(&mut placement, 20, 1, true), "the request may have come after the end");
+        assert!(!is_ours(&mut placement, 20, 2, true), "nobody knows who had the key before");
+        // The end of one moment proves nothing about the next.
+        placement.prove(at(20));
+        assert!(is_ours(&mut placement, 21, 2, true));
+        assert!(!is_ours(&mut placement, 21, 1, true));
+    }
+}

@@ -1,0 +1,225 @@
+//! Releases at a quorum. Each goes to every node, and the caller is answered as soon as the result
+//! is certain.
+
+use std::{cell::RefCell, rc::Rc};
+
+use tenure_core::{FencingToken, Next, NodeId, Quorum, Release, Timestamp};
+
+use super::{
+    QuorumProtocol,
+    majority::{MajorityCount, most_frequent},
+    placement::NodeHold,
+    voters::{Answers, Voter, each},
+};
+use crate::{
+    clock,
+    engine::{
+        acquire::Acquiring as _,
+        lease::{KeyState, LeaseId, Verdict},
+        limits::MAX_LIMIT,
+        ops::{self, Recipient, Released},
+        protocol::{Answering, Releasing},
+        release::{PendingRelease, ReleaseOutcome, ReleaseReply, release_of},
+    },
+    error::{NodeError, NodeErrors},
+    node::LATEST_ARRIVAL,
+    runtime::task,
+};
+
+/// The first answers of the nodes to the release of a lease.
+struct ReleaseVotes {
+    majority: MajorityCount,
+    /// `None` once it is reported.
+    outcome: Option<ReleaseOutcome>,
+}
+
+impl ReleaseVotes {
+    fn add(&mut self, answer: &Result<Released, NodeError>) {
+        if let Some(verdict) = self.majority.add(KeyState::of_release(answer))
+            && let Some(outcome) = self.outcome.take()
+        {
+            outcome.report(verdict);
+        }
+    }
+}
+
+impl Releasing for QuorumProtocol {
+    fn release(self: &Rc<Self>, lease: LeaseId, reply: Option<ReleaseReply>) {
+        let Some(entry) = self.leases.remove(lease) else { return };
+        let majority = MajorityCount::new(self.quorum());
+        let outcome = Some(ReleaseOutcome::new(&entry, reply));
+        let votes = Rc::new(RefCell::new(ReleaseVotes { majority, outcome }));
+        let mut release = release_of(&entry);
+        // With equal counters, all nodes grant the same fencing token next.
+        release.fencing_token = Some(entry.cell.fencing_token());
+        for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
+            let release = ops::Release { residue: hold.residue_at_release(), ..release.clone() };
+            let mut until = entry.latest_expiry();
+            if hold.may_have_late_requests() {
+                // Such a request could set the key again after its expiry.
+                until = until.max(clock::now() + LATEST_ARRIVAL);
+            }
+            let pending = PendingRelease { recipient: self.voters.voter(node), release, until };
+            self.release_on_node(pending, hold, Rc::clone(&votes));
+        }
+        entry.settle();
+    }
+
+    fn detach(self: &Rc<Self>, lease: LeaseId) {
+        if let Some(entry) = self.leases.remove(lease) {
+            entry.settle();
+        }
+    }
+
+    /// Still reaches the other nodes after the result is certain.
+    fn release_by_token(
+        self: &Rc<Self>,
+        mut release: ops::Release,
+    ) -> Answering<Result<Release, NodeErrors>> {
+        release.policy = self.adapt(release.policy);
+        // Only a release with a fencing token notifies the waiters. The lease's own is not known,
+        // and the smallest raises no counter.
+        release.fencing_token = Some(FencingToken::MIN);
+        let answers = self.voters.ask_all(&release, MAX_LIMIT);
+        self.voters.until_certain(answers, merge_releases)
+    }
+
+    /// Waits for all answers, since a request that nobody waits for may never be sent.
+    fn force_release(
+        self: &Rc<Self>,
+        mut force: ops::ForceRelease,
+    ) -> Answering<Result<Release, NodeErrors>> {
+        force.policy = self.adapt(force.policy);
+        let answers = self.voters.ask_all(&force, MAX_LIMIT);
+        let protocol = Rc::clone(self);
+        Box::pin(async move {
+            let answers = each(answers).await;
+            for (node, answer) in protocol.voters.ids().zip(&answers) {
+                if answer.as_ref().is_err_and(NodeError::may_be_applied) {
+                    protocol.undo(node, force.undo(), clock::now());
+                }
+            }
+            let merged = merge_forced(protocol.quorum(), &answers);
+            merged.ok_or_else(|| protocol.voters.errors_of(answers))
+        })
+    }
+
+    fn abandon_leases(&self) {
+        self.leases.clear();
+    }
+}
+
+impl QuorumProtocol {
+    /// Undoes an attempt at one node, where its key would expire at `expiry`.
+    pub(super) fn undo(self: &Rc<Self>, node: NodeId, release: ops::Release, expiry: Timestamp) {
+        // Directly to the node that got the attempt, even if that is a second address of a server.
+        let mut pending = PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
+        let first = pending.send();
+        let in_progress = self.context.releases.begin();
+        let protocol = Rc::clone(self);
+        task::spawn(async move {
+            protocol.finish_undo(&mut pending, first.await).await;
+            drop(in_progress);
+        });
+    }
+
+    async fn finish_undo(
+        &self,
+        pending: &mut PendingRelease<impl Recipient>,
+        first: Result<Released, NodeError>,
+    ) {
+        if self.context.releases.until_undone(pending, first).await.is_ok() {
+            self.context.releases.outlast_old_connections(pending).await;
+        }
+    }
+
+    fn release_on_node(
+        self: &Rc<Self>,
+        mut pending: PendingRelease<Voter>,
+        hold: &NodeHold,
+        votes: Rc<RefCell<ReleaseVotes>>,
+    ) {
+        let is_unsure = hold.is_unsure;
+        let is_vacant = hold.is_vacant();
+        let first = pending.send();
+        let releases = &self.context.releases;
+        let in_progress = if is_vacant { releases.begin_needless() } else { releases.begin() };
+        let protocol = Rc::clone(self);
+        // The rare steps are boxed, since a large task takes much longer to create.
+        task::spawn(async move {
+            let _in_progress = in_progress;
+            let first = first.await;
+            votes.borrow_mut().add(&first);
+            drop(votes);
+            let is_done = first.as_ref().is_ok_and(|answer| answer.next != Next::More);
+            if is_unsure {
+                Box::pin(protocol.finish_undo(&mut pending, first)).await;
+            } else if !is_done && !is_vacant {
+                // A node that never had the key needs only one request, even if it is down.
+                _ = Box::pin(protocol.context.releases.until_answered(&pending, first)).await;
+            }
+        });
+    }
+}
+
+/// The result of a release by token, if these answers make it certain.
+fn merge_releases(quorum: Quorum, answers: &Answers<Released>) -> Option<Release> {
+    let mut majority = MajorityCount::new(quorum);
+    for answer in answers {
+        majority.add(KeyState::of_release(answer));
+    }
+    match majority.verdict()? {
+        Verdict::Ours => {
+            let mut results = answers.iter().flatten().map(|answer| &answer.result);
+            results.rfind(|result| matches!(result, Release::Released(_))).cloned()
+        }
+        Verdict::Gone => Some(Release::Free),
+        Verdict::Other(holder) => Some(Release::Other(holder)),
+        Verdict::AlreadyReleased => Some(Release::AlreadyReleased),
+        Verdict::Indeterminate(_) => None,
+    }
+}
+
+/// The holder whose keys were deleted on most nodes, once a majority has answered. Or the foreign
+/// value that was left alone, if a majority has it or nothing was deleted.
+fn merge_forced(quorum: Quorum, answers: &Answers<Released>) -> Option<Release> {
+    if answers.iter().flatten().count() < quorum.needed() {
+        return None;
+    }
+    let mut deleted = Vec::new();
+    let mut left_alone = Vec::new();
+    for answer in answers.iter().flatten() {
+        match answer.result.clone() {
+            Release::Released(holder) => deleted.push(holder),
+            Release::Other(holder) => left_alone.push(holder),
+            Release::Free | Release::AlreadyReleased => {}
+        }
+    }
+    if left_alone.len() >= quorum.needed() || deleted.is_empty() {
+        return Some(left_alone.into_iter().next().map_or(Release::Free, Release::Other));
+    }
+    let (holder, _) = most_frequent(deleted);
+    Some(holder.map_or(Release::Free, Release::Released))
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_core::wire;
+
+    use super::*;
+
+    /// Of three nodes.
+    #[test]
+    fn two_equal_replies_are_enough_and_one_is_not() {
+        let is_certain = |results: &[Release]| {
+            let answer = |result| Ok(Released { result, next: Next::Nobody });
+            let answers: Vec<_> = results.iter().cloned().map(answer).collect();
+            merge_releases(Quorum::new(3).unwrap(), &answers).is_some()
+        };
+        let ours = Release::Released(wire::holder(b"x"));
+        assert!(!is_certain(std::slice::from_ref(&ours)) && !is_certain(&[Release::Free]));
+        assert!(is_certain(&[ours.clone(), ours.clone()]));
+        assert!(is_certain(&[Release::Free, Release::Free]));
+        assert!(!is_certain(&[ours, Release::Free]));
+    }
+}

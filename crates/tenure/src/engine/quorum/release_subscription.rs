@@ -1,0 +1,101 @@
+//! How an acquisition on several nodes pauses between its attempts.
+//!
+//! A release publishes a notification to the lock's channel on each node. All waiters receive it at
+//! once, so each tries after a random delay within its `JitterWindow`. An undone attempt publishes
+//! nothing, or the losers would wake each other without end. In case a message is lost, waiters
+//! also poll: about four times a second, and never later than the end of the lease that they read.
+//!
+//! The subscription belongs to a lock and not to a client, so a release wakes no waiter of another
+//! lock. It begins with the first refusal and ends with the last waiter.
+
+use std::rc::Rc;
+
+use tenure_core::{LockKey, Timestamp, Waiting};
+
+use super::voters::Voters;
+use crate::{
+    clock::{self, Timers},
+    node::ReleaseListener,
+    platform::random,
+};
+
+/// Receives the notifications of one lock from all its nodes.
+///
+/// It starts after the first refusal, and so misses earlier releases. For that reason the first
+/// poll comes soon.
+pub(super) struct ReleaseSubscription {
+    voters: Rc<Voters>,
+    timers: Rc<Timers>,
+    listener: Rc<ReleaseListener>,
+}
+
+impl ReleaseSubscription {
+    pub(super) fn begin(voters: &Rc<Voters>, timers: &Rc<Timers>, key: &LockKey) -> Self {
+        let listener = ReleaseListener::new(key);
+        voters.ids().for_each(|id| voters.link(id).subscribe(&listener));
+        Self { voters: Rc::clone(voters), timers: Rc::clone(timers), listener }
+    }
+
+    /// Sleeps until it is time to try again. A notification can shorten the pause.
+    pub(super) async fn pause(&self, waiting: &mut Waiting, next: Timestamp) {
+        let mut until = next;
+        while self.timers.timeout_at(until, self.listener.notified()).await.is_some() {
+            until = waiting.handle_notification(clock::now(), until, random::jitter());
+        }
+    }
+}
+
+impl Drop for ReleaseSubscription {
+    fn drop(&mut self) {
+        self.voters.ids().for_each(|id| self.voters.link(id).unsubscribe(&self.listener));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::Arc, time::Duration};
+
+    use tenure_core::{Op, Wait};
+
+    use super::*;
+    use crate::{address::Address, node, runtime::task};
+
+    /// Too long for any pause that a notification ends.
+    const LIMIT: Duration = Duration::from_secs(20);
+
+    async fn pause_for_a_day() {
+        let timers = Timers::new(&Arc::default()).unwrap();
+        let address = Address::Memory(None);
+        let node = node::open(&address, &timers, None, true).node;
+        let voters = Voters::new(&(node, &address), &[]);
+        let alarms = Rc::clone(&timers);
+        task::spawn(async move { alarms.run().await.unwrap() });
+        let key = LockKey::new("k").unwrap();
+        let node = voters.first();
+        let subscription = ReleaseSubscription::begin(&voters, &timers, &key);
+        let [holder, token] =
+            ["0", "1"].map(|digit| format!("{}@h", digit.repeat(32)).parse().unwrap());
+        let ttl = tenure_core::Ttl::new(LIMIT).unwrap();
+        let force =
+            Op::ForceRelease { key: key.clone(), token, policy: Default::default(), any: false };
+        for op in
+            [Op::Steal { key, token: holder, policy: Default::default(), ttl, any: false }, force]
+        {
+            node.call(op, LIMIT).await.unwrap();
+        }
+        let mut waiting = Waiting::new(clock::now(), Wait::Forever);
+        let tomorrow = clock::now() + Duration::from_secs(86_400);
+        tokio::select! {
+            biased;
+            () = subscription.pause(&mut waiting, tomorrow) => {}
+            () = timers.sleep_until(clock::now() + LIMIT) => panic!("it sleeps on"),
+        }
+    }
+
+    #[test]
+    fn a_notification_ends_a_pause() {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().build().unwrap();
+        tokio::task::LocalSet::new().block_on(&runtime, pause_for_a_day());
+    }
+}

@@ -1,0 +1,144 @@
+//! Reports whether each node of a quorum would vote, and opens markers for an operator.
+
+use std::rc::Rc;
+
+use tenure_core::{
+    FencingToken, Inspection, LockKey, MarkerMode, NodeId, Policy, Token, Ttl, wire,
+};
+
+use super::{
+    QuorumProtocol,
+    voters::{Checked, Voters},
+};
+use crate::{
+    address::Address,
+    clock,
+    engine::{
+        acquire::Acquiring as _,
+        limits::MAX_LIMIT,
+        marker_use::MarkerUse,
+        ops,
+        protocol::{Answering, blank_report},
+    },
+    error::NodeError,
+    node::Node,
+    report::NodeReport,
+    runtime::task,
+};
+
+/// What one node has answered, before it is judged.
+struct Examination {
+    id: NodeId,
+    report: NodeReport,
+    marker: Result<Checked<()>, NodeError>,
+    /// The values at the keys of a lock, if one was named.
+    lock: Option<(LockKey, Inspection)>,
+}
+
+/// Reads each node's marker and clock and, if a lock is named, the values at the lock's keys. With
+/// a token, also tries that lock.
+pub(super) fn examine(
+    protocol: &Rc<QuorumProtocol>,
+    key: Option<LockKey>,
+    max_ttl: Ttl,
+    trial: Option<Token>,
+) -> Answering<Vec<NodeReport>> {
+    let voters = &protocol.voters;
+    let policy = protocol.adapt(Policy::default());
+    let trial = key.clone().zip(trial).map(|(key, token)| ops::Release::new(key, token, policy));
+    let proposal = Some(tenure_core::proposal(None, voters.wall_us()));
+    let examine = |id| {
+        let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, proposal));
+        let marker = voters.ask_with_marker(id, probe, max_ttl, MarkerMode::Peek.into(), MAX_LIMIT);
+        let inspect = key.clone().map(|key| ops::Inspect { key, allow_stale: false });
+        let inspection = inspect.map(|inspect| voters.ask(id, inspect, MAX_LIMIT));
+        let protocol = Rc::clone(protocol);
+        let key = key.clone();
+        let trial = trial.clone();
+        async move {
+            let mut marker = marker.await;
+            if let Some(release) = trial {
+                marker = end_trial(&protocol, id, release, marker).await;
+            }
+            let node = protocol.voters.get(id);
+            let report = blank_report(node, key.as_ref(), marker.is_ok(), MAX_LIMIT).await;
+            let inspection = match inspection {
+                Some(inspection) => inspection.await.ok(),
+                None => None,
+            };
+            Examination { id, report, marker, lock: key.zip(inspection) }
+        }
+    };
+    judge_all(voters, max_ttl, voters.ids().map(examine).collect())
+}
+
+pub(super) fn open_markers(
+    voters: &Rc<Voters>,
+    max_ttl: Ttl,
+    marker_use: MarkerUse,
+) -> Answering<Vec<NodeReport>> {
+    let open = |id| {
+        let marker = voters.ask_with_marker(id, ops::Probe::CLOCK, max_ttl, marker_use, MAX_LIMIT);
+        let node = Rc::clone(voters.get(id));
+        async move {
+            let marker = marker.await;
+            let report = blank_report(&node, None, marker.is_ok(), MAX_LIMIT).await;
+            Examination { id, report, marker, lock: None }
+        }
+    };
+    judge_all(voters, max_ttl, voters.ids().map(open).collect())
+}
+
+/// Opens the marker of one server that is to vote in a quorum later.
+pub(in crate::engine) fn prepare_voter(
+    node: &Rc<dyn Node>,
+    address: &Address,
+    max_ttl: Ttl,
+    marker_use: MarkerUse,
+) -> Answering<Vec<NodeReport>> {
+    open_markers(&Voters::new(&(Rc::clone(node), address), &[]), max_ttl, marker_use)
+}
+
+/// Judges the nodes once all have answered, since two addresses may lead to one server.
+fn judge_all(
+    voters: &Rc<Voters>,
+    max_ttl: Ttl,
+    examinations: Vec<impl Future<Output = Examination> + 'static>,
+) -> Answering<Vec<NodeReport>> {
+    let voters = Rc::clone(voters);
+    Box::pin(async move {
+        let judge = |Examination { id, mut report, marker, lock }| {
+            report.is_opened = marker.as_ref().is_ok_and(|marker| marker.is_opened);
+            let as_voter = marker.and_then(|marker| voters.judge_checked(id, max_ttl, marker));
+            let at_lock = lock.and_then(|(key, inspection)| match inspection.fault {
+                Some(fault) => Some(voters.of_fault(id, fault, &key)),
+                None => {
+                    voters.counter_error(id, inspection.last_number, wire::wall_us(&inspection))
+                }
+            });
+            report.trouble = as_voter.err().or(at_lock);
+            report
+        };
+        task::all(examinations).await.into_iter().map(judge).collect()
+    })
+}
+
+/// Releases the lock at one node after a trial. Returns the trial's answer, or the error of the
+/// release.
+async fn end_trial(
+    protocol: &Rc<QuorumProtocol>,
+    id: NodeId,
+    release: ops::Release,
+    mut answer: Result<Checked<()>, NodeError>,
+) -> Result<Checked<()>, NodeError> {
+    let expiry = clock::now() + Ttl::MIN;
+    if answer.is_ok() {
+        // With a fencing token the release notifies waiters, so the trial tries that too.
+        let notifying = ops::Release { fencing_token: Some(FencingToken::MIN), ..release.clone() };
+        answer = protocol.voters.ask(id, notifying, MAX_LIMIT).await.and(answer);
+    }
+    if answer.as_ref().is_err_and(NodeError::may_be_applied) {
+        protocol.undo(id, release.with_tombstone(), expiry);
+    }
+    answer
+}

@@ -1,0 +1,348 @@
+//! One attempt on several nodes at once.
+
+use std::rc::Rc;
+
+use tenure_core::{
+    Attempt, Confirmation, FenceFault, FencingToken, Held, NodeId, NodeState, Outcome, Timestamp,
+    Token, Vote,
+};
+use tokio::sync::mpsc;
+
+use super::{
+    QuorumProtocol,
+    attempt_result::AttemptResult,
+    node_request::{NodeRequest, NodeResponse},
+    placement::NodeHold,
+    voters::{Checked, Voters},
+};
+use crate::{
+    clock::{self, Timers},
+    engine::{
+        lease::LeaseId,
+        limits::{Limit, MIN_LIMIT},
+        ops::{self, AcquireAnswer, Ballot, Request},
+        request::AcquireRequest,
+    },
+    error::{NoQuorum, NodeError, NodeErrorKind},
+    node::Residue,
+    runtime::task,
+};
+
+/// One attempt. It passes the nodes' answers to core's [`Attempt`], and sends the requests that the
+/// attempt needs.
+///
+/// Each node has its own time limit from the start, so none waits for another. The attempt does not
+/// wait for an unreachable node, and waits only briefly for one that was unreachable at the last
+/// try and is being tried again. Both still get the request, and a late grant becomes part of the
+/// lease.
+pub(super) struct Round<'a> {
+    voters: &'a Rc<Voters>,
+    request: &'a AcquireRequest,
+    token: Token,
+    vote: ops::Vote,
+    limit: Limit,
+    pub(super) attempt: Attempt,
+    requests: Vec<NodeRequest>,
+    sender: mpsc::UnboundedSender<NodeResponse>,
+    responses: mpsc::UnboundedReceiver<NodeResponse>,
+}
+
+impl<'a> Round<'a> {
+    /// Sends a request to every node. The requests are queued when this returns.
+    pub(super) fn begin(
+        voters: &'a Rc<Voters>,
+        request: &'a AcquireRequest,
+        token: Token,
+        proposal: FencingToken,
+        limit: Limit,
+    ) -> Self {
+        let ttl = request.settings.ttl;
+        let least = request.min_validity.unwrap_or_default();
+        let attempt = Attempt::new(clock::now(), voters.quorum(), ttl, least);
+        let (sender, responses) = mpsc::unbounded_channel();
+        let vote = ops::Vote(request.op(token.clone(), Some(proposal)));
+        let requests = Vec::new();
+        let mut round =
+            Self { voters, request, token, vote, limit, attempt, requests, sender, responses };
+        while let Some(id) = round.attempt.poll_ask() {
+            let ineligible = voters.judge(id, request.max_ttl).err();
+            let unreachable = voters.link(id).trouble();
+            round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
+            round.send(id, round.vote.clone(), NodeResponse::Vote);
+        }
+        round.skip_unreachable(|id| voters.link(id).is_out_of_reach());
+        round
+    }
+
+    /// Sends a request, and delivers the reply when it arrives. The request continues even if the
+    /// attempt is over.
+    fn send<R: Request>(
+        &self,
+        node: NodeId,
+        request: R,
+        response: impl FnOnce(NodeId, Result<Checked<R::Answer>, NodeError>) -> NodeResponse + 'static,
+    ) {
+        let answer = self.voters.ask_checked(node, request, self.request.max_ttl, self.limit.span);
+        let responses = self.sender.clone();
+        // Sending fails if the attempt is over.
+        task::spawn(async move { _ = responses.send(response(node, answer.await)) });
+    }
+
+    /// Waits until no further answer can change the outcome.
+    pub(super) async fn settle(&mut self, timers: &Rc<Timers>) -> AttemptResult {
+        let patience = self.attempt.sent() + MIN_LIMIT;
+        loop {
+            while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
+                let confirm = self.request.confirmation(self.token.clone(), fencing_token);
+                self.send(id, confirm, NodeResponse::Confirmation);
+            }
+            let outcome = self.attempt.outcome();
+            let has_unreachable = self.requests.iter().any(|node| node.unreachable.is_some());
+            let is_short = has_unreachable || outcome.is_some();
+            match outcome {
+                // Waiting a moment longer tells the error about missing servers which of them work.
+                Some(Outcome::Unknown { .. })
+                    if self.open().count() > 0 && clock::now() < patience => {}
+                Some(Outcome::Acquired(fencing_token)) => {
+                    return AttemptResult::Acquired(fencing_token);
+                }
+                Some(Outcome::Held(held)) => return self.held(held),
+                Some(Outcome::Unknown { .. } | Outcome::TooLate) => return self.unknown(),
+                None => {}
+            }
+            let patience = if is_short { patience } else { Timestamp::MAX };
+            let timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
+            match timers.timeout_at(timer.min(patience), self.responses.recv()).await.flatten() {
+                Some(NodeResponse::Vote(id, answer)) => self.handle_vote(id, answer),
+                Some(NodeResponse::Confirmation(id, answer)) => {
+                    self.handle_confirmation(id, answer);
+                }
+                None => {
+                    if clock::now() >= patience {
+                        self.skip_unreachable(|_| true);
+                    }
+                    self.attempt.handle_time(clock::now());
+                }
+            }
+        }
+    }
+
+    /// The nodes that have not answered yet, and were not known to be unreachable.
+    fn open(&self) -> impl Iterator<Item = &NodeRequest> {
+        let is_open = |node: &&NodeRequest| !node.answered && node.last_error.is_none();
+        self.requests.iter().filter(is_open).filter(|node| node.unreachable.is_none())
+    }
+
+    /// The result if too many nodes refused for a majority.
+    fn held(&self, held: Held) -> AttemptResult {
+        let found = |node_state: &NodeState| match node_state.vote() {
+            Some(Vote::Refused { held, .. }) if self.request.kind.refuses(held) => {
+                Some(held.holder.clone())
+            }
+            _ => None,
+        };
+        let mut found = self.attempt.node_states().iter().filter_map(found);
+        let quorum = self.voters.quorum();
+        // It is not a lock only if no majority is possible without these nodes.
+        let found = found.nth(quorum.nodes() - quorum.needed());
+        found.map_or(AttemptResult::Held(held), AttemptResult::NotALock)
+    }
+
+    /// The result if the outcome is unknown, with the failure of each node.
+    fn unknown(&self) -> AttemptResult {
+        let needed = self.voters.quorum().needed();
+        let is_over = clock::now() >= self.attempt.sent() + self.limit.span;
+        let mut granted = 0;
+        let mut failed = Vec::new();
+        let mut refused = Vec::new();
+        for (id, (request, node_state)) in
+            self.voters.ids().zip(self.requests.iter().zip(self.attempt.node_states()))
+        {
+            granted += usize::from(self.attempt.holds(id));
+            let last_error = request.last_error.as_ref().or(request.unreachable.as_ref()).cloned();
+            match node_state.vote() {
+                Some(Vote::Refused { held, .. }) => refused.push(held.clone()),
+                Some(Vote::Granted(_)) => failed.extend(last_error),
+                Some(Vote::Unknown) | None => failed.push(last_error.unwrap_or_else(|| {
+                    let late = self.voters.error(id, NodeErrorKind::TimedOut);
+                    if is_over {
+                        self.limit.explain(late.maybe_applied())
+                    } else {
+                        late.with_source("the other servers had already decided")
+                    }
+                })),
+            }
+        }
+        // The nodes whose answers were not awaited may be up, too.
+        let open = if is_over { 0 } else { self.open().count() };
+        let is_contended = granted < needed && granted + refused.len() + open >= needed;
+        let held = if is_contended { refused.into_iter().next() } else { None };
+        AttemptResult::Indeterminate(NoQuorum::new(granted, needed, failed), held)
+    }
+
+    /// Records whether a node's answer counts, and returns the answer. Once ineligible, the node
+    /// stays so until the end of the attempt, since a later answer may be about a key that was set
+    /// before.
+    fn record_eligibility<A>(
+        &mut self,
+        id: NodeId,
+        checked: Result<Checked<A>, NodeError>,
+    ) -> Result<A, NodeError> {
+        if let Some(node) = self.requests.get_mut(id.0)
+            && node.ineligible.is_none()
+        {
+            let by_marker = checked.as_ref().ok().and_then(|checked| checked.ineligible.clone());
+            node.ineligible =
+                by_marker.or_else(|| self.voters.judge(id, self.request.max_ttl).err());
+        }
+        checked.map(|checked| checked.answer)
+    }
+
+    fn handle_vote(&mut self, id: NodeId, checked: Result<Checked<Ballot>, NodeError>) {
+        let now = clock::now();
+        let ballot = self.record_eligibility(id, checked);
+        // The node has only removed old entries from its queue. Its vote is still open, as if the
+        // request had been delayed.
+        if matches!(ballot, Ok(Ballot { answer: Ok(AcquireAnswer::More), counter: Some(_) }))
+            && now < self.attempt.sent() + self.limit.span
+        {
+            return self.send(id, self.vote.clone(), NodeResponse::Vote);
+        }
+        let (mut vote, mut error) = match ballot {
+            Ok(ballot) => self.read_ballot(id, ballot),
+            Err(error) => (Vote::Unknown, Some(error)),
+        };
+        let Some(node) = self.requests.get_mut(id.0) else { return };
+        if let (Vote::Granted(fencing_token), Some(ineligible)) = (&vote, &node.ineligible) {
+            // The node may have forgotten an earlier grant.
+            node.granted_while_ineligible = Some(*fencing_token);
+            node.last_error = Some(ineligible.clone());
+            vote = Vote::Unknown;
+            error = None;
+        }
+        node.answered = true;
+        node.unreachable = None;
+        self.attempt.handle_vote(now, id, vote);
+        if let Some(error) = error {
+            node.failed(self.limit.explain(error));
+        }
+    }
+
+    /// The vote on a ballot, and the node's error if there is one.
+    fn read_ballot(&self, id: NodeId, ballot: Ballot) -> (Vote, Option<NodeError>) {
+        let Ballot { answer, counter } = ballot;
+        let error = counter.and_then(|it| self.voters.counter_error(id, it.last, it.wall_us));
+        let last_number = counter.and_then(|counter| counter.last);
+        let failure = match answer {
+            Ok(AcquireAnswer::Granted { fencing_token, .. }) => {
+                return (Vote::Granted(fencing_token), error);
+            }
+            Ok(AcquireAnswer::Held(held) | AcquireAnswer::Queued { held, .. }) => {
+                return (Vote::Refused { held, last_number }, error);
+            }
+            Ok(AcquireAnswer::More) => ops::still_cleaning(&**self.voters.get(id)),
+            // Only a resumption finds a lock free without taking it.
+            Ok(AcquireAnswer::Free) => {
+                self.voters.error(id, NodeErrorKind::Protocol).maybe_applied()
+            }
+            Err(fault) => self.voters.of_fault(id, fault, &self.request.key),
+        };
+        (Vote::Unknown, Some(failure))
+    }
+
+    fn handle_confirmation(
+        &mut self,
+        id: NodeId,
+        checked: Result<Checked<Confirmation>, NodeError>,
+    ) {
+        let answer = self.record_eligibility(id, checked);
+        let error = match &answer {
+            // If it refused another node's fencing token as too far ahead, the fault is with that
+            // node.
+            Ok(Confirmation::Faulty(fault)) if *fault != FenceFault::Ahead => {
+                Some(self.voters.of_fault(id, *fault, &self.request.key))
+            }
+            Ok(_) => None,
+            Err(error) => Some(error.clone()),
+        };
+        let Some(node) = self.requests.get_mut(id.0) else { return };
+        let counted = if node.ineligible.is_none() { answer.ok() } else { None };
+        self.attempt.handle_confirmed(clock::now(), id, counted);
+        if let Some(error) = error {
+            node.failed(self.limit.explain(error));
+        }
+    }
+
+    /// Stops waiting for matching nodes that were unreachable before.
+    fn skip_unreachable(&mut self, is_one: impl Fn(NodeId) -> bool) {
+        for (id, node) in (0..).map(NodeId).zip(&mut self.requests) {
+            if let Some(error) = node.unreachable.take_if(|_| is_one(id)) {
+                node.last_error = Some(error);
+                self.attempt.handle_vote(clock::now(), id, Vote::Unknown);
+            }
+        }
+    }
+
+    /// The next node that may have, or still get, something of a failed attempt.
+    pub(super) fn poll_undo(&mut self) -> Option<(NodeId, Residue)> {
+        while let Some(id) = self.attempt.poll_undo() {
+            let node = self.requests.get(id.0)?;
+            if node.granted_while_ineligible.is_some() {
+                return Some((id, Residue::default()));
+            }
+            let last_error = if node.answered { node.last_error.as_ref() } else { None };
+            let ambiguous = last_error.is_some_and(NodeError::may_be_applied);
+            // A request that was never sent needs no undo.
+            if last_error.is_none() || ambiguous || self.attempt.holds(id) {
+                return Some((id, Residue { ambiguous, ..Residue::default() }));
+            }
+        }
+        None
+    }
+
+    /// What is known about the new lease on each node.
+    pub(super) fn placement(&self) -> Vec<NodeHold> {
+        let now = clock::now();
+        let placement = self.requests.iter().enumerate().map(|(index, node)| {
+            if self.attempt.holds(NodeId(index)) {
+                return NodeHold::granted(Residue::default(), now);
+            }
+            let mut hold = NodeHold::asked();
+            if node.answered && node.granted_while_ineligible.is_none() {
+                let last_error = node.last_error.as_ref();
+                hold.is_unsure = last_error.is_some_and(NodeError::may_be_applied);
+                hold.residue.ambiguous = hold.is_unsure;
+            }
+            hold
+        });
+        placement.collect()
+    }
+
+    /// Continues to receive answers for the lease from the nodes that have not answered. Grants of
+    /// ineligible nodes become part of it too, since the majority shows that nobody else has the
+    /// lock.
+    pub(super) fn follow(self, protocol: &Rc<QuorumProtocol>, id: LeaseId) {
+        let until = self.attempt.sent() + self.limit.span;
+        let Self { mut responses, sender, requests, attempt, .. } = self;
+        drop(sender);
+        for (id_of_node, node) in (0..).map(NodeId).zip(requests) {
+            if let Some(fencing_token) = node.granted_while_ineligible {
+                protocol.handle_late_grant(id, id_of_node, fencing_token, true);
+            } else if let Some(fencing_token) = attempt.number(id_of_node) {
+                protocol.raise_counter(id, id_of_node, fencing_token);
+            }
+        }
+        let protocol = Rc::clone(protocol);
+        task::spawn(async move {
+            while let Some(response) = responses.recv().await {
+                if let NodeResponse::Vote(node, checked) = response {
+                    let ballot = checked.map(|checked| checked.answer);
+                    // If this process was stopped in the meantime, the keys of the other nodes may
+                    // have expired.
+                    let is_in_time = clock::now() <= until;
+                    protocol.handle_late_ballot(id, node, ballot, is_in_time);
+                }
+            }
+        });
+    }
+}

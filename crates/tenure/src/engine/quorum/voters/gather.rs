@@ -1,0 +1,60 @@
+//! Awaits the answers of several nodes at the same time.
+
+use std::{future::poll_fn, pin::Pin, task::Poll};
+
+use crate::error::NodeError;
+
+/// The answers of several nodes.
+pub(in crate::engine::quorum) type Answers<A> = [Result<A, NodeError>];
+
+/// Returns the results of all calls, in the order of the calls.
+pub(in crate::engine::quorum) async fn each<F: Future<Output: Clone> + Unpin>(
+    calls: impl IntoIterator<Item = F>,
+) -> Vec<F::Output> {
+    each_until(calls, |_| false).await
+}
+
+/// Like [`each`], but returns as soon as `are_enough` accepts the results so far.
+pub(in crate::engine::quorum) async fn each_until<F: Future<Output: Clone> + Unpin>(
+    calls: impl IntoIterator<Item = F>,
+    are_enough: impl Fn(Vec<F::Output>) -> bool,
+) -> Vec<F::Output> {
+    let mut calls: Vec<_> = calls.into_iter().collect();
+    let mut answers: Vec<_> = calls.iter().map(|_| None).collect();
+    poll_fn(|cx| {
+        let mut is_open = false;
+        let mut is_new = false;
+        for (call, answer) in calls.iter_mut().zip(&mut answers) {
+            if answer.is_some() {
+                continue;
+            }
+            if let Poll::Ready(result) = Pin::new(call).poll(cx) {
+                *answer = Some(result);
+                is_new = true;
+            } else {
+                is_open = true;
+            }
+        }
+        let is_over = !is_open || is_new && are_enough(answers.iter().flatten().cloned().collect());
+        if is_over { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+    answers.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+    use crate::engine::protocol::Answering;
+
+    #[test]
+    fn a_call_waits_for_no_more_replies_than_needed() {
+        let answered = || -> Answering<()> { Box::pin(ready(())) };
+        let calls = vec![answered(), Box::pin(pending()), answered()];
+        let two = each_until(calls, |answers| answers.len() == 2);
+        assert_eq!(smol::block_on(two).len(), 2);
+        assert_eq!(smol::block_on(each(vec![answered(), answered(), answered()])).len(), 3);
+    }
+}

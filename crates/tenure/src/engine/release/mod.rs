@@ -1,0 +1,190 @@
+//! The repetition of releases, for both protocols.
+//!
+//! A release is repeated, with growing pauses, until its node has answered or the key must have
+//! expired. An *undo* is the release of an attempt that failed, was cancelled, or has an unknown
+//! outcome.
+
+mod outcome;
+
+use std::{rc::Rc, sync::Arc, time::Duration};
+
+use tenure_core::{Backoff, HolderLabel, Next, Timestamp, Token, wire};
+
+pub(super) use self::outcome::ReleaseOutcome;
+pub(crate) use self::outcome::ReleaseReply;
+use crate::{
+    clock::{self, Timers},
+    engine::{
+        count::{Counted, OpenCount},
+        lease::{LeaseDetails, LeaseEntry},
+        limits::MAX_LIMIT,
+        ops::{self, PendingAnswer, Recipient, Released},
+        status::{EngineStatus, OpenRelease},
+    },
+    error::NodeError,
+    node::{LATEST_ARRIVAL, Link},
+    platform::random,
+};
+
+/// Repeats releases, and knows which are still open.
+#[derive(Debug)]
+pub(super) struct Releases {
+    timers: Rc<Timers>,
+    status: Arc<EngineStatus>,
+    unanswered: OpenCount,
+    /// Releases that failed at the last try and will be repeated.
+    retrying: OpenCount,
+}
+
+/// Counts one release from the moment it is requested, before its task runs, until it is dropped.
+pub(super) struct ReleaseInProgress {
+    _delays_close: Counted,
+    _delays_exit: Option<OpenRelease>,
+}
+
+/// A key to release on one node.
+pub(super) struct PendingRelease<R> {
+    pub(super) recipient: R,
+    pub(super) release: ops::Release,
+    /// The key has expired by this time, so there is nothing left to release.
+    pub(super) until: Timestamp,
+}
+
+impl<R: Recipient> PendingRelease<R> {
+    /// The undo of an attempt whose key would expire at `expiry`, or later if its request is late.
+    pub(super) fn undo(recipient: R, release: ops::Release, expiry: Timestamp) -> Self {
+        Self { recipient, release, until: expiry + LATEST_ARRIVAL }
+    }
+
+    /// Queues the release at once, so that it follows the token's earlier requests on the same
+    /// connection.
+    pub(super) fn send(&self) -> PendingAnswer<ops::Release> {
+        self.recipient.ask(self.release.clone(), MAX_LIMIT)
+    }
+
+    fn link(&self) -> Rc<dyn Link> {
+        Rc::clone(self.recipient.node()).link(Some(&self.release.key))
+    }
+}
+
+impl Releases {
+    pub(super) fn new(timers: &Rc<Timers>, status: &Arc<EngineStatus>) -> Self {
+        Self {
+            timers: Rc::clone(timers),
+            status: Arc::clone(status),
+            unanswered: OpenCount::default(),
+            retrying: OpenCount::default(),
+        }
+    }
+
+    /// Counts a release. Closing the client, and the exit of the program, wait for it.
+    pub(super) fn begin(&self) -> ReleaseInProgress {
+        let _delays_exit = Some(self.status.open_release());
+        ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit }
+    }
+
+    /// Counts a release at a node that has nothing of the lease. The exit does not wait for it.
+    pub(super) fn begin_needless(&self) -> ReleaseInProgress {
+        ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit: None }
+    }
+
+    /// Counts a request that may have to be sent again, so that the exit waits for its answer.
+    pub(super) fn begin_retrying(&self) -> Counted {
+        self.retrying.begin()
+    }
+
+    /// Whether a failed release still has to be repeated.
+    pub(super) fn is_retrying(&self) -> bool {
+        self.retrying.get() > 0
+    }
+
+    /// Waits for the answers to all releases, at most as long as one request may take. Returns how
+    /// many are still open.
+    pub(super) async fn await_answers(&self) -> usize {
+        let end = clock::now() + MAX_LIMIT;
+        while self.unanswered.get() > 0 && clock::now() < end {
+            self.timers.timeout_at(end, self.unanswered.one_ended()).await;
+        }
+        self.unanswered.get()
+    }
+
+    /// Repeats a release until it is answered, the key has expired, or the server refuses
+    /// permanently. Also repeats it while the server has more dead waiters to remove.
+    pub(super) async fn until_answered(
+        &self,
+        pending: &PendingRelease<impl Recipient>,
+        first: Result<Released, NodeError>,
+    ) -> Result<Released, NodeError> {
+        let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
+        let mut result = first;
+        loop {
+            match &result {
+                Ok(Released { next: Next::More, .. }) if clock::now() < pending.until => {}
+                Err(error) if error.is_retryable() && clock::now() < pending.until => {
+                    let _retrying = self.begin_retrying();
+                    let pause = backoff.next_delay(random::jitter());
+                    self.timers.sleep_until(clock::now() + pause).await;
+                    // If a node is down, many releases may be waiting for it. They wait until it is
+                    // reachable, instead of all retrying.
+                    let reachable = pending.link().reachable();
+                    self.timers.timeout_at(pending.until, reachable).await;
+                }
+                Ok(_) | Err(_) => return result,
+            }
+            result = pending.send().await;
+        }
+    }
+
+    /// The same for a token whose request for the key may still arrive. If it is answered, call
+    /// [`Releases::outlast_old_connections`].
+    pub(super) async fn until_undone(
+        &self,
+        pending: &mut PendingRelease<impl Recipient>,
+        first: Result<Released, NodeError>,
+    ) -> Result<Released, NodeError> {
+        // The old connection may still deliver the attempt after the release on the new one.
+        pending.release.residue.ambiguous |= first.as_ref().is_err_and(NodeError::may_be_applied);
+        self.until_answered(pending, first).await
+    }
+
+    /// Repeats an undo once more if a broken connection may still deliver the attempt. It may have
+    /// broken unnoticed, after the attempt was given up.
+    pub(super) async fn outlast_old_connections(
+        &self,
+        pending: &mut PendingRelease<impl Recipient>,
+    ) {
+        if pending.link().old_connections_are_closed() {
+            return;
+        }
+        pending.release.residue.ambiguous = true;
+        self.timers.sleep_until(clock::now() + LATE_RETRY).await;
+        let again = pending.send().await;
+        _ = self.until_answered(pending, again).await;
+    }
+}
+
+/// The release of a lease, without what its protocol adds for each node.
+pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release {
+    let cell = &entry.cell;
+    let release = ops::Release::new(cell.key().clone(), cell.token().clone(), entry.policy);
+    ops::Release { cool_down: cool_down(entry), ..release }
+}
+
+/// The token that keeps a lock until its minimum hold is over, and that time. `None` if it is over,
+/// or if the lease is lost.
+fn cool_down(entry: &LeaseEntry<impl LeaseDetails>) -> Option<(Token, Timestamp)> {
+    let until = entry.lease.granted() + entry.min_hold?;
+    if until <= clock::now() || entry.cell.loss().is_some() {
+        return None;
+    }
+    let holder = wire::holder(entry.cell.token().as_bytes());
+    let label = HolderLabel::new(&format!("{holder}, cooling down"));
+    let label = label.or_else(|_| HolderLabel::new("cooling down")).unwrap_or_default();
+    Some((wire::token(random::token().ok()?, &label), until))
+}
+
+/// When to repeat an undo, in case the attempt arrived after it.
+const LATE_RETRY: Duration = Duration::from_secs(1);
+
+pub(super) const MIN_PAUSE: Duration = Duration::from_millis(20);
+const MAX_PAUSE: Duration = Duration::from_secs(1);

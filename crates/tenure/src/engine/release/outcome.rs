@@ -1,0 +1,82 @@
+//! What the holder and the log learn about the release of a lease.
+
+use std::{sync::Arc, time::Duration};
+
+use tenure_core::LossReason;
+use tokio::sync::oneshot;
+
+use crate::{
+    clock,
+    engine::lease::{KeyState, LeaseCell, LeaseDetails, LeaseEntry, Verdict},
+    error::ReleaseError,
+    event::{self, Class},
+};
+
+/// Receives the result of a release.
+pub(crate) type ReleaseReply = oneshot::Sender<Result<(), ReleaseError>>;
+
+/// The release of a lease, until the protocol knows its result.
+pub(in crate::engine) struct ReleaseOutcome {
+    cell: Arc<LeaseCell>,
+    class: Class,
+    held_for: Duration,
+    lost: Option<LossReason>,
+    /// Whether the loss was logged when it was noticed.
+    is_loss_logged: bool,
+    reply: Option<ReleaseReply>,
+}
+
+impl ReleaseOutcome {
+    pub(in crate::engine) fn new(
+        entry: &LeaseEntry<impl LeaseDetails>,
+        reply: Option<ReleaseReply>,
+    ) -> Self {
+        Self {
+            cell: Arc::clone(&entry.cell),
+            class: entry.class.clone(),
+            held_for: clock::now().since(entry.lease.granted()),
+            lost: entry.cell.loss(),
+            is_loss_logged: entry.lease.lost().is_some(),
+            reply,
+        }
+    }
+
+    /// Logs the result, and sends it to the holder.
+    pub(in crate::engine) fn report(mut self, verdict: Verdict) {
+        let result = self.judge(verdict);
+        let key = self.cell.key();
+        match &result {
+            Ok(()) => event::released(key, &self.class, self.cell.fencing_token(), self.held_for),
+            Err(ReleaseError::NotHeld(loss)) if !self.is_loss_logged => {
+                event::lost(key, &self.class, &loss.reason);
+            }
+            Err(_) => {}
+        }
+        if let Some(reply) = self.reply {
+            // Sending fails if the caller has stopped waiting; the release went out anyway.
+            _ = reply.send(result);
+        }
+    }
+
+    fn judge(&mut self, verdict: Verdict) -> Result<(), ReleaseError> {
+        let key = self.cell.key();
+        let reason = match (verdict, self.lost.take()) {
+            (KeyState::Ours, None) => return Ok(()),
+            (KeyState::Indeterminate(errors), lost) => {
+                errors.iter().for_each(|error| event::release_unconfirmed(key, error));
+                match lost {
+                    Some(reason) => reason,
+                    None => return Err(ReleaseError::Unconfirmed(errors.of_lock(key))),
+                }
+            }
+            // A renewal may have noticed before that the key was gone.
+            (KeyState::AlreadyReleased, None | Some(LossReason::Gone)) => {
+                return Err(ReleaseError::AlreadyReleased { key: key.clone() });
+            }
+            (KeyState::Other(holder), _) => LossReason::Taken { holder },
+            (_, Some(reason)) => reason,
+            (KeyState::Gone, None) => LossReason::Gone,
+        };
+        Err(ReleaseError::NotHeld(self.cell.lost_by(reason)))
+    }
+}

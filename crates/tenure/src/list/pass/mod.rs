@@ -1,0 +1,191 @@
+//! Lists locks: searches each server or table for their keys, and reads them in batches.
+//!
+//! A held lock has a fence key, a lock with waiters a queue, and a job a record. So the derived
+//! keys lead to all locks, and no index has to be written.
+
+mod reader;
+mod server;
+mod voters;
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::{BTreeSet, HashSet},
+    time::Duration,
+};
+
+use tenure_core::{LockKey, Timestamp};
+use tokio::sync::{Notify, mpsc};
+
+use self::{reader::Reader, voters::VotingReaders};
+use super::{
+    progress::ListProgress,
+    request::{ListMessage, ListRequest},
+};
+use crate::{
+    clock,
+    engine::ProtocolKind,
+    error::{NodeError, NodeErrorKind, NodeErrors},
+    node::{OpenedNode, Survey},
+    runtime::task,
+};
+
+/// One pass over all nodes.
+struct ListPass {
+    survey: Survey,
+    protocol: ProtocolKind,
+    request: ListRequest,
+    progress: ListProgress,
+    messages: mpsc::Sender<ListMessage>,
+    /// The locks that were sent. Keys of free locks are not kept, since there may be millions.
+    listed: RefCell<HashSet<LockKey>>,
+}
+
+/// Sends all locks and then the end, unless the receiver is dropped before.
+pub(super) async fn list(
+    survey: Survey,
+    protocol: ProtocolKind,
+    request: ListRequest,
+    progress: ListProgress,
+    messages: mpsc::Sender<ListMessage>,
+) {
+    let pass =
+        ListPass { survey, protocol, request, progress, messages, listed: RefCell::default() };
+    tokio::select! {
+        biased;
+        () = pass.messages.closed() => {}
+        errors = pass.run() => pass.send(ListMessage::End(errors)).await,
+    }
+}
+
+impl ListPass {
+    /// Returns the reasons why locks may be missing.
+    async fn run(&self) -> Option<NodeErrors> {
+        let mut shards = self.open().await;
+        if self.request.only.is_none() {
+            let counts = task::all(shards.iter_mut().map(VotingReaders::count_keys)).await;
+            self.progress.set_total(counts.into_iter().sum::<Option<u64>>().unwrap_or(0));
+        }
+        let errors = task::all(shards.into_iter().map(|shard| self.list_shard(shard))).await;
+        NodeErrors::of(errors.concat())
+    }
+
+    /// Returns the readers of each shard, one from each node. A primary may have several shards,
+    /// and each node of a quorum has one.
+    async fn open(&self) -> Vec<VotingReaders> {
+        let nodes = &self.survey.nodes;
+        let missing = Cell::new(self.protocol.quorum().needed());
+        let has_majority = Notify::new();
+        let open = async |opened: &OpenedNode| {
+            let patience = async {
+                has_majority.notified().await;
+                self.survey.timers.sleep_until(clock::now() + PATIENCE).await;
+            };
+            let readers = tokio::select! {
+                biased;
+                () = patience => vec![Err(NodeError::new(opened.node.name(), NodeErrorKind::TimedOut))],
+                readers = Reader::open(&opened.backend, &self.request) => readers,
+            };
+            if readers.iter().all(Result::is_ok) {
+                missing.set(missing.get().saturating_sub(1));
+            }
+            if missing.get() == 0 {
+                has_majority.notify_waiters();
+            }
+            readers
+        };
+        let opened = task::all(nodes.iter().map(open)).await;
+        let mut of_nodes: Vec<_> = opened.into_iter().map(Vec::into_iter).collect();
+        let mut shards = Vec::new();
+        loop {
+            let readers: Vec<_> = of_nodes.iter_mut().filter_map(Iterator::next).collect();
+            if readers.is_empty() {
+                return shards;
+            }
+            shards.push(VotingReaders::new(self.protocol, readers));
+        }
+    }
+
+    async fn list_shard(&self, mut shard: VotingReaders) -> Vec<NodeError> {
+        let given = self.request.only.iter().flatten();
+        let is_here = |key: &&LockKey| shard.have(key) && self.is_candidate(key);
+        let mut candidates: BTreeSet<_> = given.filter(is_here).cloned().collect();
+        let mut is_certain = true;
+        while shard.are_enough() {
+            let began = clock::now();
+            let is_searching = self.request.only.is_none() && shard.have_more_keys();
+            if is_searching && candidates.len() < BATCH {
+                let keys = shard.next_keys(&self.request, &self.progress).await;
+                candidates.extend(keys.into_iter().filter(|key| self.is_candidate(key)));
+            } else if candidates.is_empty() {
+                break;
+            } else {
+                let batch = std::iter::from_fn(|| candidates.pop_first()).take(BATCH).collect();
+                is_certain &= self.list_batch(&mut shard, batch).await;
+            }
+            self.pause(began).await;
+        }
+        shard.into_errors(is_certain)
+    }
+
+    fn is_candidate(&self, key: &LockKey) -> bool {
+        self.request.pattern.matches(key) && !self.listed.borrow().contains(key)
+    }
+
+    /// Returns whether the state of each lock is certain. While a voter is missing, a lock that is
+    /// just being acquired or released is not, so it is read again.
+    async fn list_batch(&self, shard: &mut VotingReaders, mut keys: Vec<LockKey>) -> bool {
+        for _ in 0..MAX_READS {
+            let sightings = shard.look_at(&keys).await;
+            let mut locks = Vec::new();
+            for (key, sighting) in std::mem::take(&mut keys).into_iter().zip(sightings) {
+                let Some(sighting) = sighting else {
+                    keys.push(key);
+                    continue;
+                };
+                if self.request.wants(&sighting) && self.listed.borrow_mut().insert(key.clone()) {
+                    locks.push((key, sighting));
+                }
+            }
+            if !locks.is_empty() {
+                self.send(ListMessage::Locks(locks)).await;
+            }
+            if keys.is_empty() || !shard.are_enough() {
+                break;
+            }
+            self.survey.timers.sleep_until(clock::now() + READ_AGAIN_AFTER).await;
+        }
+        keys.is_empty()
+    }
+
+    /// Leaves a server or a store to others for as long as the last step took. A table in memory
+    /// needs no timer, which a caller with a paused clock would not wait for.
+    async fn pause(&self, began: Timestamp) {
+        if self.survey.nodes.iter().any(|it| it.node.is_server() || it.node.is_store()) {
+            let now = clock::now();
+            self.survey.timers.sleep_until(now + now.since(began).min(MAX_PAUSE)).await;
+        } else {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    async fn send(&self, message: ListMessage) {
+        // Sending fails if the listing was dropped, which ends this task.
+        drop(self.messages.send(message).await);
+    }
+}
+
+/// The locks that are read in one round trip, or in one transaction of a store.
+const BATCH: usize = 128;
+
+/// A step that takes longer has spent the rest in the network, or waiting for the caller.
+const MAX_PAUSE: Duration = Duration::from_millis(1);
+
+/// How long the other voters may take to connect once a majority has, so that one which hangs
+/// delays a listing little.
+const PATIENCE: Duration = Duration::from_millis(500);
+
+/// How often a lock is read while its state is not certain.
+const MAX_READS: usize = 4;
+
+/// Longer than the requests of one attempt usually take to reach all voters.
+const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);

@@ -1,0 +1,109 @@
+//! One server or table during a listing.
+
+use std::rc::Rc;
+
+use tenure_core::{LockKey, Sighting, wire};
+
+use super::server::{SCAN_COUNT, ServerReader};
+use crate::{
+    error::{NodeError, NodeErrorKind},
+    list::{progress::ListProgress, request::ListRequest},
+    node::{Backend, KeyPage, Rows},
+};
+
+pub(super) struct Reader {
+    keyspace: Keyspace,
+    /// Where the next page begins; `None` after the last one.
+    cursor: Option<Vec<u8>>,
+}
+
+enum Keyspace {
+    Server(Box<ServerReader>),
+    Table(Rc<dyn Rows>),
+}
+
+impl Reader {
+    /// Opens a reader for each shard of the node.
+    pub(super) async fn open(
+        backend: &Rc<dyn Backend>,
+        request: &ListRequest,
+    ) -> Vec<Result<Self, NodeError>> {
+        let begin = |keyspace| Self { keyspace, cursor: Some(Vec::new()) };
+        let mut readers = Vec::new();
+        for inquiry in Rc::clone(backend).primaries().await {
+            let pattern = request.pattern.for_scan(request.other_libraries);
+            let server = inquiry.and_then(|inquiry| ServerReader::new(inquiry, pattern));
+            readers.push(server.map(|server| begin(Keyspace::Server(Box::new(server)))));
+        }
+        readers.extend(Rc::clone(backend).rows().map(|rows| Ok(begin(Keyspace::Table(rows)))));
+        readers
+    }
+
+    /// Whether the lock belongs here, and not on another shard.
+    pub(super) fn has(&self, key: &LockKey) -> bool {
+        match &self.keyspace {
+            Keyspace::Server(server) => server.has(key),
+            Keyspace::Table(_) => true,
+        }
+    }
+
+    pub(super) async fn count_keys(&mut self) -> Option<u64> {
+        match &mut self.keyspace {
+            Keyspace::Server(server) => server.count_keys().await,
+            Keyspace::Table(_) => None,
+        }
+    }
+
+    /// Why a lock was left out, if one was.
+    pub(super) fn into_skipped(self) -> Option<NodeError> {
+        match self.keyspace {
+            Keyspace::Server(server) => server.skipped,
+            Keyspace::Table(_) => None,
+        }
+    }
+
+    pub(super) fn has_more_keys(&self) -> bool {
+        self.cursor.is_some()
+    }
+
+    /// The keys of the next page that may be locks. A lock may come several times.
+    pub(super) async fn next_keys(
+        &mut self,
+        request: &ListRequest,
+        progress: &ListProgress,
+    ) -> Result<Vec<LockKey>, NodeError> {
+        let Some(cursor) = self.cursor.take() else { return Ok(Vec::new()) };
+        let (page, examined, has_own_keys) = match &mut self.keyspace {
+            Keyspace::Server(server) => {
+                let page = server.scan(&cursor).await.map_err(of_listing)?;
+                (page, SCAN_COUNT, request.other_libraries)
+            }
+            Keyspace::Table(rows) => (rows.keys_from(cursor).await?, KeyPage::ROWS, true),
+        };
+        progress.advance(examined);
+        self.cursor = page.next;
+        let lock = |key: &Vec<u8>| match wire::lock_of_derived(key) {
+            None if has_own_keys => LockKey::new(key).ok(),
+            lock => lock,
+        };
+        Ok(page.keys.iter().filter_map(lock).collect())
+    }
+
+    /// The state of these locks, in the same order.
+    pub(super) async fn look_at(&mut self, keys: &[LockKey]) -> Result<Vec<Sighting>, NodeError> {
+        match &mut self.keyspace {
+            Keyspace::Server(server) => server.look_at(keys).await.map_err(of_listing),
+            Keyspace::Table(rows) => rows.look_at(keys.to_vec()).await,
+        }
+    }
+}
+
+/// A listing needs other permissions than a lock.
+fn of_listing(error: NodeError) -> NodeError {
+    if error.kind() != NodeErrorKind::NoPermission {
+        return error;
+    }
+    let advice = "docs/acl.md lists the commands; if the user may read only some keys, select \
+                  them by a prefix or a pattern";
+    error.reworded(Some("denies this user a permission that a listing needs"), advice)
+}

@@ -1,0 +1,36 @@
+//! What a listing asks for, and what it gets.
+
+use tenure_core::{Held, KeyPattern, LockKey, Sighting, TtlLeft};
+
+use crate::error::NodeErrors;
+
+/// Which locks to list.
+#[derive(Debug)]
+pub(crate) struct ListRequest {
+    pub(crate) pattern: KeyPattern,
+    /// Any key that matches may be a lock, even without keys that tenure has derived from it.
+    pub(crate) other_libraries: bool,
+    /// The keys to read, instead of searching for them.
+    pub(crate) only: Option<Vec<LockKey>>,
+}
+
+impl ListRequest {
+    /// Whether the lock is held, has waiters, or belongs to a job.
+    pub(super) fn wants(&self, sighting: &Sighting) -> bool {
+        // Some libraries, such as Redisson, keep a lock in a hash. Only its TTL tells it from data.
+        let is_lock = |held: &Held| {
+            !held.is_data() || self.other_libraries && held.ttl_left != TtlLeft::Never
+        };
+        sighting.inspection.held.as_ref().is_some_and(is_lock)
+            || !sighting.inspection.waiters.is_empty()
+            || sighting.record.is_some()
+    }
+}
+
+/// A message from the pass, on the engine's thread, to its listing.
+#[derive(Debug)]
+pub(crate) enum ListMessage {
+    Locks(Vec<(LockKey, Sighting)>),
+    /// The last message, with the reasons why locks may be missing.
+    End(Option<NodeErrors>),
+}
