@@ -227,20 +227,16 @@ impl<D: LeaseDetails> Leases<D> {
         due.into_iter().filter_map(renewal).collect()
     }
 
-    /// Makes the renewals of the leases with these keys due now, and returns those leases.
-    pub(in crate::engine) fn renew_at_once(
-        &self,
-        is_meant: &dyn Fn(&LockKey) -> bool,
-    ) -> Vec<LeaseId> {
+    /// The leases whose keys pass this test.
+    pub(in crate::engine) fn with_keys(&self, is_meant: &dyn Fn(&LockKey) -> bool) -> Vec<LeaseId> {
         let entries = self.entries.borrow();
         let meant = entries.iter().filter(|(_, entry)| is_meant(entry.cell.key()));
-        let meant: Vec<_> = meant.map(|(id, _)| *id).collect();
-        drop(entries);
-        let now = clock::now();
-        for id in &meant {
-            self.update(*id, |entry| entry.lease.handle_move(now));
-        }
-        meant
+        meant.map(|(id, _)| *id).collect()
+    }
+
+    /// Makes the next renewal of a lease due now, since its lock has come to another server.
+    pub(in crate::engine) fn renew_at_once(&self, id: LeaseId) {
+        self.update(id, |entry| entry.lease.handle_move(clock::now()));
     }
 
     /// Reads or changes what is known about a lease, except its state. `None` if it was released.

@@ -12,7 +12,7 @@ mod release;
 mod renew;
 mod watch;
 
-use std::rc::Rc;
+use std::{cell::Cell, rc::Rc};
 
 use tenure_core::LockKey;
 
@@ -38,6 +38,9 @@ pub(super) struct PrimaryProtocol {
     /// Leases whose keys will be watched once they have been held for a while.
     to_watch: DueTimes<LeaseId>,
     poller: Rc<QueuePoller>,
+    /// How often locks have come to another server. A request during which this changes may have
+    /// gone to the old one.
+    moves: Cell<u64>,
 }
 
 impl Protocol for PrimaryProtocol {
@@ -52,11 +55,13 @@ impl Protocol for PrimaryProtocol {
             pace: RenewalPace::default(),
             to_watch: DueTimes::new(),
             poller: Rc::new(QueuePoller::new(node, &context.timers, &context.acquiring)),
+            moves: Cell::default(),
             context,
         });
         let follower = Rc::downgrade(&primary);
         node.on_move(Box::new(move |has_moved| {
             if let Some(primary) = follower.upgrade() {
+                primary.moves.update(|moves| moves + 1);
                 primary.follow_leases(has_moved);
             }
         }));

@@ -35,6 +35,7 @@ impl PrimaryProtocol {
                     let batch = RenewalBatch {
                         primary: Rc::clone(&self),
                         sent: clock::now(),
+                        moves: self.moves.get(),
                         _open: self.pace.begin_batch(),
                     };
                     task::spawn(batch::ask(Rc::clone(&self.node), batch, renewals.to_vec()));
@@ -49,6 +50,8 @@ impl PrimaryProtocol {
 struct RenewalBatch {
     primary: Rc<PrimaryProtocol>,
     sent: Timestamp,
+    /// [`PrimaryProtocol::moves`] at that time.
+    moves: u64,
     _open: Counted,
 }
 
@@ -84,7 +87,12 @@ impl Batch for RenewalBatch {
         if let KeyState::Indeterminate(error) = &state {
             self.primary.leases.log_failed_renewal(id, error);
         }
-        self.primary.apply_renewal(id, self.sent, Purpose::Renewal, state);
+        let verdict = self.primary.apply_renewal(id, self.sent, Purpose::Renewal, state);
+        // The usual pause after a failure would waste what a failover has left of the lease.
+        let has_moved = self.primary.moves.get() != self.moves;
+        if has_moved && matches!(verdict, Some(Verdict::Indeterminate(_))) {
+            self.primary.leases.renew_at_once(id);
+        }
     }
 }
 
@@ -124,7 +132,8 @@ impl PrimaryProtocol {
 
     /// Renews the leases whose locks have come to another server, and watches them there.
     pub(super) fn follow_leases(&self, has_moved: &dyn Fn(&LockKey) -> bool) {
-        for id in self.leases.renew_at_once(has_moved) {
+        for id in self.leases.with_keys(has_moved) {
+            self.leases.renew_at_once(id);
             self.watch_later(id);
         }
     }
