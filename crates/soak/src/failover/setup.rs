@@ -27,8 +27,11 @@ impl Setup {
         }
         if self.mode == Mode::Probes {
             return match self.topology {
-                Topology::Cluster => vec![Fault::StaleSeed, Fault::KillUnseen, Fault::OpenSlot],
-                Topology::Sentinel => vec![Fault::LateRelease, Fault::KillUnseen],
+                Topology::Cluster => vec![Fault::KillUnseen, Fault::OpenSlot],
+                // A sentinel can be stale at an equal epoch only before the first failover.
+                Topology::Sentinel => {
+                    vec![Fault::StaleSentinel, Fault::LateRelease, Fault::KillUnseen]
+                }
             };
         }
         let mut faults = vec![Fault::Kill, Fault::Stop, Fault::CutOff, Fault::ByHand];
@@ -98,8 +101,9 @@ pub(crate) enum Fault {
     MoveKeys,
     /// The slot moves at once: atomically, where the server can do that.
     MoveSlot,
-    /// It is killed while another node is cut off. The probe has that node as its first seed.
-    StaleSeed,
+    /// It is killed, and an operator tells only two sentinels of its successor. The probe has
+    /// followed the third so far.
+    StaleSentinel,
     /// It is killed while the probe is idle. After the failover, the probe has a single try.
     KillUnseen,
     /// The slot stays open for longer than a request may take. The probe waits without a limit.
@@ -112,7 +116,7 @@ pub(crate) enum Fault {
 impl Fault {
     /// Whether the history must have the result of a probe for it.
     pub(crate) fn has_probe(self) -> bool {
-        matches!(self, Self::StaleSeed | Self::KillUnseen | Self::OpenSlot | Self::LateRelease)
+        matches!(self, Self::StaleSentinel | Self::KillUnseen | Self::OpenSlot | Self::LateRelease)
     }
 }
 

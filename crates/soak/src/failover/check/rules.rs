@@ -273,7 +273,7 @@ fn may_overlap(spans: &Spans, at: Micros) -> bool {
     };
     let can_lose_writes = match outage.fault {
         Fault::Kill | Fault::Stop | Fault::CutOff | Fault::Lag => true,
-        Fault::StaleSeed | Fault::KillUnseen | Fault::LateRelease => true,
+        Fault::StaleSentinel | Fault::KillUnseen | Fault::LateRelease => true,
         // A cluster pauses the old primary until its replica has caught up; sentinels do not.
         Fault::ByHand => spans.setup.topology == Topology::Sentinel,
         Fault::MoveKeys | Fault::MoveSlot | Fault::OpenSlot => false,

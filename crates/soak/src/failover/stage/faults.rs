@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use tenure_testkit::{Cluster, Server, ServerKind, Value};
 
 use super::probe::{Outcome, Probe};
-use super::servers::Servers;
+use super::servers::{self, Servers};
 use crate::failover::event::Event;
 use crate::failover::setup::{Fault, RECOVERY, Setup, TTL, Workload};
 use crate::history::Recorder;
 
 /// Returns when the locks have a new primary with all its replicas.
 pub(super) fn inflict(fault: Fault, setup: Setup, servers: &Servers, recorder: &Recorder) {
-    wait_for("the sentinels know all roles", || servers.is_settled().then_some(()));
+    wait_for("the sentinels know all members and roles", || servers.is_settled().then_some(()));
     let old = servers.primary();
     let replicas = servers.replicas();
     let promotion = || {
@@ -71,15 +71,21 @@ pub(super) fn inflict(fault: Fault, setup: Setup, servers: &Servers, recorder: &
             recorder.record(Event::NewPrimary);
             servers.primary()
         }
-        Fault::StaleSeed => {
-            let stale = servers.isolate_a_bystander();
+        Fault::StaleSentinel => {
+            let Servers::Sentinel(group) = servers else { panic!("a cluster has no sentinels") };
+            let (stale, informed) = group.sentinels().split_first().expect("a sentinel");
+            let probe = Probe::connected(&address);
+            // Without these two, the third has no quorum to fail over.
+            informed.iter().for_each(servers::forget_primary);
             old.kill();
-            let new = promotion();
-            let seed = stale.url().replace("redis://", "//");
-            let stale_first = address.replacen("//", &format!("{seed},"), 1);
-            record_probe(Probe::new(&stale_first).wait_briefly());
-            servers.reconnect(stale);
+            let new = servers::promote_first(&replicas);
+            informed.iter().for_each(|sentinel| servers::monitor(sentinel, new));
+            recorder.record(Event::NewPrimary);
+            record_probe(probe.wait_briefly());
+            servers::forget_primary(stale);
+            servers::monitor(stale, new);
             servers.restart(old);
+            servers::replicate(old, new);
             new
         }
         Fault::KillUnseen => {

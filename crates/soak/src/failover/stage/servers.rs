@@ -30,13 +30,7 @@ impl Servers {
             Topology::Sentinel => {
                 let builder = SentinelGroup::builder(kind).replicas(topology.replicas());
                 let group = builder.down_after(DETECTION).args(args).start();
-                for sentinel in group.sentinels() {
-                    let name = SentinelGroup::NAME;
-                    order(
-                        sentinel,
-                        &["SENTINEL", "SET", name, "auth-user", PEER, "auth-pass", "any"],
-                    );
-                }
+                group.sentinels().iter().for_each(configure);
                 Self::Sentinel(group)
             }
         }
@@ -70,14 +64,17 @@ impl Servers {
         }
     }
 
-    /// Whether all sentinels have seen that the last primary is a replica now. One that has not
-    /// would take that server's next promotion for its old role, and undo it.
+    /// Whether all sentinels know all members, and have seen that the last primary is a replica now.
+    /// One that has not would take that server's next promotion for its old role, and undo it.
     pub(super) fn is_settled(&self) -> bool {
         let Self::Sentinel(group) = self else { return true };
         group.sentinels().iter().all(|sentinel| {
             let replicas = sentinel.cmd(&["SENTINEL", "REPLICAS", SentinelGroup::NAME]);
             let mut fields = replicas.array().iter().flat_map(|replica| replica.array().chunks(2));
-            !fields.any(|field| field.iter().map(Value::text).eq(STILL_PRIMARY.map(Some)))
+            let peers = sentinel.cmd(&["SENTINEL", "SENTINELS", SentinelGroup::NAME]);
+            replicas.array().len() == group.servers().len() - 1
+                && peers.array().len() == group.sentinels().len() - 1
+                && !fields.any(|field| field.iter().map(Value::text).eq(STILL_PRIMARY.map(Some)))
         })
     }
 
@@ -121,17 +118,6 @@ impl Servers {
         }
     }
 
-    /// Cuts the replica of another shard off from the bus, and returns it. It keeps its map.
-    pub(super) fn isolate_a_bystander(&self) -> &Server {
-        let Self::Cluster(cluster, bus) = self else { panic!("only a cluster has other shards") };
-        let mut others = cluster.primaries();
-        others.extend(self.replicas());
-        let is_bystander = |node: &&Server| others.iter().all(|other| other.port() != node.port());
-        let bystander = cluster.servers().iter().find(is_bystander).expect("another shard");
-        bus.isolate(bystander);
-        bystander
-    }
-
     /// Whether no sentinel sends a new client to another server than this one.
     pub(super) fn all_name(&self, primary: &Server) -> bool {
         let Self::Sentinel(group) = self else { return true };
@@ -141,13 +127,56 @@ impl Servers {
         })
     }
 
-    /// Undoes [`Servers::starve_replicas`], [`Servers::cut_off`] and the isolation of a bystander.
+    /// Undoes [`Servers::starve_replicas`] and [`Servers::cut_off`].
     pub(super) fn reconnect(&self, server: &Server) {
         order(server, &["ACL", "SETUSER", PEER, "+@all"]);
         if let Self::Cluster(_, bus) = self {
             bus.heal();
         }
     }
+}
+
+/// Makes a sentinel forget its primary, with its epoch and its settings.
+pub(super) fn forget_primary(sentinel: &Server) {
+    order(sentinel, &["SENTINEL", "REMOVE", SentinelGroup::NAME]);
+}
+
+/// Gives a sentinel a primary, at epoch 0.
+pub(super) fn monitor(sentinel: &Server, primary: &Server) {
+    order(sentinel, &["SENTINEL", "MONITOR", SentinelGroup::NAME, HOST, &port_of(primary), "2"]);
+    configure(sentinel);
+}
+
+fn configure(sentinel: &Server) {
+    let down_after = DETECTION.as_millis().to_string();
+    for (setting, value) in [
+        ("auth-user", PEER),
+        ("auth-pass", "any"),
+        ("down-after-milliseconds", &down_after),
+        // As in the testkit: after a split vote, sentinels wait twice this time.
+        ("failover-timeout", "10000"),
+    ] {
+        order(sentinel, &["SENTINEL", "SET", SentinelGroup::NAME, setting, value]);
+    }
+}
+
+/// Promotes the first replica without the sentinels, lets the others follow it, and returns it.
+pub(super) fn promote_first<'a>(replicas: &[&'a Server]) -> &'a Server {
+    let (first, others) = replicas.split_first().expect("a replica");
+    order(first, &["REPLICAOF", "NO", "ONE"]);
+    for other in others {
+        replicate(other, first);
+    }
+    first
+}
+
+/// Makes a server the replica of another.
+pub(super) fn replicate(replica: &Server, primary: &Server) {
+    order(replica, &["REPLICAOF", HOST, &port_of(primary)]);
+}
+
+fn port_of(server: &Server) -> String {
+    server.port().expect("a server with a port").to_string()
 }
 
 fn order(server: &Server, command: &[&str]) {
@@ -157,6 +186,8 @@ fn order(server: &Server, command: &[&str]) {
 
 /// What a sentinel says of a replica that it last saw as a primary.
 const STILL_PRIMARY: [&str; 2] = ["role-reported", "master"];
+/// Where all servers listen.
+const HOST: &str = "127.0.0.1";
 /// The user of replicas and sentinels.
 const PEER: &str = "peer";
 /// After how long a silent primary counts as failed: short, but more than a busy host delays it.
