@@ -1,6 +1,6 @@
 //! Listeners for releases of locks on several nodes.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use tenure_core::{Channel, LockKey};
 use tokio::sync::Notify;
@@ -29,10 +29,9 @@ impl ReleaseListener {
     }
 }
 
-/// The listeners on one node, by the channels of their locks. Ordered, so that a simulation
-/// subscribes to them in the same order each time.
+/// The listeners on one node, by the channels of their locks.
 #[derive(Debug, Default)]
-pub(super) struct ReleaseListeners(RefCell<BTreeMap<Channel, Vec<Rc<ReleaseListener>>>>);
+pub(super) struct ReleaseListeners(RefCell<HashMap<Channel, Vec<Rc<ReleaseListener>>>>);
 
 impl ReleaseListeners {
     /// Adds a listener. Returns whether it is the first for its lock.
@@ -53,16 +52,6 @@ impl ReleaseListeners {
             by_channel.remove(&listener.channel);
         }
         was_last
-    }
-
-    /// Whether this channel has a listener.
-    pub(super) fn has(&self, channel: &Channel) -> bool {
-        self.0.borrow().contains_key(channel)
-    }
-
-    /// All channels with a listener.
-    pub(super) fn channels(&self) -> Vec<Channel> {
-        self.0.borrow().keys().cloned().collect()
     }
 
     /// Notifies all listeners of this channel.
@@ -103,10 +92,9 @@ mod tests {
         listeners.notify(b"tenure:free:");
         assert_eq!([&one, &two, &other].map(|listener| is_notified(listener)), [true, true, false]);
         assert!(!is_notified(&one), "several are one");
-        assert!(!listeners.remove(&one) && listeners.has(one.channel()));
+        assert!(!listeners.remove(&one));
         listeners.notify(b"tenure:free:k");
         assert!(!is_notified(&one) && is_notified(&two));
         assert!(listeners.remove(&two) && !listeners.remove(&two));
-        assert_eq!(listeners.channels(), std::slice::from_ref(other.channel()));
     }
 }

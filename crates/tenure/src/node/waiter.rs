@@ -67,23 +67,28 @@ impl QueueWaiter {
     }
 
     /// The waiter's place, for a request over the connection that listens to `channel`.
-    pub(super) fn place(&self, channel: &Channel, context: &RetryContext) -> Place {
-        let entry = Entry { channel: channel.clone(), grant_ttl: self.grant_ttl };
-        let mut entries = self.entries.borrow_mut();
-        let previous = entries.last().filter(|last| **last != entry).cloned();
-        if entries.last() != Some(&entry) {
-            // A grant on the last channel may be that of a replaced primary. If it is real, this
-            // request finds it.
-            self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
-            if entries.len() == MAX_ENTRIES {
-                entries.remove(0);
-            }
-            // There is usually one entry, and there may be many waiters.
-            entries.reserve_exact(1);
-            entries.push(entry.clone());
-        }
+    pub(super) fn place_on(&self, channel: Channel, context: &RetryContext) -> Place {
+        let entry = Entry { channel, grant_ttl: self.grant_ttl };
+        let previous = self.entries.borrow().last().filter(|last| **last != entry).cloned();
         let RetryContext { ticket, suspect } = context.clone();
         Place { entry, ticket, previous, suspect }
+    }
+
+    /// Records that a request has gone out with this entry.
+    fn record_entry(&self, entry: Entry) {
+        let mut entries = self.entries.borrow_mut();
+        if entries.last() == Some(&entry) {
+            return;
+        }
+        // A grant on the last channel may be that of a replaced primary. If it is real, this request
+        // finds it.
+        self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
+        if entries.len() == MAX_ENTRIES {
+            entries.remove(0);
+        }
+        // There is usually one entry, and there may be many waiters.
+        entries.reserve_exact(1);
+        entries.push(entry);
     }
 
     pub(crate) fn token(&self) -> &Token {
@@ -123,7 +128,7 @@ impl QueueWaiter {
 
     /// Updates the proof with the value of the fence key. If a grant has arrived first, only the
     /// earlier proof can cover it.
-    pub(super) fn update_proof(&self, sent: Timestamp, value: &[u8]) {
+    fn update_proof(&self, sent: Timestamp, value: &[u8]) {
         if !matches!(*self.event.borrow(), Some(WaiterEvent::Granted(_))) {
             self.proof.update(|proof| Some(proof?.updated(sent, value)));
         }
@@ -204,7 +209,22 @@ impl Waiters {
     ) {
         self.add(waiter);
         if let Op::Acquire { place, .. } = op {
-            *place = Some(waiter.place(channel, context));
+            let place = place.insert(waiter.place_on(channel.clone(), context));
+            waiter.record_entry(place.entry.clone());
+        }
+    }
+
+    /// Records that a request of the waiter with this token has gone out with this entry.
+    pub(super) fn record_entry(&self, token: &Token, entry: Entry) {
+        if let Some(waiter) = self.get(token.as_str()) {
+            waiter.record_entry(entry);
+        }
+    }
+
+    /// Updates the proof of the waiter with this token by the value of the fence key.
+    pub(super) fn update_proof(&self, token: &Token, sent: Timestamp, value: &[u8]) {
+        if let Some(waiter) = self.get(token.as_str()) {
+            waiter.update_proof(sent, value);
         }
     }
 
@@ -289,7 +309,8 @@ mod tests {
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
         let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
         for connection in 0..10_000 {
-            let place = waiter.place(&Channel::new(connection), &RetryContext::default());
+            let place = waiter.place_on(Channel::new(connection), &RetryContext::default());
+            waiter.record_entry(place.entry);
             let before = connection.checked_sub(1).map(Channel::new);
             assert_eq!(place.previous.map(|entry| entry.channel), before);
         }
@@ -302,7 +323,7 @@ mod tests {
     fn a_holder_leaves_an_entry_behind_only_where_a_command_may_still_arrive() {
         let token = wire::token(7, &HolderLabel::new("h").unwrap());
         let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
-        _ = waiter.place(&Channel::new(9), &RetryContext::default());
+        waiter.record_entry(waiter.place_on(Channel::new(9), &RetryContext::default()).entry);
         assert_eq!(waiter.residue().entries.len(), 1);
         assert!(waiter.residue_as_holder(false).entries.is_empty());
         waiter.set_ambiguous();

@@ -3,36 +3,34 @@
 //! It asks a cluster node or a sentinel where the locks are, and a primary about its keys and its
 //! settings.
 
-use std::{future::poll_fn, io, rc::Rc, sync::Arc};
+use std::{future::poll_fn, io, mem, rc::Rc, sync::Arc};
 
-use bytes::{Buf as _, BytesMut};
+use bytes::BytesMut;
 use tenure_core::{
     LockKey,
     script::Answer,
     topology::{HostPort, Slot, SlotMap},
 };
-use tokio::io::ReadBuf;
 #[cfg(feature = "tls")]
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
+use super::{
+    context::NodeContext,
+    handshake::{Handshake, Hello, Mode, Opening},
+    resp::{self, Decoder, Incoming},
+    server::Server,
+    socket::{self, CONNECT_LIMIT, History, Socket},
+};
 use crate::{
     address::ServerAddress,
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{
-        Shared,
-        greeting::{self, Mode},
-        resp::{self, Decoder, Incoming},
-        shared::NodeContext,
-        stream::{self, CONNECT_LIMIT, Stream},
-    },
 };
 
 pub(crate) struct Inquiry {
-    server: Rc<Shared>,
-    stream: Stream,
-    input: BytesMut,
-    decoder: Decoder,
+    server: Server,
+    context: Rc<NodeContext>,
+    socket: Socket,
     pub(super) mode: Mode,
     /// A message has arrived while a reply was expected.
     has_message: bool,
@@ -50,8 +48,9 @@ impl Inquiry {
         address: Arc<ServerAddress>,
         context: &Rc<NodeContext>,
     ) -> Result<Self, NodeError> {
-        let mut inquiry = Self::connect(&address, context, Decoder::for_directory()).await?;
-        inquiry.hello().await?;
+        let server = Server::at(address);
+        let mut inquiry = Self::connect(&server, context, Decoder::for_directory()).await?;
+        inquiry.shake_hands(Opening::Eager, 0).await.map_err(|(error, _)| error)?;
         Ok(inquiry)
     }
 
@@ -61,35 +60,27 @@ impl Inquiry {
         address: Arc<ServerAddress>,
         context: &Rc<NodeContext>,
     ) -> Result<Self, NodeError> {
-        let connect = || Self::connect(&address, context, Decoder::for_keys());
-        let mut inquiry = connect().await?;
-        if let Err(error) = inquiry.hello().await {
-            if !greeting::is_of_hello(&error) && error.kind() != NodeErrorKind::Disconnected {
-                return Err(error);
-            }
-            inquiry = connect().await?;
-            let mut login = BytesMut::new();
-            if greeting::log_in(&address, &mut login) {
-                inquiry.exchange(login, false).await?;
+        let server = Server::at(address);
+        let mut opening = Opening::Careful;
+        loop {
+            let mut inquiry = Self::connect(&server, context, Decoder::for_keys()).await?;
+            match inquiry.shake_hands(opening, server.address.database).await {
+                Ok(()) => return Ok(inquiry),
+                Err((_, Some(other_way))) => opening = other_way,
+                Err((error, None)) => return Err(error),
             }
         }
-        if address.database != 0 {
-            inquiry.ask(&[b"SELECT", address.database.to_string().as_bytes()]).await?;
-        }
-        Ok(inquiry)
     }
 
     async fn connect(
-        address: &Arc<ServerAddress>,
+        server: &Server,
         context: &Rc<NodeContext>,
         decoder: Decoder,
     ) -> Result<Self, NodeError> {
-        let server = Shared::new(address, context, false);
         Ok(Self {
-            stream: stream::open(&server).await?,
-            server,
-            input: BytesMut::new(),
-            decoder,
+            socket: Socket::open(server, context, History::default(), decoder).await?,
+            server: server.clone(),
+            context: Rc::clone(context),
             mode: Mode::Other,
             has_message: false,
             is_replica: None,
@@ -98,14 +89,31 @@ impl Inquiry {
         })
     }
 
-    async fn hello(&mut self) -> Result<(), NodeError> {
-        let mut hello = BytesMut::new();
-        greeting::hello(&self.server.address, &mut hello);
-        let Incoming::Map(fields) = self.exchange(hello, false).await? else {
-            return Err(self.server.error(NodeErrorKind::Protocol));
-        };
-        self.mode = Mode::of(&fields);
-        self.is_replica = Some(greeting::is_replica(&fields));
+    /// Fails with the reason, and with another way to start if that may succeed.
+    async fn shake_hands(
+        &mut self,
+        opening: Opening,
+        database: u32,
+    ) -> Result<(), (NodeError, Option<Opening>)> {
+        let mut out = BytesMut::new();
+        let mut handshake = Handshake::begin(&self.server, opening, database, &mut out);
+        while !handshake.is_over() {
+            let error = match self.converse(mem::take(&mut out), 1, false).await {
+                Ok(replies) => {
+                    replies.into_iter().for_each(|reply| handshake.handle(reply, &mut out));
+                    handshake.refusal().cloned()
+                }
+                Err(error) => Some(error),
+            };
+            if let Some(error) = error {
+                let other_way = handshake.other_way(&error);
+                return Err((error, other_way));
+            }
+        }
+        if let Some(Hello { mode, is_replica, .. }) = handshake.hello() {
+            self.mode = mode;
+            self.is_replica = Some(is_replica);
+        }
         Ok(())
     }
 
@@ -120,15 +128,12 @@ impl Inquiry {
     /// The certificates that the server has shown, its own first.
     #[cfg(feature = "tls")]
     pub(crate) fn certificates(&self) -> &[CertificateDer<'static>] {
-        match &self.stream {
-            Stream::Tls(stream) => stream.get_ref().1.peer_certificates().unwrap_or_default(),
-            _ => &[],
-        }
+        self.socket.certificates()
     }
 
     /// Whether the server is a node of a cluster.
     pub(crate) fn is_cluster(&self) -> bool {
-        self.server.context.is_cluster()
+        self.context.is_cluster()
     }
 
     /// Whether the server has called itself a replica.
@@ -200,7 +205,7 @@ impl Inquiry {
 
     /// Waits for a message on a subscribed channel. Cancelling it loses nothing.
     pub(super) async fn message(&mut self) -> Result<(), NodeError> {
-        if !std::mem::take(&mut self.has_message) {
+        if !mem::take(&mut self.has_message) {
             self.receive().await?;
         }
         Ok(())
@@ -229,14 +234,10 @@ impl Inquiry {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let server = Rc::clone(&self.server);
+        let timers = Rc::clone(&self.context.timers);
         let exchange = async {
-            while !out.is_empty() {
-                let written = poll_fn(|cx| self.stream.poll_write(cx, &out)).await;
-                out.advance(written.map_err(|error| self.disconnected(error))?);
-            }
-            let flushed = poll_fn(|cx| self.stream.poll_flush(cx)).await;
-            flushed.map_err(|error| self.disconnected(error))?;
+            let sent = poll_fn(|cx| self.socket.poll_send(cx, &mut out)).await;
+            sent.map_err(|error| self.disconnected(error))?;
             let mut answers = Vec::with_capacity(count);
             while answers.len() < count {
                 match self.receive().await? {
@@ -246,15 +247,15 @@ impl Inquiry {
             }
             Ok(answers)
         };
-        let answers = server.timers.timeout_at(clock::now() + CONNECT_LIMIT, exchange).await;
-        let answers = answers.unwrap_or_else(|| Err(server.error(NodeErrorKind::TimedOut)));
+        let answers = timers.timeout_at(clock::now() + CONNECT_LIMIT, exchange).await;
+        let answers = answers.unwrap_or_else(|| Err(self.server.error(NodeErrorKind::TimedOut)));
         self.failure = answers.as_ref().err().cloned();
         answers
     }
 
     async fn receive(&mut self) -> Result<Incoming, NodeError> {
         loop {
-            match self.decoder.next(&mut self.input) {
+            match self.socket.next_message() {
                 Ok(Some(incoming)) => return Ok(incoming),
                 Ok(None) => {}
                 Err(error) => {
@@ -263,24 +264,13 @@ impl Inquiry {
             }
             // A server that never stops sending must not keep the timers from running.
             tokio::task::yield_now().await;
-            let read = poll_fn(|cx| {
-                let mut chunk = [0; CHUNK];
-                let mut buffer = ReadBuf::new(&mut chunk);
-                self.stream.poll_read(cx, &mut buffer).map_ok(|()| {
-                    self.input.extend_from_slice(buffer.filled());
-                    buffer.filled().len()
-                })
-            });
-            match read.await {
-                Ok(0) => return Err(self.disconnected(io::ErrorKind::UnexpectedEof.into())),
-                Ok(_) => {}
-                Err(error) => return Err(self.disconnected(error)),
-            }
+            let filled = poll_fn(|cx| self.socket.poll_fill(cx)).await;
+            filled.map_err(|error| self.disconnected(error))?;
         }
     }
 
     fn disconnected(&self, error: io::Error) -> NodeError {
-        stream::failure(&self.server, error, NodeErrorKind::Disconnected)
+        socket::disconnected(&self.server, History::default(), error)
     }
 }
 
@@ -308,5 +298,3 @@ fn answer_of(reply: Incoming) -> Answer {
         Incoming::Error(_) | Incoming::Push(_) => Answer::Other,
     }
 }
-
-const CHUNK: usize = 8 * 1_024;

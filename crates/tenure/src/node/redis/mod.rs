@@ -1,6 +1,17 @@
 //! Nodes on Redis or Valkey servers.
 //!
-//! A link is one connection. Each hazard below has cost users of other libraries a lock.
+//! ```text
+//! routed       gives each request to a link, and reads the links' events
+//! directory    finds out where the locks are, over inquiries
+//! connection   moves bytes between a link and its socket
+//! handle       shares a link between its task and the engine
+//! link         turns commands into bytes, and messages into events; has no I/O
+//! inquiry      a connection for plain commands
+//! handshake    the login of every connection
+//! socket       the framed socket of every connection
+//! ```
+//!
+//! Each hazard below has cost users of other libraries a lock.
 //!
 //! # Late and misplaced messages
 //!
@@ -10,8 +21,8 @@
 //!   sends `CLIENT KILL ID` for the old one. If that is not permitted, the reaper repeats the undo
 //!   a second later.
 //! * After a restart, the old client id may belong to another client. So the link compares `run_id`
-//!   before it kills (`greeting.rs`).
-//! * A reply may be taken for that of another request. Every script returns its request number
+//!   before it kills (`link/greeting.rs`).
+//! * A reply may be taken for that of another request. Every script returns its request id
 //!   first, and a mismatch closes the connection.
 //! * `NOSCRIPT` in a pipeline reorders requests. So a connection sends each script in full the
 //!   first time. After `SCRIPT FLUSH`, it does not resend a request whose caller has gone.
@@ -66,33 +77,20 @@
 //! * A server may fail on a TLS session that it issued. The client repeats the handshake without
 //!   one, and stops resuming.
 
-mod acknowledgement;
-mod channels;
 mod connection;
+mod context;
+mod credentials;
 mod directory;
 mod fault;
-mod features;
-#[cfg(test)]
-mod fuzz;
-mod greeting;
-mod in_flight;
+mod handle;
+mod handshake;
 mod inquiry;
 mod link;
-mod listener;
-mod login;
-mod login_thread;
-mod old_connections;
-mod pubsub_channel;
 mod request;
 mod resp;
 mod routed;
-mod routes;
-mod shared;
-mod silence;
-mod stream;
-mod subscriptions;
-mod tracking;
+mod server;
+mod socket;
 
 pub(crate) use self::inquiry::{Inquiry, Pipeline};
 pub(super) use self::routed::RedisNode;
-use self::{features::Feature, old_connections::OldConnections, request::Request, shared::Shared};

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use tenure_core::{Op, Reply, Timestamp, script::Batch};
+use tenure_core::{LockKey, Op, Reply, Timestamp, script::Batch};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -18,22 +18,43 @@ pub(super) struct LinkId(pub(super) u64);
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) op: Op,
-    pub(super) number: u64,
+    /// The script returns it first, so that no reply is taken for that of another request.
+    pub(super) id: u64,
     /// The waiter, if the caller waits. It gets its place once the connection is known.
     pub(super) waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
-    pub(super) answer: oneshot::Sender<Result<Reply, NodeError>>,
-    /// The link that has written it, unless that was certainly without effect.
-    pub(super) sent: Rc<Cell<Option<LinkId>>>,
+    /// The watched keys among those that it renews. The server must be asked to track them again.
+    pub(super) watched: Vec<LockKey>,
     /// When the caller stops waiting.
     pub(super) deadline: Timestamp,
     pub(super) route: Route,
+    answer: oneshot::Sender<Result<Reply, NodeError>>,
+    sent_by: Rc<Cell<Option<LinkId>>>,
+}
+
+/// What the caller keeps of its request.
+#[derive(Debug)]
+pub(super) struct Receipt {
+    answer: oneshot::Receiver<Result<Reply, NodeError>>,
+    sent_by: Rc<Cell<Option<LinkId>>>,
+}
+
+impl Receipt {
+    /// `None` if the request was dropped.
+    pub(super) async fn answer(&mut self) -> Option<Result<Reply, NodeError>> {
+        (&mut self.answer).await.ok()
+    }
+
+    /// The link that has written the request, unless that was certainly without effect.
+    pub(super) fn sent_by(&self) -> Option<LinkId> {
+        self.sent_by.get()
+    }
 }
 
 /// What has happened to a request on its way to the right server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Route {
-    /// How often the owners of locks had changed when it was given to a link.
-    pub(super) changes: u64,
+    /// The version of the routing table when it was given to a link.
+    pub(super) table_version: u64,
     /// How often it was sent elsewhere at once.
     pub(super) hops: u8,
     /// How often it has waited for the end of a migration.
@@ -59,6 +80,28 @@ pub(super) enum SlotChannel {
 }
 
 impl Request {
+    pub(super) fn new(
+        op: Op,
+        id: u64,
+        waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
+        deadline: Timestamp,
+    ) -> (Self, Receipt) {
+        let (answer, answered) = oneshot::channel();
+        let sent_by = Rc::new(Cell::new(None));
+        let receipt = Receipt { answer: answered, sent_by: Rc::clone(&sent_by) };
+        let route = Route::default();
+        (Self { op, id, waiter, watched: Vec::new(), deadline, route, answer, sent_by }, receipt)
+    }
+
+    pub(super) fn mark_sent(&self, link: LinkId) {
+        self.sent_by.set(Some(link));
+    }
+
+    /// Records that the server has certainly not carried it out.
+    pub(super) fn mark_unsent(&self) {
+        self.sent_by.set(None);
+    }
+
     /// Whether the caller has gone and the op need not be sent.
     pub(super) fn is_pointless(&self) -> bool {
         self.answer.is_closed() && !matches!(self.op, Op::Release { .. })

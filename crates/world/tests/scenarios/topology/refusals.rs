@@ -107,7 +107,6 @@ fn a_connected_client_of_sentinels_that_name_a_replica_is_told_to_fail_over() {
 }
 
 #[test]
-#[should_panic(expected = "use the address of the primary")]
 fn a_new_client_of_sentinels_that_name_a_replica_is_told_to_fail_over() {
     let error = error_after_a_plain_failover(false);
     assert!(error.contains("SENTINEL FAILOVER"), "{error}");

@@ -17,7 +17,7 @@ use crate::{
     address::{ServerAddress, Topology},
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, inquiry::Inquiry, shared::NodeContext},
+    node::redis::{context::NodeContext, handshake::Mode, inquiry::Inquiry},
     runtime::task,
 };
 

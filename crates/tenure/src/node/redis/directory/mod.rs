@@ -9,7 +9,7 @@ use std::{cell::OnceCell, rc::Rc, sync::Arc};
 
 pub(super) use self::finding::Finding;
 use self::{cluster::MapReader, finding::Findings, sentinel::SentinelGroup};
-use super::shared::NodeContext;
+use super::context::NodeContext;
 use crate::{
     address::{ServerAddress, Topology},
     error::NodeError,

@@ -9,7 +9,7 @@ use crate::{
     address::Topology,
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{greeting::Mode, inquiry::Inquiry, stream::CONNECT_LIMIT},
+    node::redis::{handshake::Mode, inquiry::Inquiry, socket::CONNECT_LIMIT},
     runtime::task,
 };
 

@@ -1,12 +1,20 @@
 //! The links of one node, each opened at its first use.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+    sync::Arc,
+    time::Duration,
+};
 
 use tenure_core::topology::HostPort;
 
 use crate::{
     address::{ServerAddress, Topology},
-    node::redis::{Shared, link, request::LinkId, shared::NodeContext},
+    clock,
+    node::redis::{handle::LinkHandle, link::LinkCommand, request::LinkId},
+    runtime::task,
 };
 
 /// Where a link leads.
@@ -24,50 +32,35 @@ impl Place {
     }
 }
 
+#[derive(Debug, Default)]
 pub(super) struct Links {
-    address: Arc<ServerAddress>,
-    context: Rc<NodeContext>,
     /// By place, and by whether the link waits for replicas.
-    open: RefCell<BTreeMap<(Place, bool), Rc<Shared>>>,
-    /// The node or sentinel that has last said where locks are.
-    announcer: RefCell<Option<Arc<str>>>,
+    open: RefCell<BTreeMap<(Place, bool), Rc<LinkHandle>>>,
+    next_id: Cell<u64>,
 }
 
 impl Links {
-    pub(super) fn new(address: &Arc<ServerAddress>, context: &Rc<NodeContext>) -> Self {
-        Self {
-            address: Arc::clone(address),
-            context: Rc::clone(context),
-            open: RefCell::default(),
-            announcer: RefCell::default(),
-        }
-    }
-
-    /// The link to a place. A new one connects when it gets a request.
-    pub(super) fn to(&self, place: Place, is_acknowledged: bool) -> Rc<Shared> {
-        let mut open = self.open.borrow_mut();
-        let link = open.entry((place, is_acknowledged)).or_insert_with_key(|(place, _)| {
-            let address = match place {
-                Place::Address => Arc::clone(&self.address),
-                Place::Announced(server) => {
-                    Arc::new(self.address.at(server, self.announcer.borrow().clone()))
-                }
-            };
-            link::open(&address, &self.context, is_acknowledged)
+    /// The link to a place. If there is none, `open` creates it.
+    pub(super) fn get_or_open(
+        &self,
+        place: Place,
+        is_acknowledged: bool,
+        open: impl FnOnce(LinkId, &Place) -> Rc<LinkHandle>,
+    ) -> Rc<LinkHandle> {
+        let mut links = self.open.borrow_mut();
+        let link = links.entry((place, is_acknowledged)).or_insert_with_key(|(place, _)| {
+            let id = self.next_id.replace(self.next_id.get() + 1);
+            open(LinkId(id), place)
         });
         Rc::clone(link)
     }
 
-    pub(super) fn by_id(&self, id: LinkId) -> Option<Rc<Shared>> {
+    pub(super) fn by_id(&self, id: LinkId) -> Option<Rc<LinkHandle>> {
         self.open.borrow().values().find(|link| link.id == id).cloned()
     }
 
-    pub(super) fn all(&self) -> Vec<Rc<Shared>> {
+    pub(super) fn all(&self) -> Vec<Rc<LinkHandle>> {
         self.open.borrow().values().cloned().collect()
-    }
-
-    pub(super) fn set_announcer(&self, announcer: Arc<str>) {
-        self.announcer.replace(Some(announcer));
     }
 
     /// Ends the links to places that are not needed. Returns the names of the primaries among them.
@@ -77,13 +70,23 @@ impl Links {
             if is_needed(place) {
                 return true;
             }
-            link::retire(link);
+            link.command(LinkCommand::Retire);
+            task::spawn(hang_up_later(Rc::clone(link)));
             // The user's address may only be another name of a primary.
             if !is_acknowledged && *place != Place::Address {
-                names.push(Arc::clone(&link.name));
+                names.push(Arc::clone(&link.server.name));
             }
             false
         });
         names
     }
 }
+
+/// Ends the connection of a retired link, once its requests have had time to be answered.
+async fn hang_up_later(link: Rc<LinkHandle>) {
+    link.context.timers.sleep_until(clock::now() + RETIREMENT).await;
+    link.command(LinkCommand::HangUp);
+}
+
+/// Longer than the usual limit of a request.
+const RETIREMENT: Duration = Duration::from_secs(3);

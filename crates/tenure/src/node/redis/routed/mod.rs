@@ -3,7 +3,7 @@
 //! It sends each request over the link to the server that has the request's lock. A link never
 //! changes its server: when a lock moves, its requests take another link.
 //!
-//! `Owners` says which server has a lock, by the findings of the `Directory`. Any failure or silence
+//! The `RoutingTable` says which server has a lock, by the findings of the `Directory`. Any failure or silence
 //! of a link makes the directory ask again.
 //!
 //! * `MOVED`: the node corrects the slot, reads the map, and sends the request to the owner, at
@@ -19,35 +19,36 @@
 //! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
 //!   repeats the attempt with a place in the queue.
 
+mod events;
+mod held_back;
 mod links;
 mod owners;
+mod reconnect;
 mod redirect;
+mod table;
 
 use std::{
-    cell::{Cell, OnceCell, RefCell},
-    collections::VecDeque,
+    cell::{Cell, OnceCell},
     rc::{Rc, Weak},
     sync::Arc,
     time::Duration,
 };
 
-use tenure_core::{
-    Channel, LockKey, MARKER_KEY, Op,
-    topology::{Redirection, Slot},
-};
-use tokio::sync::{Notify, oneshot};
+use tenure_core::{Channel, LockKey, MARKER_KEY, Op, topology::Slot};
+use tokio::sync::Notify;
 
 use self::{
+    held_back::HeldBack,
     links::{Links, Place},
-    owners::Owners,
-    redirect::Detour,
+    table::{Change, RoutingTable},
 };
 use super::{
-    Shared, acknowledgement,
-    directory::{Directory, Finding},
-    request::{LinkId, Request, Route},
-    routes::{Pending, Routes},
-    shared::NodeContext,
+    context::NodeContext,
+    directory::Directory,
+    handle::LinkHandle,
+    link::{self, LinkCommand, needs_acknowledgement},
+    request::{LinkId, Receipt, Request},
+    server::Server,
 };
 use crate::{
     address::{ServerAddress, Topology},
@@ -66,25 +67,24 @@ pub(in crate::node) struct RedisNode {
     name: Arc<str>,
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
-    next_request: Cell<u64>,
+    next_request_id: Cell<u64>,
     links: Links,
-    owners: RefCell<Owners>,
-    /// The owners that the waiters and the leases were last told of.
-    announced: RefCell<Owners>,
-    /// How often the owners have changed.
-    changes: Cell<u64>,
-    /// Requests that wait for the directory's next finding.
-    unrouted: RefCell<VecDeque<Request>>,
-    /// The number of requests that wait for the end of a migration.
-    paused: Cell<usize>,
-    /// Why no owner is known.
-    trouble: RefCell<Option<NodeError>>,
+    table: RoutingTable,
+    held_back: HeldBack,
     directory: Rc<Directory>,
     /// Whether the task that reads the directory's findings runs.
     is_following: Cell<bool>,
     /// Notified of each finding of the directory.
     learned: Notify,
     on_move: OnceCell<OnMove>,
+}
+
+/// What decides over which link an op goes.
+#[derive(Clone, Copy, Debug)]
+struct Destination {
+    slot: Option<Slot>,
+    /// It goes over the link that waits for replicas.
+    is_acknowledged: bool,
 }
 
 impl RedisNode {
@@ -94,33 +94,23 @@ impl RedisNode {
         timers: &Rc<Timers>,
         is_vote: bool,
     ) -> Rc<Self> {
-        let owners = match address.topology {
-            Topology::Single => Owners::Address,
-            Topology::Cluster(_) | Topology::Sentinel(_) => Owners::Unknown,
-        };
-        Rc::new_cyclic(|me: &Weak<Self>| {
-            let context = NodeContext::new(timers, Weak::clone(me) as _, is_vote);
-            if matches!(address.topology, Topology::Cluster(_)) {
-                context.learn_cluster();
-            }
-            Self {
-                me: Weak::clone(me),
-                name: address.to_string().into(),
-                address: Arc::clone(address),
-                links: Links::new(address, &context),
-                directory: Directory::new(address, &context),
-                context,
-                next_request: Cell::new(1),
-                announced: RefCell::new(owners.clone()),
-                owners: RefCell::new(owners),
-                changes: Cell::new(0),
-                unrouted: RefCell::default(),
-                paused: Cell::new(0),
-                trouble: RefCell::default(),
-                is_following: Cell::new(false),
-                learned: Notify::new(),
-                on_move: OnceCell::new(),
-            }
+        let context = NodeContext::new(timers, is_vote);
+        if matches!(address.topology, Topology::Cluster(_)) {
+            context.learn_cluster();
+        }
+        Rc::new_cyclic(|me| Self {
+            me: Weak::clone(me),
+            name: address.to_string().into(),
+            address: Arc::clone(address),
+            directory: Directory::new(address, &context),
+            context,
+            next_request_id: Cell::new(1),
+            links: Links::default(),
+            table: RoutingTable::new(address),
+            held_back: HeldBack::default(),
+            is_following: Cell::new(false),
+            learned: Notify::new(),
+            on_move: OnceCell::new(),
         })
     }
 
@@ -130,34 +120,29 @@ impl RedisNode {
         waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
         limit: Duration,
     ) -> PendingReply {
-        let (answer, answered) = oneshot::channel();
-        let sent = Rc::new(Cell::new(None));
-        let number = self.next_request.replace(self.next_request.get() + 1);
+        let id = self.next_request_id.replace(self.next_request_id.get() + 1);
         let deadline = clock::now() + limit;
         // The waiter's next op must not share a connection with a lost one, so a single time-out
         // ends the connection.
-        let most_time_outs = if waiter.is_some() { 1 } else { MAX_TIME_OUTS };
-        let route = Route::default();
-        let request =
-            Request { op, number, waiter, answer, sent: Rc::clone(&sent), deadline, route };
-        let aim = self.aim(&request.op);
+        let max_in_a_row = if waiter.is_some() { 1 } else { MAX_TIME_OUTS };
+        let destination = self.destination_of(&op);
+        let (request, mut receipt) = Request::new(op, id, waiter, deadline);
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
         let timers = Rc::clone(&self.context.timers);
         Box::pin(async move {
-            match (timers.timeout_at(deadline, answered).await, node.upgrade()) {
-                (Some(Ok(result)), _) => result,
-                (None, Some(node)) => Err(node.time_out(sent.get(), aim, most_time_outs)),
+            match (timers.timeout_at(deadline, receipt.answer()).await, node.upgrade()) {
+                (Some(Some(result)), _) => result,
+                (None, Some(node)) => Err(node.time_out(&receipt, destination, max_in_a_row)),
                 _ => Err(NodeError::new(&name, NodeErrorKind::Disconnected)),
             }
         })
     }
 
-    /// What decides over which link an op goes.
-    fn aim(&self, op: &Op) -> Aim {
-        let is_acknowledged = self.address.replicas > 0 && acknowledgement::is_needed_for(op);
-        Aim { slot: self.slot_of(op.first_key()), is_acknowledged }
+    fn destination_of(&self, op: &Op) -> Destination {
+        let is_acknowledged = self.address.replicas > 0 && needs_acknowledgement(op);
+        Destination { slot: self.slot_of(op.first_key()), is_acknowledged }
     }
 
     /// A script without a lock declares the marker. Outside of a cluster, the slot is irrelevant.
@@ -167,144 +152,112 @@ impl RedisNode {
     }
 
     /// The link to the owner of a slot; `None` until an owner is known.
-    fn link_to(&self, aim: Aim) -> Option<Rc<Shared>> {
-        let place = self.place_of(&self.owners.borrow(), aim.slot)?;
-        Some(self.links.to(place, aim.is_acknowledged))
+    fn link_to(&self, destination: Destination) -> Option<Rc<LinkHandle>> {
+        let place = self.table.place_of(destination.slot, &self.address)?;
+        Some(self.link_at(place, destination.is_acknowledged))
     }
 
-    fn place_of(&self, owners: &Owners, slot: Option<Slot>) -> Option<Place> {
-        owners.place_of(slot, &self.address)
+    /// The link to a place. A new one connects when it gets a request.
+    fn link_at(&self, place: Place, is_acknowledged: bool) -> Rc<LinkHandle> {
+        self.links.get_or_open(place, is_acknowledged, |id: LinkId, place: &Place| {
+            let address = match place {
+                Place::Address => Arc::clone(&self.address),
+                Place::Announced(server) => Arc::new(self.address.at(server, self.table.source())),
+            };
+            let link = LinkHandle::new(id, Server::at(address), &self.context, is_acknowledged);
+            if let Some(node) = self.me.upgrade() {
+                task::spawn(node.run_link(Rc::clone(&link)));
+            }
+            link
+        })
     }
 
+    /// Sends a request to the server that has its lock now.
     fn dispatch(&self, mut request: Request) {
         if self.context.is_cluster() && request.lacks_slot() {
             return request.answer(Err(NodeError::new(&self.name, NodeErrorKind::KeyWithoutSlot)));
         }
         request.route.is_asking = false;
-        request.route.changes = self.changes.get();
+        request.route.table_version = self.table.version();
         let is_admitted = self.directory.admit_request();
-        match self.link_to(self.aim(&request.op)) {
-            Some(link) if is_admitted => link.push(request),
+        match self.link_to(self.destination_of(&request.op)) {
+            Some(link) if is_admitted => link.send(request),
             _ => {
-                self.unrouted.borrow_mut().push_back(request);
-                self.ask_directory();
+                self.held_back.push(request);
+                self.refresh_topology();
             }
         }
     }
 
-    /// The error of a request without an answer.
-    fn time_out(&self, sent: Option<LinkId>, aim: Aim, most: u32) -> NodeError {
+    /// Records that a request has got no answer, and returns its error.
+    fn time_out(
+        &self,
+        receipt: &Receipt,
+        destination: Destination,
+        max_in_a_row: u32,
+    ) -> NodeError {
         let timed_out = || NodeError::new(&self.name, NodeErrorKind::TimedOut);
-        self.ask_directory();
-        match sent {
-            Some(id) => match self.links.by_id(id) {
-                Some(link) => link.time_out(true, most),
-                None => timed_out().maybe_applied(),
-            },
-            None => match self.link_to(aim) {
-                Some(link) => link.time_out(false, most),
-                None => self.trouble.borrow().clone().unwrap_or_else(timed_out),
-            },
-        }
+        self.refresh_topology();
+        let Some(id) = receipt.sent_by() else {
+            return match self.link_to(destination) {
+                Some(link) => link.why_unsent(),
+                None => self.held_back.last_error().unwrap_or_else(timed_out),
+            };
+        };
+        let Some(link) = self.links.by_id(id) else { return timed_out().maybe_applied() };
+        link.command(LinkCommand::TimeOut { max_in_a_row });
+        link.server.error(NodeErrorKind::TimedOut).maybe_applied()
     }
 
-    /// Asks where the locks are, if there is anybody to ask.
-    fn ask_directory(&self) {
+    /// Has the directory ask where the locks are, if there is anybody to ask.
+    fn refresh_topology(&self) {
         if matches!(self.address.topology, Topology::Single) && !self.context.is_cluster() {
             return;
         }
         self.directory.refresh();
-        if !self.is_following.replace(true) {
-            task::spawn(Self::follow(Weak::clone(&self.me), Rc::clone(&self.directory)));
+        if let Some(node) = self.me.upgrade()
+            && !self.is_following.replace(true)
+        {
+            task::spawn(node.follow_directory());
         }
     }
 
-    async fn follow(node: Weak<Self>, directory: Rc<Directory>) {
+    async fn follow_directory(self: Rc<Self>) {
         loop {
-            let finding = directory.next_finding().await;
-            let Some(node) = node.upgrade() else { return };
-            node.learn(finding);
+            match self.directory.next_finding().await {
+                Ok(finding) => self.table.adopt(finding),
+                Err(error) => self.held_back.fail(error),
+            }
+            self.learned.notify_waiters();
+            // Not at each `MOVED`, since this examines all waiters and leases.
+            if let Some(change) = self.table.take_change() {
+                self.follow_moves(&change);
+            }
+            self.held_back.take().into_iter().for_each(|request| self.dispatch(request));
         }
     }
 
-    /// Handles what the directory has found out.
-    fn learn(&self, finding: Result<Finding, NodeError>) {
-        match finding {
-            // As long as the address itself serves, its announced one need not be reachable.
-            Ok(Finding::Slots { is_from_address: true, .. })
-                if *self.owners.borrow() == Owners::Address => {}
-            Ok(Finding::Slots { map, source, .. }) => {
-                self.links.set_announcer(source);
-                self.set_owners(Owners::Slots(map));
-            }
-            Ok(Finding::Primary { primary, source }) => {
-                self.links.set_announcer(source);
-                self.set_owners(Owners::Primary(primary));
-            }
-            Err(error) => {
-                for request in self.unrouted.take() {
-                    request.answer(Err(error.clone()));
-                }
-                self.trouble.replace(Some(error));
-            }
-        }
-        self.learned.notify_waiters();
-        self.announce_moves();
-        for request in self.unrouted.take() {
-            self.dispatch(request);
-        }
-    }
-
-    fn set_owners(&self, owners: Owners) {
-        if *self.owners.borrow() != owners {
-            self.owners.replace(owners);
-            self.changes.set(self.changes.get() + 1);
-        }
-    }
-
-    /// Lets requests, waiters and leases follow the locks that have moved. Not at each `MOVED`,
-    /// since this examines all of them.
-    fn announce_moves(&self) {
-        let now = self.owners.borrow().clone();
-        let before = self.announced.replace(now.clone());
-        if before == now {
-            return;
-        }
-        let has_moved = |slot| self.place_of(&before, slot) != self.place_of(&now, slot);
+    /// Lets requests, waiters and leases follow the locks that have moved.
+    fn follow_moves(&self, Change { before, after }: &Change) {
+        let address = &self.address;
+        let has_moved = |slot| before.place_of(slot, address) != after.place_of(slot, address);
         let mut unsent = Vec::new();
         for link in self.links.all() {
-            unsent.extend(link.queue.take());
-            link.waiters.wake_if(|channel| match Channel::slot_of(channel.as_bytes()) {
+            unsent.extend(link.take_unsent());
+            link.wake_waiters_on(|channel| match Channel::slot_of(channel.as_bytes()) {
                 Some(slot) => has_moved(Some(slot)),
                 None => true,
             });
         }
-        for link in self.links.retire(|place| now.has_locks_at(place, &self.address)) {
-            event::primary_replaced(&self.name, &link);
+        for name in self.links.retire(|place| after.has_locks_at(place, address)) {
+            event::primary_replaced(&self.name, &name);
         }
-        unsent.extend(self.unrouted.take());
+        unsent.extend(self.held_back.take());
         unsent.into_iter().for_each(|request| self.dispatch(request));
         if let Some(on_move) = self.on_move.get() {
             on_move(&|key| has_moved(self.slot_of(Some(key))));
         }
     }
-
-    /// Sends a request to the owner of its slot again, after a pause.
-    fn send_later(self: Rc<Self>, request: Request, pause: Duration) {
-        self.paused.set(self.paused.get() + 1);
-        task::spawn(async move {
-            self.context.timers.sleep_until(clock::now() + pause).await;
-            self.paused.set(self.paused.get() - 1);
-            self.dispatch(request);
-        });
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Aim {
-    slot: Option<Slot>,
-    /// It goes over the connection that waits for replicas.
-    is_acknowledged: bool,
 }
 
 impl Node for RedisNode {
@@ -331,7 +284,7 @@ impl Node for RedisNode {
     }
 
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {
-        match self.link_to(Aim { slot: self.slot_of(key), is_acknowledged: false }) {
+        match self.link_to(Destination { slot: self.slot_of(key), is_acknowledged: false }) {
             Some(link) => link,
             None => Rc::new(NoLink),
         }
@@ -354,9 +307,8 @@ impl Node for RedisNode {
     }
 
     fn is_drained(&self) -> bool {
-        self.paused.get() == 0
-            && self.unrouted.borrow().iter().all(Request::is_pointless)
-            && self.links.all().iter().all(|link| link.is_drained())
+        !self.held_back.has_work()
+            && self.links.all().iter().all(|it| it.read(link::Link::is_drained))
     }
 
     fn refusal(&self, words: &str) -> NodeError {
@@ -378,70 +330,6 @@ impl Backend for RedisNode {
     }
 }
 
-impl Routes for RedisNode {
-    fn redirect(self: Rc<Self>, mut request: Request, redirection: Redirection, error: NodeError) {
-        if self.context.is_vote {
-            return request.answer(Err(error));
-        }
-        self.context.learn_cluster();
-        if let Redirection::Moved(slot, owner) = &redirection {
-            self.links.set_announcer(error.node().into());
-            self.owners.borrow_mut().correct(*slot, owner.clone());
-            self.changes.set(self.changes.get() + 1);
-            self.ask_directory();
-        }
-        // Its caller has gone, so an undo may be under way, which it must not overtake.
-        if request.is_pointless() {
-            return;
-        }
-        match redirect::detour(&mut request, redirection, error) {
-            Detour::Owner => self.dispatch(request),
-            Detour::OwnerAfter(pause) => self.send_later(request, pause),
-            Detour::Target(target) => {
-                request.route.is_asking = true;
-                let place = Place::of(&target, &self.address);
-                self.links.to(place, self.aim(&request.op).is_acknowledged).push(request);
-            }
-            Detour::Fail(error) => request.answer(Err(error)),
-        }
-    }
-
-    fn is_owner(&self, link: LinkId, request: &Request) -> bool {
-        request.route.changes == self.changes.get()
-            || self.link_to(self.aim(&request.op)).is_some_and(|owner| owner.id == link)
-    }
-
-    fn send(self: Rc<Self>, request: Request) {
-        self.dispatch(request);
-    }
-
-    fn doubt(self: Rc<Self>) {
-        self.ask_directory();
-    }
-
-    fn next_map(self: Rc<Self>) -> Pending<()> {
-        Box::pin(async move {
-            let learned = self.learned.notified();
-            self.ask_directory();
-            if self.context.is_cluster() {
-                self.context.timers.timeout_at(clock::now() + MAP_LIMIT, learned).await;
-            }
-        })
-    }
-
-    fn verify(self: Rc<Self>, address: Arc<ServerAddress>) -> Pending<Result<(), NodeError>> {
-        Box::pin(async move { self.directory.verify(&address).await })
-    }
-
-    fn meet_cluster(self: Rc<Self>) {
-        self.context.learn_cluster();
-        // The other nodes must be known before this one fails.
-        if !self.is_following.get() {
-            self.ask_directory();
-        }
-    }
-}
-
 impl std::fmt::Debug for RedisNode {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "RedisNode({})", self.name)
@@ -453,9 +341,6 @@ impl std::fmt::Debug for RedisNode {
 struct NoLink;
 
 impl Link for NoLink {}
-
-/// Enough to skip a few dead nodes, and less than the usual limit of a request.
-const MAP_LIMIT: Duration = Duration::from_millis(500);
 
 /// A single time-out may be caused by a slow script. Two mean a dead connection or a hung server.
 const MAX_TIME_OUTS: u32 = 2;

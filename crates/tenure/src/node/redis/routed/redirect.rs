@@ -39,9 +39,9 @@ pub(super) fn detour(request: &mut Request, redirection: Redirection, error: Nod
     if redirection == Redirection::Interrupted {
         request.route.may_have_run = true;
     } else if !request.route.may_have_run {
-        request.sent.set(None);
+        request.mark_unsent();
     }
-    let mut declared_number = false;
+    let mut declared_fence_key = false;
     let mut is_renewal = false;
     if !request.op.is_of_share()
         && let Op::Renew(leases) = &mut request.op
@@ -49,13 +49,13 @@ pub(super) fn detour(request: &mut Request, redirection: Redirection, error: Nod
     {
         is_renewal = true;
         for lease in leases {
-            declared_number |= lease.retention.take().is_some();
+            declared_fence_key |= lease.retention.take().is_some();
         }
     }
     let at_once = match redirection {
         Redirection::Moved(..) => Detour::Owner,
         Redirection::Ask(target) if is_renewal => Detour::Target(target),
-        Redirection::TryAgain if declared_number => Detour::Owner,
+        Redirection::TryAgain if declared_fence_key => Detour::Owner,
         _ => return after_pause(request, error),
     };
     request.route.hops += 1;

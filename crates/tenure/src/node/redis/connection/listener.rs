@@ -1,0 +1,102 @@
+//! Moves bytes between a link and its second socket, which receives notifications in RESP2.
+
+use std::{
+    future::poll_fn,
+    pin::Pin,
+    rc::Rc,
+    task::{Context, Poll},
+};
+
+use super::silence::{Silence, SilenceWatch};
+use crate::{
+    clock::{self, Sleep},
+    node::redis::{
+        credentials::LoggedIn,
+        handle::LinkHandle,
+        resp::Decoder,
+        socket::{CONNECT_LIMIT, Socket},
+    },
+};
+
+/// Connects, and receives messages until the connection ends or fails.
+pub(super) async fn listen(link: Rc<LinkHandle>) {
+    let history = link.read(|link| link.health().history());
+    let opened = Socket::open(&link.server, &link.context, history, Decoder::default()).await;
+    let Ok(socket) = opened else { return };
+    if link.drive_open(|open| open.begin_listening()).is_err() {
+        return;
+    }
+    let mut listening = Listening {
+        link: &link,
+        silence: SilenceWatch::new(&socket),
+        socket,
+        login: LoggedIn::with_current(&link.server.address),
+        limit: link.context.timers.sleep_until(clock::now() + CONNECT_LIMIT),
+        is_checked: false,
+    };
+    poll_fn(|cx| match listening.advance(cx) {
+        Some(()) => Poll::Pending,
+        None => Poll::Ready(()),
+    })
+    .await;
+}
+
+struct Listening<'a> {
+    link: &'a Rc<LinkHandle>,
+    socket: Socket,
+    login: LoggedIn,
+    /// The server must have confirmed the subscription by then.
+    limit: Sleep,
+    silence: SilenceWatch,
+    /// Whether the reply to a check is still to come.
+    is_checked: bool,
+}
+
+impl Listening<'_> {
+    /// Reads and writes until the socket would block. `None` if the connection has ended, for
+    /// whatever reason: the link only needs to know how long it lasted.
+    fn advance(&mut self, cx: &mut Context<'_>) -> Option<()> {
+        let link = self.link;
+        loop {
+            self.write(cx)?;
+            if let Poll::Ready(filled) = self.socket.poll_fill(cx) {
+                filled.ok()?;
+                self.silence.record_input();
+                self.is_checked = false;
+                while let Some(message) = self.socket.next_message().ok()? {
+                    let flow =
+                        link.drive_open(|open| open.handle_listener_message(message)).ok()?;
+                    flow.continue_value()?;
+                }
+                continue;
+            }
+            let is_listening = link.drive_open(|open| open.is_listening()).ok()?;
+            if !is_listening && Pin::new(&mut self.limit).poll(cx).is_ready() {
+                return None;
+            }
+            let listens = || link.expects_notifications();
+            match self.silence.poll(cx, link, self.is_checked, listens, || None) {
+                Poll::Pending => return Some(()),
+                Poll::Ready(Silence::Dead) => return None,
+                Poll::Ready(Silence::Check) => {
+                    link.drive_open(|open| open.check_listener()).ok()?;
+                    self.is_checked = true;
+                }
+            }
+        }
+    }
+
+    fn write(&mut self, cx: &mut Context<'_>) -> Option<()> {
+        let sent = self.link.drive_open(|open| {
+            if self.login.is_outdated(&self.link.server.address) {
+                open.log_listener_in_again();
+            }
+            Some(self.socket.poll_send(cx, open.listener_output()?))
+        });
+        match sent.ok()?? {
+            Poll::Ready(Err(_)) => None,
+            // If it is pending, the socket wakes the task.
+            Poll::Ready(Ok(())) | Poll::Pending => Some(()),
+        }
+    }
+}

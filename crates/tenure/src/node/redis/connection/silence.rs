@@ -1,0 +1,183 @@
+//! Detects a connection that has died silently.
+//!
+//! Two time-outs would take longer than a short lease lasts. TCP keepalive would notice less, since
+//! load balancers acknowledge packets.
+
+use std::{
+    future::pending,
+    pin::Pin,
+    rc::Rc,
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+
+use tenure_core::Timestamp;
+
+use crate::{
+    clock::{self, Sleep},
+    node::redis::{
+        handle::LinkHandle,
+        socket::{self, Socket},
+    },
+};
+
+/// Watches for a connection that delivers nothing, while the server answers new ones.
+///
+/// A firewall that has forgotten a connection drops all its packets, and so does a container that
+/// has moved. TCP notices that after seconds, and a short lease would be lost. So if a reply is
+/// late, a second connection finds out whether the server answers there. A connection that only
+/// waits for notifications expects no reply, so it sends a command once a second.
+///
+/// Ending a connection fails its requests, and one lost packet or a busy host delays a reply, too.
+/// So a reply is late only once a quarter of the time of the most urgent request has passed.
+pub(super) struct SilenceWatch {
+    may_die: bool,
+    state: WatchState,
+    /// Whether anything was received since the watch began.
+    heard: bool,
+    /// When the watch began.
+    since: Timestamp,
+}
+
+#[derive(Default)]
+enum WatchState {
+    #[default]
+    Idle,
+    /// No reply is expected until the next command, which is due then.
+    Listening(Sleep),
+    /// A reply is expected by then.
+    Waiting(Sleep),
+    /// Completes if the server answers a new connection.
+    Trying(Pin<Box<dyn Future<Output = ()>>>),
+}
+
+/// What to do about a silent connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Silence {
+    /// Send a command, since nothing else shows whether the connection still works.
+    Check,
+    /// Replace the connection: it is dead.
+    Dead,
+}
+
+impl SilenceWatch {
+    pub(super) fn new(socket: &Socket) -> Self {
+        let may_die = socket.may_die_silently();
+        Self { may_die, state: WatchState::default(), heard: false, since: Timestamp::default() }
+    }
+
+    pub(super) fn record_input(&mut self) {
+        self.heard = true;
+    }
+
+    /// `is_due`: a reply is expected. `listens`: somebody waits for notifications. `deadline`:
+    /// when the first caller of an unanswered request gives up.
+    pub(super) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: &Rc<LinkHandle>,
+        is_due: bool,
+        listens: impl Fn() -> bool,
+        deadline: impl Fn() -> Option<Timestamp>,
+    ) -> Poll<Silence> {
+        let timers = &link.context.timers;
+        loop {
+            self.state = match &mut self.state {
+                WatchState::Idle if !self.may_die => return Poll::Pending,
+                WatchState::Idle if is_due => {
+                    self.heard = false;
+                    self.since = clock::now();
+                    let limit = (3 * round_trip(link)).max(MIN_SILENCE);
+                    WatchState::Waiting(timers.sleep_until(clock::now() + limit))
+                }
+                WatchState::Idle if listens() => {
+                    WatchState::Listening(timers.sleep_until(clock::now() + CHECK_INTERVAL))
+                }
+                WatchState::Idle => return Poll::Pending,
+                WatchState::Listening(_) if is_due => WatchState::Idle,
+                WatchState::Listening(sleep) => {
+                    ready!(Pin::new(sleep).poll(cx));
+                    if listens() {
+                        self.state = WatchState::Idle;
+                        return Poll::Ready(Silence::Check);
+                    }
+                    WatchState::Idle
+                }
+                WatchState::Trying(_) if self.heard => WatchState::Idle,
+                WatchState::Waiting(sleep) => {
+                    ready!(Pin::new(sleep).poll(cx));
+                    if self.heard || !is_due {
+                        WatchState::Idle
+                    } else if !is_late(self.since, deadline()) {
+                        // Soon again, since a more urgent request may follow.
+                        WatchState::Waiting(timers.sleep_until(clock::now() + MIN_SILENCE))
+                    } else {
+                        WatchState::Trying(Box::pin(until_answered(Rc::clone(link))))
+                    }
+                }
+                WatchState::Trying(answer) => {
+                    return answer.as_mut().poll(cx).map(|()| Silence::Dead);
+                }
+            };
+        }
+    }
+}
+
+/// Whether a silence has taken a quarter of the time until a deadline. Without a caller, no request
+/// would fail.
+fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
+    let patience = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_PATIENCE);
+    deadline.is_none_or(|deadline| clock::now().since(since) >= patience(deadline))
+}
+
+/// Completes only if the server answers a new connection, and had time to answer the old one.
+/// Meanwhile the node asks now and then whether another server has replaced this one.
+async fn until_answered(link: Rc<LinkHandle>) {
+    let reports = async {
+        loop {
+            link.context.timers.sleep_until(clock::now() + REPORT_INTERVAL).await;
+            _ = link.drive_open(|open| open.report_silence());
+        }
+    };
+    tokio::select! {
+        biased;
+        () = until_reached(&link) => {}
+        () = reports => {}
+    }
+}
+
+async fn until_reached(link: &LinkHandle) {
+    let timers = &link.context.timers;
+    if let Some(last) = link.read(|link| link.health().last_silence()) {
+        timers.sleep_until(last + MIN_INTERVAL).await;
+    }
+    if !socket::answers(&link.server.address, timers).await {
+        pending::<()>().await;
+    }
+    timers.sleep_until(clock::now() + round_trip(link).max(GRACE)).await;
+}
+
+fn round_trip(link: &LinkHandle) -> Duration {
+    link.read(|link| link.health().round_trip())
+}
+
+/// Healthy servers on the same continent answer sooner.
+const MIN_SILENCE: Duration = Duration::from_millis(40);
+
+/// Enough for TCP to send a lost packet again. With the interval of the check, a waiter still loses
+/// less than two seconds.
+const MAX_PATIENCE: Duration = Duration::from_millis(500);
+
+/// A waiter may miss its turn for this long. For a server this is one small command per second and
+/// client, however many waiters the client has.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A server answers in the order of arrival, but the replies arrive over two connections.
+const GRACE: Duration = Duration::from_millis(20);
+
+/// A server that suspends scripts, as during a failover, still answers simple commands. Without a
+/// pause, the client would reconnect all the time.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Waiters at a frozen primary send nothing else that would fail.
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,0 +1,143 @@
+//! Asks the source of credentials.
+
+use std::{cell::RefCell, rc::Rc, sync::Arc, thread, time::Duration};
+
+use tenure_core::Timestamp;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::{
+    address::{CredentialSource, Credentials, SourceError},
+    clock::{self, Timers},
+    error::{NodeError, NodeErrorKind},
+    event,
+    node::redis::server::Server,
+};
+
+/// The thread on which a source runs, started by the first question.
+///
+/// A source may block, as a file system does that hangs, and the engine's thread must go on to
+/// report losses. It may need a tokio runtime, and connections that it keeps there must live on.
+/// The caller's runtime is not suitable, since a task that blocks it would cost the locks.
+#[derive(Debug)]
+pub(in crate::node::redis) struct CredentialThread {
+    timers: Rc<Timers>,
+    questions: RefCell<Option<mpsc::UnboundedSender<Question>>>,
+}
+
+struct Question {
+    server: Arc<str>,
+    source: Arc<dyn CredentialSource>,
+    answer: oneshot::Sender<Result<Credentials, SourceError>>,
+}
+
+impl CredentialThread {
+    pub(in crate::node::redis) fn new(timers: &Rc<Timers>) -> Self {
+        Self { timers: Rc::clone(timers), questions: RefCell::default() }
+    }
+
+    /// Gets the credentials of a new connection, if they may have changed. If the source has none,
+    /// the last ones serve, unless the server `has_denied` them.
+    ///
+    /// # Errors
+    ///
+    /// Why there are no credentials.
+    pub(in crate::node::redis) async fn renew(
+        &self,
+        server: &Server,
+        has_denied: bool,
+    ) -> Result<(), NodeError> {
+        let Some((login, _)) = server.address.changing_login() else { return Ok(()) };
+        if has_denied {
+            login.set(None);
+        }
+        let has_last = login.current().is_some();
+        match self.replace(server, if has_last { LIMIT_WITH_LAST } else { LIMIT }).await {
+            Err(error) if has_last => {
+                event::login_not_renewed(&error);
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Asks for new credentials from `first` on, until there are some.
+    pub(super) async fn until_renewed(
+        self: Rc<Self>,
+        server: Server,
+        first: Timestamp,
+        pause: Duration,
+    ) {
+        self.timers.sleep_until(first).await;
+        while let Err(error) = self.replace(&server, LIMIT).await {
+            event::login_not_renewed(&error);
+            self.timers.sleep_until(clock::now() + pause).await;
+        }
+    }
+
+    /// Asks the source for the credentials of all further logins.
+    async fn replace(&self, server: &Server, limit: Duration) -> Result<(), NodeError> {
+        let Some((login, source)) = server.address.changing_login() else { return Ok(()) };
+        // All servers of a cluster or a group have one login.
+        let name = server.address.origin.as_ref().map_or(&server.name, |origin| &origin.name);
+        let answer = self.timers.timeout_at(clock::now() + limit, self.ask(name, source)).await;
+        match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {
+            Ok(credentials) => {
+                login.set(Some(credentials));
+                Ok(())
+            }
+            Err(cause) => Err(server.error(NodeErrorKind::NoCredentials).with_source(cause)),
+        }
+    }
+
+    /// Fails if the source fails or panics. Dropping the future gives up the question.
+    async fn ask(
+        &self,
+        server: &Arc<str>,
+        source: &Arc<dyn CredentialSource>,
+    ) -> Result<Credentials, SourceError> {
+        let (answer, answered) = oneshot::channel();
+        let question = Question { server: Arc::clone(server), source: Arc::clone(source), answer };
+        self.send(question)?;
+        // The text of a panic may contain a secret.
+        answered.await.unwrap_or_else(|_| Err("it panicked".into()))
+    }
+
+    fn send(&self, question: Question) -> Result<(), SourceError> {
+        let mut thread = self.questions.borrow_mut();
+        let unsent = match &*thread {
+            Some(questions) => questions.send(question).map_err(|unsent| unsent.0),
+            None => Err(question),
+        };
+        // A panic has ended the last thread.
+        let Err(question) = unsent else { return Ok(()) };
+        let (questions, asked) = mpsc::unbounded_channel();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        thread::Builder::new().name("tenure-login".into()).spawn(move || {
+            runtime.block_on(answer_all(asked));
+            runtime.shutdown_background();
+        })?;
+        // The thread waits for it.
+        _ = questions.send(question);
+        *thread = Some(questions);
+        Ok(())
+    }
+}
+
+/// Answers questions until the engine ends. Gives up those that nobody waits for any longer.
+async fn answer_all(mut questions: mpsc::UnboundedReceiver<Question>) {
+    while let Some(Question { server, source, mut answer }) = questions.recv().await {
+        let credentials = tokio::select! {
+            biased;
+            () = answer.closed() => continue,
+            credentials = source.ask(&server) => credentials,
+        };
+        // Nobody may wait for it any longer.
+        _ = answer.send(credentials);
+    }
+}
+
+/// Services that issue tokens answer in less than a second, and may need more when they start.
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// The limit if the last credentials may still be valid: leases must not end meanwhile.
+const LIMIT_WITH_LAST: Duration = Duration::from_secs(1);

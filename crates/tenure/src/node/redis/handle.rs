@@ -1,0 +1,321 @@
+//! A link as the engine sees it, with the waiters and watches that depend on it.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::VecDeque,
+    fmt,
+    future::poll_fn,
+    rc::Rc,
+    task::{Poll, Waker},
+    time::Duration,
+};
+
+use tenure_core::{LockKey, Op};
+use tokio::sync::Notify;
+
+use super::{
+    context::NodeContext,
+    link::{Feature, Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
+    request::{LinkId, Request},
+    server::Server,
+};
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::{
+        self, PendingLevel, QueueWaiter, Reach, ReleaseListener, ServerInstance, Watch, Watched,
+        waiter::Waiters, watch::Watches,
+    },
+    runtime::task,
+};
+
+/// Shares a link between the callers that give it commands, and the one task that runs it.
+pub(super) struct LinkHandle {
+    pub(super) id: LinkId,
+    pub(super) server: Server,
+    pub(super) context: Rc<NodeContext>,
+    link: RefCell<Link>,
+    /// Wakes the link's task after a command.
+    task: RefCell<Option<Waker>>,
+    waiters: Waiters,
+    watches: Watches,
+    /// The number of callers that want a connection, but have no request.
+    callers_without_request: Cell<usize>,
+    /// Whether the last attempt to connect failed, and the next one is not due yet.
+    is_pausing: Cell<bool>,
+    status_changed: Notify,
+}
+
+impl LinkHandle {
+    /// Creates a link without a connection. `is_acknowledged`: it carries the ops that replicas must
+    /// acknowledge.
+    pub(super) fn new(
+        id: LinkId,
+        server: Server,
+        context: &Rc<NodeContext>,
+        is_acknowledged: bool,
+    ) -> Rc<Self> {
+        let purpose = Purpose { is_acknowledged, is_vote: context.is_vote };
+        Rc::new(Self {
+            id,
+            link: RefCell::new(Link::new(id, server.clone(), purpose)),
+            server,
+            context: Rc::clone(context),
+            task: RefCell::default(),
+            waiters: Waiters::default(),
+            watches: Watches::default(),
+            callers_without_request: Cell::new(0),
+            is_pausing: Cell::new(false),
+            status_changed: Notify::new(),
+        })
+    }
+
+    /// Gives the link a command, and wakes its task.
+    pub(super) fn command(&self, command: LinkCommand) {
+        self.link.borrow_mut().handle(command);
+        self.wake_task();
+    }
+
+    pub(super) fn send(&self, mut request: Request) {
+        if let Some((waiter, _)) = &request.waiter {
+            self.waiters.add(waiter);
+        }
+        if let Op::Renew(leases) = request.op.unchecked() {
+            let keys = leases.iter().map(|lease| &lease.key);
+            request.watched = keys.filter(|key| self.watches.has(key)).cloned().collect();
+        }
+        self.command(LinkCommand::Send(request));
+    }
+
+    /// Takes back the requests that were not written to any connection yet.
+    pub(super) fn take_unsent(&self) -> VecDeque<Request> {
+        self.link.borrow_mut().take_unsent()
+    }
+
+    pub(super) fn read<T>(&self, read: impl FnOnce(&Link) -> T) -> T {
+        read(&self.link.borrow())
+    }
+
+    /// Advances the link. Only its task calls this, and reads the events afterwards.
+    pub(super) fn drive<T>(&self, step: impl FnOnce(&mut Link) -> T) -> T {
+        step(&mut self.link.borrow_mut())
+    }
+
+    /// Like [`Self::drive`], for a link with a connection.
+    pub(super) fn drive_open<T>(
+        &self,
+        step: impl FnOnce(&mut OpenLink<'_>) -> T,
+    ) -> Result<T, NodeError> {
+        match self.link.borrow_mut().open(clock::now()) {
+            Some(mut open) => Ok(step(&mut open)),
+            None => Err(self.server.error(NodeErrorKind::Disconnected)),
+        }
+    }
+
+    pub(super) fn poll_event(&self) -> Option<LinkEvent> {
+        self.link.borrow_mut().poll_event()
+    }
+
+    /// Has the next command wake this task.
+    pub(super) fn register_task(&self, waker: &Waker) {
+        self.task.replace(Some(waker.clone()));
+    }
+
+    fn wake_task(&self) {
+        if let Some(task) = self.task.take() {
+            task.wake();
+        }
+    }
+
+    /// Waits until somebody needs a connection, or the link is retired.
+    pub(super) async fn until_needed(&self) {
+        poll_fn(|_| {
+            let has_work = self.drive(|link| link.prune_unsent() || link.is_retired());
+            if has_work || self.callers_without_request.get() > 0 {
+                return Poll::Ready(());
+            }
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// Keeps the link connecting until the result is dropped.
+    fn want_connection(&self) -> impl Drop + use<'_> {
+        self.callers_without_request.update(|count| count + 1);
+        self.wake_task();
+        ConnectionWanted(self)
+    }
+
+    /// Sleeps after a failed attempt to connect. Meanwhile the link counts as out of reach.
+    pub(super) async fn pause_out_of_reach(&self, pause: Duration) {
+        self.is_pausing.set(true);
+        self.context.timers.sleep_until(clock::now() + pause).await;
+        self.is_pausing.set(false);
+    }
+
+    /// Whether anybody relies on notifications. Other waiters poll.
+    pub(super) fn expects_notifications(&self) -> bool {
+        node::Link::notifies_waiters(self) && self.waiters.are_there_any()
+    }
+
+    /// Has those waiters ask again whose channel is chosen.
+    pub(super) fn wake_waiters_on(&self, is_chosen: impl Fn(&tenure_core::Channel) -> bool) {
+        self.waiters.wake_if(is_chosen);
+    }
+
+    /// Passes news from the link on to the waiters and watches.
+    pub(super) fn deliver(self: &Rc<Self>, notice: Notice) {
+        match notice {
+            Notice::Placed(token, entry) => self.waiters.record_entry(&token, entry),
+            Notice::Notified(notification) => self.waiters.deliver(notification),
+            Notice::WakeWaiter(token) => self.waiters.wake(&token),
+            Notice::ChannelLost(lost) => self.waiters.wake_if(|channel| *channel == lost),
+            Notice::MessagesLost => self.waiters.wake_all(),
+            Notice::Released(channel) => self.waiters.listeners.notify(&channel),
+            Notice::Fence { waiter, sent, value } => {
+                self.waiters.update_proof(&waiter, sent, &value);
+            }
+            Notice::SweepDue => self.command(LinkCommand::KeepChannels(self.waiters.channels())),
+            Notice::KeyRead(key, value) => self.watches.seen(&key, value.as_deref()),
+            // Our own renewals change the key, too. So the link reads it again, which also continues
+            // the tracking.
+            Notice::KeyChanged(key) => self.track(self.watches.changed(&key)),
+            Notice::KeyMoving(key) => task::spawn(Rc::clone(self).track_later(key)),
+            Notice::TrackingReset => self.track(self.watches.keys()),
+            Notice::TrackingRefused => self.watches.give_up(),
+            Notice::StatusChanged => self.status_changed.notify_waiters(),
+        }
+    }
+
+    fn track(&self, keys: impl IntoIterator<Item = LockKey>) {
+        keys.into_iter().for_each(|key| self.command(LinkCommand::Track(key)));
+    }
+
+    /// Reads a key again that is on its way to another server. No message would report its arrival,
+    /// and the watch follows it only once the node knows the new owner.
+    async fn track_later(self: Rc<Self>, key: LockKey) {
+        self.context.timers.sleep_until(clock::now() + TRACK_AGAIN).await;
+        if self.watches.has(&key) {
+            self.command(LinkCommand::Track(key));
+        }
+    }
+
+    /// The error of a request that has timed out before it was sent.
+    pub(super) fn why_unsent(&self) -> NodeError {
+        if let Some(error) = self.read(|link| link.health().last_error().cloned()) {
+            return error;
+        }
+        match &self.server.address.login {
+            Some(login) if login.current().is_none() => {
+                self.server.error(NodeErrorKind::NoCredentials).with_source("no answer yet")
+            }
+            _ => self.server.error(NodeErrorKind::TimedOut),
+        }
+    }
+
+    /// Keeps the link connecting until its status gives a result.
+    async fn until_status<T>(&self, result: impl Fn(&Link) -> Option<T>) -> T {
+        let _wanted = self.want_connection();
+        loop {
+            let changed = self.status_changed.notified();
+            if let Some(result) = self.read(&result) {
+                return result;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl node::Link for LinkHandle {
+    fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
+        // The waiter has made its last request at another link if the lock has just moved.
+        self.waiters.add(waiter);
+        self.command(LinkCommand::ReadFence(key.clone(), waiter.token().clone()));
+    }
+
+    fn eviction_policy(&self) -> Option<String> {
+        self.read(|link| link.features().eviction_policy())
+    }
+
+    fn notifies_waiters(&self) -> bool {
+        self.read(|link| link.features().notifications() != Feature::Unavailable)
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.read(|link| link.health().round_trip())
+    }
+
+    fn trouble(&self) -> Option<NodeError> {
+        self.read(|link| link.health().last_error().cloned())
+    }
+
+    fn instance(&self) -> Option<Rc<ServerInstance>> {
+        self.read(|link| link.health().instance().cloned())
+    }
+
+    fn is_out_of_reach(&self) -> bool {
+        self.is_pausing.get()
+    }
+
+    fn subscribe(&self, listener: &Rc<ReleaseListener>) {
+        if self.waiters.listeners.add(listener) {
+            self.command(LinkCommand::Subscribe(listener.channel().clone()));
+        }
+    }
+
+    fn unsubscribe(&self, listener: &Rc<ReleaseListener>) {
+        if self.waiters.listeners.remove(listener) {
+            self.command(LinkCommand::Unsubscribe(listener.channel().clone()));
+        }
+    }
+
+    fn reachable(self: Rc<Self>) -> Reach {
+        let is_worth_a_request = |link: &Link| {
+            let may_recover = link.health().last_error().is_some_and(NodeError::is_retryable);
+            (link.is_retired() || !may_recover).then_some(())
+        };
+        Box::pin(async move { self.until_status(is_worth_a_request).await })
+    }
+
+    fn watch(&self, watch: &Rc<Watch>) -> Watched {
+        if self.read(|link| link.features().tracking() == Feature::Unavailable) {
+            return Watched::Never;
+        }
+        if !self.watches.add(watch) {
+            return Watched::Full;
+        }
+        self.command(LinkCommand::Track(watch.key().clone()));
+        Watched::Yes
+    }
+
+    fn level(self: Rc<Self>, key: Option<LockKey>, limit: Duration) -> PendingLevel {
+        self.command(LinkCommand::Probe(key));
+        let end = clock::now() + limit;
+        Box::pin(async move {
+            let level = self.until_status(|link| link.features().known_level());
+            self.context.timers.timeout_at(end, level).await
+        })
+    }
+
+    fn old_connections_are_closed(&self) -> bool {
+        self.read(Link::old_connections_are_closed)
+    }
+}
+
+impl fmt::Debug for LinkHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "LinkHandle({})", self.server.name)
+    }
+}
+
+/// See [`LinkHandle::want_connection`].
+struct ConnectionWanted<'a>(&'a LinkHandle);
+
+impl Drop for ConnectionWanted<'_> {
+    fn drop(&mut self) {
+        self.0.callers_without_request.update(|count| count - 1);
+    }
+}
+
+/// A migration may be stuck for hours.
+const TRACK_AGAIN: Duration = Duration::from_secs(1);

@@ -1,0 +1,263 @@
+//! The first commands of every connection: they choose the protocol, log in, and select the
+//! database.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use bytes::BytesMut;
+use tenure_core::script::Answer;
+
+use super::{
+    resp::{self, Incoming},
+    server::Server,
+};
+use crate::{
+    address::ServerAddress,
+    error::{NodeError, NodeErrorKind},
+};
+
+/// How a connection starts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Opening {
+    /// Sends `HELLO`, and everything else right behind it.
+    #[default]
+    Eager,
+    /// Sends only `HELLO`, and goes on in RESP2 if the server refuses that.
+    Careful,
+    /// Sends no `HELLO`, since the server (usually a proxy) closes the connection on it.
+    Plain,
+    /// Only logs in, for a connection that subscribes in RESP2.
+    Subscriber,
+}
+
+/// What kind of server answers, by its own account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Standalone,
+    Cluster,
+    Sentinel,
+    /// It names no known mode, as some proxies do.
+    Other,
+}
+
+impl Mode {
+    /// The error if a server of this kind is not what its address says. It shows the address to
+    /// write.
+    pub(super) fn wrong_address(self, name: &Arc<str>, address: &ServerAddress) -> NodeError {
+        let scheme = address.scheme();
+        let server = name.split('/').next().filter(|it| !it.is_empty()).unwrap_or("HOST:PORT");
+        let (what, instead) = match self {
+            Self::Standalone | Self::Other => {
+                ("is neither a cluster node nor a sentinel", format!("write `{scheme}://{server}`"))
+            }
+            Self::Cluster => (
+                "is a node of a cluster",
+                format!(
+                    "write one address for the whole cluster: `{scheme}-cluster://{server}`, with \
+                     further nodes behind commas"
+                ),
+            ),
+            Self::Sentinel => (
+                "is a sentinel",
+                format!(
+                    "write one address for all sentinels: \
+                     `{scheme}-sentinel://{server}?master_name=NAME`, with the others behind commas"
+                ),
+            ),
+        };
+        NodeError::new(name, NodeErrorKind::WrongAddress).described_as(what).with_source(instead)
+    }
+}
+
+/// A server's reply to `HELLO`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Hello {
+    pub(super) mode: Mode,
+    pub(super) is_replica: bool,
+    /// The server's id of this connection.
+    pub(super) client_id: Option<i64>,
+}
+
+impl Hello {
+    pub(super) fn read(fields: &[(String, Answer)]) -> Self {
+        let field = |name: &str| fields.iter().find(|(other, _)| other == name).map(|(_, it)| it);
+        let mode = match field("mode") {
+            Some(Answer::Bytes(mode)) if mode == b"cluster" => Mode::Cluster,
+            Some(Answer::Bytes(mode)) if mode == b"sentinel" => Mode::Sentinel,
+            Some(Answer::Bytes(mode)) if mode == b"standalone" => Mode::Standalone,
+            _ => Mode::Other,
+        };
+        let is_replica = matches!(field("role"), Some(Answer::Bytes(role)) if role != b"master");
+        let client_id = match field("id") {
+            Some(Answer::Int(id)) => Some(*id),
+            _ => None,
+        };
+        Self { mode, is_replica, client_id }
+    }
+}
+
+/// Writes the first commands of a connection, and reads their replies.
+#[derive(Debug)]
+pub(super) struct Handshake {
+    server: Server,
+    opening: Opening,
+    database: u32,
+    /// The commands whose replies are still missing, in order.
+    expected: VecDeque<Step>,
+    /// `None` until the server has answered `HELLO` in RESP3.
+    hello: Option<Hello>,
+    refusal: Option<NodeError>,
+    /// The refusal concerns only `HELLO`, so another opening may succeed.
+    lacks_hello: bool,
+    is_answered: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Hello,
+    Auth,
+    Select,
+    Ping,
+}
+
+impl Handshake {
+    /// Writes the first commands.
+    pub(super) fn begin(
+        server: &Server,
+        opening: Opening,
+        database: u32,
+        out: &mut BytesMut,
+    ) -> Self {
+        let mut handshake = Self {
+            server: server.clone(),
+            opening,
+            database,
+            expected: VecDeque::new(),
+            hello: None,
+            refusal: None,
+            lacks_hello: false,
+            is_answered: false,
+        };
+        match opening {
+            Opening::Eager => {
+                handshake.say_hello(out);
+                handshake.select(out);
+            }
+            Opening::Careful => handshake.say_hello(out),
+            Opening::Plain => {
+                handshake.log_in(out);
+                handshake.select(out);
+                resp::encode(out, &[b"PING"]);
+                handshake.expected.push_back(Step::Ping);
+            }
+            Opening::Subscriber => handshake.log_in(out),
+        }
+        handshake
+    }
+
+    fn say_hello(&mut self, out: &mut BytesMut) {
+        let login = self.server.address.credentials();
+        let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
+        if let Some(login) = &login {
+            let user = login.user.as_ref().map_or("default", |user| user.expose());
+            hello.extend([b"AUTH", user.as_bytes(), login.password.expose().as_bytes()]);
+        }
+        hello.extend([&b"SETNAME"[..], b"tenure"]);
+        resp::encode(out, &hello);
+        self.expected.push_back(Step::Hello);
+    }
+
+    fn log_in(&mut self, out: &mut BytesMut) {
+        if self.write_auth(out) {
+            self.expected.push_back(Step::Auth);
+        }
+    }
+
+    /// Writes `AUTH` with the current credentials, if there are any. Returns whether it did.
+    pub(super) fn write_auth(&self, out: &mut BytesMut) -> bool {
+        let Some(login) = self.server.address.credentials() else { return false };
+        let password = login.password.expose().as_bytes();
+        match login.user.as_ref().map(|user| user.expose()) {
+            Some(user) => resp::encode(out, &[b"AUTH", user.as_bytes(), password]),
+            None => resp::encode(out, &[b"AUTH", password]),
+        }
+        true
+    }
+
+    fn select(&mut self, out: &mut BytesMut) {
+        if self.database != 0 {
+            resp::encode(out, &[b"SELECT", self.database.to_string().as_bytes()]);
+            self.expected.push_back(Step::Select);
+        }
+    }
+
+    /// Handles the next reply, and writes the commands that have waited for it.
+    pub(super) fn handle(&mut self, incoming: Incoming, out: &mut BytesMut) {
+        let Some(step) = self.expected.pop_front() else { return };
+        self.is_answered = true;
+        if self.refusal.is_some() {
+            // Replies behind a refused command mean nothing.
+            return;
+        }
+        match (step, incoming) {
+            (Step::Hello, Incoming::Map(fields)) => {
+                self.hello = Some(Hello::read(&fields));
+                if self.opening == Opening::Careful {
+                    self.select(out);
+                }
+            }
+            (Step::Hello, incoming) => self.handle_refused_hello(&incoming, out),
+            (_, Incoming::Error(words)) => self.refusal = Some(self.server.refusal(&words)),
+            _ => {}
+        }
+    }
+
+    /// If the server lacks only `HELLO` or RESP3, and nothing was sent behind the `HELLO`, this
+    /// connection continues in RESP2.
+    fn handle_refused_hello(&mut self, incoming: &Incoming, out: &mut BytesMut) {
+        use NodeErrorKind as Kind;
+        let error = match incoming {
+            Incoming::Error(words) => self.server.refusal(words),
+            _ => self.server.error(Kind::Protocol),
+        };
+        self.lacks_hello = matches!(
+            error.kind(),
+            Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
+        );
+        if self.opening == Opening::Careful && self.lacks_hello {
+            self.log_in(out);
+            self.select(out);
+        } else {
+            self.refusal = Some(error);
+        }
+    }
+
+    /// Whether all replies have arrived.
+    pub(super) fn is_over(&self) -> bool {
+        self.expected.is_empty()
+    }
+
+    /// Whether the server has answered anything.
+    pub(super) fn is_answered(&self) -> bool {
+        self.is_answered
+    }
+
+    pub(super) fn hello(&self) -> Option<Hello> {
+        self.hello
+    }
+
+    /// Why the server refuses the connection, or this way to start it.
+    pub(super) fn refusal(&self) -> Option<&NodeError> {
+        self.refusal.as_ref()
+    }
+
+    /// How to start again at once after this error. `None` if the server has given another reason
+    /// for its refusal, or if every way was tried.
+    pub(super) fn other_way(&self, error: &NodeError) -> Option<Opening> {
+        let has_hung_up = !self.is_answered && error.kind() == NodeErrorKind::Disconnected;
+        match self.opening {
+            Opening::Eager if has_hung_up || self.lacks_hello => Some(Opening::Careful),
+            Opening::Careful if has_hung_up => Some(Opening::Plain),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! The first commands of a link's connection: after the handshake, they identify the server and end
+//! old connections.
+
+use std::collections::VecDeque;
+
+use bytes::BytesMut;
+use tenure_core::{Timestamp, script::Answer};
+
+use super::old_connections::{OldConnections, Peer};
+use crate::{
+    error::NodeError,
+    node::{
+        instance::ServerInfo,
+        redis::{
+            fault,
+            handshake::{Handshake, Hello, Mode, Opening},
+            resp::{self, Incoming},
+            server::Server,
+        },
+    },
+};
+
+/// The servers that a connection accepts, apart from a single primary.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Accepted {
+    /// A caller wants stale reads. Other scripts refuse to run on a replica.
+    pub(super) replica: bool,
+    /// A cluster cannot be one of several nodes that vote.
+    pub(super) cluster: bool,
+}
+
+/// The state of the first commands.
+///
+/// `INFO` names the server instance and its eviction policy. After a broken connection, `CLIENT KILL
+/// ID` ends the old one on the server, so none of its commands can run later.
+///
+/// If a server refuses `HELLO`, the next connection uses RESP2. This connection first waits for the
+/// answers to everything behind the `HELLO`, so that no outcome stays unknown.
+#[derive(Debug)]
+pub(super) struct Greeting {
+    server: Server,
+    handshake: Handshake,
+    /// `INFO` must wait for the answer to `HELLO`.
+    is_info_due: bool,
+    /// The commands behind the handshake whose replies are still missing, in order.
+    expected: VecDeque<Step>,
+    accepted: Accepted,
+    expects_cluster: bool,
+    /// Why this kind of server is of no use.
+    wrong_kind: Option<NodeError>,
+    peer: Option<Peer>,
+    info: ServerInfo,
+    /// Whether every earlier connection is known to be closed on the server.
+    has_cut_off: bool,
+    /// Whether ops may be written before the replies arrive.
+    is_eager: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Info,
+    Memory,
+    /// Ends the connection with this client id.
+    Kill(i64),
+}
+
+impl Greeting {
+    /// Writes the first commands.
+    ///
+    /// If possible, ops follow at once, so that the first op takes one round trip. They wait if an
+    /// op behind a refused command would do harm: if it would run in the wrong database or as the
+    /// wrong user, or before a command of an earlier connection.
+    pub(super) fn begin(
+        now: Timestamp,
+        server: &Server,
+        opening: Opening,
+        old: &OldConnections,
+        accepted: Accepted,
+        out: &mut BytesMut,
+    ) -> Self {
+        let address = &server.address;
+        let is_open = address.login.is_none() && address.database == 0;
+        let mut greeting = Self {
+            server: server.clone(),
+            handshake: Handshake::begin(server, opening, address.database, out),
+            is_info_due: opening == Opening::Careful,
+            expected: VecDeque::new(),
+            accepted,
+            expects_cluster: false,
+            wrong_kind: None,
+            peer: None,
+            info: ServerInfo::default(),
+            has_cut_off: !old.has_unknown(now),
+            // A sent op that times out ends the connection. After a TLS handshake there is little
+            // time left for the reply, so an op with a short limit might never succeed.
+            is_eager: opening == Opening::Eager
+                && is_open
+                && old.is_clear(now)
+                && !address.is_encrypted(),
+        };
+        match opening {
+            Opening::Eager => greeting.ask_info(out),
+            Opening::Careful => {}
+            Opening::Plain | Opening::Subscriber => greeting.has_cut_off = old.is_clear(now),
+        }
+        greeting
+    }
+
+    /// Sets whether the server is taken for a node of a cluster until it has said what it is.
+    pub(super) fn expecting(self, expects_cluster: bool) -> Self {
+        Self { expects_cluster, ..self }
+    }
+
+    fn send(&mut self, step: Step, command: &[&[u8]], out: &mut BytesMut) {
+        resp::encode(out, command);
+        self.expected.push_back(step);
+    }
+
+    fn ask_info(&mut self, out: &mut BytesMut) {
+        self.is_info_due = false;
+        self.send(Step::Info, &[b"INFO", b"server"], out);
+        // Redis 6 accepts only one section.
+        self.send(Step::Memory, &[b"INFO", b"memory"], out);
+    }
+
+    pub(super) fn handshake(&self) -> &Handshake {
+        &self.handshake
+    }
+
+    /// Whether ops may be written now.
+    pub(super) fn lets_ops_through(&self) -> bool {
+        self.refusal().is_none() && (self.is_eager || self.is_over())
+    }
+
+    /// Whether all replies have arrived.
+    pub(super) fn is_over(&self) -> bool {
+        self.handshake.is_over() && self.expected.is_empty()
+    }
+
+    /// Why the server refuses the connection, or this way to start it.
+    pub(super) fn refusal(&self) -> Option<&NodeError> {
+        self.wrong_kind.as_ref().or_else(|| self.handshake.refusal())
+    }
+
+    /// The refusal, unless another way to start may succeed.
+    pub(super) fn final_refusal(&self) -> Option<&NodeError> {
+        self.refusal().filter(|refusal| self.handshake.other_way(refusal).is_none())
+    }
+
+    /// Whether this connection uses RESP3, or is expected to.
+    pub(super) fn has_resp3(&self) -> bool {
+        self.handshake.hello().is_some() || self.is_eager && !self.is_over()
+    }
+
+    /// What kind of server answers; `None` until it has said so.
+    pub(super) fn mode(&self) -> Option<Mode> {
+        self.handshake.hello().map(|hello| hello.mode)
+    }
+
+    /// Whether the server is a node of a cluster, or is expected to be.
+    pub(super) fn is_cluster(&self) -> bool {
+        match self.mode() {
+            Some(mode) => mode == Mode::Cluster,
+            None => self.expects_cluster && !self.is_over(),
+        }
+    }
+
+    /// Whether every earlier connection is known to be closed on the server.
+    pub(super) fn has_cut_off(&self) -> bool {
+        self.has_cut_off
+    }
+
+    /// The server's id of this connection, if it has sent one.
+    pub(super) fn peer(&self) -> Option<Peer> {
+        self.peer.clone()
+    }
+
+    pub(super) fn server_info(&self) -> &ServerInfo {
+        &self.info
+    }
+
+    /// Handles the reply to the next of the first commands.
+    pub(super) fn handle(
+        &mut self,
+        now: Timestamp,
+        incoming: Incoming,
+        old: &mut OldConnections,
+        out: &mut BytesMut,
+    ) {
+        if !self.handshake.is_over() {
+            self.handshake.handle(incoming, out);
+            self.wrong_kind = self.handshake.hello().and_then(|hello| self.check_kind(hello).err());
+            if self.is_info_due && self.refusal().is_none() {
+                self.ask_info(out);
+            }
+            return;
+        }
+        let Some(step) = self.expected.pop_front() else { return };
+        if self.refusal().is_some() {
+            // Replies behind a refused command mean nothing.
+            return;
+        }
+        match step {
+            Step::Info => self.identify(now, &incoming, old, out),
+            Step::Memory => self.info.read_memory(text(&incoming).unwrap_or_default()),
+            Step::Kill(client) => {
+                // Whatever the number is, the client is gone now.
+                let is_dead = matches!(incoming, Incoming::Reply(Answer::Int(_)));
+                old.settle(now, client, is_dead);
+                self.has_cut_off &= is_dead;
+            }
+        }
+    }
+
+    fn check_kind(&self, hello: Hello) -> Result<(), NodeError> {
+        let Server { name, address } = &self.server;
+        match hello.mode {
+            // Even a replica is of use there: it names the primary.
+            Mode::Cluster if self.accepted.cluster => Ok(()),
+            Mode::Cluster | Mode::Sentinel => Err(hello.mode.wrong_address(name, address)),
+            Mode::Standalone | Mode::Other if hello.is_replica && !self.accepted.replica => {
+                Err(fault::of_replica(name, address))
+            }
+            Mode::Standalone | Mode::Other => Ok(()),
+        }
+    }
+
+    /// Reads the server instance, and kills earlier connections to the same instance.
+    ///
+    /// After a restart, the same client id may belong to another client, which must not be killed.
+    /// In RESP2 the link does not ask for its id, since behind a proxy that may be another's, too.
+    fn identify(
+        &mut self,
+        now: Timestamp,
+        reply: &Incoming,
+        old: &mut OldConnections,
+        out: &mut BytesMut,
+    ) {
+        self.info = text(reply).map(ServerInfo::read).unwrap_or_default();
+        let Some(instance) = self.info.id.clone() else {
+            // The user may not call INFO, so no old connection can be killed.
+            self.has_cut_off = old.is_clear(now);
+            return;
+        };
+        for client in old.of(&instance) {
+            let id = client.to_string();
+            self.send(Step::Kill(client), &[b"CLIENT", b"KILL", b"ID", id.as_bytes()], out);
+        }
+        let client = self.handshake.hello().and_then(|hello| hello.client_id);
+        self.peer = client.map(|client| Peer { instance, client });
+    }
+}
+
+fn text(reply: &Incoming) -> Option<&str> {
+    let Incoming::Reply(Answer::Bytes(text)) = reply else { return None };
+    std::str::from_utf8(text).ok()
+}

@@ -1,0 +1,91 @@
+//! Routes by the events of the links.
+
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::topology::Redirection;
+
+use super::{
+    RedisNode,
+    links::Place,
+    redirect::{self, Detour},
+};
+use crate::{
+    clock,
+    error::NodeError,
+    node::redis::{
+        handle::LinkHandle,
+        link::LinkEvent,
+        request::{LinkId, Request},
+    },
+    runtime::task,
+};
+
+impl RedisNode {
+    pub(super) fn handle_event(self: &Rc<Self>, link: &Rc<LinkHandle>, event: LinkEvent) {
+        match event {
+            // A replaced primary may go on granting and renewing, which proves nothing.
+            LinkEvent::Answered(mut request, _)
+                if request.needs_owner() && !self.is_owner(link.id, &request) =>
+            {
+                request.route.may_have_run = true;
+                self.dispatch(request);
+            }
+            LinkEvent::Answered(request, reply) => request.answer(Ok(reply)),
+            LinkEvent::Failed(request, error) => request.answer(Err(error)),
+            LinkEvent::Redirected(request, to, error) => self.redirect(request, to, error),
+            LinkEvent::TopologyInDoubt => self.refresh_topology(),
+            LinkEvent::ClusterFound => {
+                self.context.learn_cluster();
+                // The other nodes must be known before this one fails.
+                if !self.is_following.get() {
+                    self.refresh_topology();
+                }
+            }
+            LinkEvent::ShardsFound => self.context.sharding.discover(),
+            LinkEvent::Notice(notice) => link.deliver(notice),
+        }
+    }
+
+    /// Whether the server of this link still has the request's lock, as far as the node knows.
+    fn is_owner(&self, link: LinkId, request: &Request) -> bool {
+        request.route.table_version == self.table.version()
+            || self.link_to(self.destination_of(&request.op)).is_some_and(|owner| owner.id == link)
+    }
+
+    /// Sends a request elsewhere that a cluster node has refused with `error`.
+    fn redirect(self: &Rc<Self>, mut request: Request, redirection: Redirection, error: NodeError) {
+        if self.context.is_vote {
+            return request.answer(Err(error));
+        }
+        self.context.learn_cluster();
+        if let Redirection::Moved(slot, owner) = &redirection {
+            self.table.correct(*slot, owner.clone(), error.node().into());
+            self.refresh_topology();
+        }
+        // Its caller has gone, so an undo may be under way, which it must not overtake.
+        if request.is_pointless() {
+            return;
+        }
+        match redirect::detour(&mut request, redirection, error) {
+            Detour::Owner => self.dispatch(request),
+            Detour::OwnerAfter(pause) => self.dispatch_later(request, pause),
+            Detour::Target(target) => {
+                request.route.is_asking = true;
+                let is_acknowledged = self.destination_of(&request.op).is_acknowledged;
+                self.link_at(Place::of(&target, &self.address), is_acknowledged).send(request);
+            }
+            Detour::Fail(error) => request.answer(Err(error)),
+        }
+    }
+
+    /// Sends a request to the owner of its slot again, after a pause.
+    fn dispatch_later(self: &Rc<Self>, request: Request, pause: Duration) {
+        let node = Rc::clone(self);
+        let paused = self.held_back.begin_pause();
+        task::spawn(async move {
+            node.context.timers.sleep_until(clock::now() + pause).await;
+            drop(paused);
+            node.dispatch(request);
+        });
+    }
+}

@@ -1,0 +1,105 @@
+//! The task of one link: it connects when there is work, reconnects when the connection ends, and
+//! hands the link's events to the node.
+
+use std::{future::poll_fn, pin::pin, rc::Rc, time::Duration};
+
+use tenure_core::Backoff;
+
+use super::RedisNode;
+use crate::{
+    clock,
+    error::NodeError,
+    event,
+    node::redis::{
+        connection,
+        handle::LinkHandle,
+        link::{ConnectionEnd, Link, LinkCommand, SETTLED},
+        resp::Decoder,
+        socket::Socket,
+    },
+    platform::random,
+};
+
+impl RedisNode {
+    /// Runs a link until it is retired. The node handles each event before any other task runs, so
+    /// no caller sees a link that is ahead of its waiters.
+    pub(super) async fn run_link(self: Rc<Self>, link: Rc<LinkHandle>) {
+        let mut connections = pin!(self.keep_connected(&link));
+        poll_fn(|cx| {
+            link.register_task(cx.waker());
+            let progress = connections.as_mut().poll(cx);
+            while let Some(event) = link.poll_event() {
+                self.handle_event(&link, event);
+            }
+            progress
+        })
+        .await;
+        link.take_unsent().into_iter().for_each(|request| self.dispatch(request));
+    }
+
+    async fn keep_connected(&self, link: &Rc<LinkHandle>) {
+        let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
+        loop {
+            link.until_needed().await;
+            if link.read(Link::is_retired) {
+                return;
+            }
+            let end = match self.connect(link).await {
+                Ok(socket) => connection::serve(link, socket).await,
+                Err(error) => link.drive(|link| link.end_connection(clock::now(), error)),
+            };
+            if link.read(Link::is_retired) {
+                return;
+            }
+            let has_worked = link.read(|link| link.health().last_error().is_none());
+            match end {
+                ConnectionEnd::Reopen => {}
+                // Unsent requests stay in the queue for the next connection.
+                ConnectionEnd::Broken { error, lasted } => {
+                    event::node_lost(&error, has_worked);
+                    self.refresh_topology();
+                    if lasted >= SETTLED {
+                        backoff.reset();
+                    }
+                    let pause = backoff.next_delay(random::jitter());
+                    self.context.timers.sleep_until(clock::now() + pause).await;
+                }
+                ConnectionEnd::NotAccepted(error) => {
+                    event::node_lost(&error, has_worked);
+                    link.drive(|link| link.record_failure(error.clone()));
+                    // A successor may have the locks already, and then gets the requests.
+                    self.next_map().await;
+                    link.command(LinkCommand::FailUnsent(error));
+                    link.pause_out_of_reach(backoff.next_delay(random::jitter())).await;
+                }
+            }
+        }
+    }
+
+    async fn connect(&self, link: &LinkHandle) -> Result<Socket, NodeError> {
+        let history = link.read(|link| link.health().history());
+        // Both at once, since the link writes nothing before the connection is served.
+        let verified = self.directory.verify(&link.server.address);
+        let opened = Socket::open(&link.server, &self.context, history, Decoder::default());
+        let ((), socket) = tokio::try_join!(verified, opened)?;
+        Ok(socket)
+    }
+
+    /// Has the directory ask again. In a cluster, also waits briefly for the next map.
+    async fn next_map(&self) {
+        let learned = self.learned.notified();
+        self.refresh_topology();
+        if self.context.is_cluster() {
+            self.context.timers.timeout_at(clock::now() + MAP_LIMIT, learned).await;
+        }
+    }
+}
+
+/// A restarted server is back within milliseconds, and holders need it soon.
+const MIN_PAUSE: Duration = Duration::from_millis(5);
+
+/// Four connection attempts per second do no harm, and the end of an outage is noticed soon.
+const MAX_PAUSE: Duration = Duration::from_millis(250);
+
+/// Enough to skip a few dead nodes, and less than the usual limit of a request.
+const MAP_LIMIT: Duration = Duration::from_millis(500);

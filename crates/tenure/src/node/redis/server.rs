@@ -1,0 +1,33 @@
+//! One server, as errors name it.
+
+use std::sync::Arc;
+
+use super::fault;
+use crate::{
+    address::ServerAddress,
+    error::{NodeError, NodeErrorKind},
+};
+
+/// The address of one server, and its name in errors and logs.
+#[derive(Clone, Debug)]
+pub(super) struct Server {
+    pub(super) address: Arc<ServerAddress>,
+    /// The address without user and password.
+    pub(super) name: Arc<str>,
+}
+
+impl Server {
+    pub(super) fn at(address: Arc<ServerAddress>) -> Self {
+        let name = address.to_string().into();
+        Self { address, name }
+    }
+
+    pub(super) fn error(&self, kind: NodeErrorKind) -> NodeError {
+        NodeError::new(&self.name, kind)
+    }
+
+    /// Converts an error reply of this server.
+    pub(super) fn refusal(&self, words: &str) -> NodeError {
+        fault::of_reply(&self.name, &self.address, words)
+    }
+}

@@ -1,0 +1,142 @@
+//! What a failure of TLS means, and what helps with the settings that the address already has.
+
+use std::io;
+
+use tokio_rustls::rustls::{
+    AlertDescription as Alert, CertificateError, Error, InvalidMessage, OtherError,
+};
+
+use super::tls_cause::TlsCause as Cause;
+use crate::{
+    address::{Tls, Trust},
+    error::{NodeError, NodeErrorKind as Kind, Remedy},
+    node::redis::server::Server,
+};
+
+/// The error of a connection.
+///
+/// # Errors
+///
+/// The given error, if TLS is not the reason.
+pub(super) fn explain(
+    server: &Server,
+    has_worked: bool,
+    tls: &Tls,
+    error: io::Error,
+) -> Result<NodeError, io::Error> {
+    if error.kind() == io::ErrorKind::UnexpectedEof {
+        return Ok(server.error(Kind::Disconnected).with_source(error));
+    }
+    let Some((kind, cause)) = of_rustls(&error).and_then(|error| classify(error, tls)) else {
+        return Err(error);
+    };
+    let explained = match cause {
+        Some(cause) => server.error(kind).reworded(cause.what(), cause.hint()),
+        None => server.error(kind),
+    };
+    let error = match of_rustls(&error) {
+        // rustls would show it in the syntax of Rust.
+        Some(Error::InvalidCertificate(CertificateError::Other(why))) => {
+            io::Error::other(why.clone())
+        }
+        _ => error,
+    };
+    let explained = match tls.renewal_trouble() {
+        Some(trouble) => explained.with_source(format!(
+            "{error}; the certificates of an earlier connection were used, since {trouble}"
+        )),
+        None => explained.with_source(error),
+    };
+    // Client and server are not given their new certificates at the same moment. Waiters and
+    // releases must outlast that, while a wrong setting fails at once.
+    let may_be_rotation = has_worked && !matches!(kind, Kind::NoTls | Kind::TlsRefused);
+    Ok(if may_be_rotation { explained.remedied_by(Remedy::NewCredentials) } else { explained })
+}
+
+pub(super) fn of_rustls(error: &io::Error) -> Option<&Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+fn classify(error: &Error, tls: &Tls) -> Option<(Kind, Option<Cause>)> {
+    let shows_certificate = tls.config().client_auth_cert_resolver.has_certs();
+    let is_of_program = tls.trust() == Trust::Program;
+    Some(match error {
+        Error::InvalidCertificate(reason) => of_certificate(reason, tls),
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => (Kind::NoTls, None),
+        Error::AlertReceived(
+            Alert::CertificateRequired
+            | Alert::BadCertificate
+            | Alert::UnsupportedCertificate
+            | Alert::CertificateRevoked
+            | Alert::CertificateExpired
+            | Alert::CertificateUnknown
+            | Alert::UnknownCA
+            | Alert::AccessDenied,
+        ) => match (shows_certificate, is_of_program) {
+            (true, _) => (Kind::ClientCertificateRefused, None),
+            (false, true) => (Kind::ClientCertificateMissing, Some(Cause::NoneInProgram)),
+            (false, false) => (Kind::ClientCertificateMissing, None),
+        },
+        // The server knows another authority by the same name.
+        Error::AlertReceived(Alert::DecryptError) if shows_certificate => {
+            (Kind::ClientCertificateRefused, None)
+        }
+        Error::AlertReceived(Alert::UnrecognisedName) => {
+            let cause = if tls.sets_server_name { Cause::OtherName } else { Cause::UnknownName };
+            (Kind::TlsRefused, Some(cause))
+        }
+        // With TLS 1.2, this is also how a server asks for a client certificate.
+        Error::AlertReceived(Alert::HandshakeFailure) if !shows_certificate => {
+            let cause = if is_of_program { Cause::MaybeNoneInProgram } else { Cause::MaybeNone };
+            (Kind::TlsRefused, Some(cause))
+        }
+        Error::AlertReceived(
+            Alert::HandshakeFailure
+            | Alert::ProtocolVersion
+            | Alert::InsufficientSecurity
+            | Alert::NoApplicationProtocol,
+        )
+        | Error::PeerIncompatible(_) => (Kind::TlsRefused, None),
+        _ => return None,
+    })
+}
+
+fn of_certificate(reason: &CertificateError, tls: &Tls) -> (Kind, Option<Cause>) {
+    use CertificateError as Reason;
+    let untrusted = |cause| (Kind::CertificateUntrusted, Some(cause));
+    match reason {
+        Reason::Expired
+        | Reason::ExpiredContext { .. }
+        | Reason::NotValidYet
+        | Reason::NotValidYetContext { .. } => (Kind::CertificateExpired, None),
+        Reason::NotValidForNameContext { presented, .. } if !presented.iter().any(names_host) => {
+            (Kind::CertificateNameMismatch, Some(Cause::NoName))
+        }
+        Reason::NotValidForName | Reason::NotValidForNameContext { .. } => {
+            (Kind::CertificateNameMismatch, tls.sets_server_name.then_some(Cause::OtherName))
+        }
+        // A bad signature is that of another authority with the name of a trusted one.
+        Reason::UnknownIssuer
+        | Reason::BadSignature
+        | Reason::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => match tls.trust() {
+            Trust::Host => (Kind::CertificateUntrusted, None),
+            Trust::File => untrusted(Cause::NotInFile),
+            Trust::Program => untrusted(Cause::NotInProgram),
+            Trust::Any => untrusted(Cause::Unfit),
+        },
+        Reason::InvalidPurpose | Reason::InvalidPurposeContext { .. } => {
+            untrusted(Cause::NotForServers)
+        }
+        Reason::Other(OtherError(why)) => match why.downcast_ref() {
+            Some(webpki::Error::CaUsedAsEndEntity) => (Kind::CertificateOfAuthority, None),
+            Some(webpki::Error::UnsupportedCertVersion) => untrusted(Cause::Version1),
+            _ => untrusted(Cause::Unfit),
+        },
+        _ => untrusted(Cause::Unfit),
+    }
+}
+
+/// Whether an alternative name, as rustls prints it, is one that a client can ask for.
+fn names_host(name: &impl AsRef<str>) -> bool {
+    ["DnsName", "IpAddress"].iter().any(|kind| name.as_ref().starts_with(kind))
+}
