@@ -2,7 +2,10 @@
 
 use super::Datacenter;
 use crate::{
-    server::{ServerId, sentinel::Opinion},
+    server::{
+        ServerId,
+        sentinel::{Opinion, OtherSentinel},
+    },
     time::Nanos,
 };
 
@@ -29,7 +32,8 @@ impl Datacenter {
         let mut peers = Vec::new();
         for other in group.sentinels.iter().filter(|other| **other != id) {
             let is_up = is_in_contact && self.is_in_contact(*other);
-            peers.push((self.servers[*other].address.clone(), is_up));
+            let address = self.servers[*other].address.clone();
+            peers.push(OtherSentinel { id: *other, address, is_in_contact: is_up });
         }
         let mut primary = node.opinion.primary;
         if is_in_contact
@@ -40,7 +44,11 @@ impl Datacenter {
             self.servers[id].switch_to(group.newest.clone());
         }
         let sees_down = !is_in_contact || !self.is_in_contact(primary);
+        let run_id = self.servers[primary].run_id.clone();
         if let Some(node) = &mut self.servers[id].sentinel {
+            if !sees_down {
+                node.primary_run_id = run_id;
+            }
             node.sees_down = sees_down;
             node.peers = peers;
         }

@@ -170,6 +170,7 @@ impl Cluster {
         let old = self.map().members[&new].primary.expect("a replica");
         let taking_part = if has_failed { vec![new] } else { vec![new, old] };
         self.change(&taking_part, |map| {
+            map.epoch += 1;
             map.owners.values_mut().filter(|owner| **owner == old).for_each(|owner| *owner = new);
             for (id, member) in &mut map.members {
                 if *id == old {

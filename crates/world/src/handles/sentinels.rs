@@ -97,10 +97,17 @@ impl SentinelGroup {
                 opinion: group.newest.clone(),
                 former: None,
                 sees_down: false,
+                primary_run_id: String::new(),
                 peers: Vec::new(),
             });
         });
         sentinel
+    }
+
+    /// Kills a sentinel, and lets the others forget it, as `SENTINEL RESET` does.
+    pub fn remove_sentinel(&self, sentinel: &Server) {
+        sentinel.kill();
+        self.world.administer(|it| it.groups[self.index].sentinels.retain(|id| *id != sentinel.id));
     }
 
     /// The first sentinel that has contact with the others promotes a replica, with the writes

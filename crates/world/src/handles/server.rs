@@ -60,6 +60,15 @@ impl Server {
         format!("redis://{}", self.address())
     }
 
+    /// Lets a second host name lead to it, which it does not announce. Returns that name and its port.
+    #[must_use]
+    pub fn add_name(&self, host: &str) -> String {
+        let mut address = self.state().address.clone();
+        host.clone_into(&mut address.host);
+        self.world.network.borrow_mut().listeners.insert(address.clone(), Peer::Server(self.id));
+        address.to_string()
+    }
+
     /// Gives it an address that nobody knows yet. Its old one refuses connections, unless another
     /// server has taken it.
     pub fn change_address(&self) {

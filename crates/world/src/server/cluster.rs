@@ -22,6 +22,8 @@ pub(super) const NO_CLUSTER: &str = "ERR This instance has cluster support disab
 pub(crate) struct Map {
     /// Grows with each change.
     pub(crate) version: u64,
+    /// Grows with each failover.
+    pub(crate) epoch: u64,
     /// The owner of the slots from each key up to the next.
     pub(crate) owners: BTreeMap<u16, ServerId>,
     pub(crate) members: BTreeMap<ServerId, Member>,
@@ -59,6 +61,13 @@ pub(crate) struct ClusterNode {
     pub(crate) importing: BTreeSet<u16>,
     /// When it notices that it has no contact with the other nodes.
     pub(crate) is_down_from: Option<Nanos>,
+}
+
+impl ClusterNode {
+    fn is_down(&self, now: Nanos) -> bool {
+        let is_cut_off = self.is_down_from.is_some_and(|from| now >= from);
+        is_cut_off || self.map.owners.values().any(|owner| self.map.members[owner].has_failed)
+    }
 }
 
 pub(crate) fn slot_of(key: &[u8]) -> u16 {
@@ -111,10 +120,8 @@ impl Redis {
         if keys[1..].iter().any(|key| slot_of(key) != slot) {
             return Some("CROSSSLOT Keys in request don't hash to the same slot".to_owned());
         }
-        let is_cut_off = node.is_down_from.is_some_and(|from| self.now() >= from);
-        let is_covered = map.owners.values().all(|owner| !map.members[owner].has_failed);
         let is_channel = name.ends_with("subscribe") || name == "spublish";
-        if (is_cut_off || !is_covered) && !is_channel {
+        if node.is_down(self.now()) && !is_channel {
             return Some("CLUSTERDOWN The cluster is down".to_owned());
         }
         let is_here = |key: &&Vec<u8>| self.keyspace.peek(0, key, self.keyspace.now_ms).is_some();
@@ -139,6 +146,14 @@ impl Redis {
             return (has_several && !is_complete).then(try_again);
         }
         Some(format!("MOVED {slot} {}", map.members[&owner].address))
+    }
+
+    /// The reply to `CLUSTER INFO`, with the fields that the client reads.
+    pub(super) fn cluster_info(&self) -> Outcome {
+        let Some(node) = &self.cluster else { return Err(NO_CLUSTER.to_owned()) };
+        let state = if node.is_down(self.now()) { "fail" } else { "ok" };
+        let epoch = node.map.epoch;
+        Ok(Value::bulk(format!("cluster_state:{state}\r\ncluster_current_epoch:{epoch}\r\n")))
     }
 
     pub(super) fn cluster_slots(&self) -> Outcome {

@@ -257,6 +257,7 @@ impl Redis {
                 Ok(Value::Array(parts.map(|part| Value::bulk(part.to_string())).into()))
             }
             ("info", sections) => Ok(self.info(sections)),
+            ("cluster|info", _) => self.cluster_info(),
             ("cluster|slots", _) => self.cluster_slots(),
             _ if name.starts_with("sentinel|") => self.sentinel_command(name, &args[1..]),
             _ if name.contains("pub") || name.ends_with("subscribe") => {

@@ -95,7 +95,7 @@ pub(crate) struct Redis {
     /// Scripts and writes wait until then.
     paused_until: Option<Nanos>,
     ids_drawn: u64,
-    run_id: String,
+    pub(crate) run_id: String,
     /// What has arrived while it is frozen, with the times of sending.
     inbox: VecDeque<(ConnectionId, Packet, Nanos)>,
     sessions: BTreeMap<ConnectionId, Session>,

@@ -26,8 +26,17 @@ pub(crate) struct SentinelNode {
     pub(crate) former: Option<(Address, Nanos)>,
     /// Whether it has no contact with its primary.
     pub(crate) sees_down: bool,
-    /// The other sentinels, and whether it has contact with each.
-    pub(crate) peers: Vec<(Address, bool)>,
+    /// The run id that its primary had at their last contact.
+    pub(crate) primary_run_id: String,
+    pub(crate) peers: Vec<OtherSentinel>,
+}
+
+/// What a sentinel knows of another one.
+#[derive(Debug)]
+pub(crate) struct OtherSentinel {
+    pub(crate) id: ServerId,
+    pub(crate) address: Address,
+    pub(crate) is_in_contact: bool,
 }
 
 impl Redis {
@@ -58,13 +67,17 @@ impl Redis {
                     Some((former, until)) if self.now() < *until => former,
                     _ => address,
                 };
-                let mut fields = instance(shown, "master", !node.sees_down);
+                let mut fields = instance(shown, &node.primary_run_id, "master", !node.sees_down);
                 fields.push(("config-epoch", Value::bulk(epoch.to_string())));
                 fields.push(("num-other-sentinels", Value::bulk(node.peers.len().to_string())));
                 Ok(Value::Map(fields))
             }
             "sentinel|sentinels" => {
-                let peer = |(address, is_up): &_| Value::Map(instance(address, "sentinel", *is_up));
+                let peer = |peer: &OtherSentinel| {
+                    // A sentinel keeps its id through a restart.
+                    let id = format!("{:040x}", peer.id + 1);
+                    Value::Map(instance(&peer.address, &id, "sentinel", peer.is_in_contact))
+                };
                 Ok(Value::Array(node.peers.iter().map(peer).collect()))
             }
             _ => Err(SYNTAX.to_owned()),
@@ -72,11 +85,12 @@ impl Redis {
     }
 }
 
-fn instance(address: &Address, role: &str, is_up: bool) -> Vec<(&'static str, Value)> {
+fn instance(address: &Address, id: &str, role: &str, is_up: bool) -> Vec<(&'static str, Value)> {
     let flags = if is_up { role.to_owned() } else { format!("s_down,{role},disconnected") };
     vec![
         ("ip", Value::bulk(&address.host)),
         ("port", Value::bulk(address.port.to_string())),
+        ("runid", Value::bulk(id)),
         ("flags", Value::bulk(flags)),
     ]
 }
