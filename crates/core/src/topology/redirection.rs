@@ -25,6 +25,7 @@ impl Redirection {
         match parts.next()? {
             "TRYAGAIN" => Some(Self::TryAgain),
             "ERR" if words.contains("access a non local key") => Some(Self::Interrupted),
+            "ERR" if words.contains("during rehashing of") => Some(Self::Interrupted),
             code @ ("MOVED" | "ASK") => {
                 let slot = Slot::new(parts.next()?.parse().ok()?)?;
                 let (host, port) = parts.next()?.rsplit_once(':')?;
@@ -56,6 +57,13 @@ mod tests {
             let Some(Redirection::Moved(slot, server)) = read else { panic!("{endpoint}") };
             assert_eq!((slot.get(), server.to_string().as_str()), (7, expected));
         }
+    }
+
+    #[test]
+    fn a_script_that_misses_one_of_several_keys_was_interrupted() {
+        let words =
+            "ERR Unable to execute multiple keys command 'del' during rehashing of the slot";
+        assert_eq!(Redirection::read(words, "seed"), Some(Redirection::Interrupted));
     }
 
     #[test]
