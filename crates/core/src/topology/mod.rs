@@ -2,12 +2,16 @@
 //! re-export this.
 
 mod host_port;
+mod monitored;
 mod redirection;
 mod sentinels;
 mod slot_map;
 
 pub use crate::slot::Slot;
 pub use host_port::HostPort;
+pub use monitored::{Health, Monitored};
 pub use redirection::Redirection;
-pub use sentinels::{Opinion, choose_primary, read_sentinels};
+pub use sentinels::Opinion;
+#[expect(deprecated, reason = "released programs may call them")]
+pub use sentinels::{choose_primary, read_sentinels};
 pub use slot_map::SlotMap;

@@ -46,6 +46,7 @@ impl Opinion {
 /// the epoch is above the adopted one, another primary needs the answers of a majority of the
 /// sentinels: then they were set up anew, and are not just behind.
 #[must_use]
+#[deprecated(note = "it ignores the flags and the ids that sentinels report; see `Monitored`")]
 pub fn choose_primary<'a>(
     adopted: Option<&Opinion>,
     opinions: &'a [Opinion],
@@ -60,6 +61,7 @@ pub fn choose_primary<'a>(
 
 /// The sentinels that are up, in the reply to `SENTINEL SENTINELS`.
 #[must_use]
+#[deprecated(note = "use `Monitored::read_all`")]
 pub fn read_sentinels(reply: &Answer) -> Vec<HostPort> {
     let Answer::Array(sentinels) = reply else { return Vec::new() };
     let read = |sentinel: &Answer| {
@@ -72,6 +74,7 @@ pub fn read_sentinels(reply: &Answer) -> Vec<HostPort> {
 }
 
 #[cfg(test)]
+#[expect(deprecated, reason = "released programs may call it")]
 mod tests {
     use super::*;
 

@@ -87,6 +87,19 @@ impl SlotMap {
         !self.ids.is_empty() && !other.ids.is_empty() && self.ids.is_disjoint(&other.ids)
     }
 
+    /// Whether each slot has the same owner in both maps, whatever replicas they list.
+    #[must_use]
+    pub fn has_same_owners(&self, other: &Self) -> bool {
+        let in_other: Vec<_> = self.nodes.iter().map(|node| other.position(node)).collect();
+        let translate = |own: u16| in_other.get(usize::from(own)).copied().unwrap_or(Some(NOBODY));
+        self.owners.iter().zip(&other.owners).all(|(own, other)| translate(*own) == Some(*other))
+    }
+
+    /// The ids of all primaries and replicas; none if the service hides them.
+    pub fn node_ids(&self) -> impl Iterator<Item = &str> {
+        self.ids.iter().map(String::as_str)
+    }
+
     /// Whether each slot has an owner.
     #[must_use]
     pub fn is_complete(&self) -> bool {
@@ -174,6 +187,19 @@ mod tests {
         assert!(map.nodes().contains(&replica) && !map.is_primary(&replica));
         map.set_owner(Slot::new(0).unwrap(), replica.clone());
         assert!(map.is_primary(&replica));
+    }
+
+    #[test]
+    fn only_the_owners_decide_whether_maps_agree() {
+        let map = |first: &[(Answer, i64)], second: &str| {
+            let ranges = vec![range(0, 9, first), range(10, 19, &[(bytes(second), 1)])];
+            SlotMap::read(&Answer::Array(ranges), "seed").unwrap()
+        };
+        let plain = map(&[(bytes("a"), 1)], "b");
+        assert!(plain.has_same_owners(&map(&[(bytes("a"), 1), (bytes("replica"), 1)], "b")));
+        assert!(!plain.has_same_owners(&map(&[(bytes("a"), 1), (bytes("b"), 1)], "c")));
+        assert!(!plain.has_same_owners(&SlotMap::default()));
+        assert!(!SlotMap::default().has_same_owners(&plain));
     }
 
     #[test]

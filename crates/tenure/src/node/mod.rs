@@ -24,6 +24,7 @@ pub(crate) use batch::Sharding;
 #[cfg(feature = "testing")]
 pub(crate) use faulty::{Fault, set_fault};
 pub(crate) use in_use::InUse;
+use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};

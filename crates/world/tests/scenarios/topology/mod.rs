@@ -2,7 +2,9 @@
 
 mod conditions;
 mod healthy;
+mod idle;
 mod proxies;
 mod refusals;
 mod stale_map;
 mod stale_sources;
+mod strangers;

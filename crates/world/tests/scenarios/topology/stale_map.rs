@@ -99,21 +99,6 @@ fn a_cluster_that_is_set_up_anew_at_its_seeds_is_accepted() {
     assert!(new.primary_of("k").exists("k"));
 }
 
-#[test]
-fn an_idle_client_sends_its_cluster_one_command_in_ten_seconds() {
-    let world = World::new();
-    let cluster = world.cluster(3, 1);
-    let alice = world.client("alice", &cluster.url());
-    drop(world.finish(alice.lock("k").acquire()).unwrap());
-    world.advance(secs(15));
-    let commands = || cluster.nodes().iter().map(|node| node.take_received().len()).sum::<usize>();
-    commands();
-
-    world.advance(secs(100));
-
-    assert_eq!(commands(), 10);
-}
-
 /// redis/go-redis#513. Her own shard comes last, so nothing makes her read the map before then.
 #[test]
 fn a_holder_follows_a_rolling_replacement_of_all_nodes() {

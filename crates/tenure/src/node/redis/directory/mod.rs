@@ -1,64 +1,67 @@
 //! Finds out where the locks are, from the nodes of a cluster or from sentinels.
+//!
+//! `view` makes all decisions, without I/O. `driver` runs it, over `connections` of its own.
 
-mod cluster;
-mod finding;
+mod connections;
+mod driver;
+mod findings;
 mod primaries;
-mod sentinel;
+mod proof;
+mod questions;
+mod view;
 
 use std::{cell::OnceCell, rc::Rc, sync::Arc};
 
-pub(super) use self::finding::Finding;
-use self::{cluster::MapReader, finding::Findings, sentinel::SentinelGroup};
+use tenure_core::topology::HostPort;
+
+pub(super) use self::view::Finding;
+use self::{driver::Driver, findings::Findings, questions::Asker, view::View};
 use super::context::NodeContext;
 use crate::{
-    address::{ServerAddress, Topology},
+    address::{Endpoint, ServerAddress, Topology},
+    clock,
     error::NodeError,
-    node::InUse,
+    node::{InUse, InUseCount},
 };
 
 pub(super) struct Directory {
     address: Arc<ServerAddress>,
     context: Rc<NodeContext>,
     findings: Rc<Findings>,
-    in_use: InUse,
-    sources: OnceCell<Sources>,
-}
-
-enum Sources {
-    Cluster(Rc<MapReader>),
-    Sentinel(Rc<SentinelGroup>),
+    in_use: InUseCount,
+    driver: OnceCell<Rc<Driver>>,
 }
 
 impl Directory {
-    /// Sends nothing before the first [`Self::refresh`].
+    /// Sends nothing before the first request. For a single server it never does, unless that turns
+    /// out to be a node of a cluster.
     pub(super) fn new(address: &Arc<ServerAddress>, context: &Rc<NodeContext>) -> Rc<Self> {
         Rc::new(Self {
             address: Arc::clone(address),
             context: Rc::clone(context),
             findings: Rc::default(),
-            in_use: InUse::default(),
-            sources: OnceCell::new(),
+            in_use: InUseCount::default(),
+            driver: OnceCell::new(),
         })
     }
 
-    /// Asks soon where the locks are. Does nothing for a single server that is no cluster node.
+    /// Asks soon where the locks are, since something has failed or moved. An idle client leaves
+    /// that to its next request.
     pub(super) fn refresh(&self) {
-        match self.sources() {
-            Some(Sources::Cluster(reader)) => reader.ask(),
-            Some(Sources::Sentinel(group)) => group.ask(),
-            None => {}
+        if let Some(driver) = self.driver() {
+            driver.refresh();
         }
     }
 
     pub(super) fn in_use(&self) -> InUse {
-        self.in_use.clone()
+        self.in_use.begin()
     }
 
     /// Notes a request, and says whether the node may route it by the findings that it has read.
     /// If not, the node keeps the request until the next finding.
     pub(super) fn admit_request(&self) -> bool {
-        _ = self.in_use.has_clones();
-        true
+        let Some(driver) = self.driver() else { return true };
+        driver.admit_request() && !self.findings.has_unread()
     }
 
     /// Waits for news of where the locks are, or for the reason why there is none. It is for one
@@ -69,27 +72,45 @@ impl Directory {
 
     /// Checks, before a link connects, that its address has not gone to a stranger.
     pub(super) async fn verify(&self, address: &Arc<ServerAddress>) -> Result<(), NodeError> {
-        match self.sources.get() {
-            Some(Sources::Cluster(reader)) => reader.verify(address).await,
-            Some(Sources::Sentinel(_)) | None => Ok(()),
+        let Some(driver) = self.driver.get() else { return Ok(()) };
+        match driver.required_proof(host_and_port(address).as_ref()) {
+            Some(proof) => proof::check(proof, address, &self.context).await,
+            None => Ok(()),
         }
     }
 
-    /// Begins to follow the sources at the first call.
-    fn sources(&self) -> Option<&Sources> {
-        let sources = match &self.address.topology {
-            Topology::Sentinel(_) => self.sources.get_or_init(|| {
-                Sources::Sentinel(SentinelGroup::begin(
-                    &self.address,
-                    &self.context,
-                    &self.findings,
-                ))
-            }),
-            _ if self.context.is_cluster() => self.sources.get_or_init(|| {
-                Sources::Cluster(MapReader::begin(&self.address, &self.context, &self.findings))
-            }),
-            _ => return None,
-        };
-        Some(sources)
+    /// Starts the driver at the first call. `None` if there is nobody to ask.
+    fn driver(&self) -> Option<&Rc<Driver>> {
+        if matches!(self.address.topology, Topology::Single) && !self.context.is_cluster() {
+            return None;
+        }
+        Some(self.driver.get_or_init(|| {
+            let timers = &self.context.timers;
+            Driver::start(self.first_view(), self.asker(), timers, &self.in_use, &self.findings)
+        }))
+    }
+
+    fn first_view(&self) -> View {
+        let now = clock::now();
+        match &self.address.topology {
+            Topology::Single => View::of_node(now, self.name(), host_and_port(&self.address)),
+            Topology::Cluster(seeds) => View::of_cluster(now, self.name(), seeds),
+            Topology::Sentinel(sentinels) => View::of_sentinels(now, &sentinels.listed),
+        }
+    }
+
+    fn asker(&self) -> Asker {
+        Asker::new(&self.address, &self.context)
+    }
+
+    fn name(&self) -> Arc<str> {
+        self.address.to_string().into()
+    }
+}
+
+fn host_and_port(address: &ServerAddress) -> Option<HostPort> {
+    match &address.place {
+        Endpoint::Tcp { host, port } => HostPort::new(host, *port),
+        Endpoint::Unix(_) => None,
     }
 }

@@ -1,10 +1,10 @@
 //! Opens an inquiry at each primary of a node, or at each of its sentinels.
 
-use std::{rc::Rc, sync::Arc};
+use std::{rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::topology::{HostPort, SlotMap};
 
-use super::{Directory, Finding, Sources};
+use super::{Directory, Finding};
 use crate::{
     address::Topology,
     clock,
@@ -12,6 +12,9 @@ use crate::{
     node::redis::{handshake::Mode, inquiry::Inquiry, socket::CONNECT_LIMIT},
     runtime::task,
 };
+
+/// A source has one limit each to accept the connection, to greet and to answer.
+const ROUND_LIMIT: Duration = CONNECT_LIMIT.saturating_mul(3);
 
 type Inquiries = Vec<Result<Inquiry, NodeError>>;
 
@@ -30,8 +33,9 @@ impl Directory {
 
     pub(in crate::node::redis) async fn inquire_at_sentinels(self: Rc<Self>) -> Inquiries {
         let Topology::Sentinel(sentinels) = &self.address.topology else { return Vec::new() };
-        let Some(Sources::Sentinel(group)) = self.sources() else { return Vec::new() };
-        task::all(sentinels.listed.iter().map(|sentinel| group.connect(sentinel))).await
+        let asker = self.asker();
+        let connect = |sentinel| asker.connect_to_sentinel(sentinel, sentinels.login.as_ref());
+        task::all(sentinels.listed.iter().map(connect)).await
     }
 
     /// The user's address may be that of one node of a cluster.
@@ -74,28 +78,33 @@ impl Directory {
     }
 
     async fn fresh_map(&self) -> Result<SlotMap, NodeError> {
-        match self.sources() {
-            Some(Sources::Cluster(reader)) => reader.read().await,
-            _ => Err(NodeError::new(&self.name(), NodeErrorKind::Protocol)),
+        match self.current_finding().await? {
+            Finding::Slots { map, .. } => Ok(map),
+            Finding::Primary { .. } => Err(NodeError::new(&self.name(), NodeErrorKind::Protocol)),
         }
     }
 
-    /// The primary that the sentinels name. Once they have named one, the node follows them.
     async fn named_primary(&self) -> Result<HostPort, NodeError> {
-        if !matches!(self.findings.latest(), Some(Ok(_))) {
-            self.refresh();
-            let limit = clock::now() + 2 * CONNECT_LIMIT;
-            self.context.timers.timeout_at(limit, self.findings.added()).await;
-        }
-        match self.findings.latest() {
-            Some(Ok(Finding::Primary { primary, .. })) => Ok(primary),
-            Some(Err(error)) => Err(error),
-            _ => Err(NodeError::new(&self.name(), NodeErrorKind::TimedOut)),
+        match self.current_finding().await? {
+            Finding::Primary { primary, .. } => Ok(primary),
+            Finding::Slots { .. } => Err(NodeError::new(&self.name(), NodeErrorKind::Protocol)),
         }
     }
 
-    fn name(&self) -> Arc<str> {
-        self.address.to_string().into()
+    /// Waits for a round, unless the client is following sentinels, which announce each switch.
+    async fn current_finding(&self) -> Result<Finding, NodeError> {
+        let timed_out = || NodeError::new(&self.name(), NodeErrorKind::TimedOut);
+        let driver = self.driver().ok_or_else(timed_out)?;
+        if driver.admit_request() {
+            if let Some(finding @ Finding::Primary { .. }) = driver.latest() {
+                return Ok(finding);
+            }
+            driver.read_again();
+        }
+        let limit = clock::now() + ROUND_LIMIT;
+        let outcome = self.context.timers.timeout_at(limit, self.findings.next_outcome()).await;
+        outcome.ok_or_else(timed_out)??;
+        driver.latest().ok_or_else(timed_out)
     }
 
     async fn inquire_at(&self, server: &HostPort) -> Result<Inquiry, NodeError> {

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use tenure_core::{
     Channel, HolderLabel, LockKey, Op, Poll, RenewRequest, Shown, Ttl,
     script::{self, Answer},
-    topology::{Opinion, Slot, SlotMap, read_sentinels},
+    topology::{Monitored, Opinion, Slot, SlotMap},
     wire,
 };
 use tenure_testkit::{check, fuzz};
@@ -150,7 +150,8 @@ fn fuzz_directories() {
         let first = next();
         let map = SlotMap::read(&first, "seed");
         let opinion = Opinion::read(&first, &next());
-        let mut servers = read_sentinels(&first);
+        let monitored = Monitored::read_all(&first).into_iter().chain(Monitored::read(&first));
+        let mut servers: Vec<_> = monitored.map(|server| server.address).collect();
         servers.extend(map.iter().flat_map(|map| map.nodes().to_vec()));
         servers.extend(map.iter().filter_map(|map| map.owner(Slot::of(b"k")).cloned()));
         servers.extend(opinion.iter().map(|opinion| opinion.primary.clone()));

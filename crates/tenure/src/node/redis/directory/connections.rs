@@ -1,0 +1,92 @@
+//! The connections to the view's sources, each either answering a question or waiting for one.
+
+use std::{collections::BTreeMap, future::poll_fn, pin::Pin, task::Poll};
+
+use tokio::sync::oneshot;
+
+use super::{
+    questions::{Asker, Connection},
+    view::{Ask, Event, Source},
+};
+
+pub(super) struct Connections {
+    asker: Asker,
+    /// These are futures and not tasks, so that a closed connection can report nothing afterwards.
+    turns: BTreeMap<Source, Turn>,
+    /// Takes the next question to each connection that waits for one.
+    waiting: BTreeMap<Source, oneshot::Sender<Ask>>,
+}
+
+/// Runs until the next event of a source, and hands back the connection if it is still open.
+type Turn = Pin<Box<dyn Future<Output = (Event, Option<Connection>)>>>;
+
+impl Connections {
+    pub(super) const fn new(asker: Asker) -> Self {
+        Self { asker, turns: BTreeMap::new(), waiting: BTreeMap::new() }
+    }
+
+    pub(super) fn ask(&mut self, source: Source, ask: Ask) {
+        if let Some(waiting) = self.waiting.remove(&source) {
+            // The turn has the receiver for as long as the sender is here.
+            _ = waiting.send(ask);
+            return;
+        }
+        let turn = answer(self.asker.clone(), source.clone(), None, ask);
+        self.turns.insert(source, Box::pin(turn));
+    }
+
+    pub(super) fn close(&mut self, source: &Source) {
+        self.turns.remove(source);
+        self.waiting.remove(source);
+    }
+
+    /// Cancelling it loses nothing.
+    pub(super) async fn next_event(&mut self) -> (Source, Event) {
+        let finished = poll_fn(|cx| {
+            for (source, turn) in &mut self.turns {
+                if let Poll::Ready(outcome) = turn.as_mut().poll(cx) {
+                    return Poll::Ready((source.clone(), outcome));
+                }
+            }
+            Poll::Pending
+        });
+        let (source, (event, open)) = finished.await;
+        self.close(&source);
+        if let Some(connection) = open {
+            let (sender, receiver) = oneshot::channel();
+            let turn = wait(self.asker.clone(), source.clone(), connection, receiver);
+            self.turns.insert(source.clone(), Box::pin(turn));
+            self.waiting.insert(source.clone(), sender);
+        }
+        (source, event)
+    }
+}
+
+async fn wait(
+    asker: Asker,
+    source: Source,
+    mut connection: Connection,
+    question: oneshot::Receiver<Ask>,
+) -> (Event, Option<Connection>) {
+    tokio::select! {
+        biased;
+        Ok(ask) = question => answer(asker, source, Some(connection), ask).await,
+        announced = connection.announcement() => match announced {
+            Ok(()) => (Event::Switched, Some(connection)),
+            Err(_) => (Event::Closed, None),
+        },
+    }
+}
+
+async fn answer(
+    asker: Asker,
+    source: Source,
+    open: Option<Connection>,
+    ask: Ask,
+) -> (Event, Option<Connection>) {
+    // Boxed, so that a waiting connection does not reserve room for two handshakes.
+    match Box::pin(asker.ask(&source, open, ask)).await {
+        Ok((connection, reply)) => (Event::Answered(reply), Some(connection)),
+        Err(error) => (Event::Failed(error), None),
+    }
+}

@@ -1,0 +1,102 @@
+//! Runs the view: carries out its actions, and feeds it the answers and the time.
+
+use std::{cell::RefCell, rc::Rc};
+
+use tenure_core::topology::HostPort;
+use tokio::sync::Notify;
+
+use super::{
+    connections::Connections,
+    findings::Findings,
+    questions::Asker,
+    view::{Action, Finding, Proof, View},
+};
+use crate::{
+    clock::{self, Timers},
+    node::InUseCount,
+    runtime::task,
+};
+
+pub(super) struct Driver {
+    view: RefCell<View>,
+    /// Wakes the task after the node has told the view something.
+    changed: Notify,
+}
+
+impl Driver {
+    /// Starts the task, which runs for as long as the engine does.
+    pub(super) fn start(
+        view: View,
+        asker: Asker,
+        timers: &Rc<Timers>,
+        in_use: &InUseCount,
+        findings: &Rc<Findings>,
+    ) -> Rc<Self> {
+        let driver = Rc::new(Self { view: RefCell::new(view), changed: Notify::new() });
+        let connections = Connections::new(asker);
+        let timers = Rc::clone(timers);
+        task::spawn(Rc::clone(&driver).run(
+            connections,
+            timers,
+            in_use.clone(),
+            Rc::clone(findings),
+        ));
+        driver
+    }
+
+    async fn run(
+        self: Rc<Self>,
+        mut connections: Connections,
+        timers: Rc<Timers>,
+        in_use: InUseCount,
+        findings: Rc<Findings>,
+    ) {
+        loop {
+            let actions = self.view.borrow_mut().advance(clock::now(), in_use.is_in_use());
+            for action in actions {
+                match action {
+                    Action::Ask(source, ask) => connections.ask(source, ask),
+                    Action::Close(source) => connections.close(&source),
+                    Action::Report(finding) => findings.add(finding),
+                }
+            }
+            let deadline = self.view.borrow().next_deadline();
+            tokio::select! {
+                biased;
+                // First, since the view may have closed a connection that has an event.
+                () = self.changed.notified() => {}
+                (source, event) = connections.next_event() => {
+                    self.view.borrow_mut().handle(clock::now(), &source, event);
+                }
+                () = timers.sleep_until(deadline) => {}
+            }
+        }
+    }
+
+    /// Notes a request, and says whether it may go by the latest finding.
+    pub(super) fn admit_request(&self) -> bool {
+        let mut view = self.view.borrow_mut();
+        if view.note_request(clock::now()) {
+            self.changed.notify_one();
+        }
+        !view.holds_requests()
+    }
+
+    pub(super) fn refresh(&self) {
+        self.view.borrow_mut().refresh();
+        self.changed.notify_one();
+    }
+
+    pub(super) fn read_again(&self) {
+        self.view.borrow_mut().read_again();
+        self.changed.notify_one();
+    }
+
+    pub(super) fn latest(&self) -> Option<Finding> {
+        self.view.borrow().latest().cloned()
+    }
+
+    pub(super) fn required_proof(&self, server: Option<&HostPort>) -> Option<Proof> {
+        self.view.borrow().required_proof(server)
+    }
+}

@@ -1,0 +1,54 @@
+//! Checks that an address has not gone to a stranger, which would grant locks that are held.
+
+use std::{rc::Rc, sync::Arc};
+
+use super::{
+    questions::{read_map, read_run_id},
+    view::{Proof, of_another_cluster},
+};
+use crate::{
+    address::ServerAddress,
+    error::{NodeError, NodeErrorKind},
+    node::redis::{context::NodeContext, handshake::Mode, inquiry::Inquiry},
+};
+
+pub(super) async fn check(
+    proof: Proof,
+    address: &Arc<ServerAddress>,
+    context: &Rc<NodeContext>,
+) -> Result<(), NodeError> {
+    let mut inquiry = match Inquiry::open(Arc::clone(address), context).await {
+        Ok(inquiry) => inquiry,
+        Err(error) if error.kind() == NodeErrorKind::TimedOut => return Err(error),
+        // The link meets the same failure, and knows the ways around a refused `HELLO`.
+        Err(_) => return Ok(()),
+    };
+    match proof {
+        Proof::NodeOf { ids, is_cluster_alive } => match read_map(&mut inquiry).await {
+            Ok(map) if ids.excludes(map.node_ids()) => Err(of_another_cluster(inquiry.name())),
+            Ok(_) => Ok(()),
+            // A node that is loading, or has no slots yet, may turn out to be a stranger.
+            Err(error) if error.is_retryable() => Err(error),
+            // The user lacks the permission.
+            Err(_) if inquiry.mode == Mode::Cluster => Ok(()),
+            // One server has taken the place of the whole cluster at the user's own address.
+            Err(_) if address.origin.is_none() && !is_cluster_alive => Ok(()),
+            Err(_) => Err(outside_of_cluster(inquiry.name())),
+        },
+        Proof::RunId(known) => match read_run_id(&mut inquiry).await? {
+            Some(run_id) if run_id != known => Err(unknown_to_sentinels(inquiry.name())),
+            _ => Ok(()),
+        },
+    }
+}
+
+fn outside_of_cluster(server: &Arc<str>) -> NodeError {
+    of_another_cluster(server).described_as("is no longer a node of the cluster")
+}
+
+fn unknown_to_sentinels(server: &Arc<str>) -> NodeError {
+    NodeError::new(server, NodeErrorKind::Down).reworded(
+        Some("is not the server that the sentinels know at this address"),
+        "try again once the sentinels have reached it, or have replaced their primary",
+    )
+}

@@ -1,0 +1,234 @@
+//! Puts the view's questions to servers, and parses the replies.
+
+use std::{pin::pin, rc::Rc, sync::Arc};
+
+use tenure_core::{
+    Shown,
+    script::Answer,
+    topology::{Health, HostPort, Monitored, Opinion, SlotMap},
+};
+
+use super::view::{Ask, Peers, PrimaryReport, Question, Reply, Source, Standing};
+use crate::{
+    address::{Login, ServerAddress, Topology},
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::{
+        info_field,
+        redis::{context::NodeContext, handshake::Mode, inquiry::Inquiry},
+    },
+};
+
+/// Knows how to reach the sources of an address.
+#[derive(Clone)]
+pub(super) struct Asker {
+    address: Arc<ServerAddress>,
+    context: Rc<NodeContext>,
+}
+
+/// An open connection to a source.
+pub(super) struct Connection {
+    inquiry: Inquiry,
+    /// It has not been asked for the primary yet, and so has no subscription.
+    is_new: bool,
+}
+
+impl Connection {
+    /// Waits until a sentinel announces a switch, or the connection ends. Cancelling it loses
+    /// nothing.
+    pub(super) async fn announcement(&mut self) -> Result<(), NodeError> {
+        self.inquiry.message().await
+    }
+}
+
+type Answered = Result<(Connection, Reply), NodeError>;
+
+impl Asker {
+    pub(super) fn new(address: &Arc<ServerAddress>, context: &Rc<NodeContext>) -> Self {
+        Self { address: Arc::clone(address), context: Rc::clone(context) }
+    }
+
+    pub(super) async fn ask(
+        &self,
+        source: &Source,
+        open: Option<Connection>,
+        ask: Ask,
+    ) -> Answered {
+        let on_new = async {
+            let inquiry = self.connect(source).await?;
+            self.ask_on(Connection { inquiry, is_new: true }, ask.question).await
+        };
+        let Some(open) = open else { return on_new.await };
+        let mut on_open = pin!(self.ask_on(open, ask.question));
+        let Some(delay) = ask.reconnect_after else { return on_open.await };
+        match self.context.timers.timeout_at(clock::now() + delay, &mut on_open).await {
+            Some(Ok(answered)) => Ok(answered),
+            Some(Err(_)) => on_new.await,
+            None => tokio::select! {
+                biased;
+                Ok(answered) = on_open => Ok(answered),
+                answered = on_new => answered,
+            },
+        }
+    }
+
+    async fn ask_on(&self, mut connection: Connection, question: Question) -> Answered {
+        let inquiry = &mut connection.inquiry;
+        let reply = match question {
+            Question::Hello => Reply::Hello,
+            Question::Slots => Reply::Slots(read_map(inquiry).await?),
+            Question::Standing => Reply::Standing(read_standing(inquiry).await?),
+            Question::Peers => Reply::Peers(read_peers(inquiry, self.master_name()).await?),
+            Question::Primary { with_peers } => {
+                let is_new_connection = std::mem::take(&mut connection.is_new);
+                if is_new_connection {
+                    subscribe_to_switches(inquiry).await?;
+                }
+                let report = read_primary(inquiry, self.master_name()).await?;
+                let mut peers = None;
+                if with_peers || is_new_connection {
+                    peers = Some(read_peers(inquiry, self.master_name()).await?);
+                }
+                Reply::Primary { report, peers, is_new_connection }
+            }
+        };
+        Ok((connection, reply))
+    }
+
+    async fn connect(&self, source: &Source) -> Result<Inquiry, NodeError> {
+        let address = match (source, &self.address.topology) {
+            (Source::Address, _) => Arc::clone(&self.address),
+            (Source::At(sentinel), Topology::Sentinel(sentinels)) => {
+                return self.connect_to_sentinel(sentinel, sentinels.login.as_ref()).await;
+            }
+            (Source::At(node), _) => Arc::new(self.address.at(node, None)),
+        };
+        Inquiry::open(address, &self.context).await
+    }
+
+    /// Without a login of their own, sentinels get that of the servers only if they demand one.
+    pub(super) async fn connect_to_sentinel(
+        &self,
+        sentinel: &HostPort,
+        own_login: Option<&Arc<Login>>,
+    ) -> Result<Inquiry, NodeError> {
+        let open = |login: Option<Arc<Login>>| {
+            let address = ServerAddress { login, database: 0, ..self.address.at(sentinel, None) };
+            Inquiry::open(Arc::new(address), &self.context)
+        };
+        let mut opened = open(own_login.cloned()).await;
+        let is_kind = |opened: &Result<_, NodeError>, kind| {
+            opened.as_ref().is_err_and(|error| error.kind() == kind)
+        };
+        if is_kind(&opened, NodeErrorKind::PasswordMissing) && self.address.login.is_some() {
+            opened = open(self.address.login.clone()).await;
+        }
+        if is_kind(&opened, NodeErrorKind::PasswordMissing)
+            || is_kind(&opened, NodeErrorKind::Denied)
+        {
+            opened = opened.map_err(|error| error.reworded(None, LOGIN_ADVICE));
+        }
+        let inquiry = opened?;
+        if inquiry.mode == Mode::Sentinel { Ok(inquiry) } else { Err(inquiry.wrong_address()) }
+    }
+
+    fn master_name(&self) -> &[u8] {
+        match &self.address.topology {
+            Topology::Sentinel(sentinels) => sentinels.master_name.as_bytes(),
+            Topology::Single | Topology::Cluster(_) => &[],
+        }
+    }
+}
+
+pub(super) async fn read_map(inquiry: &mut Inquiry) -> Result<SlotMap, NodeError> {
+    // Some services have a map, although they do not call themselves a cluster.
+    let reply = match inquiry.ask(&[b"CLUSTER", b"SLOTS"]).await {
+        Err(error) if inquiry.mode != Mode::Cluster && !error.is_retryable() => {
+            return Err(inquiry.wrong_address());
+        }
+        reply => reply?,
+    };
+    match SlotMap::read(&reply, inquiry.address().host()) {
+        None => Err(NodeError::new(inquiry.name(), NodeErrorKind::Protocol)),
+        Some(map) if map.nodes().is_empty() => {
+            Err(NodeError::new(inquiry.name(), NodeErrorKind::Down)
+                .with_source("it knows no slots"))
+        }
+        Some(map) => Ok(map),
+    }
+}
+
+async fn read_standing(inquiry: &mut Inquiry) -> Result<Option<Standing>, NodeError> {
+    let Some(info) = read_optional_text(inquiry, &[b"CLUSTER", b"INFO"]).await? else {
+        return Ok(None);
+    };
+    let is_ok = info_field(&info, "cluster_state") == Some("ok");
+    let epoch = info_field(&info, "cluster_current_epoch").and_then(|epoch| epoch.parse().ok());
+    Ok(epoch.map(|epoch| Standing { is_ok, epoch }))
+}
+
+/// `None` if the server does not show it.
+pub(super) async fn read_run_id(inquiry: &mut Inquiry) -> Result<Option<String>, NodeError> {
+    let info = read_optional_text(inquiry, &[b"INFO", b"server"]).await?;
+    Ok(info.and_then(|info| info_field(&info, "run_id").map(str::to_owned)))
+}
+
+/// The reply to a command that the user need not be permitted to send.
+async fn read_optional_text(
+    inquiry: &mut Inquiry,
+    command: &[&[u8]],
+) -> Result<Option<String>, NodeError> {
+    match inquiry.ask(command).await {
+        Ok(Answer::Bytes(text)) => Ok(Some(String::from_utf8_lossy(&text).into_owned())),
+        Err(error) if error.is_retryable() => Err(error),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+/// If the sentinel refuses, the regular questions notice a switch.
+async fn subscribe_to_switches(inquiry: &mut Inquiry) -> Result<(), NodeError> {
+    match inquiry.subscribe(b"+switch-master").await {
+        Err(error) if error.is_retryable() => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+async fn read_primary(inquiry: &mut Inquiry, name: &[u8]) -> Result<PrimaryReport, NodeError> {
+    // The epoch comes first, so that it is never newer than the address.
+    let master = inquiry.ask(&[b"SENTINEL", b"MASTER", name]).await;
+    if let Err(error) = &master
+        && error.is_retryable()
+    {
+        return Err(error.clone());
+    }
+    let address = inquiry.ask(&[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", name]).await?;
+    let error = |kind| NodeError::new(inquiry.name(), kind);
+    if address == Answer::Other {
+        let words = format!(
+            "it knows no master_name {}; `redis-cli SENTINEL MASTERS` lists its names",
+            Shown::quoted(name)
+        );
+        let error = error(NodeErrorKind::WrongAddress).with_source(words);
+        return Err(error.described_as("is a sentinel for other primaries"));
+    }
+    let master = master?;
+    let opinion = Opinion::read(&master, &address).ok_or_else(|| error(NodeErrorKind::Protocol))?;
+    Ok(match Monitored::read(&master) {
+        Some(primary) if primary.address == opinion.primary => {
+            PrimaryReport { opinion, health: primary.health, run_id: primary.id }
+        }
+        // The leader of a failover describes the old primary there for a second.
+        _ => PrimaryReport { opinion, health: Health::Disconnected, run_id: None },
+    })
+}
+
+async fn read_peers(inquiry: &mut Inquiry, name: &[u8]) -> Result<Peers, NodeError> {
+    match inquiry.ask(&[b"SENTINEL", b"SENTINELS", name]).await {
+        Ok(reply) => Ok(Peers::Listed(Monitored::read_all(&reply))),
+        Err(error) if error.kind() == NodeErrorKind::NoPermission => Ok(Peers::Hidden),
+        Err(error) => Err(error),
+    }
+}
+
+const LOGIN_ADVICE: &str = "it is a sentinel: give its login with ?sentinel_password_file=/path, \
+                            and perhaps &sentinel_username=NAME";

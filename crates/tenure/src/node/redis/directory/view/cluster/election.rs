@@ -1,0 +1,63 @@
+//! Chooses among the maps that the nodes of a cluster have given.
+
+use tenure_core::topology::SlotMap;
+
+use crate::node::redis::directory::view::{
+    messages::{Source, Standing},
+    sources::Sources,
+};
+
+/// The map of one source.
+#[derive(Debug)]
+pub(super) struct Vote {
+    pub(super) source: Source,
+    pub(super) map: SlotMap,
+    /// The votes of a round with the same number have the same owner for each slot.
+    pub(super) faction: usize,
+    pub(super) standing: Option<Standing>,
+    pub(super) was_asked_for_standing: bool,
+}
+
+/// The votes of the cluster that answers at most of the user's seeds. The other nodes do not count,
+/// or a large cluster would win with one reused address.
+pub(super) fn cluster_at_most_seeds<'a>(votes: &[&'a Vote], sources: &Sources) -> Vec<&'a Vote> {
+    let cluster_of = |vote: &Vote| -> Vec<&'a Vote> {
+        votes.iter().copied().filter(|other| !other.map.is_foreign_to(&vote.map)).collect()
+    };
+    let rank = |vote: &&&Vote| {
+        let named = vote.map.nodes().iter().filter(|node| sources.is_listed(&sources.at(node)));
+        (count_seeds(&cluster_of(vote), sources), named.count())
+    };
+    votes.iter().rev().max_by_key(rank).map(|vote| cluster_of(vote)).unwrap_or_default()
+}
+
+pub(super) fn count_seeds(votes: &[&Vote], sources: &Sources) -> usize {
+    votes.iter().filter(|vote| sources.is_listed(&vote.source)).count()
+}
+
+/// The winner among the votes of one cluster: the newest epoch, then the most nodes, then the map
+/// that `is_preferred`. Epochs count only if each side has shown one.
+pub(super) fn winner<'a>(
+    votes: &[&'a Vote],
+    sources: &Sources,
+    is_preferred: impl Fn(&SlotMap) -> bool,
+) -> Option<&'a Vote> {
+    let faction_of = |faction| votes.iter().filter(move |vote| vote.faction == faction);
+    let standing = |vote: &Vote| faction_of(vote.faction).filter_map(|it| it.standing).max();
+    let are_comparable = votes.iter().all(|vote| standing(vote).is_some());
+    let rank = |vote: &&Vote| {
+        let standing = if are_comparable { standing(vote) } else { None };
+        // A node may have answered twice: under the user's name for it, and under its own.
+        let announced = faction_of(vote.faction).filter(|it| is_announced(it, sources)).count();
+        let by_other_names = faction_of(vote.faction).count() - announced;
+        (standing, announced.max(by_other_names), vote.map.is_complete(), is_preferred(&vote.map))
+    };
+    if votes.windows(2).all(|pair| matches!(pair, [a, b] if a.faction == b.faction)) {
+        return votes.first().copied();
+    }
+    votes.iter().copied().rev().max_by_key(rank)
+}
+
+fn is_announced(vote: &Vote, sources: &Sources) -> bool {
+    vote.map.nodes().iter().any(|node| sources.at(node) == vote.source)
+}

@@ -1,0 +1,124 @@
+//! What the view asks of its driver, and what the driver reports back.
+
+use std::{sync::Arc, time::Duration};
+
+use tenure_core::topology::{Health, HostPort, Monitored, Opinion, SlotMap};
+
+use super::known_ids::KnownIds;
+use crate::error::NodeError;
+
+/// A server that can say where the locks are.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::node::redis) enum Source {
+    /// The one server in the user's address, which has turned out to be a node of a cluster.
+    Address,
+    At(HostPort),
+}
+
+#[derive(Debug)]
+pub(in crate::node::redis) enum Action {
+    /// Ask a source, over the open connection to it or else a new one. The view asks a source one
+    /// question at a time.
+    Ask(Source, Ask),
+    /// Close the connection to a source, and drop its unanswered question.
+    Close(Source),
+    Report(Result<Finding, NodeError>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::node::redis) struct Ask {
+    pub(in crate::node::redis) question: Question,
+    /// If the open connection has not answered by then, ask over a new one, too.
+    pub(in crate::node::redis) reconnect_after: Option<Duration>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::node::redis) enum Question {
+    /// Only connect and log in.
+    Hello,
+    /// `CLUSTER SLOTS`.
+    Slots,
+    /// `CLUSTER INFO`.
+    Standing,
+    /// Which primary a sentinel names. A new connection always asks for the peers, too.
+    Primary { with_peers: bool },
+    /// `SENTINEL SENTINELS`.
+    Peers,
+}
+
+#[derive(Debug)]
+pub(in crate::node::redis) enum Event {
+    Answered(Reply),
+    /// The question has failed, and the connection is closed.
+    Failed(NodeError),
+    /// The connection has ended between two questions.
+    Closed,
+    /// A sentinel has announced a switch.
+    Switched,
+}
+
+#[derive(Debug)]
+pub(in crate::node::redis) enum Reply {
+    Hello,
+    Slots(SlotMap),
+    /// `None` if the node does not show it.
+    Standing(Option<Standing>),
+    Primary {
+        report: PrimaryReport,
+        peers: Option<Peers>,
+        /// Another process may have answered than last time.
+        is_new_connection: bool,
+    },
+    Peers(Peers),
+}
+
+/// How far a cluster node's map can be trusted; greater is better. The state comes first, since a
+/// replica that is cut off raises its epoch with each election that it loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::node::redis) struct Standing {
+    pub(in crate::node::redis) is_ok: bool,
+    pub(in crate::node::redis) epoch: u64,
+}
+
+/// What one sentinel says about the primary.
+#[derive(Clone, Debug)]
+pub(in crate::node::redis) struct PrimaryReport {
+    pub(in crate::node::redis) opinion: Opinion,
+    pub(in crate::node::redis) health: Health,
+    pub(in crate::node::redis) run_id: Option<String>,
+}
+
+/// The other sentinels that one sentinel knows.
+#[derive(Clone, Debug)]
+pub(in crate::node::redis) enum Peers {
+    Listed(Vec<Monitored>),
+    /// The user lacks the permission to ask for them.
+    Hidden,
+}
+
+/// Where the locks are. `source` is the name of the server that says so.
+#[derive(Clone, Debug)]
+pub(in crate::node::redis) enum Finding {
+    Slots {
+        map: SlotMap,
+        source: Arc<str>,
+        /// The source is the one server whose address the user has written.
+        is_from_address: bool,
+    },
+    Primary {
+        primary: HostPort,
+        source: Arc<str>,
+    },
+}
+
+/// What a server must show before a link may use it.
+#[derive(Debug)]
+pub(in crate::node::redis) enum Proof {
+    /// A map with one of these nodes.
+    NodeOf {
+        ids: KnownIds,
+        /// Whether any node of the cluster has answered in the last round.
+        is_cluster_alive: bool,
+    },
+    RunId(String),
+}

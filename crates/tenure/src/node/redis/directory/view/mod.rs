@@ -1,0 +1,266 @@
+//! The view of the topology: which sources to ask, whom to believe, and when to ask again.
+//!
+//! It is a state machine without I/O or a clock. Its driver passes it events and the time, and
+//! carries out the [`Action`]s that it returns. This file decides when to ask; `cluster` and
+//! `sentinels` decide whom to ask in a *round*, and whom to believe.
+//!
+//! * While the client holds, waits or sends requests, a round begins at a fixed interval, and soon
+//!   after each failure.
+//! * An idle client begins no rounds. It sends one request in ten seconds, only to learn of new
+//!   sources before the old ones are gone.
+//! * So an idle client may sleep through a failover, after which the old primary still takes writes.
+//!   Its next requests therefore wait for a round.
+
+mod cluster;
+mod known_ids;
+mod limits;
+mod messages;
+mod rules;
+mod sentinels;
+mod sources;
+
+use std::sync::Arc;
+
+use tenure_core::{Timestamp, topology::HostPort};
+
+pub(super) use self::cluster::of_another_cluster;
+pub(in crate::node::redis) use self::messages::Finding;
+pub(super) use self::messages::{
+    Action, Ask, Event, Peers, PrimaryReport, Proof, Question, Reply, Source, Standing,
+};
+use self::{
+    cluster::ClusterRules,
+    limits::{HEAD_START, IDLE_AFTER, IDLE_INTERVAL, MAX_HOLD, MIN_INTERVAL},
+    rules::{Reason, Rules, Verdict},
+    sentinels::SentinelRules,
+    sources::Sources,
+};
+use crate::error::NodeError;
+
+pub(super) struct View {
+    rules: Box<dyn Rules>,
+    sources: Sources,
+    phase: Phase,
+    last_request: Timestamp,
+    /// When the last round ended; `None` if the next one need not keep its distance.
+    last_round: Option<Timestamp>,
+    /// Why the next round should begin before its time.
+    wanted: Option<Reason>,
+    /// Until then at most, requests wait for the round that confirms `latest`.
+    hold_until: Option<Timestamp>,
+    latest: Option<Finding>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    Active,
+    Idle {
+        next_question: Timestamp,
+        /// The last turn went to a new connection, so the next one goes to a question.
+        has_just_connected: bool,
+    },
+}
+
+impl View {
+    /// The view of a cluster with these seeds. `name` is that of the user's address.
+    pub(super) fn of_cluster(now: Timestamp, name: Arc<str>, seeds: &[HostPort]) -> Self {
+        let sources = Sources::new(seeds.iter().cloned().map(Source::At).collect(), None);
+        Self::new(now, Box::new(ClusterRules::new(name, now)), sources)
+    }
+
+    /// The view of the cluster of the one server in the user's address. A socket has no `server`.
+    pub(super) fn of_node(now: Timestamp, name: Arc<str>, server: Option<HostPort>) -> Self {
+        let sources = Sources::new(vec![Source::Address], server);
+        Self::new(now, Box::new(ClusterRules::new(name, now)), sources)
+    }
+
+    pub(super) fn of_sentinels(now: Timestamp, listed: &[HostPort]) -> Self {
+        let sources = Sources::new(listed.iter().cloned().map(Source::At).collect(), None);
+        Self::new(now, Box::<SentinelRules>::default(), sources)
+    }
+
+    fn new(now: Timestamp, rules: Box<dyn Rules>, sources: Sources) -> Self {
+        Self {
+            rules,
+            sources,
+            phase: Phase::Active,
+            last_request: now,
+            last_round: None,
+            wanted: Some(Reason::Confirmation),
+            hold_until: None,
+            latest: None,
+        }
+    }
+
+    /// Notes a request of the client. Returns whether that has woken the view, which the driver
+    /// must then advance.
+    pub(super) fn note_request(&mut self, now: Timestamp) -> bool {
+        self.last_request = now;
+        if !self.has_slept(now) {
+            return false;
+        }
+        self.phase = Phase::Active;
+        self.last_round = None;
+        self.wanted = Some(Reason::Confirmation);
+        self.sources.close_pending();
+        if self.latest.is_some() {
+            let limit = if self.sources.have_all_failed() { HEAD_START } else { MAX_HOLD };
+            self.hold_until = Some(now + limit);
+        }
+        true
+    }
+
+    fn has_slept(&self, now: Timestamp) -> bool {
+        match self.phase {
+            Phase::Idle { .. } => true,
+            Phase::Active if self.rules.is_in_round() => false,
+            // A process that was stopped may get a request before its overdue timer fires.
+            Phase::Active => self
+                .last_round
+                .is_some_and(|last_round| now > last_round + self.rules.interval() + IDLE_AFTER),
+        }
+    }
+
+    /// Whether requests must wait for the next report.
+    pub(super) const fn holds_requests(&self) -> bool {
+        self.hold_until.is_some()
+    }
+
+    /// A request has failed or was redirected.
+    pub(super) fn refresh(&mut self) {
+        // The round that requests wait for is new enough.
+        if !self.holds_requests() {
+            self.want_round(Reason::Failure);
+        }
+    }
+
+    /// Asks for a new finding, although nothing has failed.
+    pub(super) fn read_again(&mut self) {
+        self.want_round(Reason::Routine);
+    }
+
+    fn want_round(&mut self, reason: Reason) {
+        self.wanted = self.wanted.max(Some(reason));
+    }
+
+    pub(super) fn handle(&mut self, now: Timestamp, source: &Source, event: Event) {
+        match event {
+            Event::Answered(reply) => {
+                self.sources.record_answer(source);
+                self.rules.handle_reply(now, source, reply, &mut self.sources);
+            }
+            Event::Failed(error) => {
+                self.sources.record_failure(source);
+                self.rules.handle_failure(source, error);
+            }
+            Event::Closed => self.sources.record_closed(source),
+            Event::Switched if matches!(self.phase, Phase::Idle { .. }) => {}
+            Event::Switched => self.rules.handle_switch(now, source, &mut self.sources),
+        }
+    }
+
+    /// Does what is due. `is_in_use`: the client holds a lease or waits for one.
+    pub(super) fn advance(&mut self, now: Timestamp, is_in_use: bool) -> Vec<Action> {
+        if self.rules.wants_round() {
+            self.want_round(Reason::Routine);
+        }
+        if !self.rules.is_in_round() {
+            self.begin_round_if_due(now, is_in_use);
+        }
+        self.ask_while_idle(now);
+        let report = self.judge(now);
+        let mut actions = self.sources.take_actions();
+        actions.extend(report.map(Action::Report));
+        actions
+    }
+
+    /// When the driver must call [`Self::advance`] if no event comes first.
+    pub(super) fn next_deadline(&self) -> Timestamp {
+        let next = match self.phase {
+            Phase::Idle { next_question, .. } => Some(next_question),
+            Phase::Active if self.rules.is_in_round() => self.rules.deadline(&self.sources),
+            Phase::Active => Some(self.next_round()),
+        };
+        next.into_iter().chain(self.hold_until).min().unwrap_or(Timestamp::MAX)
+    }
+
+    /// What a server must show before a link uses it. A socket has no `server`.
+    pub(super) fn required_proof(&self, server: Option<&HostPort>) -> Option<Proof> {
+        self.rules.required_proof(server, &self.sources)
+    }
+
+    pub(super) const fn latest(&self) -> Option<&Finding> {
+        self.latest.as_ref()
+    }
+
+    fn next_round(&self) -> Timestamp {
+        let Some(last_round) = self.last_round else { return Timestamp::default() };
+        if self.wanted.is_some() || self.rules.wants_round() {
+            return last_round + MIN_INTERVAL;
+        }
+        last_round + self.rules.interval()
+    }
+
+    fn begin_round_if_due(&mut self, now: Timestamp, is_in_use: bool) {
+        if matches!(self.phase, Phase::Idle { .. }) || now < self.next_round() {
+            return;
+        }
+        if let Some(last_round) = self.last_round
+            && !is_in_use
+            && now.since(self.last_request) >= IDLE_AFTER
+        {
+            let next_question = last_round + self.rules.interval().max(IDLE_INTERVAL);
+            self.phase = Phase::Idle { next_question, has_just_connected: false };
+            return;
+        }
+        let mut reason = self.wanted.take().unwrap_or(Reason::Routine);
+        if self.latest.is_none() {
+            reason = Reason::Confirmation;
+        }
+        self.last_round = Some(now);
+        self.rules.begin_round(now, reason, &mut self.sources);
+    }
+
+    /// Spends an idle client's one request. Logging in is a request, so it takes a turn of its own.
+    fn ask_while_idle(&mut self, now: Timestamp) {
+        let Phase::Idle { next_question, has_just_connected } = self.phase else { return };
+        if now < next_question {
+            return;
+        }
+        let sources = &mut self.sources;
+        let in_order = sources.in_order();
+        let to_ask = in_order.iter().find(|source| sources.is_connected(source)).cloned();
+        let to_connect = match to_ask {
+            None => in_order.into_iter().next(),
+            Some(_) if has_just_connected => None,
+            Some(_) => sources.next_to_connect(now),
+        };
+        if let Some(source) = &to_connect {
+            sources.ask(now, source, Question::Hello);
+        } else if let Some(source) = &to_ask {
+            sources.ask(now, source, self.rules.idle_question());
+        }
+        let next_question = now + self.rules.interval().max(IDLE_INTERVAL);
+        self.phase = Phase::Idle { next_question, has_just_connected: to_connect.is_some() };
+    }
+
+    /// What to tell the node. Requests that wait get the last finding if there is no new one: the
+    /// primary may well work while its sources do not.
+    fn judge(&mut self, now: Timestamp) -> Option<Result<Finding, NodeError>> {
+        if self.rules.is_in_round() {
+            self.last_round = Some(now);
+        }
+        let verdict = self.rules.advance(now, &mut self.sources);
+        if verdict.is_none() && self.hold_until.is_none_or(|until| now < until) {
+            return None;
+        }
+        let was_holding = self.hold_until.take().is_some();
+        match verdict {
+            Some(Verdict::Found(finding)) => self.latest = Some(finding),
+            _ if was_holding => {}
+            Some(Verdict::Failed(error)) => return Some(Err(error)),
+            Some(Verdict::Unchanged) | None => return None,
+        }
+        self.latest.clone().map(Ok)
+    }
+}

@@ -1,0 +1,145 @@
+//! Chooses among the primaries that sentinels name.
+
+use std::collections::BTreeSet;
+
+use tenure_core::topology::{Health, Monitored, Opinion};
+
+use crate::node::redis::directory::view::{
+    messages::{Peers, PrimaryReport, Source},
+    sources::Sources,
+};
+
+/// The latest answers from one address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Vote<'a> {
+    pub(super) source: &'a Source,
+    pub(super) report: &'a PrimaryReport,
+    pub(super) peers: &'a Peers,
+}
+
+impl Peers {
+    pub(super) fn all(&self) -> &[Monitored] {
+        match self {
+            Self::Listed(peers) => peers,
+            Self::Hidden => &[],
+        }
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = &str> {
+        self.all().iter().filter_map(|peer| peer.id.as_deref())
+    }
+}
+
+impl Vote<'_> {
+    fn lists(&self, source: &Source) -> bool {
+        let Source::At(address) = source else { return false };
+        self.peers.all().iter().any(|peer| peer.address == *address)
+    }
+
+    /// Listing an address is not enough: sentinels list a dead peer for good, whoever has its
+    /// address by now.
+    fn is_in_group_with(&self, other: &Self) -> bool {
+        matches!(self.peers, Peers::Hidden)
+            || matches!(other.peers, Peers::Hidden)
+            || self.report.opinion.primary == other.report.opinion.primary
+            || self.peers.ids().any(|id| other.peers.ids().any(|other| other == id))
+            || (self.lists(other.source) && other.lists(self.source))
+    }
+
+    /// A sentinel lists all of its group but itself, so only it has exactly these peers.
+    fn is_same_sentinel(&self, other: &Self) -> bool {
+        let ids: BTreeSet<_> = self.peers.ids().collect();
+        !ids.is_empty()
+            && ids == other.peers.ids().collect()
+            && self.report.opinion == other.report.opinion
+    }
+}
+
+/// The votes of the group that answers at most of the listed addresses.
+pub(super) fn group_at_most_addresses<'a>(votes: &[Vote<'a>], sources: &Sources) -> Vec<Vote<'a>> {
+    let group_of = |vote: &Vote<'a>| -> Vec<Vote<'a>> {
+        votes.iter().copied().filter(|other| vote.is_in_group_with(other)).collect()
+    };
+    let rank = |group: &Vec<Vote<'a>>| {
+        let is_named = |listed: &&Source| group.iter().any(|vote| vote.lists(listed));
+        let named = sources.listed().iter().filter(is_named).count();
+        (count_listed(group, sources), named, group.len())
+    };
+    votes.iter().map(group_of).max_by_key(rank).unwrap_or_default()
+}
+
+pub(super) fn count_listed(votes: &[Vote<'_>], sources: &Sources) -> usize {
+    votes.iter().filter(|vote| sources.is_listed(vote.source)).count()
+}
+
+/// The votes of one group, one for each sentinel that answers.
+pub(super) struct Election<'a> {
+    votes: Vec<Vote<'a>>,
+    /// More than half of the group, with the sentinels that do not answer.
+    majority: usize,
+}
+
+impl<'a> Election<'a> {
+    pub(super) fn new(group: &[Vote<'a>], sources: &Sources) -> Self {
+        let mut votes: Vec<Vote<'a>> = Vec::new();
+        // A sentinel may answer under the user's name for it, and under the one that it announces.
+        for vote in group {
+            if !votes.iter().any(|counted| counted.is_same_sentinel(vote)) {
+                votes.push(*vote);
+            }
+        }
+        let sizes = votes.iter().map(|vote| vote.peers.all().len() + 1);
+        let size = sizes.max().unwrap_or(0).max(sources.listed().len());
+        Self { votes, majority: size / 2 + 1 }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.votes.len()
+    }
+
+    pub(super) fn has_majority(&self) -> bool {
+        self.votes.len() >= self.majority
+    }
+
+    /// Whether a majority has answered, and all of them agree.
+    pub(super) fn is_unanimous(&self) -> bool {
+        let Some(first) = self.votes.first() else { return false };
+        self.has_majority() && self.supporters(first).count() == self.votes.len()
+    }
+
+    /// The best that the sentinels with this opinion say of their primary.
+    pub(super) fn health(&self, vote: &Vote<'a>) -> Health {
+        self.supporters(vote).map(|it| it.report.health).max().unwrap_or(Health::Down)
+    }
+
+    /// Whether a majority calls the primary of this vote down.
+    pub(super) fn is_down_for_majority(&self, vote: &Vote<'a>) -> bool {
+        self.supporters(vote).filter(|it| it.report.health == Health::Down).count() >= self.majority
+    }
+
+    /// The highest epoch wins, and within it the primary that most sentinels name: `SENTINEL
+    /// MONITOR` resets the epoch, so only their number tells those that were told from one that was
+    /// not. For the same reason, a higher epoch with a dead primary yields to a majority.
+    pub(super) fn winner(&self, adopted: Option<&Opinion>) -> Option<Vote<'a>> {
+        let rank = |vote: &&Vote<'a>| {
+            let opinion = &vote.report.opinion;
+            let is_adopted = adopted.is_some_and(|adopted| adopted.primary == opinion.primary);
+            let is_alive = self.health(vote) != Health::Down;
+            (opinion.epoch, self.supporters(vote).count(), is_alive, is_adopted, vote.report.health)
+        };
+        let newest = self.votes.iter().max_by_key(rank)?;
+        if self.health(newest) != Health::Down {
+            return Some(*newest);
+        }
+        let is_up_for_majority = |vote: &&Vote<'a>| {
+            self.supporters(vote).filter(|it| it.report.health == Health::Up).count()
+                >= self.majority
+        };
+        Some(*self.votes.iter().find(is_up_for_majority).unwrap_or(newest))
+    }
+
+    fn supporters(&self, vote: &Vote<'a>) -> impl Iterator<Item = &Vote<'a>> {
+        let opinion = &vote.report.opinion;
+        self.votes.iter().filter(move |other| other.report.opinion == *opinion)
+    }
+}
