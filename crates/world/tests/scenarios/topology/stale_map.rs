@@ -155,3 +155,24 @@ fn a_redirection_to_an_unknown_host_is_resolved_by_the_map() {
     assert_eq!(scripts, 1, "she has asked the same node again");
     assert!(matches!(acquired, Ok(Some(_))), "{acquired:?}");
 }
+
+/// Her renewals time out seconds apart, so she must not wait for the next one to read the map.
+#[test]
+fn a_holder_finds_the_successor_of_a_silent_primary_within_a_second() {
+    for detection in 14..20 {
+        let world = World::new();
+        let cluster = world.cluster(3, 1);
+        let primary = cluster.primary_of("k");
+        let successor = cluster.replicas_of(&primary).remove(0);
+        let alice = world.client("alice", &cluster.url());
+        let _guard = world.finish(alice.lock("k").ttl(secs(30)).acquire()).unwrap();
+
+        primary.unplug();
+        world.advance(secs(detection));
+        cluster.elect(&successor);
+
+        world.within(ms(1_200), "she has left the old primary", || {
+            world.logs().iter().any(|logged| logged.message.contains("has no locks any longer"))
+        });
+    }
+}

@@ -1,6 +1,6 @@
 //! Addresses that have gone to the servers of somebody else.
 
-use tenure_world::{Cluster, SentinelGroup, World};
+use tenure_world::{Cluster, SentinelGroup, Server, World};
 
 use crate::{ms, secs};
 
@@ -165,4 +165,23 @@ fn one_leftover_node_does_not_hide_a_cluster_that_is_set_up_anew() {
 
     let _guard = world.finish(alice.lock("k").acquire_within(secs(2))).unwrap();
     assert!(new.primary_of("k").exists("k"));
+}
+
+/// For a moment, the stranger is the only sentinel to which she has a connection.
+#[test]
+fn a_stranger_is_not_followed_while_the_known_sentinels_are_reconnected() {
+    let world = World::new();
+    let group = world.sentinel_group(1);
+    let sentinels = group.sentinels();
+    let alice = world.client("alice", &SentinelGroup::url_of(&sentinels[..1]));
+    let guard = world.finish(alice.lock("k").acquire()).unwrap();
+    let other = other_group(&world);
+    sentinels[0].kill();
+    other.sentinels()[0].take_address_of(&sentinels[0]);
+    world.advance(ms(5_500));
+
+    sentinels[1..].iter().for_each(Server::kill_clients);
+
+    world.throughout(secs(30), "she holds the lock", || guard.ensure_held().is_ok());
+    assert_eq!(other.primary().scripts(), 0);
 }

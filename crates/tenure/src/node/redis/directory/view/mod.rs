@@ -18,6 +18,8 @@ mod messages;
 mod rules;
 mod sentinels;
 mod sources;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 

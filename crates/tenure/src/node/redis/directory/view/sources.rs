@@ -192,9 +192,6 @@ impl Sources {
     pub(super) fn close_surplus(&mut self) {
         let mut connected = self.in_order();
         connected.retain(|source| self.is_connected(source) && !self.is_pending(source));
-        // The longest-serving ones go, so that a client does not stay with a few stale nodes.
-        connected.reverse();
-        connected.sort_by_key(|source| self.dissents(source));
         connected.iter().skip(PANEL).for_each(|source| self.close(source));
     }
 

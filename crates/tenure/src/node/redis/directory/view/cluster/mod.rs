@@ -34,6 +34,8 @@ pub(super) struct ClusterRules {
     last_contact: Timestamp,
     /// Why the last round found no map.
     last_error: Option<NodeError>,
+    /// When a request failed without a new map to explain it. A failover may be under way.
+    unexplained_failure: Option<Timestamp>,
     /// A node has given another map after its round had ended.
     has_late_dissent: bool,
     /// `CLUSTER INFO` is optional. Asking again would only fill the server's `ACL LOG`.
@@ -72,6 +74,7 @@ impl ClusterRules {
             ids: KnownIds::default(),
             last_contact: now,
             last_error: None,
+            unexplained_failure: None,
             has_late_dissent: false,
             is_standing_hidden: false,
             round: None,
@@ -182,6 +185,10 @@ impl ClusterRules {
         let votes = if self.is_replaced(now, round, sources) { tally.rival } else { tally.own };
         // In a tie, the adopted map stays unless it has just failed.
         let has_failed = round.reason == Reason::Failure;
+        if has_failed {
+            self.unexplained_failure = Some(now);
+        }
+        self.unexplained_failure.take_if(|failed_at| now.since(*failed_at) > FAILOVER_TIME);
         let is_preferred = |map: &SlotMap| self.is_adopted(map) != has_failed;
         let Some(winner) = election::winner(&votes, sources, is_preferred) else {
             let error = self.error_of(round);
@@ -200,6 +207,9 @@ impl ClusterRules {
             sources.set_dissent(&vote.source, !supporters.contains(&&vote.source));
         }
         sources.forget_named_before(now);
+        if !self.is_adopted(&winner.map) {
+            self.unexplained_failure = None;
+        }
         self.adopted = Some(winner.map.clone());
         self.last_contact = now;
         self.last_error = None;
@@ -283,6 +293,7 @@ impl Rules for ClusterRules {
         match &self.last_error {
             Some(error) if !error.is_retryable() => REFUSED_INTERVAL,
             Some(_) if self.adopted.is_none() => RETRY_INTERVAL,
+            _ if self.unexplained_failure.is_some() => RETRY_INTERVAL,
             _ => INTERVAL,
         }
     }
@@ -385,8 +396,12 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// The same after a refusal, such as a missing permission.
 const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The same until there is a first map. Without one, the client cannot find a successor.
+/// The same until there is a first map, and after a failure. Requests to a primary that hangs fail
+/// seconds apart, so a holder that waited for the next failure would find the successor too late.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a cluster with the default settings may take to notice that a primary is dead.
+const FAILOVER_TIME: Duration = Duration::from_secs(30);
 
 /// Longer than a cluster with the default settings takes to replace nodes that are cut off.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);

@@ -204,8 +204,15 @@ impl SentinelRules {
     /// inherited some of them has sentinels elsewhere, too.
     fn is_replaced(&self, own: &[Vote<'_>], rival: &[Vote<'_>], sources: &Sources) -> bool {
         let listed = election::count_listed(rival, sources);
-        let has_voted = |source| own.iter().chain(rival).any(|vote| vote.source == source);
-        if listed <= sources.listed().len() / 2 || !sources.awaited().all(has_voted) {
+        if listed <= sources.listed().len() / 2 {
+            return false;
+        }
+        // A sentinel that has only closed its connection may still speak for the known group.
+        let is_heard = |source: &Source| {
+            let has_report = self.members.get(source).is_some_and(|it| it.report.is_some());
+            sources.has_failed(source) || (sources.is_connected(source) && has_report)
+        };
+        if !sources.in_order().iter().all(is_heard) {
             return false;
         }
         let mut peers = rival.iter().flat_map(|vote| vote.peers.all());
