@@ -6,7 +6,6 @@
 use super::{
     Breach, Plan,
     breach::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
-    maintenance::Maintenance,
     plan::{HoldEnd, PlannedHold},
 };
 
@@ -27,11 +26,6 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         name: "a failover or a late request queues a waiter twice",
         rules: &[QUEUED_ONCE],
         may_occur: |plan| plan.maintenance.is_some() || !plan.faults.is_empty(),
-    },
-    KnownFailure {
-        name: "a release reaches only the old primary",
-        rules: &[RECOVERY, NOTHING_LEFT],
-        may_occur: |plan| plan.maintenance.as_ref().is_some_and(Maintenance::may_lose_writes),
     },
     KnownFailure {
         name: "a cancelled set serves its minimum hold",

@@ -8,6 +8,7 @@ mod acquire;
 mod inspect;
 mod lease;
 mod queue_poller;
+mod recent_releases;
 mod release;
 mod renew;
 mod watch;
@@ -16,7 +17,7 @@ use std::{cell::Cell, rc::Rc};
 
 use tenure_core::LockKey;
 
-use self::{lease::PrimaryLease, queue_poller::QueuePoller};
+use self::{lease::PrimaryLease, queue_poller::QueuePoller, recent_releases::RecentReleases};
 use super::{
     context::EngineContext,
     due_times::DueTimes,
@@ -38,6 +39,7 @@ pub(super) struct PrimaryProtocol {
     /// Leases whose keys will be watched once they have been held for a while.
     to_watch: DueTimes<LeaseId>,
     poller: Rc<QueuePoller>,
+    recent: RecentReleases,
     /// How often locks have come to another server. A request during which this changes may have
     /// gone to the old one.
     moves: Cell<u64>,
@@ -55,6 +57,7 @@ impl Protocol for PrimaryProtocol {
             pace: RenewalPace::default(),
             to_watch: DueTimes::new(),
             poller: Rc::new(QueuePoller::new(node, &context.timers, &context.acquiring)),
+            recent: RecentReleases::default(),
             moves: Cell::default(),
             context,
         });
@@ -63,6 +66,7 @@ impl Protocol for PrimaryProtocol {
             if let Some(primary) = follower.upgrade() {
                 primary.moves.update(|moves| moves + 1);
                 primary.follow_leases(has_moved);
+                primary.follow_releases(has_moved);
             }
         }));
         task::spawn(Rc::clone(&primary).renew_leases());

@@ -38,6 +38,7 @@ impl Releasing for PrimaryProtocol {
             until = until.max(clock::now() + LATEST_ARRIVAL);
         }
         let pending = Pending { recipient: Rc::clone(&self.node), release, until };
+        let moves = self.moves.get();
         let first = pending.send();
         let in_progress = self.context.releases.begin();
         entry.settle();
@@ -52,8 +53,10 @@ impl Releasing for PrimaryProtocol {
                 Box::pin(primary.serve_queue(&pending.release)).await;
             }
             outcome.report(KeyState::of_release(&first).into_verdict());
-            if !matches!(next, Some(Next::Nobody | Next::Waiter)) {
-                Box::pin(primary.finish_release(&pending, first, in_progress)).await;
+            if matches!(next, Some(Next::Nobody | Next::Waiter)) {
+                primary.remember(&pending.release, pending.until, moves);
+            } else {
+                Box::pin(primary.finish_release(&pending, first, moves, in_progress)).await;
             }
         });
     }
@@ -79,10 +82,13 @@ impl Releasing for PrimaryProtocol {
         mut release: ops::Release,
     ) -> Answering<Result<Release, NodeErrors>> {
         release.policy = self.adapt(release.policy);
+        let moves = self.moves.get();
         let answer = self.node.ask(release.clone(), MAX_LIMIT);
         let primary = Rc::clone(self);
         Box::pin(async move {
             let answer = answer.await?;
+            // The TTL of the key is not known.
+            primary.remember(&release, Timestamp::MAX, moves);
             if answer.next == Next::More {
                 primary.serve_queue(&release).await;
             }
@@ -118,6 +124,7 @@ impl PrimaryProtocol {
     /// Undoes an attempt whose key would expire at `expiry`, and takes its token out of the queue.
     pub(super) fn undo(self: &Rc<Self>, release: ops::Release, expiry: Timestamp) {
         let mut pending = Pending::undo(Rc::clone(&self.node), release, expiry);
+        let moves = self.moves.get();
         let first = pending.send();
         let in_progress = self.context.releases.begin();
         let primary = Rc::clone(self);
@@ -126,6 +133,7 @@ impl PrimaryProtocol {
             let releases = &primary.context.releases;
             let first = first.await;
             let Ok(answer) = releases.until_undone(&mut pending, first).await else { return };
+            primary.remember(&pending.release, pending.until, moves);
             let has_waited = !pending.release.residue.entries.is_empty();
             let group = Release::Other(wire::holder(wire::SHARED.as_bytes()));
             if has_waited && answer.result == group {
@@ -137,13 +145,16 @@ impl PrimaryProtocol {
 
     /// Continues a release that its first answer has not finished.
     async fn finish_release(
-        &self,
+        self: &Rc<Self>,
         pending: &Pending,
         first: Result<Released, NodeError>,
+        moves: u64,
         in_progress: ReleaseInProgress,
     ) {
         let is_left_free = matches!(first, Ok(Released { next: Next::Others, .. }));
-        _ = self.context.releases.until_answered(pending, first).await;
+        if self.context.releases.until_answered(pending, first).await.is_ok() {
+            self.remember(&pending.release, pending.until, moves);
+        }
         drop(in_progress);
         if is_left_free {
             // The next waiter should have polled by then. If it died, this release serves the one

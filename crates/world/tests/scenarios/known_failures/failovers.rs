@@ -2,27 +2,7 @@
 
 use tenure_world::{Task, World};
 
-use crate::{LONG, ms, secs};
-
-/// redis/redis#6062. The old primary takes writes after the sentinels have promoted its replica.
-#[test]
-#[should_panic(expected = "that the lock is free")]
-fn a_release_that_reached_only_the_old_primary_is_repeated_at_the_new_one() {
-    let world = World::new();
-    let group = world.sentinel_group(1);
-    let alice = world.client("alice", &group.url());
-    let guard = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
-    for sentinel in group.sentinels() {
-        alice.route_to(&sentinel).delay(ms(500));
-    }
-
-    let successor = group.replicas().remove(0);
-    group.fail_over_to(&successor);
-    world.finish(guard.release()).unwrap();
-
-    assert!(successor.exists("k"), "the control: the release has missed it");
-    world.within(secs(5), "the lock is free", || !successor.exists("k"));
-}
+use crate::{ms, secs};
 
 /// With `?replicas=1`, no grant counts while the replica is away.
 #[test]

@@ -6,6 +6,7 @@ mod distance;
 mod extensions;
 mod late_commands;
 mod losses;
+mod lost_releases;
 mod lost_replies;
 mod outages;
 mod ownership;

@@ -98,3 +98,19 @@ fn break_connections(world: &World, servers: &[Server], routes: &[Route]) {
     }
     assert!(routes.iter().all(|route| route.connects() >= 7), "each break met a connection");
 }
+
+#[test]
+fn a_renewal_that_fails_at_a_replaced_primary_is_repeated_at_once() {
+    let world = World::new();
+    let group = world.sentinel_group(1);
+    let alice = world.client("alice", &group.url());
+    let guard = world.finish(alice.lock("k").ttl(secs(600)).acquire()).unwrap();
+    world.advance(secs(197));
+    group.primary().freeze();
+    // The renewal is due after a third of the validity, and has two seconds for its answer.
+    world.advance(ms(1_500));
+
+    group.fail_over_to(&group.replicas()[0]);
+
+    world.within(secs(3), "the lease is renewed", || guard.valid_for() > Some(secs(500)));
+}

@@ -1,0 +1,118 @@
+//! Repeats recent releases after their locks have come to another server.
+//!
+//! A primary confirms a release before its replicas have it, and a replaced primary takes writes
+//! until its clients hear of the failover. The new primary then still has the key, and would keep
+//! everybody from the lock for the rest of its TTL.
+//!
+//! A repetition is harmless: it names a token that no attempt uses again, so it takes the lock from
+//! no later holder. It is the same request, so it also removes the token from the queue, and serves
+//! what is left of a minimum hold.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::VecDeque,
+    rc::Rc,
+    time::Duration,
+};
+
+use tenure_core::{LockKey, Timestamp};
+
+use super::PrimaryProtocol;
+use crate::{
+    address::{Address, Topology},
+    clock,
+    engine::{ops, release::PendingRelease},
+    node::Sharding,
+    runtime::task,
+};
+
+/// Releases that a server has answered, oldest first.
+#[derive(Default)]
+pub(super) struct RecentReleases {
+    kept: RefCell<VecDeque<RecentRelease>>,
+    /// When the last of them is no longer needed.
+    needed_until: Cell<Timestamp>,
+}
+
+#[derive(Clone)]
+struct RecentRelease {
+    release: ops::Release,
+    needed_until: Timestamp,
+}
+
+impl PrimaryProtocol {
+    /// Keeps a release that was answered, and whose key would have expired at `expiry`. Before the
+    /// answer, a repetition could overtake it, and the holder would be told that its key was gone.
+    /// `moves` is [`PrimaryProtocol::moves`] when it was first sent.
+    pub(super) fn remember(self: &Rc<Self>, release: &ops::Release, expiry: Timestamp, moves: u64) {
+        if !self.may_fail_over() {
+            return;
+        }
+        let needed_until = expiry.min(clock::now() + MAX_AGE);
+        let recent = RecentRelease { release: release.clone(), needed_until };
+        if moves != self.moves.get() {
+            task::spawn(Rc::clone(self).repeat(vec![recent.clone()]));
+        }
+        let mut kept = self.recent.kept.borrow_mut();
+        if kept.is_empty() {
+            task::spawn(Rc::clone(self).forget_releases());
+        }
+        if kept.len() == MAX_KEPT {
+            kept.pop_front();
+        }
+        kept.push_back(recent);
+        self.recent.needed_until.update(|latest| latest.max(needed_until));
+    }
+
+    /// Repeats the releases of the locks that have moved. They stay, in case of another failover.
+    pub(super) fn follow_releases(self: &Rc<Self>, has_moved: &dyn Fn(&LockKey) -> bool) {
+        let now = clock::now();
+        let kept = self.recent.kept.borrow();
+        let moved = kept.iter().filter(|it| now < it.needed_until && has_moved(&it.release.key));
+        task::spawn(Rc::clone(self).repeat(moved.cloned().collect()));
+    }
+
+    /// Only sentinels and clusters tell a client of a failover. Any address may lead to a cluster.
+    fn may_fail_over(&self) -> bool {
+        let Address::Server(address) = &self.address else { return false };
+        !matches!(address.topology, Topology::Single)
+            || self.node.sharding().is_some_and(Sharding::is_known)
+    }
+
+    /// Sends a few at a time, so that renewals do not wait behind thousands. Closing the client
+    /// does not wait for them, since their holders were told that they are done.
+    async fn repeat(self: Rc<Self>, releases: Vec<RecentRelease>) {
+        let repeat_one = async |recent: &RecentRelease| {
+            let pending = PendingRelease {
+                recipient: Rc::clone(&self.node),
+                release: recent.release.clone(),
+                until: recent.needed_until,
+            };
+            let first = pending.send().await;
+            _ = self.context.releases.until_answered(&pending, first).await;
+        };
+        for some in releases.chunks(MAX_AT_ONCE) {
+            task::all(some.iter().map(&repeat_one)).await;
+        }
+    }
+
+    /// Frees the memory once no release is needed. Until then the node looks out for failovers,
+    /// even if the client is idle.
+    async fn forget_releases(self: Rc<Self>) {
+        let _in_use = self.node.in_use();
+        while clock::now() < self.recent.needed_until.get() {
+            self.context.timers.sleep_until(self.recent.needed_until.get()).await;
+        }
+        self.recent.kept.take();
+    }
+}
+
+/// With the servers' defaults, a crashed primary is replaced within 35 s.
+const MAX_AGE: Duration = Duration::from_secs(60);
+
+/// About 2 MB. The new primary lacks the *first* releases after its promotion, so they must stay
+/// until the client hears of it: this is enough for two seconds at 4 000 releases a second.
+const MAX_KEPT: usize = 8_192;
+
+/// A server answers so many within about a millisecond.
+const MAX_AT_ONCE: usize = 64;
