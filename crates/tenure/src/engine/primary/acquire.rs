@@ -276,11 +276,18 @@ impl PrimaryAcquisition<'_> {
             return Decision::Retry(Retry::ANEW);
         }
         progress.record_failure(&failure);
-        // A token with a grant that does not count must give the lock up.
-        let keeps_place = self.waiter.is_queued() && self.grant.is_none();
+        // A waiter also keeps a grant that replicas have not acknowledged, and asks again. If it
+        // passed the lock on, whoever had it when they return would be served first.
+        let keeps_place = self.waiter.is_queued();
+        let mut latest = Timestamp::MAX;
+        if self.grant.take().is_some() {
+            // Before the key expires.
+            latest = self.sent + self.request.settings.ttl.validity() / 3;
+        }
         match progress.retry_after(&failure, is_busy_store) {
             Some(retry) if may_change => {
-                Decision::Retry(Retry { starts_over: !keeps_place, ..retry })
+                let pause_until = retry.pause_until.map(|until| until.min(latest));
+                Decision::Retry(Retry { starts_over: !keeps_place, pause_until, ..retry })
             }
             _ => progress.fail(failure),
         }

@@ -4,5 +4,4 @@
 //! fix turns it red: remove the attribute then, and move the scenario to its subject.
 
 mod cancellations;
-mod failovers;
 mod passing_errors;

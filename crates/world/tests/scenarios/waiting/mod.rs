@@ -21,3 +21,4 @@ mod queue_keys;
 mod queued_once;
 mod requests;
 mod shards;
+mod unacknowledged;
