@@ -21,7 +21,7 @@ use std::{
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP};
 use tenure::{
     Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
-    RenewalFailure, Wait,
+    RenewalFailure,
 };
 
 use self::{
@@ -112,16 +112,8 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
             result => return result,
         }
         *record = RunRecord::new();
-        let patient: Vec<_> = locks.iter().map(through_outages).collect();
-        held = acquire(wanted, &client, &patient, delay, &mut events, record)?;
+        held = acquire(wanted, &client, &locks, delay, &mut events, record)?;
     }
-}
-
-/// The same lock, for a server whose address has proved right. A wait without a limit would give up
-/// if its first attempt were not answered.
-fn through_outages(lock: &Lock) -> Lock {
-    const TEN_YEARS: Duration = Duration::from_secs(3_650 * 86_400);
-    lock.with_options(lock.options().clone().wait(Wait::Within(TEN_YEARS)))
 }
 
 /// Supervises the command, and releases its locks. Returns the command's exit code.

@@ -4,7 +4,9 @@ use std::{io, rc::Rc};
 
 use tokio::sync::Notify;
 
-use super::{command::Command, count::OpenCount, inbox::WeakInbox, release::Releases};
+use super::{
+    command::Command, contact::Contact, count::OpenCount, inbox::WeakInbox, release::Releases,
+};
 use crate::clock::Timers;
 
 /// The state of an engine that does not depend on its protocol. Only the engine's thread uses it,
@@ -13,6 +15,7 @@ use crate::clock::Timers;
 pub(super) struct EngineContext {
     pub(super) timers: Rc<Timers>,
     pub(super) releases: Releases,
+    pub(super) contact: Contact,
     /// Where a dropped guard sends its release.
     pub(super) inbox: WeakInbox<Command>,
     /// Acquisitions in progress.
@@ -26,7 +29,14 @@ impl EngineContext {
     pub(super) fn new(inbox: WeakInbox<Command>) -> io::Result<Self> {
         let timers = Timers::new(&inbox.status.pulse)?;
         let releases = Releases::new(&timers, &inbox.status);
-        Ok(Self { timers, releases, inbox, acquiring: Rc::default(), closing: Notify::new() })
+        Ok(Self {
+            timers,
+            releases,
+            contact: Contact::default(),
+            inbox,
+            acquiring: Rc::default(),
+            closing: Notify::new(),
+        })
     }
 
     /// Ends all acquisitions, which then undo themselves. Their callers get `EngineStopped`.

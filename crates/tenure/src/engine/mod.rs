@@ -30,6 +30,7 @@
 
 mod acquire;
 mod command;
+mod contact;
 mod context;
 mod count;
 mod due_times;

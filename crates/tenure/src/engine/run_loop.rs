@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::{
     acquire,
-    command::Command,
+    command::{Command, NodesReply},
     context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
     inbox::{Commands, WeakInbox},
@@ -20,6 +20,7 @@ use crate::{
     clock,
     error::{NodeError, NodeErrors},
     node::{self, OpenedNode, Survey},
+    report::NodeReport,
     runtime::{busy_poll, task},
 };
 
@@ -81,25 +82,25 @@ impl<P: Protocol> RunLoop<P> {
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
             Command::Detach { lease, open: _open } => protocol.detach(lease),
             Command::ReleaseByToken { release, reply } => {
-                answer(reply, protocol.release_by_token(release));
+                self.pass_on(reply, protocol.release_by_token(release));
             }
             Command::ForceRelease { force, reply } => {
-                answer(reply, protocol.force_release(force));
+                self.pass_on(reply, protocol.force_release(force));
             }
             Command::Inspect { inspect, max_ttl, reply } => {
-                answer(reply, protocol.inspect(inspect, max_ttl));
+                self.pass_on(reply, protocol.inspect(inspect, max_ttl));
             }
             Command::ReadRecord { read, since, reply } => {
-                answer(reply, protocol.read_record(read, since));
+                self.pass_on(reply, protocol.read_record(read, since));
             }
             Command::WriteRecord { write, reply } => {
-                answer(reply, Rc::clone(self).write_record(write));
+                self.pass_on(reply, Rc::clone(self).write_record(write));
             }
             Command::Report { key, max_ttl, trial, reply } => {
-                answer(reply, protocol.report(key, max_ttl, trial));
+                self.pass_on_reports(reply, protocol.report(key, max_ttl, trial));
             }
             Command::OpenMarkers { max_ttl, marker_use, reply } => {
-                answer(reply, protocol.open_markers(max_ttl, marker_use));
+                self.pass_on_reports(reply, protocol.open_markers(max_ttl, marker_use));
             }
             Command::Survey(work) => {
                 let timers = Rc::clone(&self.context().timers);
@@ -128,6 +129,39 @@ impl<P: Protocol> RunLoop<P> {
 
     fn context(&self) -> &EngineContext {
         self.protocol.context()
+    }
+
+    /// Sends the nodes' answer to a caller, and records whether they were reached.
+    fn pass_on<T: 'static>(
+        &self,
+        reply: NodesReply<T>,
+        result: impl Future<Output = Result<T, NodeErrors>> + 'static,
+    ) {
+        let protocol = Rc::clone(&self.protocol);
+        answer(reply, async move {
+            let result = result.await;
+            let contact = &protocol.context().contact;
+            match &result {
+                Ok(_) => contact.record_answer(),
+                Err(errors) => contact.record_errors(protocol.quorum(), errors.iter()),
+            }
+            result
+        });
+    }
+
+    /// The same for a report about each node.
+    fn pass_on_reports(
+        &self,
+        reply: oneshot::Sender<Vec<NodeReport>>,
+        reports: Answering<Vec<NodeReport>>,
+    ) {
+        let protocol = Rc::clone(&self.protocol);
+        answer(reply, async move {
+            let reports = reports.await;
+            let errors = reports.iter().filter_map(|report| report.trouble.as_ref());
+            protocol.context().contact.record_errors(protocol.quorum(), errors);
+            reports
+        });
     }
 
     /// All callers are gone, so acquisitions undo themselves, and only the releases remain to be

@@ -63,9 +63,10 @@ impl LockOptions {
     /// How long `acquire` and `run` wait; [`Wait::Forever`] unless set. To make one attempt without
     /// waiting, call [`Lock::try_acquire`]. [`LockOptions::max_wait`] takes a `Duration`.
     ///
-    /// A wait without a limit survives an outage of the server only if the server has answered once
-    /// that the lock is held; if the server was never reached, the call fails. If too many of
-    /// several servers do not vote yet, it keeps waiting: see [`LockOptions::max_ttl`].
+    /// A wait without a limit fails if this client has never reached its servers, since the address
+    /// may be wrong. Otherwise it outlasts every error that may pass, such as an outage, a
+    /// migration, or a server that is loading or full. If too many of several servers do not vote
+    /// yet, it keeps waiting too: see [`LockOptions::max_ttl`].
     #[must_use]
     pub fn wait(mut self, wait: Wait) -> Self {
         self.wait = wait;

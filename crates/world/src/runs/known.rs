@@ -5,7 +5,7 @@
 
 use super::{
     Breach, Plan,
-    breach::{NOTHING_LEFT, PATIENCE, QUEUED_ONCE, RECOVERY},
+    breach::{NOTHING_LEFT, QUEUED_ONCE, RECOVERY},
     plan::{HoldEnd, PlannedHold},
 };
 
@@ -17,11 +17,6 @@ struct KnownFailure {
 }
 
 const KNOWN_FAILURES: &[KnownFailure] = &[
-    KnownFailure {
-        name: "a passing error ends an unlimited wait",
-        rules: &[PATIENCE],
-        may_occur: |_| true,
-    },
     KnownFailure {
         name: "a failover or a late request queues a waiter twice",
         rules: &[QUEUED_ONCE],

@@ -1,11 +1,11 @@
 //! What an acquisition does after an attempt, by the rules that both protocols share. Nothing here
 //! waits or sends.
 
-use tenure_core::{FencingToken, Held, Holder, Timestamp, TtlLeft, Waiting};
+use tenure_core::{FencingToken, Held, Holder, Quorum, Timestamp, TtlLeft, Waiting};
 
 use crate::{
     clock,
-    engine::{limits::MAX_LIMIT, request::AcquireRequest},
+    engine::{contact::Contact, limits::MAX_LIMIT, request::AcquireRequest},
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind, Remedy},
     event,
 };
@@ -47,6 +47,7 @@ impl Retry {
 /// What the attempts of one acquisition have shown so far.
 pub(in crate::engine) struct Progress<'a> {
     request: &'a AcquireRequest,
+    contact: &'a Contact,
     pub(super) began: Timestamp,
     pub(in crate::engine) waiting: Waiting,
     /// Spreads the pause after this attempt, so that waiters do not all try at once.
@@ -57,14 +58,23 @@ pub(in crate::engine) struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
-    pub(super) fn begin(request: &'a AcquireRequest) -> Self {
+    pub(super) fn begin(request: &'a AcquireRequest, contact: &'a Contact) -> Self {
         let began = clock::now();
         let waiting = Waiting::new(began, request.wait);
-        Self { request, began, waiting, jitter: 0, has_logged_endless_hold: false, may_hold: false }
+        Self {
+            request,
+            contact,
+            began,
+            waiting,
+            jitter: 0,
+            has_logged_endless_hold: false,
+            may_hold: false,
+        }
     }
 
     /// Records that another client holds the lock.
     pub(in crate::engine) fn record_holder(&mut self, held: &Held) {
+        self.contact.record_answer();
         let AcquireRequest { key, class, .. } = self.request;
         if held.ttl_left == TtlLeft::Never && !self.has_logged_endless_hold {
             self.has_logged_endless_hold = true;
@@ -79,7 +89,8 @@ impl<'a> Progress<'a> {
     }
 
     /// Records an attempt that leaves it unknown whether the lock is free.
-    pub(in crate::engine) fn record_failure(&mut self, failure: &NoQuorum) {
+    pub(in crate::engine) fn record_failure(&mut self, quorum: Quorum, failure: &NoQuorum) {
+        self.contact.record_errors(quorum, &failure.failed);
         for error in &failure.failed {
             event::indeterminate(&self.request.key, &self.request.class, error);
         }
@@ -99,7 +110,7 @@ impl<'a> Progress<'a> {
         // A node that timed out may only be slow, or still be connecting.
         let is_slow = failure.failed.iter().any(|error| error.kind() == NodeErrorKind::TimedOut);
         let may_be_connecting = is_slow && now < self.began + MAX_LIMIT;
-        let next = if ends_by_itself || may_be_connecting {
+        let next = if self.contact.was_made() || ends_by_itself || may_be_connecting {
             self.waiting.handle_not_yet(now, self.jitter)
         } else {
             self.waiting.handle_unknown(now, self.jitter)

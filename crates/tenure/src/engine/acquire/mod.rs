@@ -63,11 +63,13 @@ async fn until_settled<P: Acquiring>(
     protocol: &Rc<P>,
     request: &AcquireRequest,
 ) -> Result<Acquired, AcquireError> {
-    let mut progress = Progress::begin(request);
+    let contact = &protocol.context().contact;
+    let mut progress = Progress::begin(request, contact);
     let mut acquisition = protocol.begin(request)?;
     loop {
         let retry = match acquisition.attempt(&mut progress).await {
             Decision::Hold(fencing_token) => {
+                contact.record_answer();
                 // Boxed, since it is rare, and waiters must be small.
                 let is_usable = !distance::may_be_too_far(&**protocol, request)
                     || Box::pin(is_near(&**protocol, request, &progress, acquisition.sent()))
@@ -87,8 +89,14 @@ async fn until_settled<P: Acquiring>(
                 let waited = clock::now().since(progress.began);
                 return Ok(Acquired::Held { held, waited, is_own });
             }
-            Decision::Free => return Ok(Acquired::Free),
-            Decision::NotALock(found) => return Ok(Acquired::NotALock(found)),
+            Decision::Free => {
+                contact.record_answer();
+                return Ok(Acquired::Free);
+            }
+            Decision::NotALock(found) => {
+                contact.record_answer();
+                return Ok(Acquired::NotALock(found));
+            }
             Decision::Fail(error) => return Err(error),
         };
         if retry.starts_over {

@@ -275,7 +275,7 @@ impl PrimaryAcquisition<'_> {
         if must_ask_again(&failure) {
             return Decision::Retry(Retry::ANEW);
         }
-        progress.record_failure(&failure);
+        progress.record_failure(Quorum::ONE, &failure);
         // A waiter also keeps a grant that replicas have not acknowledged, and asks again. If it
         // passed the lock on, whoever had it when they return would be served first.
         let keeps_place = self.waiter.is_queued();

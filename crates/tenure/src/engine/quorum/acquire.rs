@@ -215,7 +215,7 @@ impl QuorumAcquisition<'_> {
         {
             return decision;
         }
-        progress.record_failure(&failure);
+        progress.record_failure(self.protocol.quorum(), &failure);
         let retry = match &held {
             Some(held) => self.next_try(held, progress).map(Retry::anew_at),
             None => progress.retry_after(&failure, may_agree(&failure)),

@@ -4,4 +4,3 @@
 //! fix turns it red: remove the attribute then, and move the scenario to its subject.
 
 mod cancellations;
-mod passing_errors;

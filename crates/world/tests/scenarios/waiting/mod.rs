@@ -22,3 +22,4 @@ mod queued_once;
 mod requests;
 mod shards;
 mod unacknowledged;
+mod unlimited;
