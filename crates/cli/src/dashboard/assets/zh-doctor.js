@@ -114,7 +114,8 @@ const FINDINGS = {
   ],
   failover_time: ({ failover_ms: failover, ttl_ms: ttl, needed_ttl_ms: needed }) => [
     `主节点宕机 ${seconds(failover)}后才会开始故障转移，TTL 为 ${seconds(ttl)}的持有者可能失去锁。`,
-    `把 TTL 调到至少 ${seconds(needed)}，或缩短故障判定的超时时间。`,
+    `把 TTL 调到至少 ${seconds(needed)}，或缩短故障判定的超时时间；` +
+      "tenure run 还需再加上 --kill-after 的两倍。",
   ],
   clock_offset: ({ offset_ms: offset }) => [
     `服务器的时钟比本机${Number(offset) > 0 ? "快" : "慢"} ${seconds(offset)}。` +
@@ -150,7 +151,10 @@ const UNKNOWNS = {
     "降级为副本后是否仍能加锁",
     "允许 CONFIG GET，或自行确认 replica-read-only 为 yes。",
   ],
-  failover_time: ["租约能否撑过故障转移", "自行确认 TTL 不小于故障判定超时的两倍加 10 秒。"],
+  failover_time: [
+    "租约能否撑过故障转移",
+    "自行确认 TTL 不小于故障判定超时的两倍（集群为四倍）加 10 秒。",
+  ],
   clock_offset: ["时钟是否准确", "允许 TIME，或自行确认服务器已用 NTP 平滑校时。"],
   level: ["服务器是否会通知持有者和等待者", "稍后重试。"],
   certificate_expiry: ["证书何时过期", "自行确认证书的有效期。"],

@@ -79,26 +79,29 @@ pub(super) fn no_failover(readings: &Readings, sentinels: &[SentinelFacts]) -> O
     Some(finding.number("replicas", replicas).number("sentinels", best.sentinels))
 }
 
-/// A lease survives an outage of two thirds of its TTL, and a failover ends a few seconds after the
-/// time-out.
+/// A lease survives an outage of 64 % of its TTL, and a failover ends a few seconds after the
+/// failure is detected.
 pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -> Option<Finding> {
     if readings.replicas == Ok(0) {
         return None;
     }
-    let (setting, timeout) = match facts.setup {
-        Setup::Cluster => ("cluster-node-timeout", readings.node_timeout.clone()),
-        Setup::Sentinel => ("down-after-milliseconds", down_after(&facts.sentinels)?),
+    // A cluster may take twice its time-out to agree on a failure: half of it until the next ping,
+    // all of it for the answer, and half for the gossip.
+    let (setting, timeout, factor) = match facts.setup {
+        Setup::Cluster => ("cluster-node-timeout", readings.node_timeout.clone(), 4),
+        Setup::Sentinel => ("down-after-milliseconds", down_after(&facts.sentinels)?, 2),
         _ => return None,
     };
     let timeout = match timeout {
         Ok(timeout) => timeout,
         Err(reason) => {
             let question = "whether leases outlast a failover";
-            let remedy = format!("check yourself that the TTL is twice {setting} plus {MARGIN:?}");
+            let remedy =
+                format!("check yourself that the TTL is {factor} times {setting} plus {MARGIN:?}");
             return Some(Finding::unknown("failover_time", question, &reason, &remedy));
         }
     };
-    let needed = timeout.saturating_mul(2).saturating_add(MARGIN);
+    let needed = timeout.saturating_mul(factor).saturating_add(MARGIN);
     if ttl >= needed {
         return None;
     }
@@ -106,7 +109,10 @@ pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -
         "a failover begins only after {timeout:?}, so holders with a TTL of {ttl:?} may lose their \
          locks when it crashes"
     );
-    let remedy = format!("use a TTL of at least {needed:?}, or lower {setting}");
+    let remedy = format!(
+        "use a TTL of at least {needed:?}, or lower {setting}; `tenure run` needs twice its \
+         --kill-after more"
+    );
     let finding = Finding::warning("failover_time", meaning, remedy)
         .number("failover_ms", timeout.as_millis())
         .number("ttl_ms", ttl.as_millis())
@@ -137,5 +143,5 @@ fn views(sentinels: &[SentinelFacts]) -> impl Iterator<Item = &Known<Monitoring>
 /// With fewer, no majority of them is left after one has failed.
 const MIN_SENTINELS: u64 = 3;
 
-/// What a TTL needs beyond twice the time-out, for the election and the promotion.
+/// What a TTL needs beyond twice the time to detect a failure, for the election and the promotion.
 const MARGIN: Duration = Duration::from_secs(10);

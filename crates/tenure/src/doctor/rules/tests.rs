@@ -20,7 +20,7 @@ fn sound() -> Readings {
         replicas: Ok(0),
         is_writable_replica: Ok(false),
         wait_refusal: None,
-        node_timeout: Ok(Duration::from_secs(10)),
+        node_timeout: Ok(Duration::from_secs(5)),
         clock: Ok(ClockOffset { ms: 0, error_ms: 1 }),
         certificates: Vec::new(),
         fences: Ok(Fences::default()),
@@ -72,7 +72,7 @@ fn each_rule_begins_just_beyond_its_bound() {
         ("clock_offset", clock(1_500), clock(1_501)),
         ("clock_offset", clock(-1_500), clock(-1_501)),
         ("certificate_expiry", expiry(31 * DAY), expiry(30 * DAY)),
-        ("failover_time", timeout(10_000), timeout(10_001)),
+        ("failover_time", timeout(5_000), timeout(5_001)),
     ] {
         assert_eq!(report(Setup::Cluster, within).verdict(), Verdict::Sound, "{id}");
         assert_eq!(ids(&report(Setup::Cluster, beyond).findings), [id]);
