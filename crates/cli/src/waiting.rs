@@ -139,7 +139,7 @@ impl ReportTimer {
 }
 
 /// Prints what the tool is waiting for, if requested or unexpected. Later, prints once that the
-/// state of the lock has become unknown.
+/// state of the lock has become unknown, or that a server refuses to grant it.
 async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &ReportTimer) {
     let WaitReporting { key, server, settings } = reporting;
     timer.pause(NOTICE).await;
@@ -165,17 +165,38 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
     if server.has_store() {
         return;
     }
+    let mut was_tried = false;
     loop {
         timer.pause(CHECK_INTERVAL).await;
-        if let Err(error) = lock.inspect().await {
-            return print_outage(key, &error);
+        match lock.inspect().await {
+            Err(error) => return print_outage(key, &error),
+            // A server that refuses writes still answers inspections, so only a trial shows why
+            // the wait for a free lock goes on.
+            Ok(now) if now.held.is_none() && !was_tried => {
+                was_tried = true;
+                if let Some(error) = refusal(lock).await {
+                    return print_still_waiting(key, &failure::chain(&error));
+                }
+            }
+            Ok(_) => {}
         }
     }
 }
 
+/// Why a server does not grant the lock, unless it only may not vote yet.
+async fn refusal(lock: &Lock) -> Option<NodeError> {
+    let reports = lock.try_nodes().await.ok()?;
+    let mut errors = reports.into_iter().filter_map(|report| report.trouble);
+    errors.find(|error| error.votes_in().is_none())
+}
+
 /// Prints that the wait continues although too few servers answer.
 pub(crate) fn print_outage(key: &str, error: &InspectError) {
-    print_message(&format!("still waiting for the lock {key}, but {}", failure::reasons(error)));
+    print_still_waiting(key, &failure::reasons(error));
+}
+
+fn print_still_waiting(key: &str, reason: &str) {
+    print_message(&format!("still waiting for the lock {key}, but {reason}"));
 }
 
 /// Prints who holds the lock. Without `verbose`, prints this only if the wait may never end: if a

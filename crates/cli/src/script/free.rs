@@ -2,7 +2,7 @@
 
 use std::{future::pending, time::Duration};
 
-use tenure::{InspectError, Inspection, NodeError};
+use tenure::{InspectError, Inspection, NodeError, NodeErrorKind};
 
 use super::lock;
 use crate::{
@@ -31,6 +31,7 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
     let end = wanted.longest.map(|longest| began + longest);
     let mut was_held = false;
     let mut was_silent = false;
+    let mut was_reached = false;
     loop {
         let latest = end.map(|end| end.max(Moment::now() + LAST_TRY));
         let answer = ready_by(latest, lock.inspect(), &mut events)?;
@@ -53,10 +54,11 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
             Some(Err(InspectError::Config { error, .. })) => return Err(of_config(&error)),
             // Without a limit, only a server that has answered before is waited for: otherwise its
             // address may be wrong.
-            Some(Err(error)) if is_over || !(was_held || end.is_some()) || !may_end(&error) => {
-                return Err(indeterminate(&unknown(), &error));
-            }
             Some(Err(error)) => {
+                was_reached |= was_held || is_not_ready(&error);
+                if is_over || !(was_reached || end.is_some()) || !may_end(&error) {
+                    return Err(indeterminate(&unknown(), &error));
+                }
                 if !std::mem::replace(&mut was_silent, true) {
                     print_outage(key, &error);
                 }
@@ -75,6 +77,24 @@ pub(crate) fn wait(wanted: &WaitArgs) -> Result<u8, Failure> {
 /// Whether this state may end without a change of settings.
 pub(super) fn may_end(error: &InspectError) -> bool {
     matches!(error, InspectError::Unanswered(nodes) if nodes.iter().any(NodeError::is_retryable))
+}
+
+/// Whether each server that failed has answered that it cannot serve for now.
+fn is_not_ready(error: &InspectError) -> bool {
+    use NodeErrorKind as Kind;
+    let is_passing = |error: &NodeError| {
+        matches!(
+            error.kind(),
+            Kind::Busy
+                | Kind::CannotSave
+                | Kind::Down
+                | Kind::Loading
+                | Kind::Migrating
+                | Kind::NoReplicas
+                | Kind::TooManyClients
+        )
+    };
+    matches!(error, InspectError::Unanswered(nodes) if nodes.iter().all(is_passing))
 }
 
 fn free(inspection: &Inspection, key: &str) -> Result<u8, Failure> {

@@ -27,6 +27,18 @@ fn wait_returns_once_the_lock_is_free_and_does_not_take_it() {
 }
 
 #[test]
+fn wait_outlasts_a_server_that_refuses_its_first_request_for_now() {
+    let server = Server::start(ServerKind::Redis70);
+    server.cmd(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
+    let waiting = Tenure::to("wait").server(&server).args(["k"]).start();
+
+    waiting.until_it_says("still waiting for the lock");
+    server.cmd(&["CONFIG", "SET", "min-replicas-to-write", "0"]);
+
+    waiting.wait().code(0).mentions(&["too few replicas"]);
+}
+
+#[test]
 fn wait_survives_a_restart_of_the_server_and_reports_the_outage_once() {
     for options in [&[][..], &["--wait", "1h"]] {
         let server = Server::start(ServerKind::Redis70);

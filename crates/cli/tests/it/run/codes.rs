@@ -66,13 +66,27 @@ fn a_server_that_refuses_writes_exits_69_and_is_not_busy() {
         (replica.url(), ["read-only replica", "address of the primary"]),
         (loading.url(), ["still loading", "try again later"]),
     ] {
-        for options in [&[][..], &["-n"], &["--wait", "200ms"]] {
+        for options in [&["-n"][..], &["--wait", "200ms"]] {
             let run = Tenure::new().url(&url).args(options).args(["k"]).sh("echo ran");
             run.run()
                 .code(69)
                 .stdout("")
                 .mentions(&["could not determine whether the lock \"k\" is free"]);
         }
-        Tenure::new().url(&url).args(["k"]).sh("echo ran").run().code(69).mentions(&parts);
+        Tenure::new().url(&url).args(["-n", "k"]).sh("echo ran").run().code(69).mentions(&parts);
     }
+    // Its address is wrong, so even a wait without a limit ends.
+    Tenure::new().url(&replica.url()).args(["k"]).sh("echo ran").run().code(69);
+}
+
+#[test]
+fn a_wait_without_a_limit_outlasts_a_full_server_and_says_why_it_waits() {
+    let server = Server::builder(ServerKind::Redis70).start();
+    server.cmd(&["CONFIG", "SET", "maxmemory", "1"]);
+    let waiting = Tenure::new().server(&server).args(["k"]).sh("echo ran").start();
+
+    waiting.until_it_says("is out of memory");
+    server.cmd(&["CONFIG", "SET", "maxmemory", "0"]);
+
+    waiting.wait().code(0).stdout("ran\n").mentions(&["still waiting for the lock \"k\""]);
 }
