@@ -24,7 +24,7 @@ fn a_printed_token_extends_and_releases() {
     let left = ttl_ms(shared(), &key);
     assert!((61_000..=120_000).contains(&left), "{left}");
     // The rest is never shorter.
-    to("extend").env("TENURE_TOKEN", &token).args(["--ttl", "1", &key]).run().code(0);
+    to("extend").env("TENURE_TOKEN", &token).args(["--ttl", "30", &key]).run().code(0);
     let left = ttl_ms(shared(), &key);
     assert!(left > 61_000, "{left}");
     to("release").args(["--token", &token, &key]).run().code(0).stdout("").silent();
