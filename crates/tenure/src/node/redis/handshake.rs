@@ -158,7 +158,7 @@ impl Handshake {
         let login = self.server.address.credentials();
         let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
         if let Some(login) = &login {
-            let user = login.user.as_ref().map_or("default", |user| user.expose());
+            let user = login.user.as_ref().map_or(DEFAULT_USER, |user| user.expose());
             hello.extend([b"AUTH", user.as_bytes(), login.password.expose().as_bytes()]);
         }
         hello.extend([&b"SETNAME"[..], b"tenure"]);
@@ -177,8 +177,12 @@ impl Handshake {
         let Some(login) = self.server.address.credentials() else { return false };
         let password = login.password.expose().as_bytes();
         match login.user.as_ref().map(|user| user.expose()) {
-            Some(user) => resp::encode(out, &[b"AUTH", user.as_bytes(), password]),
-            None => resp::encode(out, &[b"AUTH", password]),
+            // A proxy without `HELLO` may have no users either. A server takes the password alone
+            // for that of the default user.
+            Some(user) if user != DEFAULT_USER || self.hello.is_some() => {
+                resp::encode(out, &[b"AUTH", user.as_bytes(), password]);
+            }
+            _ => resp::encode(out, &[b"AUTH", password]),
         }
         true
     }
@@ -206,6 +210,7 @@ impl Handshake {
                 }
             }
             (Step::Hello, incoming) => self.handle_refused_hello(&incoming, out),
+            (Step::Auth, Incoming::Error(words)) if self.needs_no_password(&words) => {}
             (_, Incoming::Error(words)) => self.refusal = Some(self.server.refusal(&words)),
             _ => {}
         }
@@ -219,16 +224,28 @@ impl Handshake {
             Incoming::Error(words) => self.server.refusal(words),
             _ => self.server.error(Kind::Protocol),
         };
-        self.lacks_hello = matches!(
-            error.kind(),
-            Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
-        );
+        // Envoy does not read the login in `HELLO`, and demands `AUTH` first.
+        let demands_auth = matches!(incoming, Incoming::Error(words) if words.starts_with("NOAUTH"))
+            && self.server.address.login.is_some();
+        self.lacks_hello = demands_auth
+            || matches!(
+                error.kind(),
+                Kind::UnknownCommand | Kind::Protocol | Kind::NoPermission | Kind::Refused
+            );
         if self.opening == Opening::Careful && self.lacks_hello {
             self.log_in(out);
             self.select(out);
         } else {
             self.refusal = Some(error);
         }
+    }
+
+    /// Whether this error refuses the password only because the default user needs none. With that
+    /// user's name, as in the address, the server would have accepted any password.
+    fn needs_no_password(&self, words: &str) -> bool {
+        let Some(login) = self.server.address.credentials() else { return false };
+        let is_default = login.user.as_ref().is_some_and(|user| user.expose() == DEFAULT_USER);
+        is_default && words.contains("without any password configured")
     }
 
     /// Whether all replies have arrived.
@@ -261,3 +278,5 @@ impl Handshake {
         }
     }
 }
+
+const DEFAULT_USER: &str = "default";
