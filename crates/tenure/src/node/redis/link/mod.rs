@@ -25,6 +25,8 @@ mod scripts;
 mod session;
 mod state;
 mod subscriptions;
+#[cfg(test)]
+mod tests;
 mod tracking;
 
 use std::{collections::VecDeque, mem};
