@@ -2,7 +2,9 @@
 
 use std::future::pending;
 
-use tenure::{AcquireError, LockOptions, LockSet, LockSetGuard, LossReason, Renewal, RunError};
+use tenure::{
+    AcquireError, LockOptions, LockSet, LockSetGuard, LossReason, Renewal, RunError, Wait,
+};
 use tenure_world::{Client, Gated, Server, Task, World};
 
 use crate::{
@@ -147,4 +149,38 @@ fn a_set_that_was_stopped_while_it_waited_does_not_count_an_expired_lock() {
     assert_eq!(held(&server), ["a"]);
     world.finish(first.release()).unwrap();
     world.finish(waiting).unwrap().ensure_held().unwrap();
+}
+
+#[test]
+fn a_set_waits_as_long_as_its_least_patient_lock_and_says_how_long() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let first = hold(&world, &bob.lock("a"));
+    let _second = hold(&world, &bob.lock("b"));
+    let within = |key, limit| alice.lock(key).with_options(LockOptions::new().wait(limit));
+    let set = LockSet::of([within("a", Wait::Within(secs(9))), within("b", Wait::Within(secs(5)))]);
+    let waiting = acquiring(&alice, set);
+    world.advance(secs(2));
+    world.finish(first.release()).unwrap();
+
+    let Err(AcquireError::TimedOut { waited, .. }) = world.finish(waiting) else {
+        panic!("the wait has not timed out");
+    };
+
+    assert!((secs(5)..secs(5) + ms(10)).contains(&waited), "{waited:?}");
+}
+
+#[test]
+fn a_set_with_an_unlimited_wait_ends_at_an_error_that_will_not_pass() {
+    let world = World::new();
+    let server = world.server();
+    server.cmd(&["ZADD", "b", "1", "data"]);
+    let alice = world.client("alice", &server.url());
+
+    let waiting = acquiring(&alice, alice.lock_all(["a", "b"]));
+
+    world.within(ms(10), "the wait has ended", || waiting.is_finished() && !server.exists("a"));
+    assert!(matches!(world.finish(waiting), Err(AcquireError::NotALock { .. })));
 }
