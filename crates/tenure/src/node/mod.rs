@@ -13,6 +13,7 @@ mod in_use;
 mod instance;
 mod link;
 mod memory;
+mod queue_entries;
 mod redis;
 mod release_listener;
 mod rows;

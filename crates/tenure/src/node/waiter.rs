@@ -12,7 +12,7 @@ use tenure_core::{
 };
 use tokio::sync::Notify;
 
-use super::release_listener::ReleaseListeners;
+use super::{queue_entries::QueueEntries, release_listener::ReleaseListeners};
 
 /// Why a waiter is woken between its attempts.
 #[derive(Debug)]
@@ -40,9 +40,7 @@ impl WaiterEvent {
 pub(crate) struct QueueWaiter {
     token: Token,
     grant_ttl: Ttl,
-    /// The waiter's queue entries: one for each of its latest connections. Each acquisition
-    /// replaces the entry of the connection before.
-    entries: RefCell<Vec<Entry>>,
+    entries: RefCell<QueueEntries>,
     /// A connection ended before it answered a request with this token, so the request may still be
     /// executed.
     ambiguous: Cell<bool>,
@@ -69,7 +67,7 @@ impl QueueWaiter {
     /// The waiter's place, for a request over the connection that listens to `channel`.
     pub(super) fn place_on(&self, channel: Channel, context: &RetryContext) -> Place {
         let entry = Entry { channel, grant_ttl: self.grant_ttl };
-        let previous = self.entries.borrow().last().filter(|last| **last != entry).cloned();
+        let previous = self.entries.borrow().to_replace(&entry).cloned();
         let RetryContext { ticket, suspect } = context.clone();
         Place { entry, ticket, previous, suspect }
     }
@@ -77,18 +75,27 @@ impl QueueWaiter {
     /// Records that a request has gone out with this entry.
     fn record_entry(&self, entry: Entry) {
         let mut entries = self.entries.borrow_mut();
-        if entries.last() == Some(&entry) {
-            return;
+        if entries.current() != Some(&entry) {
+            // A grant on the last channel may be that of a replaced primary. If it is real, this
+            // request finds it.
+            self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
         }
-        // A grant on the last channel may be that of a replaced primary. If it is real, this request
-        // finds it.
-        self.event.borrow_mut().take_if(|event| matches!(event, WaiterEvent::Granted(_)));
-        if entries.len() == MAX_ENTRIES {
-            entries.remove(0);
+        entries.record_sent(entry);
+    }
+
+    /// Records that the server has certainly not carried out the last request that had a place.
+    pub(super) fn record_refused(&self) {
+        self.entries.borrow_mut().record_refused();
+    }
+
+    /// Records that the server has queued the waiter. If another of its entries may still be there,
+    /// the waiter asks again, which removes that one.
+    pub(super) fn record_queued(&self, place: &Place) {
+        let mut entries = self.entries.borrow_mut();
+        entries.record_queued(place);
+        if entries.to_replace(&place.entry).is_some() {
+            self.notify(WaiterEvent::Acquire);
         }
-        // There is usually one entry, and there may be many waiters.
-        entries.reserve_exact(1);
-        entries.push(entry);
     }
 
     pub(crate) fn token(&self) -> &Token {
@@ -97,12 +104,12 @@ impl QueueWaiter {
 
     /// Whether the waiter may be in a queue.
     pub(crate) fn is_queued(&self) -> bool {
-        !self.entries.borrow().is_empty()
+        self.entries.borrow().current().is_some()
     }
 
     /// What a node may have of the waiter, so that its release can remove it.
     pub(crate) fn residue(&self) -> Residue {
-        Residue { entries: self.entries.borrow().clone(), ambiguous: self.ambiguous.get() }
+        Residue { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }
     }
 
     /// The same for a waiter that holds the lock. A grant removes its entry from the queue, so only
@@ -147,11 +154,11 @@ impl QueueWaiter {
 
     /// The waiter's latest queue entry, if it has one.
     pub(crate) fn entry(&self) -> Option<Entry> {
-        self.entries.borrow().last().cloned()
+        self.entries.borrow().current().cloned()
     }
 
     fn channel(&self) -> Option<Channel> {
-        self.entries.borrow().last().map(|entry| entry.channel.clone())
+        self.entries.borrow().current().map(|entry| entry.channel.clone())
     }
 
     /// Notifies the waiter. Of two events, the one that requires more remains.
@@ -288,11 +295,6 @@ impl Waiters {
     }
 }
 
-/// Limits the stored entries. Far fewer connections break in the minute in which their last
-/// commands may still arrive. An older entry that is still in the queue has no subscriber, so it is
-/// removed when found.
-const MAX_ENTRIES: usize = 64;
-
 /// With fewer waiters a sweep is not worthwhile.
 const MIN_SWEEP: usize = 256;
 
@@ -303,21 +305,6 @@ mod tests {
     use tenure_core::{HolderLabel, wire};
 
     use super::*;
-
-    #[test]
-    fn a_waiter_forgets_connections_that_ended_long_ago() {
-        let token = wire::token(7, &HolderLabel::new("h").unwrap());
-        let waiter = QueueWaiter::new(token, Ttl::new(Duration::from_secs(1)).unwrap());
-        for connection in 0..10_000 {
-            let place = waiter.place_on(Channel::new(connection), &RetryContext::default());
-            waiter.record_entry(place.entry);
-            let before = connection.checked_sub(1).map(Channel::new);
-            assert_eq!(place.previous.map(|entry| entry.channel), before);
-        }
-        let entries = waiter.residue().entries;
-        assert_eq!(entries.len(), MAX_ENTRIES);
-        assert_eq!(entries.last().map(|entry| entry.channel.clone()), Some(Channel::new(9_999)));
-    }
 
     #[test]
     fn a_holder_leaves_an_entry_behind_only_where_a_command_may_still_arrive() {

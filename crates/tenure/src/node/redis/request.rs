@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use tenure_core::{LockKey, Op, Reply, Timestamp, script::Batch};
+use tenure_core::{LockKey, Op, Place, Reply, Timestamp, script::Batch};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -100,6 +100,12 @@ impl Request {
     /// Records that the server has certainly not carried it out.
     pub(super) fn mark_unsent(&self) {
         self.sent_by.set(None);
+    }
+
+    /// The waiter and its place, if the request has one.
+    pub(super) fn place(&self) -> Option<(&QueueWaiter, &Place)> {
+        let Op::Acquire { place: Some(place), .. } = &self.op else { return None };
+        self.waiter.as_ref().map(|(waiter, _)| (&**waiter, place))
     }
 
     /// Whether the caller has gone and the op need not be sent.

@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Duration};
 
-use tenure_core::topology::Redirection;
+use tenure_core::{Reply, topology::Redirection};
 
 use super::{
     RedisNode,
@@ -30,8 +30,20 @@ impl RedisNode {
                 request.route.may_have_run = true;
                 self.dispatch(request);
             }
-            LinkEvent::Answered(request, reply) => request.answer(Ok(reply)),
-            LinkEvent::Failed(request, error) => request.answer(Err(error)),
+            LinkEvent::Answered(request, reply) => {
+                if let Some((waiter, place)) = request.place()
+                    && matches!(reply, Reply::Queued { .. })
+                {
+                    waiter.record_queued(place);
+                }
+                request.answer(Ok(reply));
+            }
+            LinkEvent::Failed(request, error) => {
+                if !error.may_be_applied() {
+                    forget_place(&request);
+                }
+                request.answer(Err(error));
+            }
             LinkEvent::Redirected(request, to, error) => self.redirect(request, to, error),
             LinkEvent::TopologyInDoubt => self.refresh_topology(),
             LinkEvent::ClusterFound => {
@@ -58,6 +70,9 @@ impl RedisNode {
             return request.answer(Err(error));
         }
         self.context.learn_cluster();
+        if redirection != Redirection::Interrupted {
+            forget_place(&request);
+        }
         if let Redirection::Moved(slot, owner) = &redirection {
             self.table.correct(*slot, owner.clone(), error.node().into());
             self.refresh_topology();
@@ -87,5 +102,14 @@ impl RedisNode {
             drop(paused);
             node.dispatch(request);
         });
+    }
+}
+
+/// Tells the waiter of a refused request that its entry has not reached the queue.
+fn forget_place(request: &Request) {
+    if let Some((waiter, _)) = request.place()
+        && !request.route.may_have_run
+    {
+        waiter.record_refused();
     }
 }

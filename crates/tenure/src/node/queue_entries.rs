@@ -1,0 +1,137 @@
+//! The entries that one waiter may have in a queue.
+//!
+//! An entry names the channel of a connection, so a waiter has a new one after each reconnection or
+//! failover. A request can remove only one earlier entry. If that is the wrong one, the waiter
+//! stands in the queue twice, and behind its own dead entry it does not know that it is the first.
+
+use tenure_core::{Entry, Place};
+
+/// The entries of the waiter's latest connections, the current one last.
+#[derive(Debug, Default)]
+pub(super) struct QueueEntries(Vec<(Entry, Presence)>);
+
+/// Whether an entry is in the queue, from the least likely to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Presence {
+    /// The server has refused it, or a later request has removed it.
+    Absent,
+    /// Only one request had it, and that has not been refused so far.
+    Requested,
+    /// A request with an unknown outcome had it.
+    Possible,
+    /// The server has answered that the waiter is queued with it.
+    Confirmed,
+}
+
+impl QueueEntries {
+    pub(super) fn current(&self) -> Option<&Entry> {
+        self.0.last().map(|(entry, _)| entry)
+    }
+
+    /// All of them, even the absent ones: a late request, or a replica that has missed the removal,
+    /// can bring one back.
+    pub(super) fn all(&self) -> Vec<Entry> {
+        self.0.iter().map(|(entry, _)| entry.clone()).collect()
+    }
+
+    /// The earlier entry that a request with `next` should remove.
+    pub(super) fn to_replace(&self, next: &Entry) -> Option<&Entry> {
+        let others = self.0.iter().filter(|(entry, _)| entry != next);
+        let (entry, presence) = others.max_by_key(|(_, presence)| *presence)?;
+        (*presence != Presence::Absent).then_some(entry)
+    }
+
+    /// Records that a request has gone out with this entry.
+    pub(super) fn record_sent(&mut self, entry: Entry) {
+        let known = self.0.iter().position(|(other, _)| *other == entry);
+        let presence = match known.map(|index| self.0.remove(index)) {
+            None | Some((_, Presence::Absent)) => Presence::Requested,
+            Some((_, Presence::Requested | Presence::Possible)) => Presence::Possible,
+            Some((_, Presence::Confirmed)) => Presence::Confirmed,
+        };
+        if self.0.len() == MAX_ENTRIES {
+            self.0.remove(0);
+        }
+        // There is usually one entry, and there may be many waiters.
+        self.0.reserve_exact(1);
+        self.0.push((entry, presence));
+    }
+
+    /// Records that the server has certainly not carried out the last request.
+    pub(super) fn record_refused(&mut self) {
+        if let Some((_, presence @ Presence::Requested)) = self.0.last_mut() {
+            *presence = Presence::Absent;
+        }
+    }
+
+    /// Records that the server has queued the waiter at this place.
+    pub(super) fn record_queued(&mut self, place: &Place) {
+        for (entry, presence) in &mut self.0 {
+            if *entry == place.entry {
+                *presence = Presence::Confirmed;
+            } else if place.previous.as_ref() == Some(entry) {
+                *presence = Presence::Absent;
+            }
+        }
+    }
+}
+
+/// Far fewer connections break in the minute in which their last commands may still arrive. An
+/// older entry that is still in the queue has no subscriber, so the server removes it when found.
+const MAX_ENTRIES: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tenure_core::{Channel, Ttl};
+
+    use super::*;
+
+    fn entry(connection: u64) -> Entry {
+        let grant_ttl = Ttl::new(Duration::from_secs(1)).unwrap();
+        Entry { channel: Channel::new(connection), grant_ttl }
+    }
+
+    /// Lets a request queue the waiter, and returns the entry that it has removed.
+    fn queue(entries: &mut QueueEntries, connection: u64) -> Option<Entry> {
+        let entry = entry(connection);
+        let previous = entries.to_replace(&entry).cloned();
+        entries.record_sent(entry.clone());
+        let place = Place { entry, ticket: None, previous, suspect: None };
+        entries.record_queued(&place);
+        place.previous
+    }
+
+    #[test]
+    fn a_refused_entry_is_never_named() {
+        let mut entries = QueueEntries::default();
+        queue(&mut entries, 1);
+        entries.record_sent(entry(2));
+        entries.record_refused();
+        assert_eq!(queue(&mut entries, 3), Some(entry(1)));
+        assert_eq!(queue(&mut entries, 3), None);
+    }
+
+    #[test]
+    fn each_entry_that_may_be_queued_is_named_once_and_the_confirmed_one_first() {
+        let mut entries = QueueEntries::default();
+        queue(&mut entries, 1);
+        entries.record_sent(entry(2));
+        // The refusal of a second request says nothing about the first.
+        entries.record_sent(entry(2));
+        entries.record_refused();
+        let named = [3, 3, 3].map(|connection| queue(&mut entries, connection));
+        assert_eq!(named, [Some(entry(1)), Some(entry(2)), None]);
+    }
+
+    #[test]
+    fn connections_that_ended_long_ago_are_forgotten() {
+        let mut entries = QueueEntries::default();
+        for connection in 0..10_000 {
+            assert_eq!(queue(&mut entries, connection), connection.checked_sub(1).map(entry));
+        }
+        assert_eq!(entries.all().len(), MAX_ENTRIES);
+        assert_eq!(entries.current(), Some(&entry(9_999)));
+    }
+}
