@@ -1,4 +1,7 @@
 //! Requests for many locks: in one script where a node can take that, else in one for each lock.
+//!
+//! Renewals and polls come due together, so their caller asks for many at once, at any kind of
+//! node. Acquisitions and releases come one by one, and a link joins those that it finds queued.
 
 use std::{cell::Cell, rc::Rc};
 
@@ -117,9 +120,20 @@ fn ask_for_each_lock<B: Batch>(
     }
 }
 
-/// Whether the refusal of a script may concern only some of its locks: the user may not access one
-/// of the keys, the keys are in several slots, or a proxy cannot reach the server of the first.
-fn may_concern_some(error: &NodeError) -> bool {
+/// The rule for every refused batch, also for those that a link forms: if this is true, each lock
+/// is asked for alone. Otherwise the error is the answer for all.
+///
+/// The user may lack one of the keys, the keys may be in several slots or on their way to another
+/// server, or a proxy may not reach the server of the first. A script of its own may also be sent
+/// in another form.
+pub(super) fn may_concern_some(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
-    matches!(error.kind(), Kind::NoPermission | Kind::WrongNode | Kind::Refused)
+    matches!(
+        error.kind(),
+        Kind::NoPermission
+            | Kind::WrongNode
+            | Kind::Migrating
+            | Kind::UnknownCommand
+            | Kind::Refused
+    )
 }

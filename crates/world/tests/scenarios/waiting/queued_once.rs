@@ -29,7 +29,8 @@ fn a_waiter_is_queued_once_after_a_request_with_an_unknown_outcome() {
     for has_arrived in [false, true] {
         let world = World::new();
         let server = world.server();
-        server.cmd(&["SET", "k", "another library", "PX", "600000"]);
+        let bob = world.client("bob", &server.url());
+        let held = world.finish(bob.lock("k").ttl(LONG).acquire()).unwrap();
         let alice = world.client("alice", &server.url());
         let route = alice.route_to(&server);
         let lock = alice.lock("k");
@@ -47,7 +48,7 @@ fn a_waiter_is_queued_once_after_a_request_with_an_unknown_outcome() {
 
         world.advance(ms(500));
         world.throughout(secs(5), "she waits once", || server.waiters("k").len() == 1);
-        server.cmd(&["DEL", "k"]);
+        world.finish(held.release()).unwrap();
         world.within(ms(10), "she has the lock", || waiting.is_finished());
     }
 }

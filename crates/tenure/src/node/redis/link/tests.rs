@@ -340,3 +340,31 @@ fn the_round_trip_is_measured_by_the_time_that_the_link_is_given() {
     wire.receive("+1 5\r\n").unwrap();
     assert_eq!(wire.link.health().round_trip(), Duration::from_millis(8));
 }
+
+#[test]
+fn a_refused_batch_is_taken_apart_only_if_the_error_may_concern_some_of_its_locks() {
+    for (error, sent_again, outcomes) in [
+        ("NOPERM No permissions to access a key", &["EVALSHA {s}a", "EVALSHA {s}b"][..], &[][..]),
+        ("BUSY Redis is busy running a script", &[], &["3 Busy", "4 Busy"]),
+    ] {
+        let mut wire = Wire::to("redis://server");
+        wire.sent();
+        let hello = hello("master").replace("standalone", "cluster");
+        wire.receive(&format!("{hello}+run_id:one\r\n+memory\r\n")).unwrap();
+        // The first acquisition checks the permissions, and the second loads the usual script.
+        for id in [1, 2] {
+            wire.request(acquire("first"));
+            wire.sent();
+            wire.receive(&format!("+{id} 5\r\n")).unwrap();
+        }
+        wire.events();
+        wire.request(acquire("{s}a"));
+        wire.request(acquire("{s}b"));
+        assert_eq!(wire.sent(), ["EVAL {s}a"]);
+
+        wire.receive(&format!("-{error}\r\n")).unwrap();
+
+        assert_eq!(wire.sent(), sent_again);
+        assert_eq!(wire.outcomes(), outcomes);
+    }
+}

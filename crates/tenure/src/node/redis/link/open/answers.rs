@@ -103,7 +103,7 @@ impl OpenLink<'_> {
     }
 
     /// Fails requests. Returns the error if it also ends the connection.
-    fn fail_all(
+    pub(super) fn fail_all(
         &mut self,
         requests: impl IntoIterator<Item = Request>,
         error: NodeError,

@@ -1,7 +1,7 @@
 //! Acquisitions that are queued together share one script, and so do releases.
 //!
-//! No request waits for others to join it. A server may refuse a batch as a whole because of one of
-//! its keys; then each request is sent again alone.
+//! No request waits for others to join it. If a server refuses a batch as a whole, the link follows
+//! the rule of [`batch::may_concern_some`].
 
 use tenure_core::{
     Op,
@@ -11,12 +11,15 @@ use tenure_core::{
 use super::{OpenLink, answers::NO_SCRIPT_REPLY};
 use crate::{
     error::{NodeError, NodeErrorKind},
-    node::redis::{
-        fault,
-        handshake::Mode,
-        link::{batches::Forming, in_flight::Expected, message::LinkEvent},
-        request::Request,
-        resp::Incoming,
+    node::{
+        batch,
+        redis::{
+            fault,
+            handshake::Mode,
+            link::{batches::Forming, in_flight::Expected, message::LinkEvent},
+            request::Request,
+            resp::Incoming,
+        },
     },
     report::Level,
 };
@@ -84,10 +87,7 @@ impl OpenLink<'_> {
         self.session.batches.record_answered(&requests);
         let batch = Batch::new(requests.iter().map(|request| &request.op));
         let replies = match (incoming, batch) {
-            (Incoming::Error(words), _) => {
-                self.send_each_alone(requests, &words);
-                return Ok(());
-            }
+            (Incoming::Error(words), _) => return self.handle_refused_batch(requests, &words),
             (Incoming::Reply(answer), Some(batch)) => {
                 batch.read(id, answer).map_err(|misread| self.protocol_error(misread))
             }
@@ -116,21 +116,24 @@ impl OpenLink<'_> {
         result
     }
 
-    /// Queues the requests of a refused batch again, before all others. Each then gets the error
-    /// that concerns it, if any does.
-    fn send_each_alone(&mut self, requests: Vec<Request>, words: &str) {
-        let mut may_have_run = false;
+    /// Fails the requests of a refused batch, or queues them again before all others. Each then
+    /// gets the error that concerns it, if any does.
+    fn handle_refused_batch(
+        &mut self,
+        requests: Vec<Request>,
+        words: &str,
+    ) -> Result<(), NodeError> {
+        let error = self.link.server.refusal(words);
         if fault::is_noscript(words) {
             self.session.scripts.forget();
+        } else if !batch::may_concern_some(&error) {
+            return self.fail_all(requests, error);
         } else if fault::is_cross_slot(words) {
             self.link.emit(LinkEvent::ShardsFound);
-        } else if !fault::is_of_slot(words) {
-            let error = self.link.server.refusal(words);
-            may_have_run = error.may_be_applied();
-            if error.kind() != NodeErrorKind::NoPermission && !error.is_retryable() {
-                self.session.batches.record_refusal();
-            }
+        } else if matches!(error.kind(), NodeErrorKind::UnknownCommand | NodeErrorKind::Refused) {
+            self.session.batches.record_refusal();
         }
+        let may_have_run = !fault::is_noscript(words) && error.may_be_applied();
         for mut request in requests.into_iter().rev() {
             if self.is_still_wanted(&request) {
                 request.route.is_alone = true;
@@ -138,5 +141,6 @@ impl OpenLink<'_> {
                 self.link.queue.push_front(request);
             }
         }
+        Ok(())
     }
 }
