@@ -18,7 +18,7 @@
 //! * A command that timed out may still run. Its vote is *unknown*, and an undo follows it on the
 //!   same connection.
 //! * Bytes of a dead connection may arrive after the undo on the new one. So a new connection first
-//!   sends `CLIENT KILL ID` for the old one. If that is not permitted, the reaper repeats the undo
+//!   sends `CLIENT KILL ID` for the old one. If that is not permitted, the engine repeats the undo
 //!   a second later.
 //! * After a restart, the old client id may belong to another client. So the link compares `run_id`
 //!   before it kills (`link/greeting.rs`).
