@@ -35,6 +35,8 @@
 //!   a script tries a write that changes nothing before it reports a lock as free or gone
 //!   (`lib/primary.lua`). That needs no permission for `INFO`. For the same reason a renewal always
 //!   runs `PEXPIRE`.
+//! * A writable replica would run the scripts behind `HELLO`, so they read its role first
+//!   (`lib/role.lua`).
 //! * A demoted primary may accept writes. `HELLO` follows the renewals, which count only if the
 //!   role has not changed.
 //! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests behind it
@@ -51,6 +53,8 @@
 //! * A request behind a refused `AUTH` or `SELECT` would run as another user, or in another
 //!   database. With a password, a database or TLS, requests wait for those replies. Otherwise they
 //!   travel with `HELLO`, in one round trip.
+//! * A proxy may demand `AUTH` before `HELLO`, and know no users. It gets the password alone if the
+//!   user is the default one (`handshake.rs`).
 //! * A permission that only a later step needs may be missing. The first script that begins a lease
 //!   on a connection checks them all, on Redis 7 or later and on Valkey, and does nothing if one is
 //!   missing (`lib/rights.lua`).
