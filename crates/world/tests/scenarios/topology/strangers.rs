@@ -1,6 +1,6 @@
 //! Addresses that have gone to the servers of somebody else.
 
-use tenure_world::{Cluster, SentinelGroup, Server, World};
+use tenure_world::{Cluster, Instead, SentinelGroup, Server, Trouble, Value, World};
 
 use crate::{ms, secs};
 
@@ -184,4 +184,61 @@ fn a_stranger_is_not_followed_while_the_known_sentinels_are_reconnected() {
 
     world.throughout(secs(30), "she holds the lock", || guard.ensure_held().is_ok());
     assert_eq!(other.primary().scripts(), 0);
+}
+
+/// It may be a stranger, so it gets no script either.
+#[test]
+fn a_node_that_hangs_or_is_busy_when_asked_for_its_map_is_not_used() {
+    let busy = Instead::Reply(Value::Error(Trouble::Busy.words().to_owned()));
+    for instead in [Instead::Nothing, busy] {
+        let world = World::new();
+        let cluster = world.cluster(3, 0);
+        let primary = cluster.primary_of("k");
+        primary.intercept(move |it| (it.command == "cluster|slots").then(|| instead.clone()));
+
+        let alice = world.client("alice", &cluster.url());
+
+        assert!(world.finish(alice.lock("k").acquire_within(secs(10))).is_err());
+        assert_eq!(primary.scripts(), 0);
+    }
+}
+
+#[test]
+fn a_seed_without_a_cluster_is_a_wrong_address_unless_its_error_may_pass() {
+    for trouble in [None, Some(Trouble::Busy)] {
+        let world = World::new();
+        let server = world.server();
+        let refusal = trouble.map(|it| Instead::Reply(Value::Error(it.words().to_owned())));
+        server.intercept(move |it| (it.command == "cluster|slots").then(|| refusal.clone())?);
+        let alice = world.client("alice", &Cluster::url_of(&[server]));
+
+        let error = world.finish(alice.lock("k").try_acquire()).unwrap_err();
+
+        let is_wrong = error.to_string().contains("is neither a cluster node nor a sentinel");
+        assert_eq!(is_wrong, trouble.is_none(), "{error}");
+    }
+}
+
+/// Without its peers, nobody can tell a sentinel from a stranger. Only the user may waive that, by
+/// withholding the permission.
+#[test]
+fn a_sentinel_may_hide_its_peers_but_not_fail_to_list_them() {
+    for is_denied in [true, false] {
+        let world = World::new();
+        let group = world.sentinel_group(0);
+        for sentinel in group.sentinels() {
+            if is_denied {
+                sentinel.deny("sentinel|sentinels");
+            } else {
+                let failure = Instead::Reply(Value::Error("ERR unexpected".to_owned()));
+                sentinel.intercept(move |it| {
+                    (it.command == "sentinel|sentinels").then(|| failure.clone())
+                });
+            }
+        }
+
+        let alice = world.client("alice", &group.url());
+
+        assert_eq!(world.finish(alice.lock("k").try_acquire()).is_ok(), is_denied);
+    }
 }

@@ -381,7 +381,7 @@ impl Rules for SentinelRules {
         }
         match reply {
             Reply::Primary { report, peers, .. } => {
-                self.handle_report(now, from, report, peers, sources)
+                self.handle_report(now, from, report, peers, sources);
             }
             Reply::Peers(peers) => self.handle_peers(now, from, peers, sources),
             Reply::Hello | Reply::Slots(_) | Reply::Standing(_) => {}

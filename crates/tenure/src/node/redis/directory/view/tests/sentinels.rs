@@ -181,3 +181,33 @@ fn the_run_id_is_required_only_of_a_primary_that_most_sentinels_call_down() {
     let proof = bench.view.required_proof(Some(&at("old")));
     assert!(matches!(proof, Some(Proof::RunId(id)) if id == "old"));
 }
+
+#[test]
+fn the_address_is_wrong_only_if_most_listed_sentinels_say_so() {
+    let mut bench = new_client(&ALL);
+    bench.fail("a", NodeErrorKind::WrongAddress);
+    assert_eq!(bench.take_reports(), NOTHING);
+    bench.fail("b", NodeErrorKind::WrongAddress);
+    assert!(matches!(&bench.reports[..], [Err(error)] if error.is_bad_input()));
+
+    let mut bench = new_client(&ALL[..2]);
+    bench.fail("a", NodeErrorKind::WrongAddress);
+    bench.fail("b", NodeErrorKind::Unreachable);
+    assert!(matches!(&bench.reports[..], [Err(error)] if error.is_retryable()));
+}
+
+#[test]
+fn at_most_sixteen_sentinels_are_learned_and_a_dead_one_makes_room() {
+    let names: Vec<_> = (10..40).map(|number| format!("s{number}")).collect();
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    let mut bench = new_client(&["a"]);
+    bench.answer("a", reply(1, "old", Health::Up, peers(&names)));
+    assert_eq!(bench.asked(), names[..16]);
+
+    names[..16].iter().for_each(|name| bench.fail(name, NodeErrorKind::Unreachable));
+    bench.pass_ms(1_000);
+    bench.answer("a", reply(1, "old", Health::Up, peers(&["young"])));
+    bench.pass_ms(1_000);
+    assert!(bench.asked().contains(&"young"));
+    assert_eq!(bench.asked().len(), 17);
+}
