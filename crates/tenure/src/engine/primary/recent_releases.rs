@@ -96,10 +96,10 @@ impl PrimaryProtocol {
         }
     }
 
-    /// Frees the memory once no release is needed. Until then the node looks out for failovers,
-    /// even if the client is idle.
+    /// Frees the memory once no release is needed. The client does not count as in use meanwhile:
+    /// for [`MAX_AGE`] after its last request, even an idle node follows the failovers that it
+    /// hears of.
     async fn forget_releases(self: Rc<Self>) {
-        let _in_use = self.node.in_use();
         while clock::now() < self.recent.needed_until.get() {
             self.context.timers.sleep_until(self.recent.needed_until.get()).await;
         }

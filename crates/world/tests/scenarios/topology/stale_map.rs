@@ -176,3 +176,23 @@ fn a_holder_finds_the_successor_of_a_silent_primary_within_a_second() {
         });
     }
 }
+
+/// All of it happens between two regular readings of the map.
+#[test]
+fn a_holder_follows_a_replacement_of_all_nodes_within_seconds() {
+    let world = World::new();
+    let cluster = world.cluster(3, 0);
+    let alice = world.client("alice", &cluster.primary_of("a").url());
+    let guard = world.finish(alice.lock("a").ttl(secs(30)).acquire()).unwrap();
+
+    for key in ["b", "c", "a"] {
+        let old = cluster.primary_of(key);
+        let successor = cluster.add_replica(&old);
+        world.advance(secs(1));
+        cluster.fail_over_to(&successor);
+        old.kill();
+        cluster.forget(&old);
+    }
+
+    world.throughout(secs(60), "she holds the lock", || guard.ensure_held().is_ok());
+}

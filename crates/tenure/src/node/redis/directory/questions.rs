@@ -179,7 +179,7 @@ async fn read_optional_text(
     command: &[&[u8]],
 ) -> Result<Option<String>, NodeError> {
     match inquiry.ask(command).await {
-        Ok(Answer::Bytes(text)) => Ok(Some(String::from_utf8_lossy(&text).into_owned())),
+        Ok(Answer::Bytes(text)) => Ok(String::from_utf8(text).ok()),
         Err(error) if error.is_retryable() => Err(error),
         Ok(_) | Err(_) => Ok(None),
     }

@@ -8,6 +8,10 @@ pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// A client without a lease or a waiter is idle once its last request is this old.
 pub(super) const IDLE_AFTER: Duration = Duration::from_secs(1);
 
+/// For this long after its last request, an idle client follows a failover that it hears of. The new
+/// primary may lack its last releases, which the engine keeps for as long, and then repeats.
+pub(super) const AFTERMATH: Duration = Duration::from_secs(60);
+
 /// The least time between two rounds, however many requests fail.
 pub(super) const MIN_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -7,7 +7,8 @@
 //! * While the client holds, waits or sends requests, a round begins at a fixed interval, and soon
 //!   after each failure.
 //! * An idle client begins no rounds. It sends one request in ten seconds, only to learn of new
-//!   sources before the old ones are gone.
+//!   sources before the old ones are gone. Only in the first minute does news of a failover
+//!   wake it.
 //! * So an idle client may sleep through a failover, after which the old primary still takes writes.
 //!   Its next requests therefore wait for a round.
 
@@ -32,7 +33,7 @@ pub(super) use self::messages::{
 };
 use self::{
     cluster::ClusterRules,
-    limits::{HEAD_START, IDLE_AFTER, IDLE_INTERVAL, MAX_HOLD, MIN_INTERVAL},
+    limits::{AFTERMATH, HEAD_START, IDLE_AFTER, IDLE_INTERVAL, MAX_HOLD, MIN_INTERVAL},
     rules::{Reason, Rules, Verdict},
     sentinels::SentinelRules,
     sources::Sources,
@@ -101,6 +102,12 @@ impl View {
         if !self.has_slept(now) {
             return false;
         }
+        self.wake(now);
+        true
+    }
+
+    /// Has a round begin at once, and holds requests back until it ends.
+    fn wake(&mut self, now: Timestamp) {
         self.phase = Phase::Active;
         self.last_round = None;
         self.wanted = Some(Reason::Confirmation);
@@ -109,7 +116,16 @@ impl View {
             let limit = if self.sources.have_all_failed() { HEAD_START } else { MAX_HOLD };
             self.hold_until = Some(now + limit);
         }
-        true
+    }
+
+    fn wake_in_aftermath(&mut self, now: Timestamp) {
+        if now.since(self.last_request) < AFTERMATH {
+            self.wake(now);
+        }
+    }
+
+    const fn is_idle(&self) -> bool {
+        matches!(self.phase, Phase::Idle { .. })
     }
 
     fn has_slept(&self, now: Timestamp) -> bool {
@@ -155,16 +171,23 @@ impl View {
                 self.sources.record_failure(source);
                 self.rules.handle_failure(source, error);
             }
-            Event::Closed => self.sources.record_closed(source),
-            Event::Switched if matches!(self.phase, Phase::Idle { .. }) => {}
+            Event::Closed => {
+                self.sources.record_closed(source);
+                // All servers may be replaced within one interval, so the view looks for successors
+                // now. A source that hangs up after each answer must not keep it asking.
+                if !self.sources.was_asked_within(now, source, MIN_INTERVAL) {
+                    self.want_round(Reason::Routine);
+                }
+            }
+            Event::Switched if self.is_idle() => self.wake_in_aftermath(now),
             Event::Switched => self.rules.handle_switch(now, source, &mut self.sources),
         }
     }
 
     /// Does what is due. `is_in_use`: the client holds a lease or waits for one.
     pub(super) fn advance(&mut self, now: Timestamp, is_in_use: bool) -> Vec<Action> {
-        if self.rules.wants_round() {
-            self.want_round(Reason::Routine);
+        if self.is_idle() && self.rules.wants_round() {
+            self.wake_in_aftermath(now);
         }
         if !self.rules.is_in_round() {
             self.begin_round_if_due(now, is_in_use);
@@ -204,7 +227,7 @@ impl View {
     }
 
     fn begin_round_if_due(&mut self, now: Timestamp, is_in_use: bool) {
-        if matches!(self.phase, Phase::Idle { .. }) || now < self.next_round() {
+        if self.is_idle() || now < self.next_round() {
             return;
         }
         if let Some(last_round) = self.last_round
@@ -258,7 +281,13 @@ impl View {
         }
         let was_holding = self.hold_until.take().is_some();
         match verdict {
-            Some(Verdict::Found(finding)) => self.latest = Some(finding),
+            Some(Verdict::Found(finding)) => {
+                self.latest = Some(finding);
+                // A slow answer may arrive after the client has become idle. The requests that the
+                // news sets off need no confirmation.
+                self.phase = Phase::Active;
+                self.last_round = Some(now);
+            }
             _ if was_holding => {}
             Some(Verdict::Failed(error)) => return Some(Err(error)),
             Some(Verdict::Unchanged) | None => return None,

@@ -197,7 +197,7 @@ impl Sources {
 
     /// The source that an idle client should connect to, so that it outlives those that it asks.
     pub(super) fn next_to_connect(&self, now: Timestamp) -> Option<Source> {
-        if self.states.values().filter(|state| state.is_connected).count() >= PANEL {
+        if self.states.values().filter(|state| state.is_connected).count() >= IDLE_CONNECTIONS {
             return None;
         }
         let is_worth_trying = |source: &Source| {
@@ -231,6 +231,9 @@ impl Sources {
         std::mem::take(&mut self.actions)
     }
 }
+
+/// With one to spare, an idle client can spend its turns on questions.
+const IDLE_CONNECTIONS: usize = 2;
 
 /// An idle client has few requests to spend, so it seldom spends one on a source that has failed.
 const SUSPECT_PAUSE: Duration = Duration::from_secs(60);

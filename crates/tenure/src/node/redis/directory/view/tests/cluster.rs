@@ -3,7 +3,7 @@ use tenure_core::{script::Answer, topology::SlotMap};
 use super::{Bench, NOTHING, at};
 use crate::{
     error::NodeErrorKind,
-    node::redis::directory::view::{Question, Reply, Standing, View},
+    node::redis::directory::view::{Event, Question, Reply, Standing, View},
 };
 
 /// A map in which the first node has all slots. A node's id is its name.
@@ -162,6 +162,7 @@ fn an_idle_client_spends_a_turn_on_each_login_and_ignores_failures() {
 
     bench.pass_ms(1);
     bench.answer("b", map(&["a", "b", "c", "d"]));
+    bench.tell("c", Event::Closed);
     bench.pass_ms(10_000);
     assert_eq!(bench.asked(), ["d"]);
     assert_eq!(bench.questions(), [Question::Hello]);

@@ -162,13 +162,29 @@ fn a_process_that_was_stopped_confirms_its_primary_before_its_timer_fires() {
 #[test]
 fn an_idle_client_asks_one_sentinel_after_the_other_for_its_peers() {
     let mut bench = idle();
-    bench.tell("a", Event::Switched);
     for sentinel in ALL {
         bench.pass_ms(5_000);
         assert_eq!(bench.questions(), [Question::Peers]);
         bench.answer(sentinel, Reply::Peers(peers_of(sentinel)));
         bench.pass_ms(5_000);
     }
+}
+
+#[test]
+fn an_announcement_wakes_an_idle_client_only_in_its_first_minute() {
+    let mut bench = idle();
+    bench.tell("a", Event::Switched);
+    ALL.iter().for_each(|sentinel| bench.names(sentinel, 2, "new"));
+    assert_eq!(bench.take_reports(), ["new"]);
+
+    for _ in 0..6 {
+        bench.pass_ms(10_000);
+        let sentinel = bench.asked()[0].to_owned();
+        bench.answer(&sentinel, Reply::Peers(peers_of(&sentinel)));
+    }
+    bench.tell("c", Event::Switched);
+    assert_eq!(bench.asked(), NOTHING);
+    assert!(!bench.view.holds_requests());
 }
 
 #[test]
