@@ -7,7 +7,7 @@ use crate::{ms, secs};
 /// Another group with the same name for its primary, and a higher epoch.
 fn other_group(world: &World) -> SentinelGroup {
     let group = world.sentinel_group(1);
-    group.fail_over_to(&group.replicas()[0]);
+    group.fail_over_to(&group.replicas().remove(0));
     group
 }
 
