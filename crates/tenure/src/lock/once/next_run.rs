@@ -12,7 +12,7 @@ use crate::{
     lock::{
         Lock,
         patience::{Patience, is_outage, sleep_until},
-        period::{Period, Slot},
+        period::{Interval, Period},
     },
 };
 
@@ -62,7 +62,7 @@ impl Lock {
         let (mut read, mut seen_us) = self.read_through_outage(&name).await?;
         loop {
             let now_us = read.wall_us;
-            let (latest, next) = self.slots_around(period, now_us)?;
+            let (latest, next) = self.intervals_around(period, now_us)?;
             let left = Duration::from_micros(next.scheduled_us.saturating_sub(now_us));
             let call = Call::new(&key, period, &name, latest.scheduled_us);
             if latest.scheduled_us > seen_us || has_retry_left(&call, &read, latest) {
@@ -87,8 +87,12 @@ impl Lock {
         self.read_patiently(name, &mut Patience::begin(Wait::Forever)).await
     }
 
-    fn slots_around(&self, period: &Period, wall_us: u64) -> Result<(Slot, Slot), AcquireError> {
-        period.slots_around(wall_us).ok_or_else(|| {
+    fn intervals_around(
+        &self,
+        period: &Period,
+        wall_us: u64,
+    ) -> Result<(Interval, Interval), AcquireError> {
+        period.intervals_around(wall_us).ok_or_else(|| {
             let value = format!("at {:?} since 1970", Duration::from_micros(wall_us));
             let bound = "no scheduled time is near that, so set the clock";
             self.bad_input(ConfigError::setting("the server's clock", value, bound))
@@ -98,9 +102,9 @@ impl Lock {
 
 /// Whether a run in this period has begun and may be tried again. A withdrawn run is left to the
 /// replicas that stand by: the one that withdrew it would get it again at once.
-fn has_retry_left(call: &Call<'_>, read: &RecordRead, slot: Slot) -> bool {
+fn has_retry_left(call: &Call<'_>, read: &RecordRead, interval: Interval) -> bool {
     let has_begun =
-        read.record.as_ref().is_some_and(|last| last.period == slot.number && last.attempt > 0);
+        read.record.as_ref().is_some_and(|last| last.period == interval.number && last.attempt > 0);
     has_begun && matches!(call.turn(read), Ok(Continue(_)))
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tenure_core::RecordedCalendar;
 
-use super::{Period, Slot, Which, from_unix_us, unix_us};
+use super::{Interval, Period, Which, from_unix_us, unix_us};
 use crate::Calendar;
 
 /// A calendar, and how early a call may be.
@@ -53,11 +53,11 @@ impl Period {
 
 impl Cron {
     /// The period of this moment; `None` if a clock is beyond the years that a calendar knows.
-    pub(super) fn slot_at(&self, wall_us: u64) -> Option<Slot> {
+    pub(super) fn interval_at(&self, wall_us: u64) -> Option<Interval> {
         let scheduled = self.calendar.scheduled_for(from_unix_us(wall_us), self.tolerance)?;
         let next = self.calendar.next(scheduled)?;
         let scheduled_us = unix_us(scheduled);
-        Some(Slot {
+        Some(Interval {
             number: Duration::from_micros(scheduled_us).as_secs(),
             scheduled_us,
             begins_us: unix_us(self.calendar.opens_at(scheduled, self.tolerance)),
@@ -66,8 +66,8 @@ impl Cron {
     }
 
     /// This calendar, for the record of a run in this period.
-    pub(super) fn recorded(&self, slot: Slot) -> RecordedCalendar {
-        RecordedCalendar::new(self.calendar.expression(), self.calendar.zone(), slot.ends_us)
+    pub(super) fn recorded(&self, interval: Interval) -> RecordedCalendar {
+        RecordedCalendar::new(self.calendar.expression(), self.calendar.zone(), interval.ends_us)
     }
 
     /// Whether a recorded calendar means the same. One that this host cannot read does not.

@@ -43,7 +43,7 @@ enum Which {
 
 /// One period. Its times are in microseconds since 1970, by the servers' clocks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Slot {
+pub(super) struct Interval {
     /// Its number in a record.
     pub(super) number: u64,
     /// When the job is meant to begin.
@@ -174,13 +174,13 @@ impl Period {
     }
 
     /// The period of this moment; `None` for a named period.
-    fn slot_at(&self, wall_us: u64) -> Option<Slot> {
+    fn interval_at(&self, wall_us: u64) -> Option<Interval> {
         match &self.which {
             Which::Every(length) => {
                 let length = micros(*length);
                 let number = wall_us.saturating_add(length / 2) / length;
                 let scheduled_us = number * length;
-                Some(Slot {
+                Some(Interval {
                     number,
                     scheduled_us,
                     begins_us: scheduled_us.saturating_sub(length / 2),
@@ -189,21 +189,21 @@ impl Period {
             }
             Which::Named { .. } => None,
             #[cfg(feature = "cron")]
-            Which::Cron(cron) => cron.slot_at(wall_us),
+            Which::Cron(cron) => cron.interval_at(wall_us),
         }
     }
 
-    fn slot_of(&self, number: u64) -> Option<Slot> {
-        self.slot_at(self.scheduled_us(number)?)
+    fn interval_of(&self, number: u64) -> Option<Interval> {
+        self.interval_at(self.scheduled_us(number)?)
     }
 
     /// The periods of the latest scheduled time up to this moment, and of the next one.
-    pub(super) fn slots_around(&self, wall_us: u64) -> Option<(Slot, Slot)> {
-        let slot = self.slot_at(wall_us)?;
-        if wall_us < slot.scheduled_us {
-            return Some((self.slot_at(slot.begins_us.checked_sub(1)?)?, slot));
+    pub(super) fn intervals_around(&self, wall_us: u64) -> Option<(Interval, Interval)> {
+        let interval = self.interval_at(wall_us)?;
+        if wall_us < interval.scheduled_us {
+            return Some((self.interval_at(interval.begins_us.checked_sub(1)?)?, interval));
         }
-        Some((slot, self.slot_at(slot.ends_us)?))
+        Some((interval, self.interval_at(interval.ends_us)?))
     }
 
     /// The scheduled time of period `number`; `None` for a named period.
@@ -219,14 +219,14 @@ impl Period {
 
     /// The number of the period of this moment; zero for a named period.
     pub(super) fn number_at(&self, wall_us: u64) -> u64 {
-        self.slot_at(wall_us).map_or(0, |slot| slot.number)
+        self.interval_at(wall_us).map_or(0, |interval| interval.number)
     }
 
     /// The calendar, if there is one, for the record of a run in period `number`.
     pub(super) fn recorded_calendar(&self, number: u64) -> Option<RecordedCalendar> {
-        match (&self.which, self.slot_of(number)) {
+        match (&self.which, self.interval_of(number)) {
             #[cfg(feature = "cron")]
-            (Which::Cron(cron), Some(slot)) => Some(cron.recorded(slot)),
+            (Which::Cron(cron), Some(interval)) => Some(cron.recorded(interval)),
             _ => None,
         }
     }
@@ -246,14 +246,14 @@ impl Period {
     /// How long a job that ran in period `number` is not due again, if that is longer than usual:
     /// the clock was set back by more than a period since the run.
     pub(super) fn due_again_in(&self, number: u64, wall_us: u64) -> Option<Duration> {
-        let ran = self.slot_of(number)?;
-        let is_ahead = ran.begins_us > self.slot_at(wall_us)?.ends_us;
+        let ran = self.interval_of(number)?;
+        let is_ahead = ran.begins_us > self.interval_at(wall_us)?.ends_us;
         is_ahead.then(|| Duration::from_micros(ran.ends_us.saturating_sub(wall_us)))
     }
 
     /// How much of its period is left at this moment; `None` for a named period.
     pub(super) fn left_at(&self, wall_us: u64) -> Option<Duration> {
-        Some(Duration::from_micros(self.slot_at(wall_us)?.ends_us.saturating_sub(wall_us)))
+        Some(Duration::from_micros(self.interval_at(wall_us)?.ends_us.saturating_sub(wall_us)))
     }
 
     /// The longest time since a run can have been recorded in the period of `began_us`.
@@ -261,7 +261,8 @@ impl Period {
         let span = if let Which::Named { keep, .. } = self.which {
             keep
         } else {
-            let begins_us = self.slot_at(began_us).map_or(began_us, |slot| slot.begins_us);
+            let begins_us =
+                self.interval_at(began_us).map_or(began_us, |interval| interval.begins_us);
             // The clocks of the servers may differ by this much.
             Duration::from_micros(wall_us.saturating_sub(begins_us)) + MIN_PERIOD
         };
@@ -273,7 +274,8 @@ impl Period {
         let keep = if let Which::Named { keep, .. } = self.which {
             keep
         } else {
-            let next = self.slot_of(number).and_then(|slot| self.slot_at(slot.ends_us));
+            let next =
+                self.interval_of(number).and_then(|interval| self.interval_at(interval.ends_us));
             let left_us = next.map_or(0, |next| next.ends_us.saturating_sub(wall_us));
             Duration::from_micros(left_us).max(KEEP_RUN)
         };
