@@ -67,10 +67,11 @@ fn max_ttl_sets_how_long_a_server_is_ineligible() {
         words.contains("waiting for the lock") && words.contains("does not vote yet"),
         "{words}"
     );
+    let for_short_locks = || status(&urls, &["--max-ttl", "0.5", &key]).run();
     eventually(PATIENCE, "it votes", || {
-        let ran = status(&urls, &["--max-ttl", "0.5", &key]).run().code(1).silent();
-        ran.stdout.contains(&format!("{} may vote\n", names[1]))
+        for_short_locks().stdout.contains(&format!("{} may vote\n", names[1]))
     });
+    for_short_locks().code(1).silent();
     run(&["--max-ttl", "29"]).code(64).stdout("").mentions(&["max_ttl is 29s", "own TTL"]);
     let ran = status(&urls, &["--max-ttl", "0", &key]).run().code(64).stdout("");
     ran.mentions(&["the TTL is zero"]);
