@@ -85,13 +85,7 @@ fn is_not_ready(error: &InspectError) -> bool {
     let is_passing = |error: &NodeError| {
         matches!(
             error.kind(),
-            Kind::Busy
-                | Kind::CannotSave
-                | Kind::Down
-                | Kind::Loading
-                | Kind::Migrating
-                | Kind::NoReplicas
-                | Kind::TooManyClients
+            Kind::Busy | Kind::Down | Kind::Loading | Kind::Migrating | Kind::TooManyClients
         )
     };
     matches!(error, InspectError::Unanswered(nodes) if nodes.iter().all(is_passing))

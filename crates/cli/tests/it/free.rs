@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::{FakeAnswer, FakeServer, Server, ServerKind};
 
 use crate::tool::{TENURE, Tenure, key, shared, value};
 
@@ -27,15 +27,16 @@ fn wait_returns_once_the_lock_is_free_and_does_not_take_it() {
 }
 
 #[test]
-fn wait_outlasts_a_server_that_refuses_its_first_request_for_now() {
-    let server = Server::start(ServerKind::Redis70);
-    server.cmd(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
-    let waiting = Tenure::to("wait").server(&server).args(["k"]).start();
+fn wait_goes_on_at_a_server_that_is_loading_from_the_start() {
+    let loading = FakeServer::unix(|_| {
+        let words = "-LOADING Redis is loading the dataset in memory\r\n";
+        move |command| FakeAnswer::to_handshake(&command).unwrap_or_else(|| words.into())
+    });
 
-    waiting.until_it_says("still waiting for the lock");
-    server.cmd(&["CONFIG", "SET", "min-replicas-to-write", "0"]);
+    let waiting = Tenure::to("wait").url(&loading.url()).args(["k"]).start();
 
-    waiting.wait().code(0).mentions(&["too few replicas"]);
+    let words = waiting.first_words();
+    assert!(words.contains("still waiting") && words.contains("still loading"), "{words}");
 }
 
 #[test]
