@@ -31,16 +31,16 @@ pub(crate) use link::{Link, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
-pub(crate) use survey::{Backend, OpenedNode, PendingInquiries, Survey, SurveyWork};
+pub(crate) use survey::{OpenedNode, Survey, SurveyWork};
 pub(crate) use waiter::{QueueWaiter, Residue, RetryContext, WaiterEvent};
 pub(crate) use watch::{Awaited, Watch, Watched};
 
-use std::{fmt, pin::Pin, rc::Rc, sync::Arc, time::Duration};
+use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{LockKey, Op, Reply};
 
 use crate::{
-    address::Address,
+    address::{Address, ServerAddress},
     clock::Timers,
     error::{NodeError, NodeErrorKind},
     runtime::quiet::Work,
@@ -116,6 +116,32 @@ pub(crate) trait Node: fmt::Debug {
     /// Translates the node's error for one of several keys in a request.
     fn refusal(&self, words: &str) -> NodeError {
         NodeError::new(self.name(), NodeErrorKind::Refused).with_source(words)
+    }
+}
+
+/// New connections to servers, or the reason why each is missing.
+pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
+
+/// What listings and `doctor` see behind a node: servers, or a table on this host.
+pub(crate) trait Backend: fmt::Debug {
+    /// The address of the servers; `None` for a table.
+    fn address(&self) -> Option<&Arc<ServerAddress>> {
+        None
+    }
+
+    /// Opens a connection for plain commands to each primary. A table has none.
+    fn primaries(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// The same for each sentinel in the address.
+    fn sentinels(self: Rc<Self>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// The rows of a table; `None` for servers.
+    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
+        None
     }
 }
 

@@ -1,35 +1,9 @@
 //! Looking at the servers as a whole, beside the protocol of the locks: for listings and `doctor`.
 
-use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc};
+use std::{fmt, pin::Pin, rc::Rc};
 
-use super::{Inquiry, Node, Rows};
-use crate::{address::ServerAddress, clock::Timers, error::NodeError};
-
-/// New connections to servers, or the reason why each is missing.
-pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
-
-/// What is behind a node: servers, or a table on this host.
-pub(crate) trait Backend: fmt::Debug {
-    /// The address of the servers; `None` for a table.
-    fn address(&self) -> Option<&Arc<ServerAddress>> {
-        None
-    }
-
-    /// Opens a connection for plain commands to each primary. A table has none.
-    fn primaries(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(ready(Vec::new()))
-    }
-
-    /// The same for each sentinel in the address.
-    fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(ready(Vec::new()))
-    }
-
-    /// The rows of a table; `None` for servers.
-    fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {
-        None
-    }
-}
+use super::{Backend, Node};
+use crate::clock::Timers;
 
 /// A node, and what is behind it.
 #[derive(Clone, Debug)]
