@@ -214,10 +214,11 @@ async fn under_sentinels(group: &SentinelGroup, procedure: Procedure) {
             _ = group.add_replica();
         }
         Procedure::MonitorAnew => {
+            // Before the successor exists, or the sentinels would make it a replica again.
+            group.monitor(&primary, &group.sentinels());
             let successor = primary.add_replica();
             let mut sentinels = group.sentinels();
             sentinels.retain(Server::is_up);
-            group.monitor(&primary, &group.sentinels());
             successor.promote();
             let told = if sentinels.len() == 3 { &sentinels[..2] } else { &sentinels };
             group.monitor(&successor, told);
