@@ -1,5 +1,7 @@
 //! What the callers of a run report, for its invariants.
 
+use std::{collections::BTreeMap, time::Duration};
+
 use tenure::{Lease, Token};
 use tenure_core::Share;
 
@@ -24,6 +26,8 @@ pub(super) struct Claims {
     pub(super) may_close: bool,
     /// An unlimited wait has ended with an error. The run goes on, since that harms no other rule.
     pub(super) impatient: Option<String>,
+    /// Since when each of these tokens has had two entries in a queue.
+    pub(super) queued_twice: BTreeMap<String, Duration>,
     /// The first broken rule that a caller or the operator has met.
     pub(super) noticed: Option<Breach>,
 }

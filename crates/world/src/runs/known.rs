@@ -5,7 +5,7 @@
 
 use super::{
     Breach, Plan,
-    breach::{NOTHING_LEFT, QUEUED_ONCE, RECOVERY},
+    breach::{NOTHING_LEFT, RECOVERY},
     plan::{HoldEnd, PlannedHold},
 };
 
@@ -17,11 +17,6 @@ struct KnownFailure {
 }
 
 const KNOWN_FAILURES: &[KnownFailure] = &[
-    KnownFailure {
-        name: "a failover or a late request queues a waiter twice",
-        rules: &[QUEUED_ONCE],
-        may_occur: |plan| plan.maintenance.is_some() || !plan.faults.is_empty(),
-    },
     KnownFailure {
         name: "a cancelled set serves its minimum hold",
         rules: &[RECOVERY, NOTHING_LEFT],
