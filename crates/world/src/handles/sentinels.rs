@@ -134,6 +134,7 @@ impl SentinelGroup {
     /// `SENTINEL REMOVE` and `SENTINEL MONITOR` at these sentinels. They then name this primary,
     /// with epoch 0, and announce nothing. They know only the replicas that it has now.
     pub fn monitor(&self, primary: &Server, at: &[Server]) {
+        let now = self.world.clock.now();
         let newest = opinion(primary, 0);
         primary.administer("is monitored anew", |datacenter| {
             for sentinel in at {
@@ -144,6 +145,8 @@ impl SentinelGroup {
             let group = &mut datacenter.groups[self.index];
             group.servers = replicas.chain([primary.id]).collect();
             group.newest = newest;
+            // Sentinels that have just begun to monitor a server do not demote it at once.
+            group.changed_at = now;
         });
     }
 
