@@ -256,7 +256,7 @@ impl View {
         let in_order = sources.in_order();
         let to_ask = in_order.iter().find(|source| sources.is_connected(source)).cloned();
         let to_connect = match to_ask {
-            None => in_order.into_iter().next(),
+            None => sources.youngest_first().into_iter().next(),
             Some(_) if has_just_connected => None,
             Some(_) => sources.next_to_connect(now),
         };

@@ -1,6 +1,6 @@
 //! The servers that the view can ask, and how each has behaved.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 use tenure_core::{Timestamp, topology::HostPort};
 
@@ -31,6 +31,7 @@ struct State {
     dissents: bool,
     /// When a trusted source last named it.
     named_at: Timestamp,
+    first_named_at: Timestamp,
 }
 
 impl Sources {
@@ -121,7 +122,8 @@ impl Sources {
 
     /// Records that a trusted source has named a server.
     pub(super) fn learn(&mut self, now: Timestamp, server: &HostPort) {
-        self.states.entry(self.at(server)).or_default().named_at = now;
+        let new = || State { first_named_at: now, ..State::default() };
+        self.states.entry(self.at(server)).or_insert_with(new).named_at = now;
     }
 
     /// Forgets the servers that trusted sources have stopped naming.
@@ -204,7 +206,21 @@ impl Sources {
             let is_suspect = self.has_failed(source) || self.dissents(source);
             !is_suspect || !self.was_asked_within(now, source, SUSPECT_PAUSE)
         };
-        self.in_order().into_iter().find(|it| !self.is_connected(it) && is_worth_trying(it))
+        self.youngest_first().into_iter().find(|it| !self.is_connected(it) && is_worth_trying(it))
+    }
+
+    /// All sources, with those first that are likeliest to be alive, and to stay. During a rolling
+    /// replacement, an idle client would otherwise spend its few turns on servers that are gone.
+    pub(super) fn youngest_first(&self) -> Vec<Source> {
+        let mut sources = self.in_order();
+        sources.sort_by_key(|source| {
+            let state = self.states.get(source)?;
+            if state.has_failed || state.dissents {
+                return Some((true, Reverse(Default::default())));
+            }
+            Some((false, Reverse((state.named_at, state.first_named_at))))
+        });
+        sources
     }
 
     pub(super) fn record_answer(&mut self, source: &Source) {
