@@ -10,7 +10,8 @@ pub enum Redirection {
     Moved(Slot, HostPort),
     /// The slot is being migrated to this node, and none of the keys is here. Nothing ran.
     Ask(HostPort),
-    /// The slot is being migrated, and only some of the keys are here. Nothing ran.
+    /// The slot is being migrated, and only some of the keys are here. Or it belongs to a node
+    /// without a known name, which only the map can show. Nothing ran.
     TryAgain,
     /// The slot is being migrated, and the script has stopped at a key that it had deleted itself.
     /// A part of it ran.
@@ -29,7 +30,11 @@ impl Redirection {
             code @ ("MOVED" | "ASK") => {
                 let slot = Slot::new(parts.next()?.parse().ok()?)?;
                 let (host, port) = parts.next()?.rsplit_once(':')?;
-                // A node that does not know its own name.
+                if code == "MOVED" && host == "?" {
+                    return Some(Self::TryAgain);
+                }
+                // Without a host, the node means its own. No map names the target of an `ASK`, so
+                // that host is also the best guess for an unknown one.
                 let host = if matches!(host, "" | "?") { answering_host } else { host };
                 let server = HostPort::new(host, port.parse().ok()?)?;
                 Some(if code == "ASK" { Self::Ask(server) } else { Self::Moved(slot, server) })
@@ -51,12 +56,16 @@ mod tests {
             ("::1:7000", "[::1]:7000"),
             ("[::1]:7000", "[::1]:7000"),
             (":7000", "seed:7000"),
-            ("?:7000", "seed:7000"),
         ] {
             let read = Redirection::read(&format!("MOVED 7 {endpoint}"), "seed");
             let Some(Redirection::Moved(slot, server)) = read else { panic!("{endpoint}") };
             assert_eq!((slot.get(), server.to_string().as_str()), (7, expected));
         }
+    }
+
+    #[test]
+    fn an_unknown_owner_is_not_taken_for_the_answering_host() {
+        assert_eq!(Redirection::read("MOVED 7 ?:7000", "seed"), Some(Redirection::TryAgain));
     }
 
     #[test]

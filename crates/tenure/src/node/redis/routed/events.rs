@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     clock,
-    error::NodeError,
+    error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
         handle::LinkHandle,
         link::LinkEvent,
@@ -65,7 +65,12 @@ impl RedisNode {
     }
 
     /// Sends a request elsewhere that a cluster node has refused with `error`.
-    fn redirect(self: &Rc<Self>, mut request: Request, redirection: Redirection, error: NodeError) {
+    fn redirect(
+        self: &Rc<Self>,
+        mut request: Request,
+        redirection: Redirection,
+        mut error: NodeError,
+    ) {
         if self.context.is_vote {
             return request.answer(Err(error));
         }
@@ -75,6 +80,10 @@ impl RedisNode {
         }
         if let Redirection::Moved(slot, owner) = &redirection {
             self.table.correct(*slot, owner.clone(), error.node().into());
+        }
+        // The slot has moved, even if the node could not say where.
+        if error.kind() == NodeErrorKind::WrongNode {
+            error = error.remedied_by(Remedy::Wait);
             self.refresh_topology();
         }
         // Its caller has gone, so an undo may be under way, which it must not overtake.

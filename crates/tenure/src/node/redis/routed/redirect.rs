@@ -12,11 +12,7 @@ use tenure_core::{
     topology::{HostPort, Redirection},
 };
 
-use crate::{
-    clock,
-    error::{NodeError, Remedy},
-    node::redis::request::Request,
-};
+use crate::{clock, error::NodeError, node::redis::request::Request};
 
 /// Where a request goes next.
 #[derive(Debug)]
@@ -60,7 +56,7 @@ pub(super) fn detour(request: &mut Request, redirection: Redirection, error: Nod
     };
     request.route.hops += 1;
     if request.route.hops > MAX_HOPS {
-        return Detour::Fail(error.remedied_by(Remedy::Wait));
+        return Detour::Fail(error);
     }
     at_once
 }
