@@ -63,7 +63,7 @@ pub(crate) trait Link: fmt::Debug {
     }
 
     /// The error of the last attempt to connect, unless it succeeded.
-    fn trouble(&self) -> Option<NodeError> {
+    fn last_error(&self) -> Option<NodeError> {
         None
     }
 

@@ -231,7 +231,7 @@ impl QuorumAcquisition<'_> {
     fn among_replicas(&mut self, failure: &NoQuorum) -> Option<Decision> {
         let voters = &self.protocol.voters;
         let is_replica = |error: &NodeError| error.kind() == NodeErrorKind::ReadOnly;
-        let last_errors = voters.ids().filter_map(|id| voters.link(id).trouble());
+        let last_errors = voters.ids().filter_map(|id| voters.link(id).last_error());
         let replicas = last_errors.filter(is_replica).count();
         let quorum = voters.quorum();
         if quorum.nodes() - replicas < quorum.needed() {

@@ -66,7 +66,7 @@ impl<'a> Round<'a> {
             Self { voters, request, token, vote, limit, attempt, requests, sender, responses };
         while let Some(id) = round.attempt.poll_ask() {
             let ineligible = voters.judge(id, request.max_ttl).err();
-            let unreachable = voters.link(id).trouble();
+            let unreachable = voters.link(id).last_error();
             round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
             round.send(id, round.vote.clone(), NodeResponse::Vote);
         }

@@ -245,7 +245,7 @@ impl node::Link for LinkHandle {
         self.read(|link| link.health().round_trip())
     }
 
-    fn trouble(&self) -> Option<NodeError> {
+    fn last_error(&self) -> Option<NodeError> {
         self.read(|link| link.health().last_error().cloned())
     }
 

@@ -109,7 +109,7 @@ impl VoterRecord {
 
     /// Logs once that the server is a replica.
     pub(super) fn check_role(&mut self) {
-        let last_error = self.link.trouble();
+        let last_error = self.link.last_error();
         let is_replica = last_error.is_some_and(|error| error.kind() == NodeErrorKind::ReadOnly);
         if is_replica && !self.logged.not_primary {
             self.log(NodeWarning::NotPrimary, "it is a replica, so it has no vote");
