@@ -5,8 +5,9 @@ use std::{
     collections::VecDeque,
     fmt,
     future::poll_fn,
+    pin::pin,
     rc::Rc,
-    task::{Poll, Waker},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
@@ -35,8 +36,10 @@ pub(super) struct LinkHandle {
     pub(super) server: Server,
     pub(super) context: Rc<NodeContext>,
     link: RefCell<Link>,
-    /// Wakes the link's task after a command.
+    /// Wakes the link's task after a command. `None` while that task runs.
     task: RefCell<Option<Waker>>,
+    /// Whether the link has got a command since its task last began to run.
+    has_news: Cell<bool>,
     waiters: Waiters,
     watches: Watches,
     /// The number of callers that want a connection, but have no request.
@@ -62,6 +65,7 @@ impl LinkHandle {
             server,
             context: Rc::clone(context),
             task: RefCell::default(),
+            has_news: Cell::new(false),
             waiters: Waiters::default(),
             watches: Watches::default(),
             callers_without_request: Cell::new(0),
@@ -116,12 +120,27 @@ impl LinkHandle {
         self.link.borrow_mut().poll_event()
     }
 
-    /// Has the next command wake this task.
-    pub(super) fn register_task(&self, waker: &Waker) {
-        self.task.replace(Some(waker.clone()));
+    /// Runs one step of the link's task, and has the next command wake that task.
+    ///
+    /// A command from within the step wakes it only after the runtime has run its timers. Otherwise
+    /// a server whose messages cause commands could keep a loss from being reported.
+    pub(super) fn run_task<T>(
+        &self,
+        cx: &mut Context<'_>,
+        step: impl FnOnce(&mut Context<'_>) -> T,
+    ) -> T {
+        self.task.take();
+        self.has_news.set(false);
+        let result = step(cx);
+        self.task.replace(Some(cx.waker().clone()));
+        if self.has_news.get() {
+            _ = pin!(tokio::task::yield_now()).poll(cx);
+        }
+        result
     }
 
     fn wake_task(&self) {
+        self.has_news.set(true);
         if let Some(task) = self.task.take() {
             task.wake();
         }

@@ -1,7 +1,7 @@
 //! The task of one link: it connects when there is work, reconnects when the connection ends, and
 //! hands the link's events to the node.
 
-use std::{future::poll_fn, pin::pin, rc::Rc, time::Duration};
+use std::{future::poll_fn, pin::pin, rc::Rc, task::Context, time::Duration};
 
 use tenure_core::Backoff;
 
@@ -25,15 +25,14 @@ impl RedisNode {
     /// no caller sees a link that is ahead of its waiters.
     pub(super) async fn run_link(self: Rc<Self>, link: Rc<LinkHandle>) {
         let mut connections = pin!(self.keep_connected(&link));
-        poll_fn(|cx| {
-            link.register_task(cx.waker());
+        let mut step = |cx: &mut Context<'_>| {
             let progress = connections.as_mut().poll(cx);
             while let Some(event) = link.poll_event() {
                 self.handle_event(&link, event);
             }
             progress
-        })
-        .await;
+        };
+        poll_fn(|cx| link.run_task(cx, &mut step)).await;
         link.take_unsent().into_iter().for_each(|request| self.dispatch(request));
     }
 
