@@ -26,6 +26,7 @@ pub(super) struct ClientProgram {
     pub(super) story: Story,
     /// All trouble passes, so an unlimited wait must outlast it.
     pub(super) must_be_patient: bool,
+    pub(super) has_quorum: bool,
     pub(super) claims: Rc<RefCell<Claims>>,
 }
 
@@ -153,6 +154,9 @@ impl ClientProgram {
             while let Err(ReleaseError::Unconfirmed { .. }) = lock.release(&token).await {
                 self.sleep(200).await;
             }
+        }
+        if self.has_quorum {
+            self.stays(|| "has released the set at a majority".to_owned());
         }
     }
 

@@ -69,6 +69,7 @@ impl Stage {
                 client: tenure::Client::clone(&client),
                 story: world.state.story.clone(),
                 must_be_patient: deployment.is_some(),
+                has_quorum: plan.servers > 1,
                 claims: Rc::clone(&claims),
             });
             let program = client.start(program.run(its_plan.clone()));
