@@ -13,6 +13,8 @@ pub(super) struct Claims {
     pub(super) all: Vec<Claim>,
     /// A client knows that one of its keys may remain until its TTL ends.
     pub(super) may_stay: bool,
+    /// A release has gone to a quorum only once, so a minority of its servers may keep the key.
+    pub(super) minority_may_keep: bool,
     /// The clients that began the job, in order.
     pub(super) runs: Vec<usize>,
     pub(super) detached: Vec<Detached>,

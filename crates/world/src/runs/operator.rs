@@ -51,10 +51,12 @@ impl Operator {
     /// No guard exists any more, so no lock may be held or waited for.
     fn check_keys(&self) {
         for key in [0, 1].map(key_name) {
-            for server in self.deployment.servers_of(&key) {
-                if let Some(words) = left_at(&server, &key, 0) {
-                    self.claims.borrow_mut().notice(NOTHING_LEFT, words);
-                }
+            let servers = self.deployment.servers_of(&key);
+            let left: Vec<_> = servers.iter().filter_map(|it| left_at(it, &key, 0)).collect();
+            let mut claims = self.claims.borrow_mut();
+            let tolerated = if claims.minority_may_keep { (servers.len() - 1) / 2 } else { 0 };
+            if left.len() > tolerated {
+                claims.notice(NOTHING_LEFT, left.join("; "));
             }
         }
     }

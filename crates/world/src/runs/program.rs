@@ -156,6 +156,7 @@ impl ClientProgram {
             }
         }
         if self.has_quorum {
+            self.claims.borrow_mut().minority_may_keep = true;
             self.stays(|| "has released the set at a majority".to_owned());
         }
     }
