@@ -115,7 +115,12 @@ fn a_signal_leaves_no_key_if_leaving_the_queue_takes_half_a_second() {
     let proxy = Proxy::to(&server);
     let url = format!("redis://:secret@127.0.0.1:{}", proxy.port());
     let running = at(&url, "run k true").start();
-    eventually(PATIENCE, "it waits", || !is_free(&server, "{k}:tenure.queue"));
+    // Its place shows only that the server has answered. A cut before that answer arrives would end
+    // the wait, since the client has never reached its server.
+    eventually(PATIENCE, "it watches the key", || {
+        server.cmd(&["INFO", "stats"]).text().unwrap().contains("tracking_total_keys:1")
+    });
+    assert!(!is_free(&server, "{k}:tenure.queue"));
     // The client sends nothing before the reply to its login.
     let connections = proxy.accepted();
     proxy.delay_replies(Duration::from_millis(500));
