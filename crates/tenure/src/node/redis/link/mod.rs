@@ -148,7 +148,6 @@ impl Link {
             None => ConnectionEnd::NotAccepted(error),
         };
         self.session = None;
-        self.state.lock_channels.repeat();
         // The waiters try again, which also opens the next connection.
         self.state.notify(Notice::MessagesLost);
         end
