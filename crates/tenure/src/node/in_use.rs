@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-/// While one of these exists, its node looks out for failovers. The node cannot tell that from its
+/// A guard that keeps its node watching for failovers. The node cannot infer activity from
 /// requests, since a holder with a long TTL sends none for minutes.
 #[derive(Debug, Default)]
 pub(crate) struct InUse(Option<InUseCount>);

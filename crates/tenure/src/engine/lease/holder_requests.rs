@@ -5,8 +5,8 @@
 //! no such request was under way, the key has been there all the time. `revalidate` asks for that
 //! proof, and the lease is then held again.
 //!
-//! In both functions, `renewal` is the protocol's request to raise the TTL. It sends nothing until
-//! it is awaited, and returns `None` if the lease was released in the meantime.
+//! In both functions, the future `renewal` asks the servers to raise the TTL. The future is lazy,
+//! and yields `None` if the holder has released the lease in the meantime.
 
 use tenure_core::LossReason;
 

@@ -277,7 +277,7 @@ impl PrimaryAcquisition<'_> {
         }
         progress.record_failure(Quorum::ONE, &failure);
         // A waiter also keeps a grant that replicas have not acknowledged, and asks again. If it
-        // passed the lock on, whoever had it when they return would be served first.
+        // passed the lock on, a later waiter could have the grant when the replicas reconnect.
         let keeps_place = self.waiter.is_queued();
         let mut latest = Timestamp::MAX;
         if self.grant.take().is_some() {

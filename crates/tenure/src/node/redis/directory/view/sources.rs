@@ -9,7 +9,7 @@ use super::{
     messages::{Action, Ask, Question, Source},
 };
 
-/// The sources that the user has listed, which stay for good, and those that they have named.
+/// The listed sources, which the view never forgets, and those that it has discovered.
 #[derive(Debug)]
 pub(super) struct Sources {
     states: BTreeMap<Source, State>,

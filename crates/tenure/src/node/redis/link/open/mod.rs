@@ -77,7 +77,7 @@ impl<'a> OpenLink<'a> {
         self.session.accepted.is_some()
     }
 
-    /// Whether the server should send a reply soon. One that waits for its replicas does not.
+    /// Whether the server should reply soon. It need not while `WAIT` blocks the connection.
     pub(in crate::node::redis) fn is_reply_due(&self) -> bool {
         !self.session.in_flight.is_empty() && !self.session.unacknowledged.is_waiting()
     }

@@ -36,8 +36,8 @@ impl Vote<'_> {
         self.peers.all().iter().any(|peer| peer.address == *address)
     }
 
-    /// Listing an address is not enough: sentinels list a dead peer for good, whoever has its
-    /// address by now.
+    /// Listing an address is not enough: sentinels never remove a dead peer, and another group may
+    /// have reused its address.
     fn is_in_group_with(&self, other: &Self) -> bool {
         matches!(self.peers, Peers::Hidden)
             || matches!(other.peers, Peers::Hidden)

@@ -412,7 +412,7 @@ impl Rules for SentinelRules {
         }
     }
 
-    /// Until the sentinels replace a dead primary, they name its address, whoever has it by now.
+    /// Until a failover, the sentinels name a dead primary's address, even if it has been reused.
     /// While they reach their primary, its run id proves nothing: they learn of a restart late.
     fn required_proof(&self, server: Option<&HostPort>, sources: &Sources) -> Option<Proof> {
         let votes = self.votes(true, sources);
