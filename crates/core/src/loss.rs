@@ -42,6 +42,21 @@ pub enum LossReason {
 }
 
 impl LossReason {
+    /// One word that never changes, as in the JSON of the command: `expired`, `paused`, `gone`,
+    /// `taken`, `max_hold`, `released` or `stopped`.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Expired => "expired",
+            Self::Paused { .. } => "paused",
+            Self::Gone => "gone",
+            Self::Taken { .. } => "taken",
+            Self::MaxHold => "max_hold",
+            Self::Released => "released",
+            Self::EngineStopped => "stopped",
+        }
+    }
+
     /// Whether the lease only expired. Its key may still be on the servers, in which case
     /// `revalidate` restores the lease. Every other loss is final.
     #[must_use]

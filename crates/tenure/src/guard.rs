@@ -6,7 +6,7 @@ use tenure_core::{FencingToken, LockKey, LossReason, Token, Ttl};
 use tokio::sync::oneshot;
 
 use crate::{
-    engine::{Command, Engine, Holding, LeaseCell, Leased},
+    engine::{Command, Engine, Holding, LeaseCell, LeaseId, WeakEngine},
     error::{ConfigError, ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
 };
 
@@ -207,7 +207,8 @@ impl LockGuard {
     /// ```
     #[must_use]
     pub fn lease(&self) -> Lease {
-        Lease { cell: Arc::clone(self.holding.cell()) }
+        let cell = Arc::clone(self.holding.cell());
+        Lease { id: self.holding.id(), cell, engine: self.engine.downgrade() }
     }
 
     /// Raises the key's TTL, once, to at least this long from now. Never shortens it; renewals
@@ -238,12 +239,7 @@ impl LockGuard {
     /// # }).unwrap();
     /// ```
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
-        let key = || self.key().clone();
-        let ttl = Ttl::new(ttl).map_err(ConfigError::Ttl);
-        let ttl = ttl.map_err(|error| ExtendError::Config { key: key(), error })?;
-        let lease = self.leased();
-        let result = self.engine.ask(|reply| Command::Extend { lease, ttl, reply }).await;
-        result.unwrap_or_else(|| Err(ExtendError::EngineStopped { key: key() }))
+        self.lease().extend(ttl).await
     }
 
     /// Asks the servers whether the key existed without a break since the lock was acquired, and if
@@ -284,9 +280,7 @@ impl LockGuard {
     /// # }).unwrap();
     /// ```
     pub async fn revalidate(&self) -> Result<(), RevalidateError> {
-        let lease = self.leased();
-        let result = self.engine.ask(|reply| Command::Revalidate { lease, reply }).await;
-        result.unwrap_or_else(|| Err(RevalidateError::EngineStopped { key: self.key().clone() }))
+        self.lease().revalidate().await
     }
 
     /// Releases the lock and waits until the servers confirm it.
@@ -334,10 +328,6 @@ impl LockGuard {
     }
 
     /// The arguments that identify the lease in a command.
-    fn leased(&self) -> Leased {
-        (self.holding.id(), Arc::clone(self.holding.cell()))
-    }
-
     /// Stops renewing and leaves the key to its TTL, or to the owner of the token.
     ///
     /// [`Lock::resume`](crate::Lock::resume) resumes the lease, in another process too.
@@ -392,7 +382,10 @@ impl fmt::Debug for LockGuard {
 /// ```
 #[derive(Clone)]
 pub struct Lease {
+    id: LeaseId,
     cell: Arc<LeaseCell>,
+    /// Weak, since a lease that the work keeps must not delay the flush of the last handle.
+    engine: WeakEngine,
 }
 
 impl Lease {
@@ -455,6 +448,55 @@ impl Lease {
     /// [`Loss`], as there.
     pub fn ensure_held(&self) -> Result<(), Loss> {
         self.cell.ensure_held()
+    }
+
+    /// See [`LockGuard::extend`]. Since a lease can be cloned, the call may run in another task or
+    /// outlive the guard.
+    ///
+    /// # Errors
+    ///
+    /// As there. After the release it is [`ExtendError::NotHeld`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the request: the TTL may still be raised.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let lock = client.lock("backup");
+    /// lock.run_fallible(async |lease| {
+    ///     lease.extend(std::time::Duration::from_secs(600)).await?;
+    ///     Ok(())
+    /// })
+    /// .await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
+        let key = || self.key().clone();
+        let ttl = Ttl::new(ttl).map_err(ConfigError::Ttl);
+        let ttl = ttl.map_err(|error| ExtendError::Config { key: key(), error })?;
+        let lease = (self.id, Arc::clone(&self.cell));
+        let result = self.engine.ask(|reply| Command::Extend { lease, ttl, reply }).await;
+        result.unwrap_or_else(|| Err(ExtendError::EngineStopped { key: key() }))
+    }
+
+    /// See [`LockGuard::revalidate`].
+    ///
+    /// # Errors
+    ///
+    /// As there. After the release it is [`RevalidateError::NotHeld`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the request: the lease may still be restored.
+    pub async fn revalidate(&self) -> Result<(), RevalidateError> {
+        let lease = (self.id, Arc::clone(&self.cell));
+        let result = self.engine.ask(|reply| Command::Revalidate { lease, reply }).await;
+        result.unwrap_or_else(|| Err(RevalidateError::EngineStopped { key: self.key().clone() }))
     }
 
     /// The error for a loss of this lease with this reason.

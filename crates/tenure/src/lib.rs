@@ -140,7 +140,7 @@ pub mod doctor;
 #[cfg(doctest)]
 mod documents;
 mod engine;
-mod error;
+pub mod error;
 mod event;
 mod fence_gate;
 mod guard;

@@ -197,7 +197,7 @@ impl RunRecord {
             .number("child_status", status)
             .number("child_signal", signal)
             .holder("holder", self.holder.as_ref().or(taken_by))
-            .text("lost", self.lost.as_ref().map(word))
+            .text("lost", self.lost.as_ref().map(LossReason::name))
             .holder("taken_by", taken_by)
             .slots(self.slots(0));
         if let Some(period) = self.grants.first().and_then(|grant| grant.period.as_deref()) {
@@ -222,19 +222,6 @@ impl RunRecord {
 
     fn slots(&self, index: usize) -> &[u32] {
         self.grants.get(index).map_or(&[], |grant| &grant.slots)
-    }
-}
-
-/// The reason of a loss in one word.
-fn word(reason: &LossReason) -> &'static str {
-    match reason {
-        LossReason::Expired => "expired",
-        LossReason::Paused { .. } => "paused",
-        LossReason::Gone => "gone",
-        LossReason::Taken { .. } => "taken",
-        LossReason::MaxHold => "max_hold",
-        LossReason::Released => "released",
-        _ => "stopped",
     }
 }
 

@@ -128,6 +128,30 @@ impl Client {
     pub fn close(self) -> Result<(), CloseError> {
         block_on(self.0.close())
     }
+
+    /// See [`crate::Client::shutdown`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn shutdown(&self) -> Result<(), CloseError> {
+        block_on(self.0.shutdown())
+    }
+
+    /// See [`crate::Client::is_running`].
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.0.is_running()
+    }
+
+    /// See [`crate::Client::restart`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn restart(&self) -> Result<Self, ConfigError> {
+        self.0.restart().map(Self)
+    }
 }
 
 /// A blocking client that shares the engine of an async one.

@@ -117,6 +117,28 @@ impl ClientBuilder {
         address::absolute(&self.addresses.join(","), &self.common)
     }
 
+    /// Checks the addresses and reads the files that they name, as [`connect`](Self::connect) does,
+    /// but starts no thread. So a program can refuse a bad address before it forks, and connect in
+    /// each child.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`connect`](Self::connect), except [`ConfigError::Engine`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// assert!(tenure::Client::builder().address("redis://127.0.0.1:6379").check().is_ok());
+    /// assert!(tenure::Client::builder().address("redis://127.0.0.1:99999").check().is_err());
+    /// ```
+    pub fn check(&self) -> Result<(), ConfigError> {
+        self.parse().map(drop)
+    }
+
+    fn parse(&self) -> Result<Vec<Address>, ConfigError> {
+        address::list(&self.addresses.join(","), &self.common)
+    }
+
     /// Creates the client. Nothing is sent before its first operation.
     ///
     /// It reads the files that the addresses name. If one is a pipe, it blocks until the pipe's
@@ -128,11 +150,11 @@ impl ClientBuilder {
     /// Those of [`Client::connect`], and [`ConfigError`] if a setting matches none of the
     /// addresses.
     pub fn connect(self) -> Result<Client, ConfigError> {
-        let addresses = address::list(&self.addresses.join(","), &self.common)?;
+        let addresses = self.parse()?;
         let warnings: Vec<String> = addresses.iter().flat_map(Address::warnings).cloned().collect();
         warnings.iter().for_each(|warning| event::unwise_address(warning));
         let table = address::first_table(&addresses);
-        Ok(Client::of(Engine::start(addresses)?, warnings, table))
+        Ok(Client::of(self, Engine::start(addresses)?, warnings, table))
     }
 }
 

@@ -3,17 +3,18 @@
 mod builder;
 mod doctor;
 mod family;
+mod life;
 #[cfg(feature = "redis-1")]
 mod redis_1;
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use tenure_core::{HolderLabel, MarkerMode, Shown, Ttl};
 
 pub use self::builder::ClientBuilder;
 use crate::{
     engine::{Command, Engine, MarkerUse},
-    error::{CloseError, ConfigError, InspectError},
+    error::{ConfigError, InspectError},
     list::{ListOptions, Listing},
     lock::{Lock, LockOptions},
     report::NodeReport,
@@ -34,7 +35,11 @@ use crate::{
 /// which holds the clock, or use `memory://`, whose calls return before the clock can move.
 ///
 /// A client does not survive `fork`: in the child, every call returns `EngineStopped`, and dropping
-/// a guard releases nothing.
+/// a guard releases nothing. [`Client::restart`] gives the child a client of its own.
+///
+/// The client's thread calls the wakers of all futures, and the subscribers of `tracing` and
+/// `metrics`. None of them may block, for example on an interpreter's lock: every renewal would
+/// wait with it.
 ///
 /// ```
 /// # smol::block_on(async {
@@ -53,6 +58,9 @@ pub struct Client {
     warnings: Arc<[String]>,
     /// The name of the first address that is not a server.
     table: Option<Arc<str>>,
+    /// For a restart. Its functions are only called by a new engine, so no panic can leave them in a
+    /// state that a caller sees.
+    builder: Arc<AssertUnwindSafe<ClientBuilder>>,
 }
 
 impl Client {
@@ -152,7 +160,12 @@ impl Client {
         ClientBuilder::default()
     }
 
-    fn of(engine: Engine, warnings: Vec<String>, table: Option<Arc<str>>) -> Self {
+    fn of(
+        builder: ClientBuilder,
+        engine: Engine,
+        warnings: Vec<String>,
+        table: Option<Arc<str>>,
+    ) -> Self {
         Self {
             engine,
             label: default_label(),
@@ -160,6 +173,7 @@ impl Client {
             prefix: Arc::default(),
             warnings: warnings.into(),
             table,
+            builder: Arc::new(AssertUnwindSafe(builder)),
         }
     }
 
@@ -385,37 +399,6 @@ impl Client {
         let max_ttl = Ttl::new(longest).map_err(|error| bad(ConfigError::Ttl(error)))?;
         let command = |reply| Command::OpenMarkers { max_ttl, marker_use, reply };
         self.engine.ask(command).await.ok_or(InspectError::EngineStopped { key: None })
-    }
-
-    /// Waits for the answers to all releases, at most 2 s, and stops the engine.
-    ///
-    /// Afterwards, all handles on this client return `EngineStopped`. Leases that are still held
-    /// are lost: their `lost()` resolves, and their keys end with their TTL.
-    ///
-    /// # Errors
-    ///
-    /// [`CloseError`] if releases stay unanswered; their keys end with their TTL.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future does not undo the request: the engine still stops.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # smol::block_on(async {
-    /// # let client = tenure::Client::connect("memory://")?;
-    /// drop(client.lock("stock").acquire().await?);
-    /// // Waits for the answer to that release.
-    /// client.close().await?;
-    /// # Ok::<_, Box<dyn std::error::Error>>(())
-    /// # }).unwrap();
-    /// ```
-    pub async fn close(self) -> Result<(), CloseError> {
-        match self.engine.ask(|reply| Command::Close { reply }).await {
-            Some(0) | None => Ok(()),
-            Some(unanswered) => Err(CloseError { unanswered }),
-        }
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) enum Command {
     /// Run work that looks at the servers as a whole.
     Survey(SurveyWork),
     /// Wait for the answers to all releases, then stop. Replies with the number of unanswered ones.
-    Close { reply: oneshot::Sender<usize> },
+    Close { held: HeldLeases, reply: oneshot::Sender<usize> },
     /// Reply at this time. Handles have no timers, since they run on any executor.
     Sleep { until: Timestamp, reply: oneshot::Sender<()> },
     /// Report when every release is written.
@@ -79,6 +79,14 @@ pub(crate) type NodesReply<T> = oneshot::Sender<Result<T, NodeErrors>>;
 
 /// Receives the result of an acquisition.
 pub(crate) type AcquireReply = oneshot::Sender<Result<Acquired, AcquireError>>;
+
+/// What becomes of the leases that are still held when a client is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HeldLeases {
+    /// Their keys stay until their TTL ends, since their work may still run.
+    Abandon,
+    Release,
+}
 
 /// The result of an acquisition.
 #[derive(Debug)]

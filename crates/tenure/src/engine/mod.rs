@@ -51,7 +51,7 @@ mod status;
 
 use std::{
     fmt, io,
-    sync::{Arc, Mutex, PoisonError, mpsc as std_mpsc},
+    sync::{Arc, Mutex, PoisonError, Weak, mpsc as std_mpsc},
     thread::ThreadId,
 };
 
@@ -59,8 +59,8 @@ use tenure_core::{LockKey, Token, Ttl};
 use tokio::sync::oneshot;
 
 pub(crate) use self::{
-    command::{Acquired, Command, Holding, NodesReply, RecordRead},
-    lease::{LeaseCell, Leased},
+    command::{Acquired, Command, HeldLeases, Holding, NodesReply, RecordRead},
+    lease::{LeaseCell, LeaseId},
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
     request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
@@ -81,6 +81,10 @@ use crate::{
 /// A handle to an engine. Cheap to clone; the engine stops when the last one is dropped.
 #[derive(Clone)]
 pub(crate) struct Engine(Arc<Inner>);
+
+/// A handle that does not keep its engine running.
+#[derive(Clone)]
+pub(crate) struct WeakEngine(Weak<Inner>);
 
 struct Inner {
     /// The addresses of the servers, without user and password.
@@ -122,6 +126,10 @@ impl Engine {
         Arc::as_ptr(&self.0).addr()
     }
 
+    pub(crate) fn downgrade(&self) -> WeakEngine {
+        WeakEngine(Arc::downgrade(&self.0))
+    }
+
     /// Has a simulated host run the engine, instead of a thread.
     #[cfg(feature = "simulation")]
     fn start_on(host: &dyn crate::platform::host::Host, nodes: Vec<Address>) -> Self {
@@ -149,7 +157,7 @@ impl Engine {
         self.0.protocol
     }
 
-    fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.0.inbox.status.is_alive()
     }
 
@@ -207,6 +215,16 @@ impl Engine {
         let asked = key.clone();
         let command = |reply| Command::Report { key: asked, max_ttl, trial, reply };
         self.ask(command).await.ok_or(InspectError::EngineStopped { key })
+    }
+}
+
+impl WeakEngine {
+    /// See [`Engine::ask`].
+    pub(crate) async fn ask<T>(
+        &self,
+        command: impl FnOnce(oneshot::Sender<T>) -> Command,
+    ) -> Option<T> {
+        Engine(self.0.upgrade()?).ask(command).await
     }
 }
 

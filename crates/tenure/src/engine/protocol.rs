@@ -41,7 +41,6 @@ pub(super) trait Renewing {
     /// Asks the nodes to prove that a lease's key has existed since the grant.
     async fn revalidate(self: Rc<Self>, lease: Leased) -> Result<(), RevalidateError>;
 
-    #[cfg(feature = "testing")]
     fn all_leases(&self) -> Vec<Leased>;
 }
 

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::{
     acquire,
-    command::{Command, NodesReply},
+    command::{Command, HeldLeases, NodesReply},
     context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
     inbox::{Commands, WeakInbox},
@@ -57,8 +57,8 @@ impl<P: Protocol> RunLoop<P> {
             busy_poll::command_received();
             match command {
                 Command::Stop => return self.stop(&mut commands).await,
-                Command::Close { reply } => {
-                    let unanswered = self.close(&mut commands).await;
+                Command::Close { held, reply } => {
+                    let unanswered = self.close(held, &mut commands).await;
                     // Sending fails if the caller has stopped waiting.
                     _ = reply.send(unanswered);
                     return;
@@ -177,13 +177,19 @@ impl<P: Protocol> RunLoop<P> {
     }
 
     /// Ends all acquisitions and leases. Returns the number of releases without an answer.
-    async fn close(self: &Rc<Self>, commands: &mut Commands<Command>) -> usize {
+    async fn close(self: &Rc<Self>, held: HeldLeases, commands: &mut Commands<Command>) -> usize {
         self.context().end_acquisitions().await;
         // A caller may have stopped waiting just when it got the lock. Its release was queued after
         // `Close`.
         while let Some(command) = commands.try_recv() {
             if let Command::Release { .. } | Command::Detach { .. } = command {
                 self.handle(command);
+            }
+        }
+        // Only now, or a release would hand its lock to a waiter of this very client.
+        if held == HeldLeases::Release {
+            for (lease, _) in self.protocol.all_leases() {
+                self.protocol.release(lease, None);
             }
         }
         let unanswered = self.context().releases.await_answers().await;

@@ -6,6 +6,7 @@
 //! its text, and `Debug` shows that text too, for an error that `main` returns.
 
 mod acquire;
+mod category;
 mod config;
 mod hint;
 mod inspect;
@@ -22,6 +23,7 @@ mod work;
 pub(crate) use crate::platform::is_shortage;
 pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
+pub use category::ErrorKind;
 pub use config::ConfigError;
 pub use inspect::InspectError;
 pub use kind::NodeErrorKind;

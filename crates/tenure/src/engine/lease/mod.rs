@@ -6,9 +6,8 @@ mod key_state;
 mod pace;
 mod table;
 
-pub(crate) use self::cell::{LeaseCell, Leased};
+pub(crate) use self::cell::{LeaseCell, LeaseId, Leased};
 pub(super) use self::{
-    cell::LeaseId,
     key_state::{KeyState, Verdict},
     pace::{MAX_IN_A_BATCH, RenewalPace},
     table::{Grant, LeaseDetails, LeaseEntry, LeaseRenewal, Leases, Purpose},

@@ -267,7 +267,6 @@ impl<D: LeaseDetails> Leases<D> {
         })
     }
 
-    #[cfg(feature = "testing")]
     pub(in crate::engine) fn all(&self) -> Vec<Leased> {
         let entries = self.entries.borrow();
         entries.iter().map(|(id, entry)| (*id, Arc::clone(&entry.cell))).collect()

@@ -39,9 +39,10 @@ impl Releasing for PrimaryProtocol {
         }
         let pending = Pending { recipient: Rc::clone(&self.node), release, until };
         let moves = self.moves.get();
+        // First, since a table in memory frees the lock at once, and the guard may still exist.
+        entry.settle();
         let first = pending.send();
         let in_progress = self.context.releases.begin();
-        entry.settle();
 
         let primary = Rc::clone(self);
         // The rare steps are boxed, since a large task takes much longer to create.

@@ -154,7 +154,6 @@ impl Renewing for PrimaryProtocol {
         Ok(())
     }
 
-    #[cfg(feature = "testing")]
     fn all_leases(&self) -> Vec<Leased> {
         self.leases.all()
     }

@@ -3,7 +3,7 @@
 
 use std::{cell::RefCell, rc::Rc};
 
-use tenure_core::{FencingToken, Next, NodeId, Quorum, Release, Timestamp};
+use tenure_core::{FencingToken, LossReason, Next, NodeId, Quorum, Release, Timestamp};
 
 use super::{
     QuorumProtocol,
@@ -52,6 +52,8 @@ impl Releasing for QuorumProtocol {
         let mut release = release_of(&entry);
         // With equal counters, all nodes grant the same fencing token next.
         release.fencing_token = Some(entry.cell.fencing_token());
+        // First, since a table in memory frees the lock at once, and the guard may still exist.
+        entry.cell.lose(LossReason::Released);
         for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
             let release = ops::Release { residue: hold.residue_at_release(), ..release.clone() };
             let mut until = entry.latest_expiry();
@@ -62,7 +64,6 @@ impl Releasing for QuorumProtocol {
             let pending = PendingRelease { recipient: self.voters.voter(node), release, until };
             self.release_on_node(pending, hold, Rc::clone(&votes));
         }
-        entry.settle();
     }
 
     fn detach(self: &Rc<Self>, lease: LeaseId) {

@@ -194,7 +194,6 @@ impl Renewing for QuorumProtocol {
         self.leases.revalidate(&lease, self.renew_now(lease.0, Purpose::Proof)).await
     }
 
-    #[cfg(feature = "testing")]
     fn all_leases(&self) -> Vec<Leased> {
         self.leases.all()
     }

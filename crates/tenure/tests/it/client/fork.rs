@@ -72,6 +72,10 @@ pub(super) fn parent() {
             ));
             assert!(lock.force_release().is_err());
             drop(guard);
+            assert!(!client.is_running());
+            let own = client.restart().unwrap();
+            assert!(own.lock(program::setting("KEY")).try_acquire().unwrap().is_none());
+            own.lock(program::setting("KEY") + ":child").acquire().unwrap().release().unwrap();
             client.close().unwrap();
         });
     }

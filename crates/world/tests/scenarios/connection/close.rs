@@ -1,9 +1,9 @@
 //! Closing a client waits for the replies to its releases, and counts those that are missing.
 
-use tenure::{AcquireError, Client, LossReason, ReleaseError};
-use tenure_world::World;
+use tenure::{AcquireError, Client, LockOptions, LossReason, ReleaseError, error::ErrorKind};
+use tenure_world::{Server, World};
 
-use crate::{LONG, ms};
+use crate::{LONG, ms, secs};
 
 /// The engine sees the release of a dropped guard and the close at the same moment.
 ///
@@ -63,4 +63,93 @@ fn after_close_every_handle_returns_engine_stopped() {
     assert!(world.finish(lock.inspect()).is_err());
     world.finish(Client::clone(&alice).close()).unwrap();
     assert!(server.exists("k"), "a held lock keeps its TTL");
+}
+
+/// In the other order, the release would hand the lock to her own waiter.
+#[test]
+fn a_shutdown_ends_the_waits_and_then_releases_the_leases() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let lock = alice.lock("k").ttl(LONG);
+    let guard = world.finish(lock.acquire()).unwrap();
+    let hers = alice.start(async move { lock.acquire().await });
+    world.until("she also waits", || server.waiters("k").len() == 1);
+    let lock = bob.lock("k");
+    let his = bob.start(async move { lock.acquire().await });
+    world.until("he waits behind her", || server.waiters("k").len() == 2);
+
+    world.finish(alice.shutdown()).unwrap();
+
+    assert_eq!(guard.ensure_held().unwrap_err().reason, LossReason::Released);
+    assert_eq!(world.finish(hers).unwrap_err().kind(), ErrorKind::Closed);
+    world.within(ms(10), "he has the lock", || his.is_finished());
+    assert!(world.finish(his).is_ok());
+    assert!(!alice.is_running());
+}
+
+#[test]
+fn a_shutdown_frees_every_server_of_a_quorum_and_serves_a_minimum_hold() {
+    let world = World::new();
+    let servers = [world.server(), world.server(), world.server()];
+    let alice = world.client("alice", &servers.each_ref().map(Server::url).join(","));
+    world.finish(alice.open_new(LONG)).unwrap();
+    let _plain = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
+    let _job = world.finish(alice.lock("job").ttl(LONG).min_hold(secs(5)).acquire()).unwrap();
+
+    world.finish(alice.shutdown()).unwrap();
+
+    assert!(servers.iter().all(|server| !server.exists("k")));
+    assert!(servers.iter().all(|server| (1..=5_100).contains(&server.pttl("job"))));
+}
+
+#[test]
+fn a_restarted_client_has_the_prefix_and_the_options_of_the_closed_one() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let closed = alice.with_prefix("shop:").with_options(LockOptions::new().ttl(LONG));
+    world.finish(closed.shutdown()).unwrap();
+
+    let restarted = world.finish(alice.start(async move { closed.restart() })).unwrap();
+    let _guard = world.finish(restarted.lock("k").acquire()).unwrap();
+
+    assert!(server.pttl("shop:k") > 30_000);
+    assert!(!alice.is_running());
+}
+
+#[test]
+fn a_lease_extends_without_its_guard_but_not_after_the_release() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let guard = world.finish(alice.lock("k").acquire()).unwrap();
+    let lease = guard.lease();
+
+    world.finish(lease.extend(LONG)).unwrap();
+    assert!(server.pttl("k") > 30_000);
+    world.finish(guard.release()).unwrap();
+
+    assert_eq!(world.finish(lease.extend(LONG)).unwrap_err().kind(), ErrorKind::Lost);
+    assert_eq!(world.finish(lease.revalidate()).unwrap_err().kind(), ErrorKind::Lost);
+    assert!(!server.exists("k"));
+}
+
+#[test]
+fn each_failure_of_an_acquisition_has_its_kind() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let kind = |key| world.finish(alice.lock(key).acquire_within(secs(1))).unwrap_err().kind();
+    let _guard = world.finish(alice.lock("held").acquire()).unwrap();
+    server.cmd(&["HSET", "data", "field", "value"]);
+
+    assert_eq!(kind("held"), ErrorKind::Busy);
+    assert_eq!(kind(""), ErrorKind::Invalid);
+    assert_eq!(kind("data"), ErrorKind::Invalid);
+    server.kill();
+    assert_eq!(kind("free"), ErrorKind::Unavailable);
+    assert_eq!(world.finish(alice.shutdown()).unwrap_err().kind(), ErrorKind::Unavailable);
+    assert_eq!(kind("free"), ErrorKind::Closed);
 }
