@@ -2,7 +2,7 @@
 
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
-    Leader, Lease, LockOptions,
+    KeyError, Leader, Lease, LockKey, LockOptions,
     error::{AcquireError, BoxError, InspectError, RunError, WorkError},
     event,
     lock::{self, flatten_boxed, flatten_typed, resign},
@@ -38,6 +38,15 @@ impl Election {
     #[must_use = "this election keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self(self.0.with_options(options))
+    }
+
+    /// See [`crate::Election::key`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn key(&self) -> Result<&LockKey, KeyError> {
+        self.0.key()
     }
 
     /// See [`crate::Election::candidate`].
@@ -116,6 +125,17 @@ impl Election {
     pub fn observe(&self) -> Observer {
         Observer(self.0.observe())
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl Election {
+    /// See [`crate::Election::options`].
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.0.options()
+    }
+
+    lock::setters!();
 }
 
 /// See [`crate::Observer`].

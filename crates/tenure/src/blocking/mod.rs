@@ -305,6 +305,7 @@ impl Lock {
 /// Settings. Each setter changes one, and keeps the others.
 impl Lock {
     lock::setters!();
+    lock::deprecated_setters!();
 }
 
 /// See [`crate::LockGuard`].

@@ -121,6 +121,21 @@ impl LockSet {
     }
 }
 
+/// Settings. Each setter changes one for every lock of the set, and keeps each lock's others.
+impl LockSet {
+    /// See [`crate::LockSet::options`].
+    #[must_use]
+    pub fn options(&self) -> &LockOptions {
+        self.0.options()
+    }
+
+    fn map_options(self, change: impl Fn(LockOptions) -> LockOptions) -> Self {
+        Self(self.0.map_options(change))
+    }
+
+    lock::setters!(by map_options);
+}
+
 /// See [`crate::LockSetGuard`].
 ///
 /// ```

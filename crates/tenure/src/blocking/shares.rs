@@ -2,7 +2,7 @@
 
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
-    LockOptions,
+    KeyError, LockKey, LockOptions,
     error::{AcquireError, InspectError},
     lock,
 };
@@ -40,6 +40,15 @@ impl Semaphore {
         Self(self.0.with_options(options))
     }
 
+    /// See [`crate::Semaphore::key`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn key(&self) -> Result<&LockKey, KeyError> {
+        self.0.key()
+    }
+
     /// See [`crate::Semaphore::permit`].
     #[must_use]
     pub fn permit(&self) -> Lock {
@@ -68,6 +77,17 @@ impl Semaphore {
     }
 }
 
+/// Settings. Each setter changes one, and keeps the others.
+impl Semaphore {
+    /// See [`crate::Semaphore::options`].
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.0.options()
+    }
+
+    lock::setters!();
+}
+
 /// See [`crate::RwLock`].
 ///
 /// ```
@@ -84,6 +104,15 @@ impl RwLock {
     #[must_use = "this lock keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self(self.0.with_options(options))
+    }
+
+    /// See [`crate::RwLock::key`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn key(&self) -> Result<&LockKey, KeyError> {
+        self.0.key()
     }
 
     /// See [`crate::RwLock::read`].
@@ -106,4 +135,15 @@ impl RwLock {
     pub fn downgrade(&self, writing: LockGuard) -> Result<LockGuard, AcquireError> {
         block_on(self.0.downgrade(writing.0)).map(LockGuard)
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl RwLock {
+    /// See [`crate::RwLock::options`].
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.0.options()
+    }
+
+    lock::setters!();
 }

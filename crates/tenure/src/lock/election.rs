@@ -1,5 +1,6 @@
 //! The election of one leader among many candidates.
 
+use tenure_core::{KeyError, LockKey};
 use tracing::Instrument as _;
 
 use super::{
@@ -52,6 +53,15 @@ impl Election {
     #[must_use = "this election keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self { lock: self.lock.with_options(options) }
+    }
+
+    /// The key, which begins with the client's prefix if it has one.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::key`].
+    pub fn key(&self) -> Result<&LockKey, KeyError> {
+        self.lock.key()
     }
 
     /// The lock whose holder is the leader, with this value: for [`Lock::try_acquire`] and the
@@ -212,6 +222,17 @@ impl Election {
             patience.pause(&candidate.engine).await;
         }
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl Election {
+    /// This election's settings.
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.lock.options()
+    }
+
+    super::setters!();
 }
 
 /// Ends a term whose work has returned. `None` if the term was lost first: the work may have

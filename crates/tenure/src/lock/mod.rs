@@ -44,7 +44,7 @@ pub use self::{
 pub(crate) use self::{
     election::resign,
     run::{finish, flatten, flatten_boxed, flatten_typed},
-    setters::setters,
+    setters::{deprecated_setters, setters},
 };
 use crate::{
     engine::{
@@ -488,6 +488,7 @@ impl Lock {
 /// Settings. Each setter changes one, and keeps the others.
 impl Lock {
     setters!();
+    deprecated_setters!();
 }
 
 impl fmt::Debug for Lock {

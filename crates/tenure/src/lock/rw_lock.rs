@@ -50,6 +50,15 @@ impl RwLock {
         Self { lock: self.lock.with_options(options) }
     }
 
+    /// The key, which begins with the client's prefix if it has one.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::key`].
+    pub fn key(&self) -> Result<&LockKey, tenure_core::KeyError> {
+        self.lock.key()
+    }
+
     /// The lock for a reader. It refuses [`Lock::steal`], [`Lock::once`] and
     /// [`LockOptions::min_hold`]. [`Lock::force_release`] ends the leases of all readers.
     #[doc(alias("readLock", "shared"))]
@@ -119,6 +128,17 @@ impl RwLock {
         let bound = "a downgrade needs a writer of the same key and client";
         Err(ConfigError::setting("the guard", found, bound))
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl RwLock {
+    /// This lock's settings.
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.lock.options()
+    }
+
+    super::setters!();
 }
 
 /// A hold between two guards. Dropping it releases the hold, whether or not the server has turned

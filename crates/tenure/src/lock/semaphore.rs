@@ -1,5 +1,7 @@
 //! A lock that a limited number of clients hold at once.
 
+use tenure_core::{KeyError, LockKey};
+
 use super::{Lock, LockOptions, mode::Mode};
 use crate::error::InspectError;
 
@@ -43,6 +45,15 @@ impl Semaphore {
     #[must_use = "this semaphore keeps its own settings; use the returned one"]
     pub fn with_options(&self, options: LockOptions) -> Self {
         Self { lock: self.lock.with_options(options), limit: self.limit }
+    }
+
+    /// The key, which begins with the client's prefix if it has one.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::key`].
+    pub fn key(&self) -> Result<&LockKey, KeyError> {
+        self.lock.key()
     }
 
     /// A request for one permit.
@@ -89,4 +100,15 @@ impl Semaphore {
         let in_use = u32::try_from(shares.permits_in_use).unwrap_or(u32::MAX);
         Ok(limit.saturating_sub(in_use))
     }
+}
+
+/// Settings. Each setter changes one, and keeps the others.
+impl Semaphore {
+    /// This semaphore's settings.
+    #[must_use]
+    pub const fn options(&self) -> &LockOptions {
+        self.lock.options()
+    }
+
+    super::setters!();
 }

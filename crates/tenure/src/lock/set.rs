@@ -89,7 +89,7 @@ impl LockSet {
     /// # }).unwrap();
     /// ```
     pub async fn acquire(&self) -> Result<LockSetGuard, AcquireError> {
-        self.acquire_waiting(self.wait()).await?.map_err(Missed::into_error)
+        self.acquire_waiting(self.shortest_wait()).await?.map_err(Missed::into_error)
     }
 
     /// Acquires all locks or none, waiting at most this long in total.
@@ -205,7 +205,7 @@ impl LockSet {
         flatten(self.run(work).await)
     }
 
-    fn wait(&self) -> Wait {
+    fn shortest_wait(&self) -> Wait {
         let limits = self.locks.iter().filter_map(|lock| match lock.options.wait {
             Wait::Forever => None,
             Wait::Within(longest) => Some(longest),
@@ -261,6 +261,24 @@ impl LockSet {
         }
         Ok(entries.into_values().collect())
     }
+}
+
+/// Settings. Each setter changes one for every lock of the set, and keeps each lock's others.
+impl LockSet {
+    /// The settings of the first lock; the defaults if the set is empty. The locks that were given
+    /// to [`LockSet::of`] may differ in theirs.
+    #[must_use]
+    pub fn options(&self) -> &LockOptions {
+        static DEFAULTS: std::sync::LazyLock<LockOptions> =
+            std::sync::LazyLock::new(LockOptions::new);
+        self.locks.first().map_or(&DEFAULTS, Lock::options)
+    }
+
+    pub(crate) fn map_options(self, change: impl Fn(LockOptions) -> LockOptions) -> Self {
+        Self::of(self.locks.into_iter().map(|lock| lock.map_options(&change)))
+    }
+
+    super::setters!(by map_options);
 }
 
 /// A lock, and its position among those that the user gave.
