@@ -84,7 +84,7 @@ fn line(wanted: &LeaderArgs, leader: Option<&Leader>) -> String {
         .key(wanted.lock.key.as_encoded_bytes())
         .prefix(&wanted.lock.prefix)
         .text("value", value)
-        .number("fence", leader.map(|leader| leader.number.get()))
+        .number("fence", leader.map(|leader| leader.fencing_token.get()))
         .line()
 }
 

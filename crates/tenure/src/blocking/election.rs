@@ -1,5 +1,9 @@
 //! The election of a leader.
 
+use std::{future::poll_fn, pin::Pin};
+
+use futures_core::Stream as _;
+
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
     KeyError, Leader, Lease, LockKey, LockOptions,
@@ -21,7 +25,7 @@ impl Client {
 ///
 /// ```
 /// let election = tenure::blocking::Client::connect("memory://")?.election("scheduler");
-/// election.lead_fallible("10.0.0.5:8080", |lease| {
+/// election.run_fallible("10.0.0.5:8080", |lease| {
 ///     for job in ["backup", "report"] {
 ///         lease.ensure_held()?;
 ///         println!("starting {job}");
@@ -64,14 +68,14 @@ impl Election {
         block_on(self.0.campaign(value)).map(LockGuard)
     }
 
-    /// Runs the work in each term of this candidate. Unlike [`crate::Election::lead`], it cannot
+    /// Runs the work in each term of this candidate. Unlike [`crate::Election::run`], it cannot
     /// stop the work: the work must return once [`Lease::ensure_held`] fails. Its output is then
     /// dropped, and the candidate campaigns again.
     ///
     /// # Errors
     ///
     /// As the async method.
-    pub fn lead<T>(&self, value: &str, mut work: impl FnMut(Lease) -> T) -> Result<T, RunError<T>> {
+    pub fn run<T>(&self, value: &str, mut work: impl FnMut(Lease) -> T) -> Result<T, RunError<T>> {
         loop {
             let term = block_on(self.0.campaign_through_outages(value));
             let term = term.map_err(RunError::Acquire)?;
@@ -83,8 +87,44 @@ impl Election {
         }
     }
 
-    /// See [`crate::Election::lead_fallible`]. As with [`Election::lead`], the work must return
+    /// See [`crate::Election::run_fallible`]. As with [`Election::run`], the work must return
     /// once [`Lease::ensure_held`] fails.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn run_fallible<T>(
+        &self,
+        value: &str,
+        work: impl FnMut(Lease) -> Result<T, BoxError>,
+    ) -> Result<T, WorkError> {
+        flatten_boxed(self.run(value, work))
+    }
+
+    /// See [`crate::Election::run_typed`]. As with [`Election::run`], the work must return once
+    /// [`Lease::ensure_held`] fails.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn run_typed<T, E: From<WorkError>>(
+        &self,
+        value: &str,
+        work: impl FnMut(Lease) -> Result<T, E>,
+    ) -> Result<T, E> {
+        flatten_typed(self.run(value, work))
+    }
+
+    /// The same as [`Election::run`]. The two differ only in the async API.
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn lead<T>(&self, value: &str, work: impl FnMut(Lease) -> T) -> Result<T, RunError<T>> {
+        self.run(value, work)
+    }
+
+    /// The same as [`Election::run_fallible`]. The two differ only in the async API.
     ///
     /// # Errors
     ///
@@ -94,11 +134,10 @@ impl Election {
         value: &str,
         work: impl FnMut(Lease) -> Result<T, BoxError>,
     ) -> Result<T, WorkError> {
-        flatten_boxed(self.lead(value, work))
+        self.run_fallible(value, work)
     }
 
-    /// See [`crate::Election::lead_typed`]. As with [`Election::lead`], the work must return once
-    /// [`Lease::ensure_held`] fails.
+    /// The same as [`Election::run_typed`]. The two differ only in the async API.
     ///
     /// # Errors
     ///
@@ -108,7 +147,7 @@ impl Election {
         value: &str,
         work: impl FnMut(Lease) -> Result<T, E>,
     ) -> Result<T, E> {
-        flatten_typed(self.lead(value, work))
+        self.run_typed(value, work)
     }
 
     /// See [`crate::Election::leader`].
@@ -157,8 +196,17 @@ impl Observer {
     /// # Errors
     ///
     /// As the async method.
-    #[expect(clippy::should_implement_trait, reason = "it never ends, and has the async name")]
+    #[expect(clippy::should_implement_trait, reason = "it returns no end, and has the async name")]
     pub fn next(&mut self) -> Result<Option<Leader>, InspectError> {
         block_on(self.0.next())
+    }
+}
+
+/// Each item is a result of [`Observer::next`]. It ends as the stream of [`crate::Observer`] does.
+impl Iterator for Observer {
+    type Item = Result<Option<Leader>, InspectError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        block_on(poll_fn(|cx| Pin::new(&mut self.0).poll_next(cx)))
     }
 }

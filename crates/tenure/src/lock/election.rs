@@ -33,7 +33,7 @@ use crate::{
 /// term.release().await?;
 ///
 /// // Runs the work in each term of this process, until the work ends.
-/// election.lead("10.0.0.5:8080", async |lease| println!("term {}", lease.fencing_token())).await?;
+/// election.run("10.0.0.5:8080", async |lease| println!("term {}", lease.fencing_token())).await?;
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// # }).unwrap();
 /// ```
@@ -107,6 +107,12 @@ impl Election {
     /// release. A campaign continues through an outage, even if no server was ever reached, for as
     /// long as [`LockOptions::wait`] permits: without a limit by default.
     ///
+    /// The work is an async closure, which may own, borrow and change state that outlives the terms.
+    /// **To spawn this future, let the closure own what it uses:** write `async move`, and capture no
+    /// references. Otherwise the compiler cannot prove that the future is `Send`, and reports a
+    /// "higher-ranked lifetime error" or that `Send` "is not general enough". [`Election::lead`] has
+    /// no such limit, but its work cannot change the closure's state.
+    ///
     /// # Errors
     ///
     /// [`RunError::Acquire`] if the wait of a campaign is over, or if waiting cannot help: bad
@@ -116,35 +122,45 @@ impl Election {
     /// # Cancel safety
     ///
     /// Dropping the future drops the work's, and resigns in the background.
-    pub async fn lead<T, F, W>(&self, value: &str, mut work: F) -> Result<T, RunError<T>>
-    where
-        F: FnMut(Lease) -> W,
-        W: Future<Output = T>,
-    {
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let election = client.election("scheduler");
+    /// let mut terms = Vec::new();
+    /// election.run("10.0.0.5:8080", async |lease| terms.push(lease.fencing_token())).await?;
+    /// assert_eq!(terms.len(), 1);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    #[doc(alias = "lead_mut")]
+    pub async fn run<T>(
+        &self,
+        value: &str,
+        mut work: impl AsyncFnMut(Lease) -> T,
+    ) -> Result<T, RunError<T>> {
         loop {
             let term = self.campaign_through_outages(value).await.map_err(RunError::Acquire)?;
-            let span = event::work(term.key(), term.fencing_token());
-            let Ok(output) = unless(work(term.lease()).instrument(span), term.lost()).await else {
-                continue;
-            };
-            if let Some(result) = resign(term, output).await {
+            if let Some(result) = serve(work(term.lease()), term).await {
                 return result;
             }
         }
     }
 
-    /// As [`Election::lead`], for work that may use `?` on any error. If the work fails during its
+    /// As [`Election::run`], for work that may use `?` on any error. If the work fails during its
     /// term, the candidate resigns and returns the error. If the term was lost first, it drops the
     /// error and campaigns again.
     ///
     /// # Errors
     ///
-    /// [`WorkError::Failed`] if the work failed, otherwise those of [`Election::lead`] as
+    /// [`WorkError::Failed`] if the work failed, otherwise those of [`Election::run`] as
     /// [`WorkError::Lock`].
     ///
     /// # Cancel safety
     ///
-    /// As [`Election::lead`].
+    /// As [`Election::run`].
     ///
     /// # Examples
     ///
@@ -153,19 +169,19 @@ impl Election {
     /// # let client = tenure::Client::connect("memory://")?;
     /// # async fn schedule(_: tenure::Lease) -> std::io::Result<()> { Ok(()) }
     /// let election = client.election("scheduler");
-    /// election.lead_fallible("10.0.0.5:8080", async |lease| Ok(schedule(lease).await?)).await?;
+    /// election.run_fallible("10.0.0.5:8080", async |lease| Ok(schedule(lease).await?)).await?;
     /// # Ok::<_, Box<dyn std::error::Error>>(())
     /// # }).unwrap();
     /// ```
-    pub async fn lead_fallible<T, F, W>(&self, value: &str, work: F) -> Result<T, WorkError>
-    where
-        F: FnMut(Lease) -> W,
-        W: Future<Output = Result<T, BoxError>>,
-    {
-        flatten_boxed(self.lead(value, work).await)
+    pub async fn run_fallible<T>(
+        &self,
+        value: &str,
+        work: impl AsyncFnMut(Lease) -> Result<T, BoxError>,
+    ) -> Result<T, WorkError> {
+        flatten_boxed(self.run(value, work).await)
     }
 
-    /// As [`Election::lead_fallible`], for work that returns your own error type: see
+    /// As [`Election::run_fallible`], for work that returns your own error type: see
     /// [`Lock::run_typed`].
     ///
     /// # Errors
@@ -174,7 +190,81 @@ impl Election {
     ///
     /// # Cancel safety
     ///
-    /// As [`Election::lead`].
+    /// As [`Election::run`].
+    pub async fn run_typed<T, E: From<WorkError>>(
+        &self,
+        value: &str,
+        work: impl AsyncFnMut(Lease) -> Result<T, E>,
+    ) -> Result<T, E> {
+        flatten_typed(self.run(value, work).await)
+    }
+
+    /// As [`Election::run`], for a function that returns a future, such as
+    /// `|lease| async move { .. }`.
+    ///
+    /// That future cannot borrow from the function, so **for an async closure that owns or changes
+    /// state, call [`Election::run`]**. In return, this future is `Send` whenever the function and
+    /// its future are, also in generic code.
+    ///
+    /// # Errors
+    ///
+    /// As [`Election::run`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::run`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let client = tenure::Client::connect("memory://")?;
+    /// let election = client.election("scheduler");
+    /// election.lead("10.0.0.5:8080", |lease| async move { println!("{lease:?}") }).await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    // Neither bound includes the other: a generic `FnMut` is no `AsyncFnMut`, and an async closure
+    // that lends its state is no `FnMut`. So `run` and `lead` cannot call each other.
+    pub async fn lead<T, F, W>(&self, value: &str, mut work: F) -> Result<T, RunError<T>>
+    where
+        F: FnMut(Lease) -> W,
+        W: Future<Output = T>,
+    {
+        loop {
+            let term = self.campaign_through_outages(value).await.map_err(RunError::Acquire)?;
+            if let Some(result) = serve(work(term.lease()), term).await {
+                return result;
+            }
+        }
+    }
+
+    /// As [`Election::run_fallible`], for a function that returns a future: see [`Election::lead`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Election::run_fallible`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::run`].
+    pub async fn lead_fallible<T, F, W>(&self, value: &str, work: F) -> Result<T, WorkError>
+    where
+        F: FnMut(Lease) -> W,
+        W: Future<Output = Result<T, BoxError>>,
+    {
+        flatten_boxed(self.lead(value, work).await)
+    }
+
+    /// As [`Election::run_typed`], for a function that returns a future: see [`Election::lead`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Election::run_typed`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Election::run`].
     pub async fn lead_typed<T, E, F, W>(&self, value: &str, work: F) -> Result<T, E>
     where
         F: FnMut(Lease) -> W,
@@ -233,6 +323,16 @@ impl Election {
     }
 
     super::setters!();
+}
+
+/// Runs the work of one term, and ends the term. `None` if it was lost.
+async fn serve<T>(
+    work: impl Future<Output = T>,
+    term: LockGuard,
+) -> Option<Result<T, RunError<T>>> {
+    let span = event::work(term.key(), term.fencing_token());
+    let output = unless(work.instrument(span), term.lost()).await.ok()?;
+    resign(term, output).await
 }
 
 /// Ends a term whose work has returned. `None` if the term was lost first: the work may have

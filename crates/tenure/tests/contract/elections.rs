@@ -12,7 +12,7 @@ pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place)
     at.all_catch_up(&election.candidate(&address));
     let leader = observer.next().unwrap().expect("it has a leader");
     assert_eq!(leader.value, address);
-    assert_eq!(leader.number, first.fencing_token());
+    assert_eq!(leader.fencing_token, first.fencing_token());
 
     let value = "节点 2, 100%p1/2";
     let candidate = at.client().election(&at.key).candidate(value);
@@ -21,13 +21,13 @@ pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place)
     at.all_catch_up(&candidate);
     let successor = observer.next().unwrap().expect("it has a leader");
     assert_eq!(successor.value, value);
-    assert_eq!(successor.number, second.fencing_token());
-    assert!(successor.number > leader.number);
+    assert_eq!(successor.fencing_token, second.fencing_token());
+    assert!(successor.fencing_token > leader.fencing_token);
     second.release().unwrap();
     assert_eq!(observer.next().unwrap(), None);
 
     // The first term is lost, so the work begins again in another.
-    let mut terms = vec![successor.number];
+    let mut terms = vec![successor.fencing_token];
     let operator = at.client().lock(&at.key);
     let led = election.lead("again", |lease| {
         terms.push(lease.fencing_token());

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, future::pending, rc::Rc};
 
 use tenure::{AcquireError, Election, InspectError, Lease, LockOptions, LossReason, RunError};
-use tenure_world::{Client, Task, World};
+use tenure_world::{Client, Task, World, timeout};
 
 use crate::{
     lease::{close, connected},
@@ -65,7 +65,10 @@ fn a_leader_returns_after_its_server_was_gone() {
     world.within(secs(2), "she leads again", || alice.works());
     let [first, second] = alice.terms().try_into().unwrap();
     assert!(second.fencing_token() > first.fencing_token());
-    assert_eq!(world.finish(observer.next()).unwrap().unwrap().number, second.fencing_token());
+    assert_eq!(
+        world.finish(observer.next()).unwrap().unwrap().fencing_token,
+        second.fencing_token()
+    );
     alice.campaign.cancel();
     assert_eq!(world.finish(observer.next()).unwrap(), None);
 }
@@ -123,7 +126,7 @@ fn a_candidate_whose_grant_is_lost_leads_for_one_term() {
     world.throughout(secs(10), "she leads", || alice.works());
     let [term] = alice.terms().try_into().unwrap();
     let leader = world.finish(election(&client).leader()).unwrap().unwrap();
-    assert_eq!(leader.number, term.fencing_token());
+    assert_eq!(leader.fencing_token, term.fencing_token());
 }
 
 #[test]
@@ -171,4 +174,61 @@ fn a_leader_that_was_stopped_drops_its_work_and_queues_behind_its_successor() {
     assert!(bob.terms()[0].fencing_token() > hers.fencing_token());
     world.throughout(secs(10), "bob leads alone", || bob.works() && !alice.works());
     assert_eq!(server.waiters("scheduler").len(), 1);
+}
+
+/// Other events arrive faster than the server answers, and each drops the call.
+#[test]
+fn an_observer_in_a_busy_select_sees_the_leader() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    bob.route_to(&server).delay(ms(5));
+    let leading = world.finish(election(&alice).campaign("alice")).unwrap();
+    let mut observer = election(&bob).observe();
+    let mut next_change = || {
+        let seen = (0..200).find_map(|_| world.finish(timeout(ms(2), observer.next())));
+        seen.expect("he has seen nothing").unwrap()
+    };
+
+    assert_eq!(next_change().unwrap().fencing_token, leading.fencing_token());
+    world.finish(leading.release()).unwrap();
+    assert_eq!(next_change(), None);
+}
+
+#[test]
+fn the_clone_of_an_observer_with_a_request_in_progress_sees_the_leader_too() {
+    let world = World::new();
+    let server = world.server();
+    let alice = connected(&world, "alice", &server.url());
+    let _leading = world.finish(election(&alice).campaign("alice")).unwrap();
+    alice.route_to(&server).delay(ms(5));
+    let mut observer = election(&alice).observe();
+    assert!(world.finish(timeout(ms(2), observer.next())).is_none());
+
+    let mut clone = observer.clone();
+
+    assert_eq!(world.finish(clone.next()).unwrap().unwrap().value, "alice");
+    assert_eq!(world.finish(observer.next()).unwrap().unwrap().value, "alice");
+}
+
+#[test]
+fn the_work_of_a_leader_keeps_its_state_from_term_to_term() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let election = election(&alice).max_hold(secs(1));
+    let mut terms = Vec::new();
+
+    let led = world.finish(election.run("alice", async |lease| {
+        terms.push(lease.fencing_token());
+        if terms.len() < 3 {
+            pending::<()>().await;
+        }
+    }));
+
+    led.unwrap();
+    assert_eq!(terms.len(), 3);
+    assert!(terms.is_sorted_by(|earlier, later| earlier < later), "{terms:?}");
+    assert!(!server.exists("scheduler"));
 }

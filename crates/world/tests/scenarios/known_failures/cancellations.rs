@@ -1,7 +1,7 @@
 //! Clean-up that a dropped future or a stopped process skips.
 
 use tenure::LockOptions;
-use tenure_world::{World, timeout};
+use tenure_world::World;
 
 use crate::{LONG, ms, secs};
 
@@ -57,23 +57,6 @@ fn a_downgrade_outlasts_one_slow_reply() {
     let reading = world.finish(lock.downgrade(writing));
 
     assert!(reading.is_ok(), "she has given up a valid lock: {reading:?}");
-}
-
-/// Other events arrive faster than the server answers, and each drops the call.
-#[test]
-#[should_panic(expected = "he has seen nothing")]
-fn an_observer_in_a_busy_select_sees_the_leader() {
-    let world = World::new();
-    let server = world.server();
-    let alice = world.client("alice", &server.url());
-    let bob = world.client("bob", &server.url());
-    bob.route_to(&server).delay(ms(5));
-    let _leading = world.finish(alice.election("k").campaign("alice")).unwrap();
-    let mut observer = bob.election("k").observe();
-
-    let seen = (0..200).find_map(|_| world.finish(timeout(ms(2), observer.next())));
-
-    assert_eq!(seen.expect("he has seen nothing").unwrap().unwrap().value, "alice");
 }
 
 /// golang/go#37852.
