@@ -13,13 +13,16 @@
 //! # }
 //! ```
 //!
-//! Start with [`Client::connect`] and [`Lock::run_fallible`]. [`Lock::run_typed`] keeps your own
-//! error type, and [`Lock::run`] is for work that cannot fail. To hold a lock by hand, use the
-//! [`LockGuard`] of [`Lock::acquire`] or [`Lock::try_acquire`]. [`LockOptions`] has the TTL, the
-//! wait and all other settings, for one lock or [for a client](Client::with_options).
+//! Start with [`Client::connect`] and [`Lock::run_fallible`]. The work may use `?` on any error, and
+//! the call returns one [`error::WorkError`]. To hold a lock by hand, use the [`LockGuard`] of
+//! [`Lock::acquire`], which waits, or of [`Lock::try_acquire`], which does not.
+//!
+//! Every handle has a setter for each of the [`LockOptions`], such as `.ttl(..)` and
+//! `.max_wait(..)`. By default a lease is renewed in the background, and a wait has no limit.
 //!
 //! [`blocking`] has the same names for threads. The async API runs on any executor: a [`Client`]
-//! owns one thread with its connections, renewals and releases.
+//! owns one thread with its connections, renewals and releases. Clients and handles are cheap to
+//! clone, and can be sent to other tasks.
 //!
 //! A lock is `SET key token PX ttl` if absent, at the key exactly as given. Libraries that do the
 //! same (go-zero, redsync, redis-py, hand-written code) exclude `tenure` and are excluded by it.
@@ -28,24 +31,102 @@
 //!
 //! All of them are leases, with fencing tokens and the loss signal.
 //!
-//! | need | use |
-//! |---|---|
-//! | at most N holders | [`Semaphore`] |
-//! | many readers or one writer | [`RwLock`] |
-//! | several keys, without deadlock | [`LockSet`] |
-//! | work on one of many replicas | [`Election`] |
-//! | acquiring a lock again while it is held | [`Owner`] |
-//! | separate keys for each tenant | [`Client::with_prefix`] |
+//! | need | call | type |
+//! |---|---|---|
+//! | at most N holders | [`Client::semaphore`] | [`Semaphore`] |
+//! | many readers or one writer | [`Client::rw_lock`] | [`RwLock`] |
+//! | several keys, without deadlock | [`Client::lock_all`] | [`LockSet`] |
+//! | work on one of many replicas | [`Client::election`] | [`Election`] |
+//! | acquiring a lock again while it is held | [`Owner::new`] | [`Owner`] |
+//! | a job once per period, on one of many hosts | [`Lock::once`] | [`job::Period`] |
+//! | separate keys for each tenant | [`Client::with_prefix`] | [`Client`] |
 //!
 //! Several servers that vote have no permits and no readers, and offer the rest.
 //!
-//! [`Client::list`] shows which locks there are, who holds them and who waits.
+//! ## A worker pool with permits
+//!
+//! A permit is a [`Lock`]. Its [slot](Lease::slot) is a number below the limit that no other holder
+//! has.
+//!
+//! ```
+//! # async fn render(_: u32, _: Option<u32>) -> std::io::Result<()> { Ok(()) }
+//! # #[tokio::main] async fn main() -> anyhow::Result<()> {
+//! # let client = tenure::Client::connect("memory://")?;
+//! use std::time::Duration;
+//!
+//! // At most four at a time, among all processes.
+//! let gpus = client.semaphore("gpu", 4).ttl(Duration::from_secs(10));
+//! let mut workers = tokio::task::JoinSet::new();
+//! for frame in 0..20 {
+//!     let permit = gpus.permit();
+//!     workers.spawn(async move {
+//!         permit.run_fallible(async |lease| Ok(render(frame, lease.slot()).await?)).await
+//!     });
+//! }
+//! while let Some(rendered) = workers.join_next().await {
+//!     rendered??;
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! ## A leader with state
+//!
+//! [`Election::run_fallible`] calls the work in each term of this process, and drops its future when
+//! the term is lost. The closure's state outlives the terms. When the work returns, the leader
+//! resigns. Others find the leader with [`Election::leader`] or [`Election::observe`].
+//!
+//! ```
+//! # async fn dispatch(_: u32, _: tenure::FencingToken) -> std::io::Result<()> { Ok(()) }
+//! # #[tokio::main] async fn main() -> anyhow::Result<()> {
+//! # let client = tenure::Client::connect("memory://")?;
+//! let election = client.election("scheduler");
+//! let mut next_job = 0;
+//! let leader = tokio::spawn(async move {
+//!     // In a spawned task, the closure must own what it uses: write `async move`.
+//!     election.run_fallible("10.0.0.5:8080", async move |lease| {
+//!         while next_job < 100 {
+//!             dispatch(next_job, lease.fencing_token()).await?;
+//!             next_job += 1;
+//!         }
+//!         Ok(next_job)
+//!     }).await
+//! });
+//! assert_eq!(leader.await??, 100);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! ## A transfer between two accounts
+//!
+//! A set acquires its keys in a fixed order, so opposite transfers do not deadlock. The work gets a
+//! [`Lease`] for each key, in the order in which you gave them.
+//!
+//! ```
+//! # async fn add(_: &str, _: i64, _: tenure::FencingToken) -> std::io::Result<()> { Ok(()) }
+//! # #[tokio::main] async fn main() -> anyhow::Result<()> {
+//! # let client = tenure::Client::connect("memory://")?;
+//! let (from, to) = ("account:2", "account:1");
+//! let accounts = client.lock_all([from, to]).max_wait(std::time::Duration::from_secs(5));
+//! accounts.run_fallible(async |leases| {
+//!     if from == to {
+//!         return Err("the accounts are the same".into());
+//!     }
+//!     add(from, -25, leases[0].fencing_token()).await?;
+//!     add(to, 25, leases[1].fencing_token()).await?;
+//!     Ok(())
+//! }).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A lost lease stops the work at any `await`, so make both writes in one transaction.
 //!
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
 //! write. Only the resource can refuse that write, by the [fencing token](Lease::fencing_token):
-//! each acquisition gets a larger one. [`FenceGate`] checks it in memory, [`FENCED_SET`] in Redis.
+//! each acquisition gets a larger one. [`fence`] has checks for resources in memory and in Redis.
 //! `SAFETY.md` in the repository lists each promise with the tests that prove it.
 //!
 //! # Features
@@ -61,12 +142,12 @@
 //!   trusts, or one in the file that `?ca=/path/to/ca.pem` names, must have signed the server's
 //!   certificate.
 //! * `cron`: jobs that run once for each scheduled time of a cron expression in a time zone:
-//!   `Calendar`, `Period::cron` and `Lock::schedule`.
+//!   `job::Calendar`, `Period::cron` and `Lock::schedule`.
 //! * `metrics`: counters and histograms, through the [`metrics`](https://docs.rs/metrics/0.24)
 //!   facade 0.24.
 //! * `serde`: `Serialize` and `Deserialize` of [`serde`](https://docs.rs/serde/1) 1. A
 //!   [`FencingToken`] is a number; a [`Token`] is its text, which is a secret.
-//! * `redis-1`: [`ClientBuilder`] from the `ConnectionInfo` of the crate
+//! * `redis-1`: [`options::ClientBuilder`] from the `ConnectionInfo` of the crate
 //!   [`redis`](https://docs.rs/redis/1) 1.x.
 //! * `testing`: the module `testing`, which takes locks away and lets servers fail, to test what a
 //!   program does then.
@@ -77,16 +158,21 @@
 //! never becomes a yes or a no. Each error is one line that says what failed, for which lock, what
 //! each server answered and what to try. `Debug` shows the same line, so `main` may return it.
 //!
-//! * [`AcquireError`]: `TimedOut` says that another client holds the lock, `NoQuorum` that the
-//!   state is unknown. [`Lock::try_acquire`] returns `None` if another client holds it.
-//! * [`WorkError`]: of [`Lock::run_fallible`]; either the work failed, or the lock did.
-//! * [`RunError`]: of [`Lock::run`] and [`Lock::try_run`]. It contains the work's output if there
-//!   is one.
-//! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
-//!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
-//! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
-//!   settings.
-//! * [`NodeError`]: the failure of one server, with its [`NodeErrorKind`] and a hint.
+//! [`error`] has the types. To tell the failures of `run_fallible` apart:
+//!
+//! ```
+//! use tenure::error::{AcquireError, RunError, WorkError};
+//!
+//! fn explain(error: &WorkError) -> &'static str {
+//!     match error {
+//!         WorkError::Failed(_) => "the work returned an error",
+//!         WorkError::Lock(RunError::Acquire(AcquireError::TimedOut { .. })) => "held by another",
+//!         WorkError::Lock(RunError::Acquire(_)) => "the work did not begin",
+//!         WorkError::Lock(RunError::Lost { .. }) => "the lease was lost during the work",
+//!         _ => "the work is done, but the release was not confirmed",
+//!     }
+//! }
+//! ```
 //!
 //! # Several servers
 //!
@@ -95,7 +181,7 @@
 //! servers, not replicas of each other.
 //!
 //! ```
-//! # fn example() -> Result<(), tenure::ConfigError> {
+//! # fn example() -> Result<(), tenure::error::ConfigError> {
 //! let client = tenure::Client::connect("redis://a:6379,redis://b:6379,redis://c:6379")?;
 //! # Ok(())
 //! # }
@@ -142,11 +228,15 @@ mod documents;
 mod engine;
 pub mod error;
 mod event;
+pub mod fence;
 mod fence_gate;
 mod guard;
-mod list;
+pub mod inspect;
+pub mod job;
+pub mod list;
 mod lock;
 mod node;
+pub mod options;
 mod platform;
 mod report;
 mod runtime;
@@ -156,28 +246,31 @@ pub mod simulation;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use address::Credentials;
-#[cfg(feature = "cron")]
-pub use calendar::Calendar;
-pub use client::{Client, ClientBuilder};
-pub use error::{
-    AcquireError, CloseError, ConfigError, ExtendError, InspectError, ListError, Loss, NoQuorum,
-    NodeError, NodeErrorKind, NodeErrors, ReleaseError, RenewalFailure, RevalidateError, RunError,
-    WorkError,
-};
-pub use fence_gate::{FENCED_SET, FenceGate, StaleToken};
+pub use client::Client;
 pub use guard::{Lease, LockGuard};
-pub use list::ListProgress;
-pub use list::{ListOptions, ListedLock, Listing, LockKind};
-#[cfg(feature = "cron")]
-pub use lock::Schedule;
 pub use lock::{
-    Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Once, Owner, PastRun,
-    Period, PeriodRun, ReentrantGuard, Renewal, RwLock, Semaphore,
+    Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Owner, ReentrantGuard,
+    RwLock, Semaphore,
 };
-pub use report::{Level, NodeReport};
-pub use tenure_core::{
-    FenceFault, FencingToken, Held, Holder, HolderLabel, Inspection, JobState, KeyError,
-    LabelError, LockKey, LossReason, OtherLibraries, Share, ShareHolder, Shares, Source, Ticket,
-    Token, TokenError, TtlError, TtlLeft, Wait, Waiter,
+pub use tenure_core::{FencingToken, Token};
+
+// Released programs name these at the root. The documentation shows each in its module only.
+#[cfg(feature = "cron")]
+#[doc(hidden)]
+pub use job::{Calendar, Schedule};
+#[doc(hidden)]
+pub use {
+    error::{
+        AcquireError, CloseError, ConfigError, ExtendError, InspectError, KeyError, LabelError,
+        ListError, Loss, LossReason, NoQuorum, NodeError, NodeErrorKind, NodeErrors, ReleaseError,
+        RenewalFailure, RevalidateError, RunError, TokenError, TtlError, WorkError,
+    },
+    fence::{FENCED_SET, FenceGate, StaleToken},
+    inspect::{
+        FenceFault, Held, Holder, HolderLabel, Inspection, Level, LockKey, NodeReport, Share,
+        ShareHolder, Shares, Source, Ticket, TtlLeft, Waiter,
+    },
+    job::{JobState, Once, PastRun, Period, PeriodRun},
+    list::{ListOptions, ListProgress, ListedLock, Listing, LockKind},
+    options::{ClientBuilder, Credentials, OtherLibraries, Renewal, Wait},
 };

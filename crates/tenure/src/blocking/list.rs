@@ -1,4 +1,4 @@
-//! The list of all locks, as an iterator.
+//! The list of all locks, as an iterator. [`crate::list`] has the other types.
 
 use super::{Client, block_on};
 use crate::{ListError, ListOptions, ListProgress, ListedLock};

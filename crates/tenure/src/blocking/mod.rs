@@ -2,11 +2,25 @@
 //!
 //! Each call blocks the calling thread until the reply arrives. The calls work anywhere, even
 //! inside an async runtime, where they block one of its threads.
+//!
+//! This module has only the types whose methods block. Leases, options, errors and reports are those
+//! of the async API, such as [`Lease`] and [`LockOptions`].
+//!
+//! ```
+//! let client = tenure::blocking::Client::connect("memory://")?;
+//! let left = client.lock("stock").run_fallible(|lease| {
+//!     // Nothing can stop a thread, so long work checks its lease between its steps.
+//!     lease.ensure_held()?;
+//!     Ok("100".parse::<u32>()? - 1)
+//! })?;
+//! assert_eq!(left, 99);
+//! # Ok::<_, Box<dyn std::error::Error>>(())
+//! ```
 
 mod doctor;
 mod election;
-mod list;
-mod once;
+pub mod job;
+pub mod list;
 mod owner;
 mod park;
 mod run;
@@ -15,7 +29,6 @@ mod shares;
 
 use std::{fmt, time::Duration};
 
-pub use crate::lock::{Leader, Renewal};
 use crate::{
     FencingToken, Holder, Inspection, KeyError, Lease, LockKey, LockOptions, LossReason,
     NodeReport, Token,
@@ -26,12 +39,18 @@ use crate::{
     guard, lock,
 };
 pub use election::{Election, Observer};
-pub use list::Listing;
-pub use once::PeriodRun;
 pub use owner::{Owner, ReentrantGuard};
 pub(crate) use park::block_on;
 pub use set::{LockSet, LockSetGuard};
 pub use shares::{RwLock, Semaphore};
+
+// Released programs name these here. The documentation shows each in its module only.
+#[doc(hidden)]
+pub use {
+    crate::lock::{Leader, Renewal},
+    job::PeriodRun,
+    list::Listing,
+};
 
 /// See [`crate::Client`].
 ///

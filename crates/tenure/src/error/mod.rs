@@ -4,6 +4,19 @@
 //! what remains on the servers. The text of an error is one complete line: the operation, the lock,
 //! the answer of each server, and what to try. So no error has a source that would repeat a part of
 //! its text, and `Debug` shows that text too, for an error that `main` returns.
+//!
+//! * [`AcquireError`]: `TimedOut` says that another client holds the lock, `NoQuorum` that the
+//!   state is unknown. [`Lock::try_acquire`](crate::Lock::try_acquire) returns `None` if another
+//!   client holds it.
+//! * [`WorkError`]: of [`Lock::run_fallible`](crate::Lock::run_fallible); either the work failed,
+//!   or the lock did. [`Lock::run_typed`](crate::Lock::run_typed) converts it into your own type.
+//! * [`RunError`]: of [`Lock::run`](crate::Lock::run). It contains the work's output if there is
+//!   one.
+//! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
+//!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
+//! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
+//!   settings.
+//! * [`NodeError`]: the failure of one server, with its [`NodeErrorKind`] and a hint.
 
 mod acquire;
 mod category;
@@ -34,6 +47,7 @@ pub use nodes::NodeErrors;
 pub(crate) use remedy::Remedy;
 pub use renewal::RenewalFailure;
 pub use run::RunError;
+pub use tenure_core::{KeyError, LabelError, LossReason, TokenError, TtlError};
 pub(crate) use work::BoxError;
 pub use work::WorkError;
 

@@ -1,4 +1,7 @@
-//! The list of all locks, as a stream.
+//! Which locks there are, who holds them and who waits.
+//!
+//! [`Client::list`](crate::Client::list) takes [`ListOptions`], and returns a [`Listing`]: a stream
+//! with a [`ListedLock`] for each lock.
 
 mod entry;
 mod options;

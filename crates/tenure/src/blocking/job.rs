@@ -1,4 +1,4 @@
-//! Jobs that run once per period.
+//! Jobs that run once per period. [`crate::job`] has the other types.
 
 use std::time::{Duration, SystemTime};
 
