@@ -6,6 +6,7 @@ use tenure_core::{FencingToken, LockKey, LossReason, Token, Ttl};
 use tokio::sync::oneshot;
 
 use crate::{
+    clock,
     engine::{Command, Engine, Holding, LeaseCell, LeaseId, WeakEngine},
     error::{ConfigError, ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
 };
@@ -52,6 +53,21 @@ impl LockGuard {
 
     pub(crate) const fn engine(&self) -> &Engine {
         &self.engine
+    }
+
+    pub(crate) fn cell(&self) -> &LeaseCell {
+        self.holding.cell()
+    }
+
+    /// For a command that takes over the lease. The caller must keep a handle of the engine.
+    pub(crate) fn into_holding(self) -> Holding {
+        self.holding
+    }
+
+    /// Lets a maximum hold begin now.
+    pub(crate) fn limit_hold(&self, longest: Duration) {
+        let end = clock::now() + longest;
+        self.engine.send(Command::LimitHold { lease: self.holding.id(), end });
     }
 
     /// The lock's key.

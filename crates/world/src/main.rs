@@ -65,7 +65,6 @@ fn print(seed: u64) -> ExitCode {
 fn search(from: u64, time: Duration) -> ExitCode {
     let next = AtomicU64::new(from);
     let holds = AtomicU64::new(0);
-    let known = AtomicU64::new(0);
     let broken = AtomicU64::new(u64::MAX);
     let is_over = AtomicBool::new(false);
     let began = Instant::now();
@@ -77,9 +76,7 @@ fn search(from: u64, time: Duration) -> ExitCode {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     let run = Plan::of(seed).run();
                     holds.fetch_add(run.holds as u64, Ordering::Relaxed);
-                    if run.known_failure.is_some() {
-                        known.fetch_add(1, Ordering::Relaxed);
-                    } else if run.breach.is_some() {
+                    if run.breach.is_some() {
                         broken.fetch_min(seed, Ordering::Relaxed);
                         is_over.store(true, Ordering::Relaxed);
                     }
@@ -90,10 +87,9 @@ fn search(from: u64, time: Duration) -> ExitCode {
     let plans = next.load(Ordering::Relaxed) - from;
     let seconds = began.elapsed().as_secs_f64();
     println!(
-        "{plans} plans in {seconds:.0} s, {:.0} a minute, {} holds, {} ended by known failures",
+        "{plans} plans in {seconds:.0} s, {:.0} a minute, {} holds",
         plans as f64 / seconds * 60.0,
-        holds.load(Ordering::Relaxed),
-        known.load(Ordering::Relaxed)
+        holds.load(Ordering::Relaxed)
     );
     match broken.load(Ordering::Relaxed) {
         u64::MAX => ExitCode::SUCCESS,

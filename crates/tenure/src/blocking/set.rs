@@ -5,7 +5,10 @@ use std::time::Duration;
 use super::{Client, Lock, LockGuard, park::block_on};
 use crate::{
     Lease, LockOptions,
-    error::{AcquireError, BoxError, Loss, ReleaseError, RunError, WorkError},
+    error::{
+        AcquireError, BoxError, ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError,
+        RunError, WorkError,
+    },
     lock::{self, finish, flatten, flatten_boxed, flatten_typed},
 };
 
@@ -182,6 +185,36 @@ impl LockSetGuard {
     /// As the async method.
     pub fn ensure_held(&self) -> Result<(), Loss> {
         self.0.ensure_held()
+    }
+
+    /// See [`crate::LockSetGuard::valid_for`].
+    #[must_use]
+    pub fn valid_for(&self) -> Option<Duration> {
+        self.0.valid_for()
+    }
+
+    /// See [`crate::LockSetGuard::renewal_failure`].
+    #[must_use]
+    pub fn renewal_failure(&self) -> Option<RenewalFailure> {
+        self.0.renewal_failure()
+    }
+
+    /// See [`crate::LockSetGuard::extend`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
+        block_on(self.0.extend(ttl))
+    }
+
+    /// See [`crate::LockSetGuard::revalidate`].
+    ///
+    /// # Errors
+    ///
+    /// As the async method.
+    pub fn revalidate(&self) -> Result<(), RevalidateError> {
+        block_on(self.0.revalidate())
     }
 
     /// See [`crate::LockSetGuard::release`].

@@ -50,13 +50,13 @@ impl Limit {
             Some(span) => Self { span, source: LimitSource::Setting },
             None => by_ttl(request, rule, round_trips),
         };
-        match request.wait {
-            Wait::Within(budget) if !budget.is_zero() => {
-                let left = waiting.left(clock::now()).unwrap_or(own.span).max(LAST_TRY);
-                if left < own.span { Self { span: left, source: LimitSource::Wait } } else { own }
-            }
-            _ => own,
-        }
+        let deadline = match (request.deadline, request.wait) {
+            (Some(deadline), _) => deadline,
+            (None, Wait::Within(budget)) if !budget.is_zero() => waiting.deadline(),
+            (None, _) => return own,
+        };
+        let left = deadline.since(clock::now()).max(LAST_TRY);
+        if left < own.span { Self { span: left, source: LimitSource::Wait } } else { own }
     }
 
     /// Adds this limit to the error of a node that exceeded it.

@@ -59,8 +59,8 @@ use tenure_core::{LockKey, Token, Ttl};
 use tokio::sync::oneshot;
 
 pub(crate) use self::{
-    command::{Acquired, Command, HeldLeases, Holding, NodesReply, RecordRead},
-    lease::{LeaseCell, LeaseId},
+    command::{AcquireReply, Acquired, Command, HeldLeases, Holding, NodesReply, RecordRead},
+    lease::{LeaseCell, LeaseGroup, LeaseId},
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
     request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},

@@ -2,16 +2,17 @@
 
 use std::{pin::Pin, rc::Rc, time::Duration};
 
-use tenure_core::{Inspection, LockKey, Recorded, Release, Token, Ttl};
+use tenure_core::{Inspection, LockKey, Recorded, Release, Timestamp, Token, Ttl};
 
 use super::{
     acquire::Acquiring,
-    command::RecordRead,
+    command::{AcquireReply, Holding, RecordRead},
     context::EngineContext,
     lease::{LeaseId, Leased},
     marker_use::MarkerUse,
     ops,
     release::ReleaseReply,
+    request::AcquireRequest,
 };
 use crate::{
     address::Address,
@@ -51,6 +52,18 @@ pub(super) trait Releasing {
 
     /// Stops renewing a lease, and leaves its key for its TTL.
     fn detach(self: &Rc<Self>, lease: LeaseId);
+
+    /// Ends a lease at this time at the latest, as its maximum hold does.
+    fn limit_hold(&self, lease: LeaseId, end: Timestamp);
+
+    /// Turns a writer into the reader that the request resumes. Unless the caller gets that reader,
+    /// the lock is released.
+    fn downgrade(
+        self: &Rc<Self>,
+        writer: Holding,
+        request: Box<AcquireRequest>,
+        reply: AcquireReply,
+    );
 
     /// Releases a hold that is not in this client's table.
     fn release_by_token(

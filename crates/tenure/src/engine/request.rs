@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tenure_core::{
-    FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Share, Token, Ttl, Wait,
+    FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Share, Timestamp, Token,
+    Ttl, Wait,
 };
 
 use super::ops;
@@ -21,9 +22,13 @@ pub(crate) struct AcquireRequest {
     pub(crate) share: Option<Share>,
     pub(crate) settings: LeaseSettings,
     pub(crate) policy: Policy,
-    /// The lock stays held for at least this long, even if it is released earlier.
+    /// The lock stays held for at least this long, even if it is released earlier. The handle
+    /// says from when.
     pub(crate) min_hold: Option<Duration>,
     pub(crate) wait: Wait,
+    /// The end of a wait that spans several acquisitions. It limits the time for an answer, even to
+    /// a single attempt.
+    pub(crate) deadline: Option<Timestamp>,
     pub(crate) min_validity: Option<Duration>,
     /// The time limit for the vote of one of several nodes.
     pub(crate) node_limit: Option<Duration>,

@@ -72,6 +72,10 @@ impl<P: Protocol> RunLoop<P> {
         let protocol = &self.protocol;
         match command {
             Command::Acquire { request, reply } => acquire::begin(protocol, request, reply),
+            Command::Downgrade { writer, request, reply } => {
+                protocol.downgrade(writer, request, reply);
+            }
+            Command::LimitHold { lease, end } => protocol.limit_hold(lease, end),
             Command::Extend { lease, ttl, reply } => {
                 answer(reply, Rc::clone(protocol).extend(lease, ttl));
             }

@@ -16,8 +16,11 @@ mod run;
 mod rw_lock;
 mod semaphore;
 mod set;
+mod set_acquisition;
+mod set_entries;
 mod set_guard;
 mod setters;
+mod together;
 
 use std::{fmt, time::Duration};
 
@@ -48,7 +51,8 @@ pub(crate) use self::{
 };
 use crate::{
     engine::{
-        AcquireKind, AcquireRequest, Acquired, Command, Engine, NodesReply, ONE_ATTEMPT, ops,
+        AcquireKind, AcquireReply, AcquireRequest, Acquired, Command, Engine, NodesReply,
+        ONE_ATTEMPT, ops,
     },
     error::{AcquireError, ConfigError, InspectError, Loss, ReleaseError},
     event,
@@ -412,8 +416,15 @@ impl Lock {
 
     /// The request for one attempt, for callers that must find bad input before they act.
     fn checked_request(&self) -> Result<Box<AcquireRequest>, AcquireError> {
-        let request = self.request(AcquireKind::IfFree, ONE_ATTEMPT);
-        request.map_err(|(key, error)| AcquireError::Config { key, error })
+        self.acquire_request(AcquireKind::IfFree, ONE_ATTEMPT)
+    }
+
+    fn acquire_request(
+        &self,
+        kind: AcquireKind,
+        wait: Wait,
+    ) -> Result<Box<AcquireRequest>, AcquireError> {
+        self.request(kind, wait).map_err(|(key, error)| AcquireError::Config { key, error })
     }
 
     fn bad_input(&self, error: ConfigError) -> AcquireError {
@@ -451,14 +462,39 @@ impl Lock {
         kind: AcquireKind,
         wait: Wait,
     ) -> Result<Result<LockGuard, Missed>, AcquireError> {
-        let request = self.request(kind, wait);
-        let request = request.map_err(|(key, error)| AcquireError::Config { key, error })?;
+        let acquired = self.acquire_unbegun(kind, wait).await?;
+        if let Ok(guard) = &acquired {
+            self.begin_min_hold(guard);
+        }
+        Ok(acquired)
+    }
+
+    /// Acquires a lease under which no work begins yet. Until [`Lock::begin_min_hold`], its release
+    /// frees the lock at once.
+    async fn acquire_unbegun(
+        &self,
+        kind: AcquireKind,
+        wait: Wait,
+    ) -> Result<Result<LockGuard, Missed>, AcquireError> {
+        let request = self.acquire_request(kind, wait)?;
+        self.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
+    }
+
+    fn begin_min_hold(&self, guard: &LockGuard) {
+        guard.cell().set_min_hold(self.options.min_hold);
+    }
+
+    /// Sends a command that ends like an acquisition.
+    async fn ask_for_lease(
+        &self,
+        request: Box<AcquireRequest>,
+        command: impl FnOnce(Box<AcquireRequest>, AcquireReply) -> Command,
+    ) -> Result<Result<LockGuard, Missed>, AcquireError> {
         let key = request.key.clone();
         let engine = &self.engine;
         let span = event::acquisition(&request.key, &request.class);
-        let command = |reply| Command::Acquire { request, reply };
         match engine
-            .ask(command)
+            .ask(|reply| command(request, reply))
             .instrument(span)
             .await
             .unwrap_or_else(|| Err(AcquireError::EngineStopped { key: key.clone() }))

@@ -39,6 +39,14 @@ impl Patience {
         clock::now() >= self.deadline()
     }
 
+    /// The deadline for answers. As for a single lock, a wait of zero does not shorten their time.
+    pub(super) fn answer_by(&self) -> Option<Timestamp> {
+        match self.wait {
+            Wait::Within(longest) if !longest.is_zero() => Some(self.deadline()),
+            _ => None,
+        }
+    }
+
     /// Whether the error is that of an outage, and the wait has time left.
     pub(super) fn outlasts(&self, error: &AcquireError) -> bool {
         is_outage(error) && !self.is_over()

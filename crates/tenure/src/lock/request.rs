@@ -102,6 +102,7 @@ impl LockOptions {
             policy: Policy { retention, other_libraries: self.other_libraries },
             min_hold: self.min_hold,
             wait,
+            deadline: None,
             min_validity: self.min_validity,
             node_limit: self.node_limit,
             max_ttl,

@@ -1,11 +1,10 @@
 //! A lock for many readers or one writer.
 
 use tenure_core::{LockKey, LossReason, Share, Shown, wire};
-use tokio::sync::oneshot;
 
-use super::{Lock, LockOptions, mode::Mode, release_by_token};
+use super::{Lock, LockOptions, mode::Mode};
 use crate::{
-    engine::{AcquireKind, Command, Engine, ONE_ATTEMPT, ops},
+    engine::{AcquireKind, Command, ONE_ATTEMPT},
     error::{AcquireError, ConfigError, Loss},
     guard::LockGuard,
 };
@@ -77,34 +76,36 @@ impl RwLock {
     /// Turns a writer into a reader, with no other writer in between.
     ///
     /// The reader has this handle's settings, a new lease and a larger fencing token. The writer's
-    /// [`Lease`](crate::Lease) ends as if it had been released.
+    /// [`Lease`](crate::Lease) ends at once, as if it had been released, and its
+    /// [`LockOptions::max_hold`] also ends the reader. A request without an answer is repeated for
+    /// as long as the writer's lease was valid, whatever [`LockOptions::wait`] says.
     ///
     /// # Errors
     ///
-    /// [`AcquireError::Config`] unless the guard is an exclusive one of this key and this client.
+    /// [`AcquireError::Config`] unless the guard is an exclusive one of this key and this client,
+    /// without a [`LockOptions::min_hold`], which a reader could not serve.
     /// [`AcquireError::Lost`] if its lease was lost. [`AcquireError::NoQuorum`] if the outcome is
-    /// unknown. After any error the caller holds nothing: the lock is released in the background,
-    /// or expires with its TTL if the server cannot be reached.
+    /// still unknown at the end of that lease, or the server refuses permanently. After any error
+    /// the caller holds nothing: the lock is released in the background, like that of a dropped
+    /// guard.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future gives up the lock, as an error does.
+    /// Dropping the future gives up the lock, as an error does, whether or not the server has made
+    /// the writer a reader yet.
     pub async fn downgrade(&self, writing: LockGuard) -> Result<LockGuard, AcquireError> {
         let reader = self.read();
-        let request = reader.checked_request()?;
-        let checked = self.check_writer(&writing, &request.key);
+        let key = reader.checked_request()?.key;
+        let checked = self.check_writer(&writing, &key);
         checked.map_err(|error| reader.bad_input(error))?;
         writing.ensure_held().map_err(AcquireError::Lost)?;
 
-        // The writer's renewals must end first: they would take the group for another holder.
-        let token = wire::share_token(&writing.detach(), Share::READER);
-        let release = release_by_token(&request, token.clone());
-        let mut unowned = Unowned { engine: &reader.engine, release: Some(release) };
-        match reader.acquire_as(AcquireKind::Resume(token), ONE_ATTEMPT).await? {
-            Ok(reading) => {
-                unowned.release = None;
-                Ok(reading)
-            }
+        let token = wire::share_token(writing.token(), Share::READER);
+        let request = reader.acquire_request(AcquireKind::Resume(token), ONE_ATTEMPT)?;
+        let writer = writing.into_holding();
+        let command = |request, reply| Command::Downgrade { writer, request, reply };
+        match reader.ask_for_lease(request, command).await? {
+            Ok(reading) => Ok(reading),
             Err(missed) => {
                 let reason = match missed.held {
                     Some(held) => LossReason::Taken { holder: held.holder },
@@ -122,6 +123,10 @@ impl RwLock {
             "that of another client".to_owned()
         } else if guard.token().share().is_some() {
             "that of a permit or a reader".to_owned()
+        } else if guard.cell().min_hold_end().is_some() {
+            let bound =
+                "a reader has no minimum hold, so leave it unset for a writer that downgrades";
+            return Err(ConfigError::setting("min_hold", "set for the writer", bound));
         } else {
             return Ok(());
         };
@@ -139,21 +144,4 @@ impl RwLock {
     }
 
     super::setters!();
-}
-
-/// A hold between two guards. Dropping it releases the hold, whether or not the server has turned
-/// it into a share yet.
-struct Unowned<'a> {
-    engine: &'a Engine,
-    release: Option<ops::Release>,
-}
-
-impl Drop for Unowned<'_> {
-    fn drop(&mut self) {
-        if let Some(release) = self.release.take() {
-            // Nobody awaits the answer. Nothing renews the hold, so it ends with its TTL at worst.
-            let (reply, _) = oneshot::channel();
-            self.engine.send(Command::ReleaseByToken { release, reply });
-        }
-    }
 }

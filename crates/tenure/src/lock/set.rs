@@ -1,27 +1,25 @@
 //! Several locks that are acquired together.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use tenure_core::{LockKey, Shown, Wait};
+use tenure_core::Wait;
 
 use super::{
-    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed,
-    patience::Patience,
-    run::unless,
-    set_guard::{LockSetGuard, Member},
+    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed, run::unless,
+    set_acquisition::acquire_all, set_guard::LockSetGuard,
 };
 use crate::{
-    engine::{AcquireKind, ONE_ATTEMPT},
-    error::{AcquireError, BoxError, ConfigError, RunError, WorkError},
+    engine::ONE_ATTEMPT,
+    error::{AcquireError, BoxError, RunError, WorkError},
     guard::Lease,
 };
 
 /// Several locks under one guard: a cheap handle that holds nothing.
 ///
-/// Created by [`Client::lock_all`](crate::Client::lock_all) or [`LockSet::of`]. The locks are
-/// acquired one by one in the order of their keys, so sets never deadlock with each other, and on a
-/// cluster the keys may be in any slots. Other clients can see a part of the keys held. Code that
-/// nests single locks in another order can still deadlock with a set.
+/// Created by [`Client::lock_all`](crate::Client::lock_all) or [`LockSet::of`]. A set waits for its
+/// locks in the order of their keys, so sets never deadlock with each other. It acquires free locks
+/// many at a time, and on a cluster the keys may be in any slots. Other clients can see a part of
+/// the keys held. Code that nests single locks in another order can still deadlock with a set.
 ///
 /// ```
 /// # smol::block_on(async {
@@ -49,9 +47,13 @@ impl LockSet {
     /// A set of these locks. Each keeps its settings, and the shortest [`LockOptions::wait`] among
     /// them is the wait for the whole set.
     ///
-    /// A set has 1 to 1 024 locks of one client. A repeated lock counts once, with the settings of
-    /// its first entry, but one key must not appear in two modes, such as reader and writer. The
-    /// first operation refuses a bad set.
+    /// [`LockOptions::min_hold`] and [`LockOptions::max_hold`] count from the moment when the set
+    /// is complete.
+    ///
+    /// A set has 1 to 1 024 keys of one client. Locks with the same key share one lease, with the
+    /// settings of the first. The permits of one semaphore are added up, and their sum must be valid
+    /// for [`Semaphore::permits`](crate::Semaphore::permits). One key must not appear in two modes,
+    /// such as reader and writer, or with two limits. The first operation refuses a bad set.
     #[must_use]
     pub fn of(locks: impl IntoIterator<Item = Lock>) -> Self {
         Self { locks: locks.into_iter().collect() }
@@ -76,7 +78,7 @@ impl LockSet {
     /// # Cancel safety
     ///
     /// Cancel safe. Dropping the future ends the wait, and releases the locks that it has acquired
-    /// in the background.
+    /// in the background, without a minimum hold.
     ///
     /// # Examples
     ///
@@ -217,49 +219,7 @@ impl LockSet {
         &self,
         wait: Wait,
     ) -> Result<Result<LockSetGuard, Missed>, AcquireError> {
-        let Some(first) = self.locks.first() else { return Err(bad_size(0)) };
-        let entries = self.entries(first)?;
-        let mut patience = Patience::begin(wait);
-        loop {
-            let mut guard = LockSetGuard::empty();
-            match acquire_each(&entries, &patience, &mut guard).await {
-                Ok(None) => return Ok(Ok(guard.in_given_order())),
-                Ok(Some(missed)) => {
-                    let waited = patience.waited();
-                    // A release that fails is repeated in the background.
-                    _ = guard.waive_min_holds().await.release().await;
-                    return Ok(Err(Missed { waited, ..missed }));
-                }
-                Err(error) => {
-                    // The server may be gone, so the caller does not wait for these releases.
-                    drop(guard.waive_min_holds().await);
-                    if !matches!(error, AcquireError::Lost(_)) || patience.is_over() {
-                        return Err(error);
-                    }
-                }
-            }
-            patience.pause(&first.engine).await;
-        }
-    }
-
-    /// Checks the whole set, and returns each lock once, in the order of the keys.
-    fn entries(&self, first: &Lock) -> Result<Vec<Entry<'_>>, AcquireError> {
-        let mut entries = BTreeMap::new();
-        for (position, lock) in self.locks.iter().enumerate() {
-            let key = lock.checked_request()?.key;
-            if lock.engine.id() != first.engine.id() {
-                return Err(bad_entry(key, "all locks of a set must come from one client"));
-            }
-            let entry = entries.entry(key.clone()).or_insert(Entry { position, lock });
-            if entry.lock.mode != lock.mode {
-                let bound = "a set must not have one key in two modes, which could wait for itself";
-                return Err(bad_entry(key, bound));
-            }
-        }
-        if entries.len() > MAX_LOCKS {
-            return Err(bad_size(entries.len()));
-        }
-        Ok(entries.into_values().collect())
+        acquire_all(&self.locks, wait).await
     }
 }
 
@@ -280,38 +240,3 @@ impl LockSet {
 
     super::setters!(by map_options);
 }
-
-/// A lock, and its position among those that the user gave.
-struct Entry<'a> {
-    position: usize,
-    lock: &'a Lock,
-}
-
-/// Adds the locks to the guard, up to the first that another client holds.
-async fn acquire_each(
-    entries: &[Entry<'_>],
-    patience: &Patience,
-    guard: &mut LockSetGuard,
-) -> Result<Option<Missed>, AcquireError> {
-    for &Entry { position, lock } in entries {
-        let acquisition = lock.acquire_as(AcquireKind::IfFree, patience.left());
-        match unless(acquisition, guard.lost()).await.map_err(AcquireError::Lost)?? {
-            Ok(acquired) => guard.push(Member { position, lock: lock.clone(), guard: acquired }),
-            Err(missed) => return Ok(Some(missed)),
-        }
-    }
-    Ok(None)
-}
-
-fn bad_size(size: usize) -> AcquireError {
-    let error = ConfigError::setting("the number of locks", size, "a set has from 1 to 1 024");
-    AcquireError::Config { key: None, error }
-}
-
-fn bad_entry(key: LockKey, bound: &'static str) -> AcquireError {
-    let error = ConfigError::setting("the lock key", Shown::quoted(key.as_bytes()), bound);
-    AcquireError::Config { key: Some(key), error }
-}
-
-/// Each lock takes a round trip, and the earlier ones are held meanwhile.
-const MAX_LOCKS: usize = 1024;

@@ -1,10 +1,13 @@
 //! The guard of several locks.
 
-use std::{fmt, future::poll_fn, task::Poll};
+use std::{fmt, sync::Arc, time::Duration};
 
-use super::Lock;
+use tenure_core::Timestamp;
+
+use super::{Lock, set_entries::Entry, together::together};
 use crate::{
-    error::{Loss, ReleaseError},
+    engine::LeaseGroup,
+    error::{ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
     guard::{Lease, LockGuard},
 };
 
@@ -29,14 +32,15 @@ use crate::{
 #[must_use = "if unused, the locks are released at once"]
 pub struct LockSetGuard {
     members: Vec<Member>,
+    group: Arc<LeaseGroup>,
 }
 
 /// A held lock of a set.
-pub(super) struct Member {
-    /// Its position among the locks that the user gave.
-    pub(super) position: usize,
-    pub(super) lock: Lock,
-    pub(super) guard: LockGuard,
+struct Member {
+    /// Where its key is among the locks that the user gave.
+    positions: Vec<usize>,
+    lock: Lock,
+    guard: LockGuard,
 }
 
 impl Member {
@@ -47,32 +51,31 @@ impl Member {
 }
 
 impl LockSetGuard {
-    pub(super) const fn empty() -> Self {
-        Self { members: Vec::new() }
+    pub(super) fn empty() -> Self {
+        Self { members: Vec::new(), group: Arc::default() }
     }
 
-    pub(super) fn push(&mut self, member: Member) {
-        self.members.push(member);
+    /// The number of keys.
+    pub(super) const fn len(&self) -> usize {
+        self.members.len()
     }
 
-    pub(super) fn in_given_order(mut self) -> Self {
-        self.members.sort_by_key(|member| member.position);
-        self
+    pub(super) fn push(&mut self, entry: &Entry, guard: LockGuard) {
+        guard.cell().join(&self.group);
+        let positions = entry.positions.clone();
+        self.members.push(Member { positions, lock: entry.lock.clone(), guard });
     }
 
-    /// For a set that could not be completed: frees the locks that a minimum hold would keep, since
-    /// no work was done under them. Returns the others.
-    pub(super) async fn waive_min_holds(self) -> Self {
-        let mut others = Self::empty();
-        for member in self.members {
-            if member.lock.options.min_hold.is_some() {
-                // After a failure, the key ends with its TTL.
-                _ = member.lock.give_back(member.guard).await;
-            } else {
-                others.push(member);
+    /// The set has all its locks, so their holds begin.
+    pub(super) fn complete(mut self) -> Self {
+        for Member { lock, guard, .. } in &self.members {
+            lock.begin_min_hold(guard);
+            if let Some(longest) = lock.options.max_hold {
+                guard.limit_hold(longest);
             }
         }
-        others
+        self.members.sort_by_key(|member| member.positions.first().copied());
+        self
     }
 
     /// The lease of this key; `None` if the set does not have it.
@@ -91,14 +94,20 @@ impl LockSetGuard {
         self.guards().find(|guard| guard.key().as_bytes() == key).map(LockGuard::lease)
     }
 
-    /// All leases, in the order in which their locks were given. A repeated lock appears once.
+    /// One lease for each lock that was given, in that order. Locks with the same key share one
+    /// lease, which for a semaphore has the [slots](Lease::slots) of all their permits.
     #[must_use]
     pub fn leases(&self) -> Vec<Lease> {
-        self.guards().map(LockGuard::lease).collect()
+        let mut leases = Vec::new();
+        for Member { positions, guard, .. } in &self.members {
+            leases.extend(positions.iter().map(|position| (position, guard.lease())));
+        }
+        leases.sort_by_key(|(position, _)| *position);
+        leases.into_iter().map(|(_, lease)| lease).collect()
     }
 
-    /// Splits this into a guard for each lock, in the order of [`leases`](Self::leases), to extend
-    /// or release them one by one.
+    /// Splits this into a guard for each key, in the order in which the keys were first given, to
+    /// release or detach them one by one.
     #[must_use = "if unused, the locks are released at once"]
     pub fn into_guards(self) -> Vec<LockGuard> {
         self.members.into_iter().map(|member| member.guard).collect()
@@ -111,15 +120,7 @@ impl LockSetGuard {
     ///
     /// Cancel safe: dropping the future changes nothing.
     pub async fn lost(&self) -> Loss {
-        let mut losses = Vec::new();
-        for member in &self.members {
-            losses.push(Box::pin(loss_of(&member.guard)));
-        }
-        poll_fn(|cx| {
-            let mut polls = losses.iter_mut().map(|loss| loss.as_mut().poll(cx));
-            polls.find(Poll::is_ready).unwrap_or(Poll::Pending)
-        })
-        .await
+        self.group.lost(|| self.ensure_held()).await
     }
 
     /// Fails once any lease is lost. Call it between the steps of the work.
@@ -128,7 +129,65 @@ impl LockSetGuard {
     ///
     /// The [`Loss`] of one of the locks.
     pub fn ensure_held(&self) -> Result<(), Loss> {
-        self.guards().try_for_each(LockGuard::ensure_held)
+        // In a forked child all leases are lost, and nothing reports that.
+        self.guards().next().map_or(Ok(()), LockGuard::ensure_held)?;
+        self.group.ensure_held(|| self.earliest_deadline())
+    }
+
+    fn earliest_deadline(&self) -> Result<Timestamp, Loss> {
+        let mut earliest = Timestamp::MAX;
+        for guard in self.guards() {
+            guard.ensure_held()?;
+            earliest = earliest.min(guard.cell().deadline());
+        }
+        Ok(earliest)
+    }
+
+    /// The shortest [`LockGuard::valid_for`] among the leases; `None` once any is lost. Sends
+    /// nothing.
+    #[must_use]
+    pub fn valid_for(&self) -> Option<Duration> {
+        self.guards().map(LockGuard::valid_for).min().flatten()
+    }
+
+    /// The [`LockGuard::renewal_failure`] that has lasted longest; `None` if no lease has one.
+    /// Sends nothing.
+    #[must_use]
+    pub fn renewal_failure(&self) -> Option<RenewalFailure> {
+        let failures = self.guards().filter_map(LockGuard::renewal_failure);
+        failures.max_by_key(|failure| failure.failing_for)
+    }
+
+    /// Raises the TTL of every key, once, to at least this long from now. See
+    /// [`LockGuard::extend`].
+    ///
+    /// # Errors
+    ///
+    /// As [`LockGuard::extend`], for one of the locks; the others are still extended.
+    /// [`ExtendError::NotHeld`] comes before any other error.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the requests: the TTLs may still be raised.
+    pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
+        let results = together(self.guards().map(|guard| guard.extend(ttl)).collect()).await;
+        loss_first(results, |error| matches!(error, ExtendError::NotHeld(_)))
+    }
+
+    /// Asks the servers whether every key existed without a break, and restores the leases of those
+    /// that did. See [`LockGuard::revalidate`].
+    ///
+    /// # Errors
+    ///
+    /// As [`LockGuard::revalidate`], for one of the locks; the others are still restored.
+    /// [`RevalidateError::NotHeld`] comes before any other error.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future does not undo the requests: the leases may still be restored.
+    pub async fn revalidate(&self) -> Result<(), RevalidateError> {
+        let results = together(self.guards().map(LockGuard::revalidate).collect()).await;
+        loss_first(results, |error| matches!(error, RevalidateError::NotHeld(_)))
     }
 
     /// Releases all locks at once, and waits until the servers confirm it.
@@ -143,16 +202,8 @@ impl LockSetGuard {
     /// Dropping the future does not undo the releases: they continue in the background.
     #[doc(alias = "unlock")]
     pub async fn release(self) -> Result<(), ReleaseError> {
-        let releases: Vec<_> =
-            self.into_guards().into_iter().map(LockGuard::send_release).collect();
-        let mut errors = Vec::new();
-        for release in releases {
-            if let Err(error) = release.await {
-                errors.push(error);
-            }
-        }
-        let is_loss = |error: &ReleaseError| matches!(error, ReleaseError::NotHeld(_));
-        errors.into_iter().min_by_key(|error| !is_loss(error)).map_or(Ok(()), Err)
+        let releases = self.into_guards().into_iter().map(LockGuard::send_release).collect();
+        loss_first(together(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
     }
 
     fn guards(&self) -> impl Iterator<Item = &LockGuard> {
@@ -160,9 +211,10 @@ impl LockSetGuard {
     }
 }
 
-async fn loss_of(guard: &LockGuard) -> Loss {
-    let reason = guard.lost().await;
-    guard.lease().loss(reason)
+/// The first error that is a loss, or else the first error.
+fn loss_first<E>(results: Vec<Result<(), E>>, is_loss: fn(&E) -> bool) -> Result<(), E> {
+    let errors = results.into_iter().filter_map(Result::err);
+    errors.min_by_key(|error| !is_loss(error)).map_or(Ok(()), Err)
 }
 
 impl fmt::Debug for LockSetGuard {

@@ -63,6 +63,6 @@ pub(super) fn a_set_is_held_whole_or_not_at_all(at: &Place) {
 
     let twice = LockSet::of(client.lock(&at.key), client.lock(&at.key));
     let guard = twice.acquire_within(LIMIT).unwrap();
-    assert_eq!(guard.leases().len(), 1, "equal entries count once");
+    assert_eq!(guard.leases().len(), 2, "equal entries share one lease");
     guard.release().unwrap();
 }

@@ -13,7 +13,6 @@ mod claims;
 mod crossings;
 mod faults;
 mod invariants;
-mod known;
 mod leftovers;
 mod maintenance;
 mod meeting;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     breach::Breach,
-    invariants, known,
+    invariants,
     plan::Plan,
     stage::{Caller, Stage},
 };
@@ -15,8 +15,6 @@ use super::{
 pub struct Run {
     /// The broken invariant, if any.
     pub breach: Option<Breach>,
-    /// The name of the known failure that explains it, if there is one.
-    pub known_failure: Option<&'static str>,
     /// Identical for identical runs.
     pub fingerprint: u64,
     /// The number of acquired locks.
@@ -46,15 +44,7 @@ fn run(mut stage: Stage) -> Run {
     let holds = stage.claims.borrow().all.len();
     let state = &stage.world.state;
     let fingerprint = state.fingerprint.get();
-    let known_failure = breach.as_ref().and_then(|breach| known::cause_of(&stage.plan, breach));
-    Run {
-        breach,
-        known_failure,
-        fingerprint,
-        holds,
-        batches: stage.batches,
-        story: state.story.lines(),
-    }
+    Run { breach, fingerprint, holds, batches: stage.batches, story: state.story.lines() }
 }
 
 /// Runs until nothing is left to do, or an invariant is broken.

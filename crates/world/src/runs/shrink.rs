@@ -7,11 +7,7 @@ impl Plan {
     /// parts.
     #[must_use]
     pub fn shrunk(&self) -> Self {
-        let broken = |plan: &Self| {
-            let run = plan.run();
-            // Otherwise a new fault might shrink to a known one.
-            run.breach.map(|breach| (breach.rule(), run.known_failure.is_some()))
-        };
+        let broken = |plan: &Self| plan.run().breach.map(|breach| breach.rule());
         let Some(rule) = broken(self) else { return self.clone() };
         let mut smallest = self.clone();
         while let Some(smaller) =

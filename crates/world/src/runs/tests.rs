@@ -6,7 +6,7 @@ use tenure_core::Share;
 use tenure_testkit::{Need, Suite, needs};
 
 use super::{
-    Run, crossings, known,
+    Run, crossings,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
     sharing,
 };
@@ -20,7 +20,7 @@ fn seeds(count: u64) -> Range<u64> {
 /// Runs a plan. If it breaks a rule, fails with the story of the smallest such plan.
 fn sound(plan: &Plan) -> Run {
     let run = plan.run();
-    if let (Some(breach), None) = (&run.breach, run.known_failure) {
+    if let Some(breach) = &run.breach {
         let story = plan.shrunk().run_with_story().story.join("\n");
         panic!("seed {}: {breach}\n{story}", plan.seed);
     }
@@ -37,22 +37,6 @@ fn random_plans_break_no_rule() {
 fn clients_are_safe_during_maintenance_and_recover_from_it() {
     let holds: usize = seeds(300).map(|seed| sound(&Plan::with_maintenance(seed)).holds).sum();
     assert!(holds > 3 * seeds(300).count(), "{holds}");
-}
-
-/// An entry that explains nothing any more could only hide a new fault.
-#[test]
-fn random_runs_still_find_each_known_failure() {
-    if !needs(Need::LongRun) {
-        return;
-    }
-    let mut missing: BTreeSet<_> = known::names().collect();
-    for seed in 0..2_000 {
-        missing.remove(Plan::with_maintenance(seed).run().known_failure.unwrap_or_default());
-        if missing.is_empty() {
-            return;
-        }
-    }
-    panic!("no run has met {missing:?}");
 }
 
 /// Few plans depend on the order in which the engine visits a collection, so this needs many.

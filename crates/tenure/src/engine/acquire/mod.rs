@@ -59,7 +59,7 @@ pub(super) async fn acquire<P: Acquiring>(
 }
 
 /// Attempts, decides and pauses, until the lock is held or the wait is over.
-async fn until_settled<P: Acquiring>(
+pub(super) async fn until_settled<P: Acquiring>(
     protocol: &Rc<P>,
     request: &AcquireRequest,
 ) -> Result<Acquired, AcquireError> {

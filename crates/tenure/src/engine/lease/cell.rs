@@ -14,6 +14,7 @@ use std::{
 use tenure_core::{FencingToken, LockKey, LossReason, Timestamp, Token};
 use tokio::sync::Notify;
 
+use super::group::LeaseGroup;
 use crate::{
     clock,
     engine::status::{EngineStatus, OpenRelease},
@@ -47,6 +48,12 @@ pub(crate) struct LeaseCell {
     ran_out: AtomicU64,
     /// Whether the key still has the short TTL of a hand-over.
     is_provisional: AtomicBool,
+    /// Until when a release leaves the lock held, in nanoseconds of the lease clock; zero without a
+    /// minimum hold. The handle sets it when the work begins, so a lease that is dropped on its way
+    /// there is free at once.
+    min_hold_end: AtomicU64,
+    /// Also learns of a loss, if the lease is one of a set.
+    group: Mutex<Option<Arc<LeaseGroup>>>,
     /// The reason of a final loss. Boxed, since a lease has none while it is held.
     lost: OnceLock<Box<LossReason>>,
     changed: Notify,
@@ -75,6 +82,8 @@ impl LeaseCell {
             paused: AtomicU64::new(0),
             ran_out: AtomicU64::new(0),
             is_provisional: AtomicBool::new(false),
+            min_hold_end: AtomicU64::new(0),
+            group: Mutex::new(None),
             lost: OnceLock::new(),
             changed: Notify::new(),
             failing: Mutex::new(None),
@@ -169,7 +178,38 @@ impl LeaseCell {
     }
 
     fn left(&self) -> Duration {
-        Timestamp::from_nanos(self.deadline.load(Ordering::Acquire)).since(clock::now())
+        self.deadline().since(clock::now())
+    }
+
+    /// The end of validity. It says nothing about other losses.
+    pub(crate) fn deadline(&self) -> Timestamp {
+        Timestamp::from_nanos(self.deadline.load(Ordering::Acquire))
+    }
+
+    /// Until when a release leaves the lock held.
+    pub(crate) fn min_hold_end(&self) -> Option<Timestamp> {
+        match self.min_hold_end.load(Ordering::Acquire) {
+            0 => None,
+            nanos => Some(Timestamp::from_nanos(nanos)),
+        }
+    }
+
+    /// Sets the minimum hold, counted from now.
+    pub(crate) fn set_min_hold(&self, least: Option<Duration>) {
+        let end = least.map_or(0, |least| (clock::now() + least).as_nanos());
+        self.min_hold_end.store(end, Ordering::Release);
+    }
+
+    /// Reports this lease's losses to a group, too.
+    pub(crate) fn join(&self, group: &Arc<LeaseGroup>) {
+        *self.group() = Some(Arc::clone(group));
+        // An earlier loss has not been reported there.
+        let is_lost = self.loss().is_some();
+        group.add(if is_lost { Timestamp::default() } else { self.deadline() });
+    }
+
+    fn group(&self) -> MutexGuard<'_, Option<Arc<LeaseGroup>>> {
+        self.group.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until the lease is lost. Each poll checks this by the clock, since a caller that was
@@ -218,6 +258,12 @@ impl LeaseCell {
             self.lost.get_or_init(|| Box::new(first));
         }
         self.changed.notify_waiters();
+        let group = self.group().clone();
+        if let Some(group) = group
+            && let Err(loss) = self.ensure_held()
+        {
+            group.report(loss);
+        }
     }
 
     /// Counts a release of this lease from now on.

@@ -1,12 +1,16 @@
 //! The leases that a client holds, for both protocols.
 
 mod cell;
+mod group;
 mod holder_requests;
 mod key_state;
 mod pace;
 mod table;
 
-pub(crate) use self::cell::{LeaseCell, LeaseId, Leased};
+pub(crate) use self::{
+    cell::{LeaseCell, LeaseId, Leased},
+    group::LeaseGroup,
+};
 pub(super) use self::{
     key_state::{KeyState, Verdict},
     pace::{MAX_IN_A_BATCH, RenewalPace},

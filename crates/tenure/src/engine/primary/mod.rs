@@ -5,6 +5,7 @@
 //! shares, and has the node watch the keys of its leases.
 
 mod acquire;
+mod downgrade;
 mod inspect;
 mod lease;
 mod queue_poller;

@@ -9,6 +9,7 @@ use crate::{
     clock,
     engine::{
         acquire::Acquiring as _,
+        command::{AcquireReply, Holding},
         lease::{KeyState, LeaseId},
         limits::MAX_LIMIT,
         ops::{self, Recipient as _, Released},
@@ -16,6 +17,7 @@ use crate::{
         release::{
             MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, release_of,
         },
+        request::AcquireRequest,
     },
     error::{NodeError, NodeErrors},
     event::{self, Class},
@@ -76,6 +78,19 @@ impl Releasing for PrimaryProtocol {
             self.renew_detached(renewal, entry.class.clone(), entry.lease.deadline());
         }
         entry.settle();
+    }
+
+    fn limit_hold(&self, lease: LeaseId, end: Timestamp) {
+        self.leases.limit_hold(lease, end);
+    }
+
+    fn downgrade(
+        self: &Rc<Self>,
+        writer: Holding,
+        request: Box<AcquireRequest>,
+        reply: AcquireReply,
+    ) {
+        self.begin_downgrade(writer, request, reply);
     }
 
     fn release_by_token(

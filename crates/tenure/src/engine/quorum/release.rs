@@ -6,7 +6,7 @@ use std::{cell::RefCell, rc::Rc};
 use tenure_core::{FencingToken, LossReason, Next, NodeId, Quorum, Release, Timestamp};
 
 use super::{
-    QuorumProtocol,
+    QuorumProtocol, check,
     majority::{MajorityCount, most_frequent},
     placement::NodeHold,
     voters::{Answers, Voter, each},
@@ -15,13 +15,15 @@ use crate::{
     clock,
     engine::{
         acquire::Acquiring as _,
+        command::{AcquireReply, Holding},
         lease::{KeyState, LeaseId, Verdict},
         limits::MAX_LIMIT,
         ops::{self, Recipient, Released},
         protocol::{Answering, Releasing},
         release::{PendingRelease, ReleaseOutcome, ReleaseReply, release_of},
+        request::AcquireRequest,
     },
-    error::{NodeError, NodeErrors},
+    error::{AcquireError, NodeError, NodeErrors},
     node::LATEST_ARRIVAL,
     runtime::task,
 };
@@ -69,6 +71,17 @@ impl Releasing for QuorumProtocol {
     fn detach(self: &Rc<Self>, lease: LeaseId) {
         if let Some(entry) = self.leases.remove(lease) {
             entry.settle();
+        }
+    }
+
+    fn limit_hold(&self, lease: LeaseId, end: Timestamp) {
+        self.leases.limit_hold(lease, end);
+    }
+
+    /// A quorum has no readers, so the handle has refused this already.
+    fn downgrade(self: &Rc<Self>, _: Holding, request: Box<AcquireRequest>, reply: AcquireReply) {
+        if let Err(error) = check(&request) {
+            _ = reply.send(Err(AcquireError::Config { key: Some(request.key), error }));
         }
     }
 

@@ -173,7 +173,7 @@ pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release 
 /// The token that keeps a lock until its minimum hold is over, and that time. `None` if it is over,
 /// or if the lease is lost.
 fn cool_down(entry: &LeaseEntry<impl LeaseDetails>) -> Option<(Token, Timestamp)> {
-    let until = entry.lease.granted() + entry.min_hold?;
+    let until = entry.cell.min_hold_end()?;
     if until <= clock::now() || entry.cell.loss().is_some() {
         return None;
     }

@@ -79,17 +79,17 @@ impl Lock {
             }
             return Ok(settled);
         }
-        let guard = match self.acquire_as(AcquireKind::IfFree, wait).await? {
+        let guard = match self.acquire_unbegun(AcquireKind::IfFree, wait).await? {
             Ok(guard) => guard,
             Err(missed) => return Ok(Once::Running(missed.held.map(|held| held.holder))),
         };
-        let not_begun = match self.begin(&guard, call, time).await {
-            Ok(Continue(start)) => return Ok(Once::Due(PeriodRun::new(self, guard, call, start))),
-            Ok(Break(not_due)) => Ok(not_due),
-            Err(error) => Err(error),
-        };
-        self.step_back(guard).await;
-        not_begun
+        match self.begin(&guard, call, time).await? {
+            Continue(start) => {
+                self.begin_min_hold(&guard);
+                Ok(Once::Due(PeriodRun::new(self, guard, call, start)))
+            }
+            Break(not_due) => Ok(not_due),
+        }
     }
 
     /// Decides under the lock whether the job is due, and records its start.
@@ -132,14 +132,5 @@ impl Lock {
         _ = self.write_record(guard, call.name, &withdrawal, keep).await;
         call.withdraw(withdrawal);
         not_begun
-    }
-
-    /// Releases the lock of a job that does not begin. Unless a minimum hold would keep it, the
-    /// engine does that in the background, and repeats it after a failure.
-    async fn step_back(&self, guard: LockGuard) {
-        if self.options.min_hold.is_some() {
-            // After a failure, the key ends with its TTL.
-            _ = self.give_back(guard).await;
-        }
     }
 }

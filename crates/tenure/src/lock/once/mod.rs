@@ -18,10 +18,7 @@ use self::call::Call;
 pub use self::schedule::Schedule;
 pub use self::{past_run::PastRun, run::PeriodRun};
 use super::{Lock, patience::Patience, period::Period};
-use crate::{
-    error::{AcquireError, InspectError, ReleaseError},
-    guard::LockGuard,
-};
+use crate::error::{AcquireError, InspectError};
 
 /// What [`Lock::once`] found.
 ///
@@ -175,10 +172,5 @@ impl Lock {
         self.mode.require_exclusive("once").map_err(|error| self.bad_input(error))?;
         let name = period.record_name().map_err(|error| self.bad_input(error))?;
         Ok((self.checked_request()?.key, name))
-    }
-
-    /// Releases the lock by its token, since a minimum hold is for work that has begun.
-    pub(super) async fn give_back(&self, guard: LockGuard) -> Result<(), ReleaseError> {
-        self.release(&guard.detach()).await
     }
 }

@@ -76,13 +76,13 @@ impl Lock {
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.
     pub(super) async fn restore_record(&self, call: &Call<'_>, earlier: ServerTime) -> Option<()> {
-        let guard = self.acquire_as(AcquireKind::IfFree, ONE_ATTEMPT).await.ok()?.ok()?;
+        let guard = self.acquire_unbegun(AcquireKind::IfFree, ONE_ATTEMPT).await.ok()?.ok()?;
         if let Ok(read) = self.read_record(call.name, Some(call.open_for(earlier))).await {
             // The server that lacks it may not be among those that answered this time.
             let read = RecordRead { is_missing_somewhere: true, ..read };
             _ = self.write_again(&guard, call, &read).await;
         }
-        self.give_back(guard).await.ok()
+        guard.release().await.ok()
     }
 
     /// Writes a record that some servers lack to all of them, so that it survives their next loss.

@@ -133,10 +133,12 @@ impl PeriodRun {
     ///
     /// See [`PeriodRun::succeed`].
     pub async fn withdraw(mut self) -> Result<(), ReleaseError> {
+        // A minimum hold is for work that has begun.
+        self.guard.cell().set_min_hold(None);
         self.record = withdrawn(&self.record, self.due.overridden.as_ref());
         let recorded = self.record(self.record.state).await;
         let key = self.guard.key().clone();
-        self.lock.give_back(self.guard).await?;
+        self.guard.release().await?;
         Self::judge(&key, recorded)
     }
 

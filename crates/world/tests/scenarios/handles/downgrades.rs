@@ -50,7 +50,7 @@ fn a_downgrade_without_an_answer_is_unknown_and_frees_the_lock() {
     let world = World::new();
     let server = world.server();
     let alice = world.client("alice", &server.url());
-    let writing = hold(&world, &prices(&alice, LONG).write());
+    let writing = hold(&world, &prices(&alice, secs(3)).write());
     let lock =
         alice.rw_lock("prices").with_options(LockOptions::new().ttl(LONG).node_limit(ms(100)));
 
@@ -58,9 +58,12 @@ fn a_downgrade_without_an_answer_is_unknown_and_frees_the_lock() {
     let downgrading = alice.start(async move { lock.downgrade(writing).await });
     world.until("she is a reader", || server.get("prices").unwrap() == wire::SHARED);
 
+    world.throughout(ms(2_900), "she tries while her lease lasts", || !downgrading.is_finished());
     let error = world.finish(downgrading).unwrap_err();
     assert!(matches!(error, AcquireError::NoQuorum(_)), "{error}");
-    world.within(ms(1), "the lock is free", || !server.exists("prices"));
+    // Her new connection cannot log in without replies. The share would last far longer than this.
+    alice.route_to(&server).heal();
+    world.within(secs(5), "the lock is free", || !server.exists("prices"));
 }
 
 #[test]
@@ -124,4 +127,70 @@ fn a_writer_stopped_during_its_downgrade_never_reads_beside_the_next_writer() {
     world.throughout(secs(5), "bob holds the lock alone", || {
         server.holders("prices") == [next.token().as_str()]
     });
+}
+
+#[test]
+fn a_dropped_downgrade_leaves_no_reader() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let lock = alice.rw_lock("k").with_options(LockOptions::new().ttl(LONG));
+    let writing = world.finish(lock.write().acquire()).unwrap();
+    let route = alice.route_to(&server);
+
+    route.hold_replies();
+    let downgrade = alice.start(async move { lock.downgrade(writing).await });
+    world.until("the server has made her a reader", || route.gate_was_met());
+    route.hold_requests();
+    downgrade.cancel();
+    world.advance(ms(1));
+    route.cut();
+    route.heal();
+
+    world.within(secs(5), "the lock is free", || !server.exists("k"));
+}
+
+#[test]
+fn a_downgrade_outlasts_one_slow_reply() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let lock = alice.rw_lock("k").with_options(LockOptions::new().ttl(ms(600)));
+    let writing = world.finish(lock.write().acquire()).unwrap();
+
+    alice.route_to(&server).stall(ms(250));
+    let reading = world.finish(lock.downgrade(writing));
+
+    assert!(reading.is_ok(), "she has given up a valid lock: {reading:?}");
+}
+
+#[test]
+fn a_writer_with_a_minimum_hold_is_not_downgraded_and_serves_it() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let lock = prices(&alice, secs(3));
+    let writing = hold(&world, &lock.write().min_hold(secs(60)));
+
+    let refused = world.finish(lock.downgrade(writing));
+
+    let Err(error @ AcquireError::Config { .. }) = refused else { panic!("{refused:?}") };
+    assert!(error.to_string().contains("min_hold"), "{error}");
+    world.throughout(secs(59), "the lock cools down", || server.exists("prices"));
+}
+
+#[test]
+fn a_downgrade_does_not_prolong_the_maximum_hold_of_the_writer() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let lock = prices(&alice, secs(3));
+    let writing = hold(&world, &lock.write().max_hold(secs(5)));
+    world.advance(secs(4));
+
+    let reading = world.finish(lock.downgrade(writing)).unwrap();
+
+    world.throughout(ms(990), "she reads", || loss_of(&reading).is_none());
+    world.advance(ms(20));
+    assert_eq!(loss_of(&reading), Some(LossReason::MaxHold));
 }

@@ -215,7 +215,7 @@ fn a_call_that_does_not_run_the_job_leaves_no_minimum_hold() {
     let once = world.finish(bob.lock("job").min_hold(secs(600)).once(&today()));
 
     assert!(matches!(once, Ok(Once::Failed(_))), "{once:?}");
-    assert!(!server.exists("job"));
+    world.within(ms(1), "the lock is free", || !server.exists("job"));
 }
 
 /// A world at a full minute, which is the middle of the period of a job that runs every minute.

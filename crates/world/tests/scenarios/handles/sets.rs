@@ -1,14 +1,15 @@
-//! A set that is not completed, or loses one of its locks, leaves nothing held.
+//! A set is acquired whole, in few round trips, or leaves nothing held.
 
 use std::future::pending;
 
 use tenure::{
-    AcquireError, LockOptions, LockSet, LockSetGuard, LossReason, Renewal, RunError, Wait,
+    AcquireError, ExtendError, LockOptions, LockSet, LockSetGuard, LossReason, Renewal, RunError,
+    Wait,
 };
-use tenure_world::{Client, Gated, Server, Task, World};
+use tenure_world::{Client, Gated, Server, Setup, Task, World, drop_at};
 
 use crate::{
-    LONG,
+    LONG, in_each,
     lease::{connected, hold},
     ms, secs,
 };
@@ -183,4 +184,224 @@ fn a_set_with_an_unlimited_wait_ends_at_an_error_that_will_not_pass() {
 
     world.within(ms(10), "the wait has ended", || waiting.is_finished() && !server.exists("a"));
     assert!(matches!(world.finish(waiting), Err(AcquireError::NotALock { .. })));
+}
+
+#[test]
+fn a_set_that_is_cancelled_while_it_waits_serves_no_minimum_hold() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let _second = world.finish(bob.lock("b").acquire()).unwrap();
+    let set = alice.lock_all(["a", "b"]).with_options(LockOptions::new().min_hold(LONG));
+    let waiting = alice.start(async move { set.acquire().await });
+    world.until("she waits for the second key", || server.waiters("b").len() == 1);
+
+    waiting.cancel();
+
+    world.within(secs(1), "the first key is free", || !server.exists("a"));
+}
+
+/// The answer of the engine has arrived, but the caller never takes it.
+#[test]
+fn an_acquisition_that_is_dropped_at_any_await_serves_no_minimum_hold() {
+    in_each(Setup::ALL, |world, at| {
+        let alice = world.client("alice", at.url());
+        let is_free = |key| world.finish(alice.lock(key).inspect()).unwrap().held.is_none();
+        let options = LockOptions::new().min_hold(secs(20));
+        let lock = alice.lock("a").with_options(options.clone());
+        assert!(world.finish(drop_at(1, lock.acquire())).is_none());
+        world.advance(ms(10));
+        assert!(is_free("a"));
+
+        let set = alice.lock_all(["a", "b", "c"]).with_options(options);
+        let mut nth = 0;
+        while world.finish(drop_at(nth, set.acquire())).is_none() {
+            world.advance(ms(10));
+            assert!(["a", "b", "c"].into_iter().all(is_free), "dropped at point {nth}");
+            nth += 1;
+        }
+        assert!(nth > 2);
+    });
+}
+
+#[test]
+fn both_holds_of_a_set_run_from_the_complete_set() {
+    in_each(Setup::ALL, |world, at| {
+        let alice = world.client("alice", at.url());
+        let bob = world.client("bob", at.url());
+        let is_held = |key| world.finish(bob.lock(key).inspect()).unwrap().held.is_some();
+        let after_a_wait = |options| {
+            let second = hold(world, &bob.lock("b"));
+            let waiting = acquiring(&alice, alice.lock_all(["a", "b"]).with_options(options));
+            world.advance(ms(2_800));
+            world.finish(second.release()).unwrap();
+            world.finish(waiting).unwrap()
+        };
+
+        let guard = after_a_wait(LockOptions::new().max_hold(secs(3)));
+        world.throughout(ms(2_990), "she holds both", || guard.ensure_held().is_ok());
+        world.advance(ms(20));
+        for lease in guard.leases() {
+            assert_eq!(lease.ensure_held().unwrap_err().reason, LossReason::MaxHold);
+        }
+        drop(guard);
+
+        let guard = after_a_wait(LockOptions::new().min_hold(secs(2)));
+        world.finish(guard.release()).unwrap();
+        world.advance(ms(1_900));
+        assert!(is_held("a") && is_held("b"));
+        world.advance(ms(200));
+        assert!(!is_held("a") && !is_held("b"));
+    });
+}
+
+#[test]
+fn a_set_adds_up_the_permits_of_one_semaphore() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let host = alice.semaphore("host", 4);
+    let set = LockSet::of([host.permit(), alice.lock("a"), host.permits(2)]);
+
+    let guard = world.finish(set.acquire()).unwrap();
+
+    assert_eq!(guard.leases()[2].slots(), [0, 1, 2]);
+    assert!(world.finish(host.permits(2).try_acquire()).unwrap().is_none());
+    assert!(world.finish(host.permit().try_acquire()).unwrap().is_some());
+}
+
+#[test]
+fn a_set_with_more_permits_than_the_limit_is_refused() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let host = alice.semaphore("host", 4);
+    let set = LockSet::of([alice.lock("a"), host.permits(3), host.permits(3)]);
+
+    let refused = world.finish(set.try_acquire());
+
+    let Err(error @ AcquireError::Config { .. }) = refused else { panic!("{refused:?}") };
+    assert!(error.to_string().contains("6, with a limit of 4"), "{error}");
+    assert_eq!(server.scripts(), 0);
+}
+
+#[test]
+fn a_set_has_a_lease_for_each_lock_that_was_given() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+
+    let guard = world.finish(alice.lock_all(["b", "a", "b"]).acquire()).unwrap();
+
+    let keys: Vec<_> = guard.leases().iter().map(|lease| lease.key().to_string()).collect();
+    assert_eq!(keys, ["b", "a", "b"]);
+    let keys: Vec<_> = guard.into_guards().iter().map(|guard| guard.key().to_string()).collect();
+    assert_eq!(keys, ["b", "a"]);
+}
+
+fn numbered(client: &Client, count: usize) -> LockSet {
+    client.lock_all((0..count).map(|nth| format!("k{nth:04}")))
+}
+
+#[test]
+fn a_thousand_free_keys_take_a_few_round_trips_and_share_scripts() {
+    let world = World::new();
+    let server = world.server();
+    let alice = connected(&world, "alice", &server.url());
+    alice.route_to(&server).delay_replies(ms(5));
+    let cost = |count| {
+        let began = world.now();
+        let scripts = server.scripts();
+        let guard = world.finish(numbered(&alice, count).try_acquire()).unwrap().unwrap();
+        let round_trips = (world.now() - began).as_millis() / 5;
+        let cost = (round_trips, server.scripts() - scripts);
+        world.finish(guard.release()).unwrap();
+        cost
+    };
+    // The client learns that the server takes batches.
+    cost(100);
+
+    let (few_trips, few_scripts) = cost(100);
+    let (trips, scripts) = cost(1_000);
+
+    assert!(few_trips <= 4 && trips <= 5, "{few_trips} and {trips} round trips");
+    assert!(scripts <= 12 * few_scripts && scripts < 100, "{few_scripts} and {scripts} scripts");
+}
+
+#[test]
+fn a_set_waits_in_line_and_holds_no_later_key_meanwhile() {
+    let world = World::new();
+    let server = world.server();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
+    let middle = hold(&world, &bob.lock("b"));
+    let waiting = acquiring(&alice, alice.lock_all(["a", "b", "c"]));
+    world.until("she waits", || server.waiters("b").len() == 1);
+    assert_eq!(held(&server), ["a", "b"]);
+    let later = acquiring(&carol, carol.lock_all(["b", "c"]));
+    world.until("carol waits", || server.waiters("b").len() == 2);
+
+    world.finish(middle.release()).unwrap();
+
+    let guard = world.finish(waiting).unwrap();
+    assert!(!later.is_finished());
+    drop(guard);
+    world.finish(later).unwrap().ensure_held().unwrap();
+}
+
+#[test]
+fn a_set_keeps_its_deadline_if_the_server_falls_silent_between_two_keys() {
+    let world = World::new();
+    let server = world.server();
+    let alice = connected(&world, "alice", &server.url());
+    let set = numbered(&alice, 100);
+    let began = world.now();
+    let waiting = alice.start(async move { set.acquire_within(ms(500)).await });
+    world.until("she has the first key", || server.exists("k0000"));
+
+    server.freeze();
+
+    assert!(matches!(world.finish(waiting), Err(AcquireError::NoQuorum(_))));
+    assert!(world.now() - began < ms(510), "{:?}", world.now() - began);
+}
+
+#[test]
+fn a_set_is_extended_and_valid_as_a_whole() {
+    in_each(Setup::ALL, |world, at| {
+        let alice = world.client("alice", at.url());
+        let manual = |key, ttl| alice.lock(key).ttl(ttl).renewal(Renewal::Manual);
+        let set = LockSet::of([manual("a", secs(9)), manual("b", secs(3))]);
+        let guard = world.finish(set.acquire()).unwrap();
+        assert!((secs(2)..secs(3)).contains(&guard.valid_for().unwrap()));
+
+        world.finish(guard.extend(secs(20))).unwrap();
+
+        world.throughout(secs(19), "she holds both", || guard.ensure_held().is_ok());
+        world.finish(alice.lock("b").force_release()).unwrap();
+        let refused = world.finish(guard.extend(secs(20)));
+        assert!(matches!(refused, Err(ExtendError::NotHeld(_))), "{refused:?}");
+        assert_eq!(guard.valid_for(), None);
+        assert_eq!(guard.ensure_held().unwrap_err().key.as_bytes(), b"b");
+    });
+}
+
+#[test]
+fn a_set_says_why_its_renewals_fail_and_is_revalidated() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let set = LockSet::of([alice.lock("a").ttl(LONG), alice.lock("b").ttl(secs(3))]);
+    let guard = world.finish(set.acquire()).unwrap();
+    assert!(guard.renewal_failure().is_none());
+    let route = alice.route_to(&server);
+
+    route.drop_replies();
+    assert_eq!(world.finish(guard.lost()).key.as_bytes(), b"b");
+    assert!(guard.renewal_failure().is_some());
+    route.heal();
+    route.cut();
+    world.advance(ms(200));
+
+    world.finish(guard.revalidate()).unwrap();
+    world.throughout(secs(10), "she holds both", || guard.ensure_held().is_ok());
 }

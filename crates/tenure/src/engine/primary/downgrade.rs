@@ -1,0 +1,115 @@
+//! Turns a writer into a reader.
+//!
+//! The reader's token is the writer's with the terms of a share. Resuming that token downgrades the
+//! lock, and can be repeated. Releasing it frees the lock, whether or not it is downgraded yet.
+
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::{Backoff, Timestamp};
+
+use super::PrimaryProtocol;
+use crate::{
+    clock,
+    engine::{
+        acquire::{Acquiring as _, token_for, until_settled},
+        command::{AcquireReply, Acquired, Holding},
+        count::Counted,
+        ops,
+        release::MIN_PAUSE,
+        request::AcquireRequest,
+    },
+    error::{AcquireError, NodeError},
+    platform::random,
+    runtime::task,
+};
+
+/// A hold between its two leases. Dropping it undoes the hold, unless the reader has it.
+struct Downgrade {
+    primary: Rc<PrimaryProtocol>,
+    request: Box<AcquireRequest>,
+    /// The end of the writer's validity.
+    deadline: Timestamp,
+    /// The end of the writer's maximum hold, which binds the reader too.
+    max_hold_end: Timestamp,
+    /// When the writer's key has expired at the latest.
+    expiry: Timestamp,
+    undo: Option<ops::Release>,
+    _acquiring: Counted,
+}
+
+impl PrimaryProtocol {
+    pub(super) fn begin_downgrade(
+        self: &Rc<Self>,
+        mut writer: Holding,
+        mut request: Box<AcquireRequest>,
+        reply: AcquireReply,
+    ) {
+        request.policy = self.adapt(request.policy);
+        let token = match token_for(&request) {
+            Ok(token) => token,
+            Err(error) => return drop(reply.send(Err(error))),
+        };
+        // The writer's renewals must end first: they would take the group for another holder.
+        let Some(entry) = self.leases.remove(writer.disarm()) else { return };
+        let undo = ops::Release::new(request.key.clone(), token, request.policy).with_tombstone();
+        let downgrade = Downgrade {
+            primary: Rc::clone(self),
+            request,
+            deadline: entry.lease.deadline().min(entry.max_hold_end),
+            max_hold_end: entry.max_hold_end,
+            expiry: entry.latest_expiry(),
+            undo: Some(undo),
+            _acquiring: self.context.acquiring.begin(),
+        };
+        entry.settle();
+        task::spawn(Box::pin(downgrade.run(reply)));
+    }
+}
+
+impl Downgrade {
+    async fn run(mut self, mut reply: AcquireReply) {
+        let result = tokio::select! {
+            biased;
+            result = self.until_answered() => result,
+            () = reply.closed() => return,
+            () = self.primary.context.closing.notified() => return,
+        };
+        if let Ok(Acquired::Yes(reader)) = &result {
+            self.undo = None;
+            self.primary.leases.limit_hold(reader.id(), self.max_hold_end);
+        }
+        // The undo is counted before the caller can end its process.
+        drop(self);
+        // If the caller is gone, this drops the holding, which releases the lock.
+        drop(reply.send(result));
+    }
+
+    /// Repeats the request for as long as the writer's lease would have been valid.
+    async fn until_answered(&self) -> Result<Acquired, AcquireError> {
+        let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
+        loop {
+            let result = until_settled(&self.primary, &self.request).await;
+            let Err(AcquireError::NoQuorum(failure)) = &result else { return result };
+            let now = clock::now();
+            if now >= self.deadline || !failure.failed.iter().any(NodeError::is_retryable) {
+                return result;
+            }
+            // As for a renewal, a pause leaves half of the remaining time.
+            let longest = (self.deadline.since(now) / 2).max(MIN_PAUSE);
+            let pause = backoff.next_delay(random::jitter()).min(longest);
+            self.primary.context.timers.sleep_until(now + pause).await;
+        }
+    }
+}
+
+impl Drop for Downgrade {
+    fn drop(&mut self) {
+        if let Some(undo) = self.undo.take() {
+            let share_expiry = clock::now() + self.request.settings.ttl.get();
+            self.primary.undo(undo, self.expiry.max(share_expiry));
+        }
+    }
+}
+
+/// As often as a waiter polls.
+const MAX_PAUSE: Duration = Duration::from_millis(250);

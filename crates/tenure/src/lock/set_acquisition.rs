@@ -1,0 +1,95 @@
+//! Acquires the locks of a set.
+//!
+//! A set waits for a key only while it holds all earlier keys and no later one, so sets cannot
+//! deadlock. It takes the first key alone, which decides between callers of the same set. Then it
+//! tries ever more keys at once, without waiting. If one is held, it releases those behind it,
+//! waits in that key's queue, and begins with few keys again, so that little is acquired in vain.
+
+use tenure_core::Wait;
+
+use super::{
+    Lock, Missed,
+    patience::Patience,
+    run::unless,
+    set_entries::{Entry, entries},
+    set_guard::LockSetGuard,
+    together::together,
+};
+use crate::{
+    engine::{AcquireKind, Command, ONE_ATTEMPT},
+    error::AcquireError,
+    guard::LockGuard,
+};
+
+/// Acquires all locks or none. Begins again if one is lost while it waits for another.
+pub(super) async fn acquire_all(
+    locks: &[Lock],
+    wait: Wait,
+) -> Result<Result<LockSetGuard, Missed>, AcquireError> {
+    let mut patience = Patience::begin(wait);
+    let entries = entries(locks)?;
+    loop {
+        let mut guard = LockSetGuard::empty();
+        match acquire_each(&entries, &patience, &mut guard).await {
+            Ok(None) => return Ok(Ok(guard.complete())),
+            Ok(Some(missed)) => {
+                let waited = patience.waited();
+                // A release that fails is repeated in the background.
+                _ = guard.release().await;
+                return Ok(Err(Missed { waited, ..missed }));
+            }
+            Err(AcquireError::Lost(_)) if !patience.is_over() => drop(guard),
+            // The server may be gone, so the caller does not wait for the releases.
+            Err(error) => return Err(error),
+        }
+        if let Some(first) = locks.first() {
+            patience.pause(&first.engine).await;
+        }
+    }
+}
+
+/// Adds the locks to the guard, unless another client holds one until the wait is over.
+async fn acquire_each(
+    entries: &[Entry],
+    patience: &Patience,
+    guard: &mut LockSetGuard,
+) -> Result<Option<Missed>, AcquireError> {
+    let mut at_once = 1;
+    while guard.len() < entries.len() {
+        let next: Vec<_> = entries.iter().skip(guard.len()).take(at_once).collect();
+        let waits = next.len() == 1;
+        let wait = if waits { patience.left() } else { ONE_ATTEMPT };
+        let requests = next.iter().map(|entry| acquire(&entry.lock, wait, patience)).collect();
+        let results = unless(together(requests), guard.lost()).await.map_err(AcquireError::Lost)?;
+        let is_last = waits || patience.is_over();
+        at_once *= GROWTH;
+        // Leaving this loop drops the later results, which releases their locks.
+        for (entry, result) in next.into_iter().zip(results) {
+            match result {
+                Ok(Ok(acquired)) => guard.push(entry, acquired),
+                Ok(Err(missed)) if is_last => return Ok(Some(missed)),
+                Err(error) if is_last => return Err(error),
+                Ok(Err(_)) | Err(_) => {
+                    at_once = 1;
+                    break;
+                }
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Acquires one lock. Its holds begin in [`LockSetGuard::complete`].
+async fn acquire(
+    lock: &Lock,
+    wait: Wait,
+    patience: &Patience,
+) -> Result<Result<LockGuard, Missed>, AcquireError> {
+    let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
+    request.settings.max_hold = None;
+    request.deadline = patience.answer_by();
+    lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
+}
+
+/// With this factor, the largest set of free keys takes five round trips.
+const GROWTH: usize = 8;

@@ -1,0 +1,74 @@
+//! Checks the locks of a set, and merges those with one key.
+
+use std::collections::{BTreeMap, btree_map};
+
+use tenure_core::{LockKey, Shown};
+
+use super::{Lock, mode::Mode};
+use crate::error::{AcquireError, ConfigError};
+
+/// The lock to acquire for one key.
+pub(super) struct Entry {
+    /// Where the key is among the locks that the user gave. Never empty.
+    pub(super) positions: Vec<usize>,
+    pub(super) lock: Lock,
+}
+
+/// Checks the whole set, and returns one entry for each key, in the order of the keys.
+pub(super) fn entries(locks: &[Lock]) -> Result<Vec<Entry>, AcquireError> {
+    let Some(first) = locks.first() else { return Err(bad_size(0)) };
+    let mut entries = BTreeMap::new();
+    for (position, lock) in locks.iter().enumerate() {
+        let key = lock.checked_request()?.key;
+        if lock.engine.id() != first.engine.id() {
+            return Err(bad_entry(&key, "all locks of a set must come from one client"));
+        }
+        match entries.entry(key.clone()) {
+            btree_map::Entry::Vacant(place) => {
+                place.insert(Entry { positions: vec![position], lock: lock.clone() });
+            }
+            btree_map::Entry::Occupied(place) => {
+                let entry = place.into_mut();
+                entry.positions.push(position);
+                let mode = merged(&entry.lock.mode, &lock.mode);
+                entry.lock.mode = mode.ok_or_else(|| bad_entry(&key, TWO_MODES))?;
+                // The sum of the permits may be too large.
+                entry.lock.checked_request()?;
+            }
+        }
+    }
+    if entries.len() > MAX_LOCKS {
+        return Err(bad_size(entries.len()));
+    }
+    Ok(entries.into_values().collect())
+}
+
+/// What one lease must have to stand for two locks of a key; `None` if it cannot.
+fn merged(one: &Mode, other: &Mode) -> Option<Mode> {
+    match (one, other) {
+        (&Mode::READ, &Mode::READ) => Some(Mode::READ),
+        (&Mode::Shared { permits, limit }, &Mode::Shared { permits: more, limit: same })
+            if limit == same =>
+        {
+            Some(Mode::Shared { permits: permits.saturating_add(more), limit })
+        }
+        _ if one == other => Some(one.clone()),
+        _ => None,
+    }
+}
+
+fn bad_size(size: usize) -> AcquireError {
+    let error = ConfigError::setting("the number of locks", size, "a set has from 1 to 1 024");
+    AcquireError::Config { key: None, error }
+}
+
+fn bad_entry(key: &LockKey, bound: &'static str) -> AcquireError {
+    let error = ConfigError::setting("the lock key", Shown::quoted(key.as_bytes()), bound);
+    AcquireError::Config { key: Some(key.clone()), error }
+}
+
+const TWO_MODES: &str =
+    "a set must not have one key in two modes or with two limits, which could wait for itself";
+
+/// The set may wait for each lock, and holds the earlier ones meanwhile.
+const MAX_LOCKS: usize = 1024;
