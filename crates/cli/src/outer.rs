@@ -1,14 +1,17 @@
 //! The locks that are held around this process, according to its environment.
 
-use std::{env, ffi::OsString};
+use std::{env, ffi::OsString, time::Duration};
 
 use tenure::{FencingToken, Holder, Inspection, Lease, LockKey, Token};
 
-use crate::args::Prefix;
+use crate::{args::Prefix, duration};
 
 /// The variable with the fencing numbers of all locks that are held around a command, separated by
 /// commas.
 pub(crate) const OUTER_FENCES: &str = "TENURE_OUTER_FENCES";
+
+/// The variable with the TTL of the nearest outer run, in milliseconds.
+pub(crate) const TTL_MS: &str = "TENURE_TTL_MS";
 
 /// The value of the variable for a command under these leases.
 pub(crate) fn with_outer_fences(leases: &[Lease]) -> String {
@@ -50,6 +53,12 @@ pub(crate) fn token(key: &LockKey) -> Option<Token> {
 pub(crate) fn number(key: &LockKey) -> Option<FencingToken> {
     let number = env::var(variable("FENCE", index_of(key)?)).ok()?;
     FencingToken::new(number.parse().ok()?)
+}
+
+/// The TTL with which the nearest outer run renews this key. `None` for the hold of a script.
+pub(crate) fn ttl(key: &LockKey) -> Option<Duration> {
+    index_of(key)?;
+    duration::parse_ttl(&format!("{}ms", env::var(TTL_MS).ok()?)).ok()
 }
 
 /// Whether this process is a part of the work under this lock, or under one of its shares.

@@ -40,7 +40,7 @@ pub(crate) use self::{
     options::ServerArgs,
     ping::PingArgs,
     prefix::Prefix,
-    run::{JobArgs, PeriodKind, RESERVE, ReportTarget, RunArgs},
+    run::{JobArgs, PeriodKind, RESERVE, ReportTarget, RunArgs, Timing},
     script::{
         AcquireArgs, ExtendArgs, InitArgs, LockArgs, ReleaseArgs, StatusArgs, StealArgs, TOKEN,
         WaitArgs,

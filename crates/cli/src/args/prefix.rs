@@ -41,6 +41,7 @@ impl Prefix {
 pub(super) fn option() -> Arg {
     let prefix = Arg::new("prefix").long("prefix").value_name("TEXT");
     prefix.help("Put this before KEY (default: TENURE_PREFIX)").long_help(
-        "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX)",
+        "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX). It \
+         replaces the prefix of an outer run, and is not added to it",
     )
 }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parser};
 use tenure::{Period, Wait};
 
 use super::{
@@ -48,6 +48,10 @@ pub(crate) struct RunArgs {
     pub(crate) on_lost: Option<OsString>,
     /// How long the command has between SIGTERM and SIGKILL after a loss.
     pub(crate) kill_after: Duration,
+    /// Whether an option or a default gives that time, which otherwise follows from the TTL.
+    pub(super) has_own_kill_after: bool,
+    /// Whether the command line gives the TTL, and not a default.
+    pub(super) has_own_ttl: bool,
     /// What is doubtful about the options.
     pub(crate) warnings: Vec<String>,
     /// Whether to stay silent if the command is not due, or if another client holds the lock.
@@ -67,6 +71,14 @@ pub(crate) struct RunArgs {
     pub(crate) program: OsString,
     /// Its arguments.
     pub(crate) args: Vec<OsString>,
+}
+
+/// The times by which a command runs under a lease.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timing {
+    pub(crate) ttl: Duration,
+    /// How long the command has between SIGTERM and SIGKILL after a loss.
+    pub(crate) kill_after: Duration,
 }
 
 /// What `tenure once` adds to the arguments of `tenure run`.
@@ -141,6 +153,25 @@ impl RunArgs {
         if also.is_empty() { key } else { format!("{key} (with {})", also.join(", ")) }
     }
 
+    /// The times for a lease of its own.
+    pub(crate) const fn timing(&self) -> Timing {
+        Timing { ttl: self.acquire.ttl, kill_after: self.kill_after }
+    }
+
+    /// The times under the hold of an outer run with this TTL. Each renewal raises the TTL of the
+    /// key, and so the wait of others after a crash. A default must not do that.
+    pub(crate) fn timing_under(&self, outer_ttl: Duration) -> Timing {
+        if self.has_own_ttl || self.acquire.ttl <= outer_ttl {
+            return self.timing();
+        }
+        let kill_after = if self.has_own_kill_after {
+            self.kill_after.min(longest_grace(outer_ttl))
+        } else {
+            default_grace(outer_ttl)
+        };
+        Timing { ttl: outer_ttl, kill_after }
+    }
+
     /// As [`RunArgs::read`], for a command that waits so long.
     pub(super) fn waiting(
         matches: &ArgMatches,
@@ -196,6 +227,8 @@ impl RunArgs {
             waits_for_group: matches.get_flag("wait-group"),
             on_lost: matches.get_one("on-lost").cloned(),
             kill_after,
+            has_own_kill_after: matches.contains_id("kill-after"),
+            has_own_ttl: matches.value_source("ttl") == Some(ValueSource::CommandLine),
             warnings,
             quiet: options::is_quiet(matches),
             jitter: matches.get_one("jitter").copied().unwrap_or_default(),
@@ -242,14 +275,8 @@ fn grace(
     wanted: Option<Duration>,
     warnings: &mut Vec<String>,
 ) -> Result<Duration, Failure> {
-    let Some(wanted) = wanted else { return Ok((ttl / 4).min(MAX_GRACE)) };
-    // SIGTERM is sent this long before the end of the validity. It must come after the answer to
-    // the first renewal, which is sent at a third of the validity. Otherwise every command would be
-    // ended.
-    let validity = ttl.saturating_sub(ttl / 100 + Duration::from_millis(2));
-    let answer = (validity / 6).max(MIN_ANSWER);
-    let after_renewal = (validity * 2 / 3).saturating_sub(RESERVE);
-    let longest = after_renewal.saturating_sub(answer);
+    let Some(wanted) = wanted else { return Ok(default_grace(ttl)) };
+    let longest = longest_grace(ttl);
     if wanted <= longest {
         return Ok(wanted);
     }
@@ -257,11 +284,31 @@ fn grace(
         "--kill-after is {wanted:?}; with a TTL of {ttl:?} it must be at most {} ms",
         longest.as_millis()
     );
-    if wanted > after_renewal {
+    if wanted > left_at_renewal(ttl) {
         return Err(Failure::new(exit::USAGE, what).hint("use a longer --ttl"));
     }
     warnings.push(format!("{what}, so that is used; a longer --ttl permits more"));
     Ok(longest)
+}
+
+fn default_grace(ttl: Duration) -> Duration {
+    (ttl / 4).min(MAX_GRACE)
+}
+
+/// SIGTERM is sent this long before the end of the validity. It must come after the answer to the
+/// first renewal. Otherwise every command would be ended.
+fn longest_grace(ttl: Duration) -> Duration {
+    let answer = (validity(ttl) / 6).max(MIN_ANSWER);
+    left_at_renewal(ttl).saturating_sub(answer)
+}
+
+/// The time from the first renewal, which is sent at a third of the validity, to the kill.
+fn left_at_renewal(ttl: Duration) -> Duration {
+    (validity(ttl) * 2 / 3).saturating_sub(RESERVE)
+}
+
+fn validity(ttl: Duration) -> Duration {
+    ttl.saturating_sub(ttl / 100 + Duration::from_millis(2))
 }
 
 /// The command is killed this long before its lease can end, since a busy machine delivers signals
@@ -462,7 +509,10 @@ tenure is killed by SIGKILL, so is CMD, but not what CMD started.
 
 Nesting: a tenure run for the same lock inside CMD waits for the outer one, which waits for CMD,
 and says so: use --reentrant, -n or --wait there. --reentrant knows only the locks of the nearest
-outer run, and exits with 64 if that holds a share and more is asked for.
+outer run, and exits with 64 if that holds a share and more is asked for. It does not raise
+the outer TTL unless --ttl is on its command line. It does not prolong the outer hold either: when
+that ends, CMD is ended as after a loss, so the outer CMD must wait for it. An inner --prefix
+replaces the outer one; to add to it, give --prefix \"${TENURE_PREFIX}more:\".
 
 Report: key (and key_hex if it is not text), outcome, reason (the message, if any), exit_code,
 waited_ms, held_ms, fence, child_status, child_signal, holder (if another holds the lock),

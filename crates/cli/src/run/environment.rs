@@ -1,6 +1,6 @@
 //! The variables that tell a command about its locks.
 
-use std::process::Command;
+use std::{process::Command, time::Duration};
 
 use tenure::Lease;
 
@@ -44,14 +44,14 @@ pub(super) fn name_locks(command: &mut Command, wanted: &RunArgs, grants: &[Gran
 /// Sets the variables for a command that runs under these leases.
 pub(super) fn pass_leases(
     command: &mut Command,
-    wanted: &RunArgs,
     leases: &[Lease],
+    ttl: Duration,
     deadline: &Deadline,
 ) {
     for (index, lease) in leases.iter().enumerate() {
         command.env(variable("TOKEN", index), lease.token().as_str());
     }
-    command.env("TENURE_TTL_MS", wanted.acquire.ttl.as_millis().to_string());
+    command.env(outer::TTL_MS, ttl.as_millis().to_string());
     command.env(Deadline::VARIABLE, deadline.variable());
     command.env(OUTER_FENCES, outer::with_outer_fences(leases));
 }

@@ -11,6 +11,7 @@ mod under_lock;
 mod utc;
 
 use std::{
+    collections::HashSet,
     fmt::Write as _,
     future::pending,
     hash::{BuildHasher as _, Hasher as _, RandomState},
@@ -20,17 +21,18 @@ use std::{
 
 use signal_hook::consts::{SIGCONT, SIGINT, SIGTSTP};
 use tenure::{
-    Client, Lease, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
+    Client, Lock, LockKey, LockOptions, LockSet, Loss, LossReason, NodeError, ReleaseError,
     RenewalFailure,
 };
 
 use self::{
+    reenter::OuterWatch,
     report::RunRecord,
     supervise::{Ended, LostLease, Supervisor},
     under_lock::{Grant, HeldLock},
 };
 use crate::{
-    args::{RESERVE, RunArgs},
+    args::{RESERVE, RunArgs, Timing},
     child::{Child, CommandEnd, Terminal, check_program},
     client,
     duration::seconds,
@@ -125,10 +127,9 @@ fn hold(
     events: &mut Events,
     record: &mut RunRecord,
 ) -> Result<u8, Failure> {
-    let leases = held.leases(wanted);
     let grants = held.grants(wanted);
     let is_own = !matches!(held, HeldLock::Outer(_));
-    let (key, reason, failure) = match supervise(wanted, &leases, &grants, events, record) {
+    let (key, reason, failure) = match supervise(wanted, &held, &grants, events, record) {
         Ok(Ended { lost: Some(LostLease { lease, reason }), .. }) => {
             let failure = lease.renewal_failure();
             held.give_up();
@@ -164,7 +165,11 @@ fn hold(
     };
     record.lost(&key, &reason);
     on_lost::run(wanted, &grants, &reason, events);
-    Err(lost(&key, &reason, failure.as_ref()))
+    let failure = lost(&key, &reason, failure.as_ref());
+    if !is_own && matches!(reason, LossReason::Gone | LossReason::Taken { .. }) {
+        return Err(failure.hint("with --reentrant, the outer hold must last until this run ends"));
+    }
+    Err(failure)
 }
 
 /// Releases the locks, and waits for the servers to confirm that.
@@ -192,7 +197,7 @@ fn release(
 /// Creates the client, and a lock for each key. Sends nothing.
 fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
     let client = client::connect_silently(&wanted.server)?.with_prefix(wanted.prefix.as_str());
-    let mut options = lease_options(wanted);
+    let mut options = lease_options(wanted, wanted.timing());
     if let Some(longest) = wanted.max_hold {
         options = options.max_hold(longest);
     }
@@ -209,9 +214,9 @@ fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
 }
 
 /// The settings of a lease under which the command can run.
-fn lease_options(wanted: &RunArgs) -> LockOptions {
+fn lease_options(wanted: &RunArgs, timing: Timing) -> LockOptions {
     // With less, the command would be ended at once.
-    wanted.acquire.lock_options().min_validity(wanted.kill_after + RESERVE)
+    wanted.acquire.lock_options().ttl(timing.ttl).min_validity(timing.kill_after + RESERVE)
 }
 
 /// Waits for a random part of this time, unless a signal ends the wait. Returns how long it took.
@@ -263,7 +268,10 @@ fn wait_for(
     reporting: WaitReporting<'_>,
 ) -> Result<HeldLock, Failure> {
     let [lock] = locks else {
-        let set = LockSet::of(locks.iter().cloned());
+        // A repeated key counts once here, while a set would add up its permits.
+        let mut seen = HashSet::new();
+        let distinct = wanted.keys().zip(locks).filter(|(key, _)| seen.insert(*key));
+        let set = LockSet::of(distinct.map(|(_, lock)| lock.clone()));
         let acquired = waiting::all_until_signal(set.acquire(), client, locks, events, reporting);
         return acquired.map(HeldLock::Several);
     };
@@ -282,7 +290,7 @@ fn wait_for(
 /// Runs the command while the locks are held, and ends it if one is lost.
 fn supervise(
     wanted: &RunArgs,
-    leases: &[Lease],
+    held: &HeldLock,
     grants: &[Grant],
     events: &mut Events,
     record: &mut RunRecord,
@@ -290,16 +298,23 @@ fn supervise(
     for signal in [SIGTSTP, SIGCONT] {
         events.watch_also(signal).map_err(failure::cannot_watch)?;
     }
+    let leases = held.leases(wanted);
+    let mut timing = wanted.timing();
+    let mut outer = None;
+    if let HeldLock::Outer(guard) = held {
+        timing = reenter::timing(wanted, guard.key());
+        outer = Some(OuterWatch::new(guard, timing.ttl));
+    }
     let terminal = Terminal::of_this_process();
     let deadline = Deadline::new();
     let terminal = terminal.as_ref();
     let mut command = Command::new(&wanted.program);
     command.args(&wanted.args);
     environment::name_locks(&mut command, wanted, grants);
-    environment::pass_leases(&mut command, wanted, leases, &deadline);
+    environment::pass_leases(&mut command, &leases, timing.ttl, &deadline);
     let child = Child::start(command, terminal)?;
-    let supervisor = Supervisor::new(child, leases, terminal, &deadline, wanted.kill_after);
-    let ended = supervisor.until_ended(events, wanted.waits_for_group);
+    let supervisor = Supervisor::new(child, &leases, terminal, &deadline, timing.kill_after);
+    let ended = supervisor.until_ended(events, wanted.waits_for_group, outer);
     let by_signal = matches!(ended.end, CommandEnd::Signal(_));
     let had_terminal = terminal.is_some_and(|terminal| terminal.take_back_from_ended(by_signal));
     // Ctrl-C was only sent to the command. Without tenure, it would have reached the whole group,

@@ -1,14 +1,17 @@
 //! `--reentrant`: runs a command under the hold of an outer run.
 
-use tenure::{AcquireError, Lock, LockGuard, Share};
+use std::{pin::Pin, time::Duration};
+
+use tenure::{AcquireError, ExtendError, Lock, LockGuard, LockKey, Share};
 
 use crate::{
-    args::RunArgs,
+    args::{RunArgs, Timing},
     events::Events,
     exit,
     failure::{Failure, indeterminate, of_config},
     holder::of_share,
     outer,
+    system::Moment,
 };
 
 /// Resumes the outer hold of this lock; `None` if the server confirms none.
@@ -24,7 +27,8 @@ pub(super) fn resume(
     lock: &Lock,
     events: &mut Events,
 ) -> Result<Option<LockGuard>, Failure> {
-    let Some(token) = lock.key().ok().and_then(outer::token) else { return Ok(None) };
+    let Ok(own_key) = lock.key() else { return Ok(None) };
+    let Some(token) = outer::token(own_key) else { return Ok(None) };
     let held = token.share();
     // A quorum has no shares, so this token is for other servers.
     if held.is_some() && wanted.server.are_several() {
@@ -32,7 +36,9 @@ pub(super) fn resume(
     }
     let key = wanted.prefix.shown(&wanted.key);
     // The outer hold keeps its own minimum and maximum.
-    let lock = lock.with_options(super::lease_options(wanted));
+    let options = super::lease_options(wanted, timing(wanted, own_key));
+    // An outer run repairs its own keys. Here, a repair could restore one that it is releasing.
+    let lock = lock.with_options(options.repair(outer::ttl(own_key).is_none()));
     // A signal must not drop the future, since that may release the lease.
     let guard = match events.block_on(lock.resume(token)) {
         Ok(Some(guard)) => guard,
@@ -56,6 +62,49 @@ pub(super) fn resume(
         _ => Ok(Some(guard)),
     }
 }
+
+/// The times for a command under the outer hold of this key.
+pub(super) fn timing(wanted: &RunArgs, key: &LockKey) -> Timing {
+    outer::ttl(key).map_or_else(|| wanted.timing(), |ttl| wanted.timing_under(ttl))
+}
+
+/// Asks again and again whether the outer hold still exists.
+///
+/// Its owner may release it at any moment. No server reports that for a share, and a quorum, a
+/// proxy and a store never do. So the command would work beside the next holder until a renewal.
+pub(super) struct OuterWatch<'a> {
+    guard: &'a LockGuard,
+    ttl: Duration,
+    next_request: Moment,
+    unanswered: Option<Extension<'a>>,
+}
+
+type Extension<'a> = Pin<Box<dyn Future<Output = Result<(), ExtendError>> + 'a>>;
+
+impl<'a> OuterWatch<'a> {
+    pub(super) fn new(guard: &'a LockGuard, ttl: Duration) -> Self {
+        Self { guard, ttl, next_request: Moment::now() + WATCH_INTERVAL, unanswered: None }
+    }
+
+    /// Sends a request if one is due. Returns when to call it again.
+    pub(super) fn poll(&mut self, events: &Events) -> Moment {
+        let now = Moment::now();
+        if now >= self.next_request {
+            self.next_request = now + WATCH_INTERVAL;
+            self.unanswered.get_or_insert_with(|| Box::pin(self.guard.extend(self.ttl)));
+        }
+        // An extension that finds no hold ends the lease, which the supervisor sees.
+        if let Some(extension) = &mut self.unanswered
+            && events.poll(Pin::new(extension)).is_some()
+        {
+            self.unanswered = None;
+        }
+        self.next_request
+    }
+}
+
+/// As long as the library takes to begin watching the key of an exclusive lock.
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether the holder of one share may do all that the holder of another may, or of the whole lock.
 fn covers(held: Share, wanted: Option<Share>) -> bool {

@@ -8,7 +8,10 @@ use std::{pin::Pin, time::Duration};
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{Lease, LossReason};
 
-use super::schedule::{NextStep, Schedule};
+use super::{
+    reenter::OuterWatch,
+    schedule::{NextStep, Schedule},
+};
 use crate::{
     child::{Child, ChildState, CommandEnd, Survivors, Terminal},
     events::{Event, Events},
@@ -83,8 +86,13 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Waits until the command has ended, and all that it started if `with_group`. Ends them if a
-    /// lease is lost.
-    pub(super) fn until_ended(mut self, events: &mut Events, with_group: bool) -> Ended {
+    /// lease is lost. `outer` watches the hold of an outer run, if the command runs under one.
+    pub(super) fn until_ended(
+        mut self,
+        events: &mut Events,
+        with_group: bool,
+        mut outer: Option<OuterWatch<'_>>,
+    ) -> Ended {
         let mut losses: Vec<_> = self.leases.iter().map(|lease| Box::pin(lease.lost())).collect();
         let end = loop {
             match self.child.try_wait() {
@@ -107,6 +115,7 @@ impl<'a> Supervisor<'a> {
             }
             let until = self.check(events, &mut losses);
             let until = self.forward_when_due().map_or(until, |due| due.min(until));
+            let until = outer.as_mut().map_or(until, |outer| outer.poll(events).min(until));
             // The end of a process that the tool has not adopted causes no signal.
             let until = if with_group { until.min(Moment::now() + OTHERS_INTERVAL) } else { until };
             match events.next(Some(until)) {

@@ -48,6 +48,20 @@ fn an_inner_command_has_the_prefix_of_the_outer_one_and_adds_it_once() {
     }
 }
 
+/// So a script locks the same key whether or not it runs under another lock.
+#[test]
+fn an_inner_prefix_replaces_the_outer_one_unless_it_repeats_it() {
+    let [servers, ..] = everywhere();
+    let key = key();
+    acquired(servers, &format!("--label replaced b:{key}"));
+    acquired(servers, &format!("--label added a:b:{key}"));
+    let script = r#"$T leader --prefix b: $TENURE_KEY
+        $T leader --prefix "${TENURE_PREFIX}b:" $TENURE_KEY
+        $T run --reentrant -n --prefix a: $TENURE_KEY echo same"#;
+    let ran = at(servers, "run --prefix a:").args([&key]).sh(script).run();
+    ran.code(0).silent().stdout("replaced\nadded\nsame\n");
+}
+
 #[test]
 fn a_key_is_checked_with_its_prefix() {
     let [servers, ..] = everywhere();

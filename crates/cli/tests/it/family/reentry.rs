@@ -1,7 +1,7 @@
 //! `run --reentrant`.
 
 use super::{acquired, at, everywhere, with_shares};
-use crate::tool::key;
+use crate::tool::{key, shared, ttl_ms};
 
 #[test]
 fn an_inner_run_uses_the_outer_hold_and_leaves_it_held() {
@@ -56,5 +56,57 @@ fn a_share_is_entered_only_for_as_much_as_it_holds() {
         ran.code(64).stdout("same\n0,1\n").mentions(&["with 2 of 2 permits", "wait for itself"]);
         let inner = "$T run --reentrant --limit 4 --permits 2 $TENURE_KEY printenv TENURE_SLOT";
         at(servers, "run").args([key()]).sh(inner).run().code(0).stdout("0,1\n");
+    }
+}
+
+/// Asserts that the inner command is ended long before its first renewal, once the hold is released.
+fn ends_with_the_outer_hold(servers: &str, options: &str) {
+    let key = key();
+    let token = acquired(servers, &format!("{options} {key}"));
+    let run = at(servers, &format!("run --reentrant {options} --ttl 1h {key}"));
+    let run = run.env("TENURE_TOKEN", &token).sh("$T release $TENURE_KEY; exec sleep 600");
+    run.run().code(70).mentions(&["lost the lock", "the outer hold must last"]);
+}
+
+/// No server reports the end of one share.
+#[test]
+fn an_inner_reader_or_permit_ends_with_the_outer_hold() {
+    for servers in with_shares() {
+        ends_with_the_outer_hold(servers, "--shared");
+        ends_with_the_outer_hold(servers, "--limit 2");
+    }
+}
+
+/// Neither a quorum nor a store reports the end of a lock.
+#[test]
+fn an_inner_writer_ends_with_the_outer_hold_in_every_setup() {
+    for servers in everywhere() {
+        ends_with_the_outer_hold(servers, "");
+    }
+}
+
+#[test]
+fn an_inner_run_does_not_raise_the_ttl_of_the_outer_one() {
+    for outer in ["run", "run --shared", "run --limit 2", "elect", "once --period p"] {
+        let key = key();
+        let inner = "$T run --reentrant --shared $TENURE_KEY printenv TENURE_TTL_MS; sleep 600";
+        let run = at(&shared().url(), &format!("{outer} --ttl 1m {key}"));
+        let running = run.env("TENURE_TTL", "1h").sh(inner).start();
+        assert_eq!(running.lines(1), ["60000"], "{outer}");
+        // A group of shares lasts 1 ms longer than its latest share.
+        assert!((1..=60_001).contains(&ttl_ms(shared(), &key)), "{outer}");
+    }
+}
+
+#[test]
+fn only_a_ttl_on_its_command_line_takes_an_inner_run_beyond_the_outer_ttl() {
+    for servers in everywhere() {
+        let script = "ttl() { $T run --reentrant \"$@\" printenv TENURE_TTL_MS; }
+            ttl $TENURE_KEY_2
+            ttl --kill-after 14s $TENURE_KEY
+            ttl --ttl 25s $TENURE_KEY
+            ttl $TENURE_KEY.free";
+        let run = at(servers, "run --ttl 20s --also").args([key(), key()]).sh(script);
+        run.run().code(0).stdout("20000\n20000\n25000\n30000\n");
     }
 }
