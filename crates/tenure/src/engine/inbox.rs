@@ -2,28 +2,31 @@
 
 use std::sync::Arc;
 
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::status::EngineStatus;
+
+/// Lets the next call in when it is dropped. `None` for a command that is never delayed.
+pub(super) type Permit = Option<OwnedSemaphorePermit>;
 
 /// The sending side, for handles. The engine stops when the last one is dropped.
 #[derive(Debug)]
 pub(crate) struct Inbox<C> {
-    commands: mpsc::UnboundedSender<C>,
+    commands: mpsc::UnboundedSender<(C, Permit)>,
     pub(super) status: Arc<EngineStatus>,
 }
 
 /// A sending side that does not keep the engine running.
 #[derive(Debug)]
 pub(super) struct WeakInbox<C> {
-    commands: mpsc::WeakUnboundedSender<C>,
+    commands: mpsc::WeakUnboundedSender<(C, Permit)>,
     pub(super) status: Arc<EngineStatus>,
 }
 
 /// The receiving side, for the engine.
 #[derive(Debug)]
 pub(super) struct Commands<C> {
-    commands: mpsc::UnboundedReceiver<C>,
+    commands: mpsc::UnboundedReceiver<(C, Permit)>,
     status: Arc<EngineStatus>,
 }
 
@@ -38,6 +41,12 @@ impl<C> Inbox<C> {
     /// Sends a command. Returns false if the engine has stopped. If the engine's work is counted,
     /// waits until it has done all it can do now.
     pub(crate) fn send(&self, command: C) -> bool {
+        self.send_with(command, None)
+    }
+
+    /// The same for a command that has waited for its admission.
+    pub(super) fn send_with(&self, command: C, permit: Permit) -> bool {
+        let command = (command, permit);
         let Some(work) = &self.status.work else { return self.commands.send(command).is_ok() };
         let moments = work.expect();
         let is_sent = self.commands.send(command).is_ok();
@@ -61,11 +70,11 @@ impl<C> WeakInbox<C> {
 }
 
 impl<C> Commands<C> {
-    pub(super) async fn recv(&mut self) -> Option<C> {
+    pub(super) async fn recv(&mut self) -> Option<(C, Permit)> {
         self.commands.recv().await.inspect(|_| self.arrived())
     }
 
-    pub(super) fn try_recv(&mut self) -> Option<C> {
+    pub(super) fn try_recv(&mut self) -> Option<(C, Permit)> {
         self.commands.try_recv().ok().inspect(|_| self.arrived())
     }
 

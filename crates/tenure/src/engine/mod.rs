@@ -29,6 +29,7 @@
 //!   tokio's timers stop while the machine is suspended, and a lease does not.
 
 mod acquire;
+mod admission;
 mod command;
 mod contact;
 mod context;
@@ -58,17 +59,18 @@ use std::{
 use tenure_core::{LockKey, Token, Ttl};
 use tokio::sync::oneshot;
 
+use self::{
+    admission::Admission,
+    exit::{EXIT_FLUSH, EXIT_GRACE},
+    inbox::{Commands, Inbox, WeakInbox},
+    status::EngineStatus,
+};
 pub(crate) use self::{
     command::{AcquireReply, Acquired, Command, HeldLeases, Holding, NodesReply, RecordRead},
     lease::{LeaseCell, LeaseGroup, LeaseId},
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
     request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
-};
-use self::{
-    exit::{EXIT_FLUSH, EXIT_GRACE},
-    inbox::{Commands, Inbox, WeakInbox},
-    status::EngineStatus,
 };
 use crate::{
     address::Address,
@@ -90,6 +92,7 @@ struct Inner {
     /// The addresses of the servers, without user and password.
     servers: Vec<String>,
     protocol: ProtocolKind,
+    admission: Admission,
     inbox: Inbox<Command>,
     thread: ThreadId,
     reports: Mutex<Reports>,
@@ -178,8 +181,15 @@ impl Engine {
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Option<T> {
+        // In a forked child, nothing would return a permit.
+        if !self.is_running() {
+            return None;
+        }
         let (reply, answer) = oneshot::channel();
-        self.send(command(reply));
+        let command = command(reply);
+        let admitted = self.0.admission.admit(&command);
+        let permit = tokio::task::unconstrained(admitted).await;
+        self.0.inbox.send_with(command, permit);
         tokio::task::unconstrained(answer).await.ok()
     }
 
@@ -240,7 +250,8 @@ impl Inner {
         let setup = Setup { nodes, protocol, commands, inbox: inbox.downgrade(), end };
         let thread = std::thread::current().id();
         let reports = Mutex::new(receiver);
-        (Self { servers, protocol, inbox, thread, reports }, setup)
+        let admission = Admission::new();
+        (Self { servers, protocol, admission, inbox, thread, reports }, setup)
     }
 
     fn reports(&mut self) -> &Reports {

@@ -10,7 +10,7 @@ use super::{
     command::{Command, HeldLeases, NodesReply},
     context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
-    inbox::{Commands, WeakInbox},
+    inbox::{Commands, Permit, WeakInbox},
     limits::MAX_LIMIT,
     ops,
     protocol::{Answering, Protocol},
@@ -53,7 +53,7 @@ struct RunLoop<P> {
 
 impl<P: Protocol> RunLoop<P> {
     async fn run(self: Rc<Self>, mut commands: Commands<Command>) {
-        while let Some(command) = commands.recv().await {
+        while let Some((command, permit)) = commands.recv().await {
             busy_poll::command_received();
             match command {
                 Command::Stop => return self.stop(&mut commands).await,
@@ -63,48 +63,48 @@ impl<P: Protocol> RunLoop<P> {
                     _ = reply.send(unanswered);
                     return;
                 }
-                command => self.handle(command),
+                command => self.handle(command, permit),
             }
         }
     }
 
-    fn handle(self: &Rc<Self>, command: Command) {
+    fn handle(self: &Rc<Self>, command: Command, permit: Permit) {
         let protocol = &self.protocol;
         match command {
-            Command::Acquire { request, reply } => acquire::begin(protocol, request, reply),
+            Command::Acquire { request, reply } => acquire::begin(protocol, request, reply, permit),
             Command::Downgrade { writer, request, reply } => {
                 protocol.downgrade(writer, request, reply);
             }
             Command::LimitHold { lease, end } => protocol.limit_hold(lease, end),
             Command::Extend { lease, ttl, reply } => {
-                answer(reply, Rc::clone(protocol).extend(lease, ttl));
+                answer(reply, permit, Rc::clone(protocol).extend(lease, ttl));
             }
             Command::Revalidate { lease, reply } => {
-                answer(reply, Rc::clone(protocol).revalidate(lease));
+                answer(reply, permit, Rc::clone(protocol).revalidate(lease));
             }
             // `_open` counts the release until the protocol does, or an exit could miss it.
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
             Command::Detach { lease, open: _open } => protocol.detach(lease),
             Command::ReleaseByToken { release, reply } => {
-                self.pass_on(reply, protocol.release_by_token(release));
+                self.pass_on(reply, permit, protocol.release_by_token(release));
             }
             Command::ForceRelease { force, reply } => {
-                self.pass_on(reply, protocol.force_release(force));
+                self.pass_on(reply, permit, protocol.force_release(force));
             }
             Command::Inspect { inspect, max_ttl, reply } => {
-                self.pass_on(reply, protocol.inspect(inspect, max_ttl));
+                self.pass_on(reply, permit, protocol.inspect(inspect, max_ttl));
             }
             Command::ReadRecord { read, since, reply } => {
-                self.pass_on(reply, protocol.read_record(read, since));
+                self.pass_on(reply, permit, protocol.read_record(read, since));
             }
             Command::WriteRecord { write, reply } => {
-                self.pass_on(reply, Rc::clone(self).write_record(write));
+                self.pass_on(reply, permit, Rc::clone(self).write_record(write));
             }
             Command::Report { key, max_ttl, trial, reply } => {
-                self.pass_on_reports(reply, protocol.report(key, max_ttl, trial));
+                self.pass_on_reports(reply, permit, protocol.report(key, max_ttl, trial));
             }
             Command::OpenMarkers { max_ttl, marker_use, reply } => {
-                self.pass_on_reports(reply, protocol.open_markers(max_ttl, marker_use));
+                self.pass_on_reports(reply, permit, protocol.open_markers(max_ttl, marker_use));
             }
             Command::Survey(work) => {
                 let timers = Rc::clone(&self.context().timers);
@@ -113,7 +113,7 @@ impl<P: Protocol> RunLoop<P> {
             Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Flush { reply } => {
                 let this = Rc::clone(self);
-                answer(reply, async move { this.flush(|| this.is_written()).await });
+                answer(reply, permit, async move { this.flush(|| this.is_written()).await });
             }
             #[cfg(feature = "testing")]
             Command::SetFault(fault) => node::set_fault(fault),
@@ -121,7 +121,7 @@ impl<P: Protocol> RunLoop<P> {
             Command::CheckLeases { reply } => {
                 let protocol = Rc::clone(protocol);
                 let leases = protocol.all_leases();
-                answer(reply, async move {
+                answer(reply, permit, async move {
                     for lease in leases {
                         _ = Rc::clone(&protocol).revalidate(lease).await;
                     }
@@ -139,10 +139,11 @@ impl<P: Protocol> RunLoop<P> {
     fn pass_on<T: 'static>(
         &self,
         reply: NodesReply<T>,
+        permit: Permit,
         result: impl Future<Output = Result<T, NodeErrors>> + 'static,
     ) {
         let protocol = Rc::clone(&self.protocol);
-        answer(reply, async move {
+        answer(reply, permit, async move {
             let result = result.await;
             let contact = &protocol.context().contact;
             match &result {
@@ -157,10 +158,11 @@ impl<P: Protocol> RunLoop<P> {
     fn pass_on_reports(
         &self,
         reply: oneshot::Sender<Vec<NodeReport>>,
+        permit: Permit,
         reports: Answering<Vec<NodeReport>>,
     ) {
         let protocol = Rc::clone(&self.protocol);
-        answer(reply, async move {
+        answer(reply, permit, async move {
             let reports = reports.await;
             let errors = reports.iter().filter_map(|report| report.trouble.as_ref());
             protocol.context().contact.record_errors(protocol.quorum(), errors);
@@ -172,8 +174,8 @@ impl<P: Protocol> RunLoop<P> {
     /// written.
     async fn stop(self: &Rc<Self>, commands: &mut Commands<Command>) {
         let is_done = || {
-            while let Some(command) = commands.try_recv() {
-                self.handle(command);
+            while let Some((command, permit)) = commands.try_recv() {
+                self.handle(command, permit);
             }
             self.context().acquiring.get() == 0 && self.is_written()
         };
@@ -185,9 +187,9 @@ impl<P: Protocol> RunLoop<P> {
         self.context().end_acquisitions().await;
         // A caller may have stopped waiting just when it got the lock. Its release was queued after
         // `Close`.
-        while let Some(command) = commands.try_recv() {
+        while let Some((command, permit)) = commands.try_recv() {
             if let Command::Release { .. } | Command::Detach { .. } = command {
-                self.handle(command);
+                self.handle(command, permit);
             }
         }
         // Only now, or a release would hand its lock to a waiter of this very client.
@@ -246,9 +248,16 @@ impl<P: Protocol> RunLoop<P> {
 }
 
 /// Sends the result of a task to a caller.
-fn answer<T: 'static>(reply: oneshot::Sender<T>, result: impl Future<Output = T> + 'static) {
-    // Sending fails if the caller has stopped waiting; the servers' changes remain.
-    task::spawn(async move { _ = reply.send(result.await) });
+fn answer<T: 'static>(
+    reply: oneshot::Sender<T>,
+    permit: Permit,
+    result: impl Future<Output = T> + 'static,
+) {
+    task::spawn(async move {
+        // Sending fails if the caller has stopped waiting; the servers' changes remain.
+        _ = reply.send(result.await);
+        drop(permit);
+    });
 }
 
 /// Between two requests to write a record.

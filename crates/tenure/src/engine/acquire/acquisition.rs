@@ -34,6 +34,9 @@ pub(in crate::engine) trait Acquiring: 'static {
     /// Whether this client holds the lock. Examines every lease.
     fn holds(&self, key: &LockKey) -> bool;
 
+    /// Whether too many nodes have a full backlog of undos for an attempt at this lock to succeed.
+    fn is_backlogged(&self, key: &LockKey) -> bool;
+
     fn quorum(&self) -> Quorum;
 
     /// The name in errors that concern the nodes as a whole.

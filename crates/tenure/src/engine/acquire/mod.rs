@@ -8,7 +8,7 @@ mod acquisition;
 mod decision;
 mod distance;
 
-use std::rc::Rc;
+use std::{iter, rc::Rc};
 
 use tenure_core::Timestamp;
 
@@ -21,7 +21,8 @@ use crate::{
     engine::{
         command::{AcquireReply, Acquired},
         count::Counted,
-        limits::{LAST_TRY, MAX_LIMIT},
+        inbox::Permit,
+        limits::{LAST_TRY, Limit, LimitRule, MAX_LIMIT},
         request::{AcquireRequest, ONE_ATTEMPT},
     },
     error::{AcquireError, NoQuorum},
@@ -34,11 +35,12 @@ pub(super) fn begin<P: Acquiring>(
     protocol: &Rc<P>,
     mut request: Box<AcquireRequest>,
     reply: AcquireReply,
+    permit: Permit,
 ) {
     request.policy = protocol.adapt(request.policy);
     let acquiring = protocol.context().acquiring.begin();
     // Boxed, since a task reserves room for its future twice, and there may be many waiters.
-    task::spawn(Box::pin(acquire(Rc::clone(protocol), request, reply, acquiring)));
+    task::spawn(Box::pin(acquire(Rc::clone(protocol), request, reply, permit, acquiring)));
 }
 
 /// Acquires for a caller. Undoes everything if the caller stops waiting.
@@ -46,8 +48,13 @@ pub(super) async fn acquire<P: Acquiring>(
     protocol: Rc<P>,
     request: Box<AcquireRequest>,
     mut reply: AcquireReply,
+    permit: Permit,
     _acquiring: Counted,
 ) {
+    drop(permit);
+    if reply.is_closed() {
+        return;
+    }
     let result = tokio::select! {
         biased;
         result = until_settled(&protocol, &request) => result,
@@ -65,6 +72,10 @@ pub(super) async fn until_settled<P: Acquiring>(
 ) -> Result<Acquired, AcquireError> {
     let contact = &protocol.context().contact;
     let mut progress = Progress::begin(request, contact);
+    if protocol.is_backlogged(&request.key) {
+        // Boxed, since it is rare, and waiters must be small.
+        Box::pin(await_room(&**protocol, request, &progress)).await;
+    }
     let mut acquisition = protocol.begin(request)?;
     loop {
         let retry = match acquisition.attempt(&mut progress).await {
@@ -109,6 +120,18 @@ pub(super) async fn until_settled<P: Acquiring>(
             let limit = progress.waiting.deadline().since(clock::now()).clamp(LAST_TRY, MAX_LIMIT);
             Box::pin(protocol.probe(&request.key, limit)).await;
         }
+    }
+}
+
+/// Waits until the nodes have answered enough undos, for as long as an attempt could take. If they
+/// have not, the attempt fails without a request.
+async fn await_room(protocol: &impl Acquiring, request: &AcquireRequest, progress: &Progress<'_>) {
+    let context = protocol.context();
+    let round_trip = iter::once(protocol.round_trip(&request.key));
+    let limit = Limit::of(request, &progress.waiting, LimitRule::Command, round_trip);
+    let end = clock::now() + limit.span;
+    while protocol.is_backlogged(&request.key) && clock::now() < end {
+        context.timers.timeout_at(end, context.releases.backlog.shrunk()).await;
     }
 }
 

@@ -16,6 +16,7 @@ use crate::{
         lease::{Grant, Leased},
         limits::{self, Limit, LimitRule, MAX_LIMIT},
         ops::{self, AcquireAnswer, PendingAnswer, Recipient as _},
+        release::Backlog,
         request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
@@ -57,6 +58,10 @@ impl Acquiring for PrimaryProtocol {
 
     fn holds(&self, key: &LockKey) -> bool {
         self.leases.holds(key)
+    }
+
+    fn is_backlogged(&self, key: &LockKey) -> bool {
+        self.context.releases.backlog.is_full(|| self.link(key))
     }
 
     fn quorum(&self) -> Quorum {
@@ -106,6 +111,10 @@ impl Acquisition for PrimaryAcquisition<'_> {
     async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision {
         if let Some(fencing_token) = self.rely_on_hand_over() {
             return Decision::Hold(fencing_token);
+        }
+        // A waiter in the queue may go on, since it leaves an undo in any case.
+        if !self.needs_undo && self.primary.is_backlogged(&self.request.key) {
+            return self.after_failure(Backlog::refusal(self.primary.name()), progress);
         }
         let round_trip = iter::once(self.primary.round_trip(&self.request.key));
         let limit = Limit::of(self.request, &progress.waiting, LimitRule::Command, round_trip);
@@ -375,7 +384,7 @@ mod tests {
     use super::*;
     use crate::engine::acquire::acquire;
 
-    fn size<A, B, C, D, F: Future>(_: impl Fn(A, B, C, D) -> F) -> usize {
+    fn size<A, B, C, D, E, F: Future>(_: impl Fn(A, B, C, D, E) -> F) -> usize {
         size_of::<F>()
     }
 

@@ -143,12 +143,14 @@ impl PrimaryProtocol {
         let moves = self.moves.get();
         let first = pending.send();
         let in_progress = self.context.releases.begin();
+        let in_backlog = self.context.releases.backlog.add(pending.link());
         let primary = Rc::clone(self);
         task::spawn(async move {
             let _in_progress = in_progress;
             let releases = &primary.context.releases;
             let first = first.await;
             let Ok(answer) = releases.until_undone(&mut pending, first).await else { return };
+            drop(in_backlog);
             primary.remember(&pending.release, pending.until, moves);
             let has_waited = !pending.release.residue.entries.is_empty();
             let group = Release::Other(wire::holder(wire::SHARED.as_bytes()));

@@ -65,6 +65,12 @@ impl Acquiring for QuorumProtocol {
         self.leases.holds(key)
     }
 
+    fn is_backlogged(&self, _key: &LockKey) -> bool {
+        let backlog = &self.context.releases.backlog;
+        let with_room = self.voters.ids().filter(|id| !backlog.is_full(|| self.voters.link(*id)));
+        with_room.count() < self.quorum().needed()
+    }
+
     fn quorum(&self) -> Quorum {
         self.voters.quorum()
     }
@@ -167,7 +173,9 @@ impl QuorumAcquisition<'_> {
         let QuorumProtocol { voters, context, .. } = &**self.protocol;
         let limit = Limit::of(self.request, waiting, LimitRule::Vote, voters.round_trips());
         let proposal = tenure_core::proposal(self.largest_seen, voters.wall_us());
-        let round = Round::begin(voters, self.request, self.token.clone(), proposal, limit);
+        let backlog = &context.releases.backlog;
+        let round =
+            Round::begin(voters, backlog, self.request, self.token.clone(), proposal, limit);
         let round = self.round.insert(round);
         self.sent = round.attempt.sent();
         let result = round.settle(&context.timers).await;

@@ -130,9 +130,11 @@ impl QuorumProtocol {
         let mut pending = PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
         let first = pending.send();
         let in_progress = self.context.releases.begin();
+        let in_backlog = self.context.releases.backlog.add(pending.link());
         let protocol = Rc::clone(self);
         task::spawn(async move {
             protocol.finish_undo(&mut pending, first.await).await;
+            drop(in_backlog);
             drop(in_progress);
         });
     }

@@ -21,6 +21,7 @@ use crate::{
         lease::LeaseId,
         limits::{Limit, MIN_LIMIT},
         ops::{self, AcquireAnswer, Ballot, Request},
+        release::Backlog,
         request::AcquireRequest,
     },
     error::{NoQuorum, NodeError, NodeErrorKind},
@@ -48,9 +49,11 @@ pub(super) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    /// Sends a request to every node. The requests are queued when this returns.
+    /// Sends a request to every node that has room for its undo. The requests are queued when this
+    /// returns.
     pub(super) fn begin(
         voters: &'a Rc<Voters>,
+        backlog: &Backlog,
         request: &'a AcquireRequest,
         token: Token,
         proposal: FencingToken,
@@ -68,7 +71,11 @@ impl<'a> Round<'a> {
             let ineligible = voters.judge(id, request.max_ttl).err();
             let unreachable = voters.link(id).last_error();
             round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
-            round.send(id, round.vote.clone(), NodeResponse::Vote);
+            if backlog.is_full(|| voters.link(id)) {
+                round.handle_vote(id, Err(Backlog::refusal(voters.get(id).name())));
+            } else {
+                round.send(id, round.vote.clone(), NodeResponse::Vote);
+            }
         }
         round.skip_unreachable(|id| voters.link(id).is_out_of_reach());
         round

@@ -4,14 +4,15 @@
 //! expired. An *undo* is the release of an attempt that failed, was cancelled, or has an unknown
 //! outcome.
 
+mod backlog;
 mod outcome;
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
 use tenure_core::{Backoff, HolderLabel, Next, Timestamp, Token, wire};
 
-pub(super) use self::outcome::ReleaseOutcome;
 pub(crate) use self::outcome::ReleaseReply;
+pub(super) use self::{backlog::Backlog, outcome::ReleaseOutcome};
 use crate::{
     clock::{self, Timers},
     engine::{
@@ -34,6 +35,7 @@ pub(super) struct Releases {
     unanswered: OpenCount,
     /// Releases that failed at the last try and will be repeated.
     retrying: OpenCount,
+    pub(super) backlog: Backlog,
 }
 
 /// Counts one release from the moment it is requested, before its task runs, until it is dropped.
@@ -62,7 +64,7 @@ impl<R: Recipient> PendingRelease<R> {
         self.recipient.ask(self.release.clone(), MAX_LIMIT)
     }
 
-    fn link(&self) -> Rc<dyn Link> {
+    pub(super) fn link(&self) -> Rc<dyn Link> {
         Rc::clone(self.recipient.node()).link(Some(&self.release.key))
     }
 }
@@ -74,6 +76,7 @@ impl Releases {
             status: Arc::clone(status),
             unanswered: OpenCount::default(),
             retrying: OpenCount::default(),
+            backlog: Backlog::default(),
         }
     }
 

@@ -1,6 +1,12 @@
 //! A lock that nobody waits for any more leaves only its number.
 
-use std::{fs, thread};
+use std::{
+    collections::VecDeque,
+    fs,
+    pin::Pin,
+    task::{Context, Waker},
+    thread,
+};
 
 use tenure::{LockOptions, blocking::Client};
 use tenure_testkit::{Server, ServerKind, eventually, scale};
@@ -73,6 +79,52 @@ fn wait_for(holder: &Client, waiter: &Client, names: std::ops::Range<usize>) {
             });
         }
     });
+}
+
+/// The server hangs, so it answers no attempt and no undo.
+#[test]
+fn callers_that_cancel_without_a_pause_take_a_bounded_amount_of_memory() {
+    let server = Server::start(ServerKind::Redis88);
+    let mut program = Program::start("cancel many calls", &[("SERVER", &*server.url())]);
+    assert_eq!(program.receive(), "connected");
+    let frozen = server.freeze_process();
+
+    program.send("cancel");
+
+    let grown: i64 = program.receive().parse().unwrap();
+    assert!(grown < 32 * 1_024, "the cancelled calls took {grown} KiB");
+    frozen.thaw();
+    program.send("end");
+    program.end_well();
+}
+
+pub(super) fn cancel_many_calls() {
+    let client = tenure::Client::connect(&program::setting("SERVER")).unwrap();
+    smol::block_on(client.lock("warm").inspect()).unwrap();
+    program::print_line("connected");
+    program::read_command();
+    let before = resident_kib();
+    let mut most = before;
+    // Each call lives until 200 more have begun, so that the engine sends many of them.
+    let mut calls = VecDeque::new();
+    for n in 0..scale(200_000, 2_000_000) {
+        let lock = client.lock(format!("name-{n}")).ttl(LONG);
+        let mut call: Pin<Box<dyn Future<Output = ()>>> = if n % 4 == 0 {
+            Box::pin(async move { drop(lock.inspect().await) })
+        } else {
+            Box::pin(async move { drop(lock.acquire().await) })
+        };
+        _ = call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        calls.push_back(call);
+        if calls.len() > 200 {
+            calls.pop_front();
+        }
+        if n % 1_000 == 0 {
+            most = most.max(resident_kib());
+        }
+    }
+    program::print_line(&(most - before).to_string());
+    program::read_command();
 }
 
 const AT_ONCE: usize = 8;

@@ -15,5 +15,6 @@ mod polling;
 pub(crate) const PROGRAMS: &[(&str, fn())] = &[
     #[cfg(feature = "sqlite")]
     ("wait in the queue", order::wait_in_queue),
+    ("cancel many calls", leaks::cancel_many_calls),
     ("wait for many names", leaks::wait_for_many_names),
 ];

@@ -1,5 +1,6 @@
 //! The life of a lease: its acquisition, renewal, release and loss.
 
+mod backlog;
 mod cancelled;
 mod command;
 mod distance;

@@ -69,6 +69,8 @@ pub(in crate::node) struct RedisNode {
     context: Rc<NodeContext>,
     next_request_id: Cell<u64>,
     links: Links,
+    /// Always the same, since the engine counts undos by link.
+    no_link: Rc<dyn Link>,
     table: RoutingTable,
     held_back: HeldBack,
     directory: Rc<Directory>,
@@ -106,6 +108,7 @@ impl RedisNode {
             context,
             next_request_id: Cell::new(1),
             links: Links::default(),
+            no_link: Rc::new(NoLink),
             table: RoutingTable::new(address),
             held_back: HeldBack::default(),
             is_following: Cell::new(false),
@@ -286,7 +289,7 @@ impl Node for RedisNode {
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {
         match self.link_to(Destination { slot: self.slot_of(key), is_acknowledged: false }) {
             Some(link) => link,
-            None => Rc::new(NoLink),
+            None => Rc::clone(&self.no_link),
         }
     }
 
