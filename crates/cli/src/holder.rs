@@ -83,7 +83,7 @@ pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
 pub(crate) fn of_run(run: &PastRun, may_run: bool) -> String {
     let ago = run.began_ago.map(|ago| format!(" {} ago", seconds(ago))).unwrap_or_default();
     let holder = &run.holder;
-    let number = run.number;
+    let number = run.fencing_token;
     let end = match run.state {
         JobState::Started if may_run => "it has not ended".to_owned(),
         JobState::Started => "it recorded no end: its process died, or lost the lock".to_owned(),

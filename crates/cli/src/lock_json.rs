@@ -19,7 +19,7 @@ pub(crate) fn of_past_run(run: &PastRun) -> Object {
         .number("took_ms", took.map(ms))
         .number("exit_code", code.and_then(|code| u64::try_from(code).ok()))
         .number("attempt", Some(run.attempt))
-        .number("fence", Some(run.number))
+        .number("fence", Some(run.fencing_token))
 }
 
 /// Appends the state of a lock. `holder` names its holder, if there is one.

@@ -22,7 +22,8 @@
 //!
 //! [`blocking`] has the same names for threads. The async API runs on any executor: a [`Client`]
 //! owns one thread with its connections, renewals and releases. Clients and handles are cheap to
-//! clone, and can be sent to other tasks.
+//! clone, and can be sent to other tasks. The thread calls wakers and the subscribers of `tracing`
+//! and `metrics`, so none of them may block.
 //!
 //! A lock is `SET key token PX ttl` if absent, at the key exactly as given. Libraries that do the
 //! same (go-zero, redsync, redis-py, hand-written code) exclude `tenure` and are excluded by it.
@@ -158,7 +159,8 @@
 //! never becomes a yes or a no. Each error is one line that says what failed, for which lock, what
 //! each server answered and what to try. `Debug` shows the same line, so `main` may return it.
 //!
-//! [`error`] has the types. To tell the failures of `run_fallible` apart:
+//! [`error`] has the types. Their method `kind` returns one of five [`error::ErrorKind`]s, such as
+//! `Busy` or `Lost`. The variants also say how far the work of `run_fallible` got:
 //!
 //! ```
 //! use tenure::error::{AcquireError, RunError, WorkError};
@@ -250,7 +252,7 @@ pub use client::Client;
 pub use guard::{Lease, LockGuard};
 pub use lock::{
     Election, Leader, Lock, LockOptions, LockSet, LockSetGuard, Observer, Owner, ReentrantGuard,
-    RwLock, Semaphore,
+    ReentrantSetGuard, RwLock, Semaphore,
 };
 pub use tenure_core::{FencingToken, Token};
 

@@ -124,7 +124,8 @@ pub(super) async fn observe(client: &Client, recorder: &Recorder) {
     loop {
         match observer.next().await {
             Ok(leader) => {
-                let leader = leader.map(|it| Leader { value: it.value, number: it.number.get() });
+                let leader =
+                    leader.map(|it| Leader { value: it.value, number: it.fencing_token.get() });
                 recorder.record(Event::Observed { leader });
             }
             Err(error) => {

@@ -69,7 +69,7 @@ impl Lock {
 /// use tenure::{Once, Period};
 ///
 /// if let Once::Due(run) = client.lock("migrate").once(&Period::named("v7"))? {
-///     println!("migrating with fencing token {}", run.lease().fencing_token());
+///     println!("migrating with fencing token {}", run.fencing_token());
 ///     run.succeed()?;
 /// }
 /// # Ok::<_, Box<dyn std::error::Error>>(())
@@ -82,8 +82,10 @@ impl PeriodRun {
     /// The lease that the job runs under.
     #[must_use]
     pub fn lease(&self) -> Lease {
-        self.0.guard().lease()
+        self.0.lease()
     }
+
+    lock::guard_methods!(blocking, 0);
 
     /// See [`crate::PeriodRun::attempt`].
     #[must_use]

@@ -26,23 +26,21 @@ mod park;
 mod run;
 mod set;
 mod shares;
+mod thread_owner;
 
 use std::{fmt, time::Duration};
 
 use crate::{
-    FencingToken, Holder, Inspection, KeyError, Lease, LockKey, LockOptions, LossReason,
-    NodeReport, Token,
-    error::{
-        AcquireError, CloseError, ConfigError, ExtendError, InspectError, Loss, ReleaseError,
-        RenewalFailure, RevalidateError,
-    },
+    Holder, Inspection, KeyError, Lease, LockKey, LockOptions, NodeReport, Token,
+    error::{AcquireError, CloseError, ConfigError, InspectError, ReleaseError},
     guard, lock,
 };
 pub use election::{Election, Observer};
-pub use owner::{Owner, ReentrantGuard};
+pub use owner::{Owner, ReentrantGuard, ReentrantSetGuard};
 pub(crate) use park::block_on;
 pub use set::{LockSet, LockSetGuard};
 pub use shares::{RwLock, Semaphore};
+pub use thread_owner::{ThreadGuard, ThreadOwner};
 
 // Released programs name these here. The documentation shows each in its module only.
 #[doc(hidden)]
@@ -342,85 +340,12 @@ impl Lock {
 pub struct LockGuard(guard::LockGuard);
 
 impl LockGuard {
-    /// See [`crate::LockGuard::key`].
-    #[must_use]
-    pub fn key(&self) -> &LockKey {
-        self.0.key()
-    }
-
-    /// See [`crate::LockGuard::token`].
-    #[must_use]
-    pub fn token(&self) -> &Token {
-        self.0.token()
-    }
-
-    /// See [`crate::LockGuard::fencing_token`].
-    #[must_use]
-    pub fn fencing_token(&self) -> FencingToken {
-        self.0.fencing_token()
-    }
-
-    /// See [`crate::LockGuard::slot`].
-    #[must_use]
-    pub fn slot(&self) -> Option<u32> {
-        self.0.slot()
-    }
-
-    /// See [`crate::LockGuard::slots`].
-    #[must_use]
-    pub fn slots(&self) -> &[u32] {
-        self.0.slots()
-    }
-
-    /// See [`crate::LockGuard::valid_for`].
-    #[must_use]
-    pub fn valid_for(&self) -> Option<Duration> {
-        self.0.valid_for()
-    }
-
-    /// See [`crate::LockGuard::renewal_failure`].
-    #[must_use]
-    pub fn renewal_failure(&self) -> Option<RenewalFailure> {
-        self.0.renewal_failure()
-    }
-
-    /// Blocks until the lease is lost. See [`crate::LockGuard::lost`].
-    #[must_use]
-    pub fn lost(&self) -> LossReason {
-        block_on(self.0.lost())
-    }
-
-    /// See [`crate::LockGuard::ensure_held`].
-    ///
-    /// # Errors
-    ///
-    /// As the async method.
-    pub fn ensure_held(&self) -> Result<(), Loss> {
-        self.0.ensure_held()
-    }
+    lock::guard_methods!(blocking, 0);
 
     /// See [`crate::LockGuard::lease`].
     #[must_use]
     pub fn lease(&self) -> Lease {
         self.0.lease()
-    }
-
-    /// See [`crate::LockGuard::extend`].
-    ///
-    /// # Errors
-    ///
-    /// As the async method.
-    pub fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
-        block_on(self.0.extend(ttl))
-    }
-
-    /// See [`crate::LockGuard::revalidate`].
-    ///
-    /// # Errors
-    ///
-    /// As the async method.
-    pub fn revalidate(&self) -> Result<(), RevalidateError> {
-        block_on(self.0.revalidate())
     }
 
     /// See [`crate::LockGuard::release`].
@@ -451,5 +376,5 @@ macro_rules! debug_as_twin {
     };
 }
 
-debug_as_twin!(Client, Lock, LockGuard, PeriodRun);
+debug_as_twin!(Client, Lock, LockGuard, PeriodRun, ReentrantSetGuard);
 debug_as_twin!(Semaphore, RwLock, LockSet, LockSetGuard, Election, Observer, Owner, ReentrantGuard);

@@ -86,20 +86,7 @@ impl Lock {
     /// # Errors
     ///
     /// As [`crate::Lock::try_run`].
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// use std::error::Error;
-    ///
-    /// fn deduct(lock: &tenure::blocking::Lock) -> Result<(), Box<dyn Error + Send + Sync>> {
-    ///     lock.try_run(|lease| {
-    ///         lease.ensure_held()?;
-    ///         std::fs::write("stock.txt", lease.fencing_token().to_string())?;
-    ///         Ok(())
-    ///     })
-    /// }
-    /// ```
+    #[deprecated(note = "it waits, unlike `try_acquire`: use `run_fallible` or `run_typed`")]
     pub fn try_run<T, E>(&self, work: impl FnOnce(Lease) -> Result<T, E>) -> Result<T, E>
     where
         E: From<RunError<T>>,

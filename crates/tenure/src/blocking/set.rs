@@ -116,6 +116,7 @@ impl LockSet {
     /// # Errors
     ///
     /// As the async method.
+    #[deprecated(note = "it waits, unlike `try_acquire`: use `run_fallible` or `run_typed`")]
     pub fn try_run<T, E>(&self, work: impl FnOnce(Vec<Lease>) -> Result<T, E>) -> Result<T, E>
     where
         E: From<RunError<T>>,

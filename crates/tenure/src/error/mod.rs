@@ -16,6 +16,7 @@
 //!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
 //! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
 //!   settings.
+//! * [`ErrorKind`]: what a failure means for the caller, from the method `kind` of these errors.
 //! * [`NodeError`]: the failure of one server, with its [`NodeErrorKind`] and a hint.
 
 mod acquire;

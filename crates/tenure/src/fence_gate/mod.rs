@@ -56,8 +56,10 @@ impl FenceGate {
     pub fn admit(&self, number: FencingToken, token: &Token) -> Result<(), StaleToken> {
         let mut largest = self.largest.lock().unwrap_or_else(PoisonError::into_inner);
         match &*largest {
-            Some((seen, by)) if number < *seen || (number == *seen && token != by) => {
-                Err(StaleToken { number, seen: *seen })
+            Some((seen, by)) if number < *seen || (number == *seen && token != by) =>
+            {
+                #[expect(deprecated, reason = "released programs read it")]
+                Err(StaleToken { fencing_token: number, number, seen: *seen })
             }
             _ => {
                 *largest = Some((number, token.clone()));
@@ -72,15 +74,18 @@ impl FenceGate {
 /// ```
 /// fn write(gate: &tenure::FenceGate, lease: &tenure::Lease) {
 ///     if let Err(stale) = gate.admit(lease.fencing_token(), lease.token()) {
-///         eprintln!("refused {}: the holder of {} was here", stale.number, stale.seen);
+///         eprintln!("refused {}: the holder of {} was here", stale.fencing_token, stale.seen);
 ///     }
 /// }
 /// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the fencing number {number} is stale: {seen} came earlier")]
+#[error("the fencing number {fencing_token} is stale: {seen} came earlier")]
 pub struct StaleToken {
-    /// The refused number.
+    /// The refused fencing token.
+    pub fencing_token: FencingToken,
+    /// The earlier name of [`fencing_token`](Self::fencing_token).
+    #[deprecated(note = "use `fencing_token`")]
     pub number: FencingToken,
     /// The largest number seen.
     pub seen: FencingToken,
@@ -102,6 +107,6 @@ mod tests {
         assert!(gate.admit(number(5), &token("b")).is_err());
         assert_eq!(gate.admit(number(6), &token("b")), Ok(()));
         let stale = gate.admit(number(5), &token("a")).unwrap_err();
-        assert_eq!((stale.number, stale.seen), (number(5), number(6)));
+        assert_eq!((stale.fencing_token, stale.seen), (number(5), number(6)));
     }
 }

@@ -3,6 +3,7 @@
 
 mod doctor;
 mod election;
+mod guard_methods;
 mod inspect;
 mod mode;
 mod observer;
@@ -37,7 +38,7 @@ pub use self::{
     observer::{Leader, Observer},
     once::{Once, PastRun, PeriodRun},
     options::{LockOptions, Renewal},
-    owner::{Owner, ReentrantGuard},
+    owner::{Owner, ReentrantGuard, ReentrantSetGuard},
     period::Period,
     rw_lock::RwLock,
     semaphore::Semaphore,
@@ -46,6 +47,7 @@ pub use self::{
 };
 pub(crate) use self::{
     election::resign,
+    guard_methods::guard_methods,
     run::{finish, flatten, flatten_boxed, flatten_typed},
     setters::{deprecated_setters, setters},
 };

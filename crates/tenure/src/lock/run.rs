@@ -134,7 +134,7 @@ impl Lock {
 
     /// As [`Lock::run_typed`], but an error of the lock keeps the work's output. So `E` needs
     /// `From<RunError<T>>` for each output type `T`, which `anyhow::Error` and
-    /// `Box<dyn Error + Send + Sync>` have.
+    /// `Box<dyn Error + Send + Sync>` have. [`Lock::run`] keeps the output, too.
     ///
     /// # Errors
     ///
@@ -145,32 +145,7 @@ impl Lock {
     /// # Cancel safety
     ///
     /// As [`Lock::run`].
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// use tenure::{Lock, RunError};
-    ///
-    /// struct Receipt(u64);
-    ///
-    /// #[derive(Debug, thiserror::Error)]
-    /// enum SaleError {
-    ///     #[error("sold out")]
-    ///     SoldOut,
-    ///     #[error(transparent)]
-    ///     Lock(#[from] RunError<Receipt>),
-    /// }
-    ///
-    /// async fn sell(lock: &Lock, pieces: u64) -> Result<Receipt, SaleError> {
-    ///     lock.try_run(async |lease| {
-    ///         if pieces == 0 {
-    ///             return Err(SaleError::SoldOut);
-    ///         }
-    ///         Ok(Receipt(lease.fencing_token().get()))
-    ///     })
-    ///     .await
-    /// }
-    /// ```
+    #[deprecated(note = "it waits, unlike `try_acquire`: use `run_fallible` or `run_typed`")]
     pub async fn try_run<T, E, F, W>(&self, work: F) -> Result<T, E>
     where
         F: FnOnce(Lease) -> W,

@@ -198,6 +198,7 @@ impl LockSet {
     /// # Cancel safety
     ///
     /// As [`Lock::run`].
+    #[deprecated(note = "it waits, unlike `try_acquire`: use `run_fallible` or `run_typed`")]
     pub async fn try_run<T, E, F, W>(&self, work: F) -> Result<T, E>
     where
         F: FnOnce(Vec<Lease>) -> W,
@@ -207,7 +208,11 @@ impl LockSet {
         flatten(self.run(work).await)
     }
 
-    fn shortest_wait(&self) -> Wait {
+    pub(super) fn locks(&self) -> &[Lock] {
+        &self.locks
+    }
+
+    pub(super) fn shortest_wait(&self) -> Wait {
         let limits = self.locks.iter().filter_map(|lock| match lock.options.wait {
             Wait::Forever => None,
             Wait::Within(longest) => Some(longest),

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::Timestamp;
+use tenure_core::{LockKey, Timestamp};
 
 use super::{Lock, set_entries::Entry, together::together};
 use crate::{
@@ -43,13 +43,6 @@ struct Member {
     guard: LockGuard,
 }
 
-impl Member {
-    /// The key without the client's prefix.
-    fn name(&self) -> Option<&[u8]> {
-        self.guard.key().as_bytes().get(self.lock.prefix_len..)
-    }
-}
-
 impl LockSetGuard {
     pub(super) fn empty() -> Self {
         Self { members: Vec::new(), group: Arc::default() }
@@ -84,14 +77,8 @@ impl LockSetGuard {
     /// different prefixes have the same name, give the whole key.
     #[must_use]
     pub fn lease(&self, key: impl AsRef<[u8]>) -> Option<Lease> {
-        let key = key.as_ref();
-        let mut named = self.members.iter().filter(|member| member.name() == Some(key));
-        if let Some(member) = named.next()
-            && named.next().is_none()
-        {
-            return Some(member.guard.lease());
-        }
-        self.guards().find(|guard| guard.key().as_bytes() == key).map(LockGuard::lease)
+        let guards = self.members.iter().map(|it| (it.guard.key(), it.lock.prefix_len, &it.guard));
+        with_name(guards, key.as_ref()).map(LockGuard::lease)
     }
 
     /// One lease for each lock that was given, in that order. Locks with the same key share one
@@ -211,8 +198,25 @@ impl LockSetGuard {
     }
 }
 
+/// The only guard whose key is `name` without its prefix, or else the one whose whole key is. Each
+/// item has the key, the length of its prefix, and the guard.
+pub(super) fn with_name<'a, G>(
+    mut guards: impl Iterator<Item = (&'a LockKey, usize, G)> + Clone,
+    name: &[u8],
+) -> Option<G> {
+    let mut named = guards
+        .clone()
+        .filter(|(key, prefix_len, _)| key.as_bytes().get(*prefix_len..) == Some(name));
+    if let Some((.., guard)) = named.next()
+        && named.next().is_none()
+    {
+        return Some(guard);
+    }
+    guards.find(|(key, ..)| key.as_bytes() == name).map(|(.., guard)| guard)
+}
+
 /// The first error that is a loss, or else the first error.
-fn loss_first<E>(results: Vec<Result<(), E>>, is_loss: fn(&E) -> bool) -> Result<(), E> {
+pub(super) fn loss_first<E>(results: Vec<Result<(), E>>, is_loss: fn(&E) -> bool) -> Result<(), E> {
     let errors = results.into_iter().filter_map(Result::err);
     errors.min_by_key(|error| !is_loss(error)).map_or(Ok(()), Err)
 }

@@ -39,7 +39,7 @@ pub(super) fn a_scheduled_time_runs_once_and_the_next_is_shown(at: &Place) {
     let respelled = Period::cron(yearly("30 7", "America/New_York"));
     let Once::Done(done) = lock.once(&respelled).unwrap() else { panic!("it is not done") };
     assert!(done.period_ends_in > Some(secs(100 * 86_400)), "{done:?}");
-    assert_eq!(lock.last_run().unwrap().unwrap().number, done.number);
+    assert_eq!(lock.last_run().unwrap().unwrap().fencing_token, done.fencing_token);
     let schedule = lock.schedule().unwrap().unwrap();
     assert_eq!(schedule.next, calendar.next(SystemTime::now()));
     assert_eq!(schedule.missed, None);
@@ -47,7 +47,7 @@ pub(super) fn a_scheduled_time_runs_once_and_the_next_is_shown(at: &Place) {
     if !lacks_scan(at) {
         let locks = list(&at.client().with_prefix(&at.key), ListOptions::new()).unwrap();
         let [job] = locks.as_slice() else { panic!("{locks:?}") };
-        assert_eq!(job.last_run.as_ref().unwrap().number, done.number);
+        assert_eq!(job.last_run.as_ref().unwrap().fencing_token, done.fencing_token);
     }
     // The job has left its calendar.
     due(lock.once(&Period::named("release 7")).unwrap()).succeed().unwrap();

@@ -77,7 +77,7 @@ pub(super) fn each_kind_of_lock_is_listed_once_and_a_free_one_is_not(at: &Place)
         assert!(state.waiting_for(&state.waiters[0]).unwrap() <= state.held_for().unwrap());
     }
     assert_eq!(locks[1].inspection.held, None);
-    assert_eq!(locks[1].last_run.as_ref().unwrap().number, run_number);
+    assert_eq!(locks[1].last_run.as_ref().unwrap().fencing_token, run_number);
     if let Some(pool) = locks.get(2) {
         let shares = pool.inspection.shares.as_ref().unwrap();
         assert_eq!((shares.count, shares.permits_in_use, shares.holders.len()), (1, 3, 1));

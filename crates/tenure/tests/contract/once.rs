@@ -28,11 +28,11 @@ pub(super) fn a_job_that_succeeded_is_done_for_its_period(at: &Place) {
     run.succeed().unwrap();
     let other = at.client().lock(&at.key);
     let Once::Done(record) = other.once(&release_7()).unwrap() else { panic!("it is not done") };
-    assert_eq!((record.number, record.attempt), (number, 1));
+    assert_eq!((record.fencing_token, record.attempt), (number, 1));
     assert_eq!(record.holder.to_string(), "first");
     assert!(matches!(record.state, JobState::Succeeded { .. }), "{record:?}");
     let last = other.last_run().unwrap().expect("a run");
-    assert_eq!((last.number, last.state), (record.number, record.state));
+    assert_eq!((last.fencing_token, last.state), (record.fencing_token, record.state));
     assert!(last.began_ago >= record.began_ago, "{last:?}");
     at.becomes_free();
     // Another period is independent, and so are periods of a length.

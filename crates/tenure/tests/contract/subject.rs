@@ -186,6 +186,7 @@ impl Lock {
     }
 
     /// Like [`Lock::run`], for work that can fail.
+    #[expect(deprecated, reason = "released programs call it")]
     pub(crate) fn try_run<T, E: From<RunError<T>>>(
         &self,
         work: impl FnOnce(Lease) -> Result<T, E>,

@@ -22,6 +22,9 @@ use super::{Lock, PeriodRun};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PastRun {
     /// The fencing token of the lease that the job ran under.
+    pub fencing_token: FencingToken,
+    /// The earlier name of [`fencing_token`](Self::fencing_token).
+    #[deprecated(note = "use `fencing_token`")]
     pub number: FencingToken,
     /// The number of the attempt in its period, from 1. Less by one if the job could not begin
     /// ([`PeriodRun::withdraw`]).
@@ -44,6 +47,16 @@ impl PastRun {
     pub(crate) fn new(record: JobRecord, wall_us: u64) -> Self {
         let JobRecord { number, attempt, state, holder, .. } = record;
         let began_ago = wire::age(number, wall_us);
-        Self { number, attempt, state, holder, began_ago, due_again_in: None, period_ends_in: None }
+        #[expect(deprecated, reason = "released programs read it")]
+        Self {
+            fencing_token: number,
+            number,
+            attempt,
+            state,
+            holder,
+            began_ago,
+            due_again_in: None,
+            period_ends_in: None,
+        }
     }
 }

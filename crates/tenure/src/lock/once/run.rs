@@ -32,7 +32,7 @@ pub(super) struct Start {
 /// let job = client.lock("migrate");
 /// let release = Period::named("v7");
 /// if let Once::Due(run) = job.once(&release).await? {
-///     println!("migrating with fencing token {}", run.guard().fencing_token());
+///     println!("migrating with fencing token {}", run.fencing_token());
 ///     run.succeed().await?;
 /// }
 /// assert!(matches!(job.once(&release).await?, Once::Done(_)));
@@ -70,6 +70,14 @@ impl PeriodRun {
     pub const fn guard(&self) -> &LockGuard {
         &self.guard
     }
+
+    /// The lease that the job runs under.
+    #[must_use]
+    pub fn lease(&self) -> crate::guard::Lease {
+        self.guard.lease()
+    }
+
+    crate::lock::guard_methods!(async, guard);
 
     /// The number of this attempt in the period, from 1.
     #[must_use]

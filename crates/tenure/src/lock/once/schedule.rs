@@ -96,7 +96,7 @@ impl Lock {
         // In this order, a run that begins between the reads does not look like one of another kind.
         let Some(of_any_kind) = self.last_run().await? else { return Ok(None) };
         let read = self.read_record(&RecordName::cron(), None).await?;
-        let last = read.record.filter(|last| last.number >= of_any_kind.number);
+        let last = read.record.filter(|last| last.number >= of_any_kind.fencing_token);
         let Some(last) = last else { return Ok(None) };
         let Some(recorded) = &last.calendar else { return Ok(None) };
         let calendar = Calendar::new(&recorded.expression, &recorded.zone)

@@ -83,7 +83,7 @@ async fn futures_are_send() {
     let lock = client.lock("k");
     let ran = sent(lock.run(async |lease| lease.fencing_token()));
     ran.await.unwrap();
-    let ran = sent(lock.try_run(async |_| Ok::<_, Box<dyn Error + Send + Sync>>(NoTraits)));
+    let ran = sent(lock.run_typed(async |_| Ok::<_, Box<dyn Error + Send + Sync>>(NoTraits)));
     ran.await.map(|NoTraits| ()).unwrap();
     let guard = sent(lock.acquire()).await.unwrap();
     drop(sent(guard.lost()));

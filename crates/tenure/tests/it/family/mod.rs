@@ -2,6 +2,7 @@
 //! [`contract`](crate::contract), and `tenure-world` has them under cancellation and faults.
 
 mod lead;
+mod same_names;
 mod set;
 mod tokens;
 mod traits;

@@ -39,7 +39,7 @@ async fn every_call() -> Result<(), Failure> {
     set.acquire().await?.release().await?;
     set.acquire_within(LIMIT).await?.release().await?;
     assert_eq!(set.run(async |leases| leases.len()).await?, 2);
-    set.try_run(async |_| Ok::<_, Failure>(())).await?;
+    set.run_typed(async |_| Ok::<_, Failure>(())).await?;
     let guard = set.try_acquire().await?.unwrap();
     assert!(smol::future::poll_once(guard.lost()).await.is_none());
 

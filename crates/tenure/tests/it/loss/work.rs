@@ -41,6 +41,7 @@ fn a_failed_release_does_not_hide_the_output_of_the_work() {
 /// The same for work that can fail: the error contains the output, and the error of the work takes
 /// precedence.
 #[test]
+#[expect(deprecated, reason = "released programs call it")]
 fn an_unconfirmed_release_keeps_what_fallible_work_returned() {
     type Sold = Result<String, RunError<String>>;
     let server = Server::start(ServerKind::Redis70);

@@ -94,7 +94,7 @@ fn restoring_an_old_record_keeps_the_last_run() {
     assert_done(&world, &job(&alice), &today());
 
     assert!(quorum[0].exists(RECORD));
-    assert_eq!(world.finish(job(&alice).last_run()).unwrap().unwrap().number, number);
+    assert_eq!(world.finish(job(&alice).last_run()).unwrap().unwrap().fencing_token, number);
 }
 
 /// Each host is near one of the two servers that are left, so each gets one vote at first.

@@ -130,3 +130,98 @@ fn an_owner_that_was_stopped_does_not_enter_beside_the_next_holder() {
         server.holders("order") == [next.token().as_str()]
     });
 }
+
+#[test]
+fn an_owner_enters_the_part_of_a_set_that_it_holds_and_acquires_the_rest() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let owner = Owner::new();
+    let outer = world.finish(owner.acquire(&alice.lock("b"))).unwrap();
+
+    let set = world.finish(owner.acquire_all(&alice.lock_all(["c", "b", "a"]))).unwrap();
+
+    assert_eq!(set.leases()[1].token(), outer.token());
+    assert_eq!(outer.depth(), 2);
+    assert_eq!(world.finish(owner.acquire(&alice.lock("a"))).unwrap().depth(), 2);
+    world.finish(set.release()).unwrap();
+    assert_eq!(["a", "b", "c"].map(|key| server.exists(key)), [false, true, false]);
+}
+
+#[test]
+fn an_owner_whose_set_times_out_or_is_cancelled_keeps_only_what_it_held() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let _held = hold(&world, &bob.lock("c"));
+    let owner = Owner::new();
+    let outer = world.finish(owner.acquire(&alice.lock("b"))).unwrap();
+    let set = alice.lock_all(["a", "b", "c"]).ttl(LONG).max_wait(secs(1));
+
+    let missed = world.finish(owner.acquire_all(&set));
+    assert!(matches!(missed, Err(AcquireError::TimedOut { .. })), "{missed:?}");
+    assert!(!server.exists("a"));
+
+    let waiting = alice.start(async move { owner.acquire_all(&set).await });
+    world.until("she waits for the last key", || server.waiters("c").len() == 1);
+    waiting.cancel();
+    world.within(ms(10), "the first key is free", || !server.exists("a"));
+    assert_eq!(outer.depth(), 1);
+    assert!(server.exists("b"));
+}
+
+#[test]
+fn a_set_does_not_wait_for_a_key_that_its_owner_acquires_meanwhile() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let held = hold(&world, &bob.lock("b"));
+    let owner = Owner::new();
+    let single = entering(&alice, &owner, &alice.lock("b"));
+    world.until("one task waits", || server.waiters("b").len() == 1);
+    let set = alice.lock_all(["a", "b"]).max_wait(secs(5));
+    let both = alice.start(async move { owner.acquire_all(&set).await });
+    world.until("the set waits behind it", || server.waiters("b").len() == 2);
+
+    world.finish(held.release()).unwrap();
+
+    let single = world.finish(single).unwrap();
+    let both = world.finish(both).unwrap();
+    assert_eq!(both.lease("b").unwrap().token(), single.token());
+}
+
+#[test]
+fn an_owner_refuses_a_set_that_asks_for_more_than_it_holds() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let gpus = alice.semaphore("gpu", 4);
+    let owner = Owner::new();
+    let _one = world.finish(owner.acquire(&gpus.permit())).unwrap();
+    let two = tenure::LockSet::of([alice.lock("a"), gpus.permit(), gpus.permit()]);
+
+    let refused = world.finish(owner.acquire_all(&two));
+
+    assert!(matches!(refused, Err(AcquireError::WouldDeadlock { .. })), "{refused:?}");
+    assert!(!server.exists("a"));
+}
+
+#[test]
+fn a_loss_stops_the_work_of_an_owner_and_ends_its_set() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let owner = Owner::new();
+    let lock = alice.lock("b").max_hold(secs(1));
+    let _outer = world.finish(owner.acquire(&lock)).unwrap();
+    let set = world.finish(owner.acquire_all(&alice.lock_all(["a", "b"]))).unwrap();
+
+    let ran = world.finish(owner.run(&lock, |_| std::future::pending::<()>()));
+
+    let Err(tenure::error::RunError::Lost { loss, .. }) = ran else { panic!("{ran:?}") };
+    assert_eq!(loss.reason, LossReason::MaxHold);
+    assert_eq!(world.finish(set.lost()).reason, LossReason::MaxHold);
+    assert!(matches!(world.finish(set.release()), Err(ReleaseError::NotHeld(_))));
+}

@@ -29,7 +29,7 @@ fn a_loss_stops_the_work() {
     assert!(!server.exists("k"));
 
     // Work that can fail is dropped, too. The error names the lock and the reason.
-    let ended: Result<(), Box<dyn Error>> = world.finish(lock.try_run(async |_| {
+    let ended: Result<(), Box<dyn Error>> = world.finish(lock.run_typed(async |_| {
         work().await;
         Ok(())
     }));

@@ -1,18 +1,24 @@
 //! Re-entry: an owner acquires again what it holds.
 
+mod set;
+
 use std::{
     collections::{HashMap, hash_map::Entry},
     fmt,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use tenure_core::{LockKey, Share, Wait};
 use tokio::sync::Notify;
+use tracing::Instrument as _;
 
-use super::{Lock, Missed, run::unless};
+pub use self::set::ReentrantSetGuard;
+use super::{Lock, Missed, finish, flatten_boxed, flatten_typed, run::unless};
 use crate::{
     engine::{AcquireKind, ONE_ATTEMPT},
-    error::{AcquireError, ReleaseError},
+    error::{AcquireError, BoxError, ReleaseError, RunError, WorkError},
+    event,
     guard::{Lease, LockGuard},
 };
 
@@ -20,7 +26,7 @@ use crate::{
 ///
 /// Async tasks move between threads, so the owner is a value that you pass on. Re-entry is counted
 /// in this process, per client and key, and sends nothing. Inner guards have the lease, the fencing
-/// number and the settings of the first. Tasks that share an owner do not exclude each other.
+/// token and the settings of the first. Tasks that share an owner do not exclude each other.
 ///
 /// An exclusive hold covers every request. A reader or a permit covers a request for at most as
 /// many permits under at least the same limit, so a read inside a read never waits for a writer.
@@ -82,6 +88,23 @@ impl Owner {
         self.acquire_waiting(lock, lock.options.wait).await?.map_err(Missed::into_error)
     }
 
+    /// As [`Owner::acquire`], but waits at most this long; zero means one attempt.
+    ///
+    /// # Errors
+    ///
+    /// As [`Owner::acquire`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Lock::acquire`].
+    pub async fn acquire_within(
+        &self,
+        lock: &Lock,
+        longest: Duration,
+    ) -> Result<ReentrantGuard, AcquireError> {
+        self.acquire_waiting(lock, Wait::Within(longest)).await?.map_err(Missed::into_error)
+    }
+
     /// As [`Owner::acquire`], but without waiting: `None` if the lock is held, and not by this
     /// owner. A hold is this owner's from the moment that the call that acquired it returns.
     ///
@@ -94,6 +117,80 @@ impl Owner {
     /// As [`Lock::acquire`].
     pub async fn try_acquire(&self, lock: &Lock) -> Result<Option<ReentrantGuard>, AcquireError> {
         Ok(self.acquire_waiting(lock, ONE_ATTEMPT).await?.ok())
+    }
+
+    /// Runs work under the lock, as [`Lock::run`] does, but enters the lock again if this owner
+    /// holds it.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::run`], with the errors of [`Owner::acquire`] in [`RunError::Acquire`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the work's, and leaves the lock. If the owner has no other guard,
+    /// the lock is released in the background.
+    pub async fn run<T, F, W>(&self, lock: &Lock, work: F) -> Result<T, RunError<T>>
+    where
+        F: FnOnce(Lease) -> W,
+        W: Future<Output = T>,
+    {
+        let guard = self.acquire(lock).await.map_err(RunError::Acquire)?;
+        let work = work(guard.lease()).instrument(event::work(guard.key(), guard.fencing_token()));
+        match unless(work, guard.lost()).await {
+            Ok(output) => finish(output, guard.release().await),
+            Err(reason) => Err(RunError::Lost { loss: guard.lease.loss(reason), output: None }),
+        }
+    }
+
+    /// As [`Owner::run`], for work that may use `?` on any error.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::run_fallible`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Owner::run`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # smol::block_on(async {
+    /// # let lock = tenure::Client::connect("memory://")?.lock("order:7");
+    /// let owner = tenure::Owner::new();
+    /// owner.run_fallible(&lock, async |outer| {
+    ///     let inner = owner.run(&lock, async |lease| lease.fencing_token()).await?;
+    ///     assert_eq!(inner, outer.fencing_token());
+    ///     Ok(())
+    /// }).await?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub async fn run_fallible<T, F, W>(&self, lock: &Lock, work: F) -> Result<T, WorkError>
+    where
+        F: FnOnce(Lease) -> W,
+        W: Future<Output = Result<T, BoxError>>,
+    {
+        flatten_boxed(self.run(lock, work).await)
+    }
+
+    /// As [`Owner::run`], for work that returns your own error type.
+    ///
+    /// # Errors
+    ///
+    /// As [`Lock::run_typed`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Owner::run`].
+    pub async fn run_typed<T, E, F, W>(&self, lock: &Lock, work: F) -> Result<T, E>
+    where
+        F: FnOnce(Lease) -> W,
+        W: Future<Output = Result<T, E>>,
+        E: From<WorkError>,
+    {
+        flatten_typed(self.run(lock, work).await)
     }
 
     async fn acquire_waiting(
@@ -122,11 +219,19 @@ impl Owner {
     ) -> Result<ReentrantGuard, AcquireError> {
         loop {
             let added = self.0.added.notified();
-            if let Some(hold) = self.holds().get_mut(id) {
-                return self.enter(id.clone(), hold, wanted);
+            if let Some(entered) = self.enter_if_held(id, wanted) {
+                return entered;
             }
             added.await;
         }
+    }
+
+    fn enter_if_held(
+        &self,
+        id: &HoldId,
+        wanted: Option<Share>,
+    ) -> Option<Result<ReentrantGuard, AcquireError>> {
+        self.holds().get_mut(id).map(|hold| self.enter(id.clone(), hold, wanted))
     }
 
     /// Makes a new guard this owner's hold. Two of its tasks can get shares at the same time; the
@@ -193,6 +298,9 @@ impl fmt::Debug for Owner {
 /// One entry of an [`Owner`] into a lock; see there for an example. The guards may end in any
 /// order, and the last one releases the lock: in the background, if it is dropped.
 ///
+/// It has the methods of a [`LockGuard`], which act on the lease that all guards of the hold share.
+/// Only `detach` is missing, since it would end that lease for the others.
+///
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
@@ -200,7 +308,7 @@ impl fmt::Debug for Owner {
 /// let owner = tenure::Owner::new();
 /// let outer = owner.acquire(&lock).await?;
 /// owner.acquire(&lock).await?.release().await?;
-/// outer.lease().ensure_held()?;
+/// outer.ensure_held()?;
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// # }).unwrap();
 /// ```
@@ -214,6 +322,8 @@ pub struct ReentrantGuard {
 }
 
 impl ReentrantGuard {
+    super::guard_methods!(async, lease);
+
     /// The lease that all guards of this hold share.
     #[must_use]
     pub fn lease(&self) -> Lease {
