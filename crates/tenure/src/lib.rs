@@ -13,8 +13,8 @@
 //! # }
 //! ```
 //!
-//! Start with [`Client::connect`] and [`Lock::run_fallible`]. The work may use `?` on any error, and
-//! the call returns one [`error::WorkError`]. To hold a lock by hand, use the [`LockGuard`] of
+//! Start with [`Client::connect`] and [`Lock::run_fallible`]. The work may use `?` on any error,
+//! and the call returns one [`error::WorkError`]. To hold a lock by hand, use the [`LockGuard`] of
 //! [`Lock::acquire`], which waits, or of [`Lock::try_acquire`], which does not.
 //!
 //! Every handle has a setter for each of the [`LockOptions`], such as `.ttl(..)` and
@@ -73,8 +73,8 @@
 //!
 //! ## A leader with state
 //!
-//! [`Election::run_fallible`] calls the work in each term of this process, and drops its future when
-//! the term is lost. The closure's state outlives the terms. When the work returns, the leader
+//! [`Election::run_fallible`] calls the work in each term of this process, and drops its future
+//! when the term is lost. The closure's state outlives the terms. When the work returns, the leader
 //! resigns. Others find the leader with [`Election::leader`] or [`Election::observe`].
 //!
 //! ```

@@ -3,8 +3,8 @@
 //! Each call blocks the calling thread until the reply arrives. The calls work anywhere, even
 //! inside an async runtime, where they block one of its threads.
 //!
-//! This module has only the types whose methods block. Leases, options, errors and reports are those
-//! of the async API, such as [`Lease`] and [`LockOptions`].
+//! This module has only the types whose methods block. Leases, options, errors and reports are
+//! those of the async API, such as [`Lease`] and [`LockOptions`].
 //!
 //! ```
 //! let client = tenure::blocking::Client::connect("memory://")?;

@@ -14,9 +14,10 @@ use crate::{
 
 /// The [`Owner`] of the calling thread, so that nested calls need not pass one on.
 ///
-/// Its guards cannot leave the thread. In a thread pool, a request therefore cannot return its guard
-/// and leave the lock open to the thread's next request. Do not keep a guard in a thread-local
-/// value, or across an `await` of tasks that share the thread: they would all be one owner.
+/// Its guards cannot leave the thread. In a thread pool, a request therefore cannot return its
+/// guard and leave the lock open to the thread's next request. Do not keep a guard in a
+/// thread-local value, or across an `await` of tasks that share the thread: they would all be one
+/// owner.
 ///
 /// Each function panics in the destructor of a thread-local value, if the thread's owner was
 /// destroyed before that value.
@@ -172,7 +173,7 @@ impl ThreadGuard<ReentrantSetGuard> {
     }
 }
 
-/// There is no `DerefMut`, through which the inner guard could be swapped out and sent away.
+/// Only shared: through a mutable reference, the inner guard could be swapped out and sent away.
 impl<G> Deref for ThreadGuard<G> {
     type Target = G;
 

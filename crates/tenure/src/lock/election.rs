@@ -107,11 +107,11 @@ impl Election {
     /// release. A campaign continues through an outage, even if no server was ever reached, for as
     /// long as [`LockOptions::wait`] permits: without a limit by default.
     ///
-    /// The work is an async closure, which may own, borrow and change state that outlives the terms.
-    /// **To spawn this future, let the closure own what it uses:** write `async move`, and capture no
-    /// references. Otherwise the compiler cannot prove that the future is `Send`, and reports a
-    /// "higher-ranked lifetime error" or that `Send` "is not general enough". [`Election::lead`] has
-    /// no such limit, but its work cannot change the closure's state.
+    /// The work is an async closure, which may own, borrow and change state that outlives the
+    /// terms. **To spawn this future, let the closure own what it uses:** write `async move`, and
+    /// capture no references. Otherwise the compiler cannot prove that the future is `Send`, and
+    /// reports a "higher-ranked lifetime error" or that `Send` "is not general enough".
+    /// [`Election::lead`] has no such limit, but its work cannot change the closure's state.
     ///
     /// # Errors
     ///
@@ -224,13 +224,13 @@ impl Election {
     /// # Ok::<_, Box<dyn std::error::Error>>(())
     /// # }).unwrap();
     /// ```
-    // Neither bound includes the other: a generic `FnMut` is no `AsyncFnMut`, and an async closure
-    // that lends its state is no `FnMut`. So `run` and `lead` cannot call each other.
     pub async fn lead<T, F, W>(&self, value: &str, mut work: F) -> Result<T, RunError<T>>
     where
         F: FnMut(Lease) -> W,
         W: Future<Output = T>,
     {
+        // This cannot share the loop of `run`: a generic `FnMut` is no `AsyncFnMut`, and an async
+        // closure that lends its state is no `FnMut`.
         loop {
             let term = self.campaign_through_outages(value).await.map_err(RunError::Acquire)?;
             if let Some(result) = serve(work(term.lease()), term).await {

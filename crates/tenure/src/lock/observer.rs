@@ -96,8 +96,9 @@ impl Observer {
     /// # Cancel safety
     ///
     /// Cancel safe: the observer keeps its pause or its request, and the next call continues it. So
-    /// a `select!` may drop the call more often than the server answers. If the next call comes much
-    /// later, it may return the answer to that old request, and the call after it the current state.
+    /// a `select!` may drop the call more often than the server answers. If the next call comes
+    /// much later, it may return the answer to that old request, and the call after it the current
+    /// state.
     pub async fn next(&mut self) -> Result<Option<Leader>, InspectError> {
         poll_fn(|cx| self.poll_change(cx)).await
     }
