@@ -343,7 +343,6 @@ impl LockGuard {
         }
     }
 
-    /// The arguments that identify the lease in a command.
     /// Stops renewing and leaves the key to its TTL, or to the owner of the token.
     ///
     /// [`Lock::resume`](crate::Lock::resume) resumes the lease, in another process too.
