@@ -21,7 +21,6 @@ mod set_acquisition;
 mod set_entries;
 mod set_guard;
 mod setters;
-mod together;
 
 use std::{fmt, time::Duration};
 

@@ -5,6 +5,7 @@
 //! tries ever more keys at once, without waiting. If one is held, it releases those behind it,
 //! waits in that key's queue, and begins with few keys again, so that little is acquired in vain.
 
+use futures_util::future::join_all;
 use tenure_core::Wait;
 
 use super::{
@@ -13,7 +14,6 @@ use super::{
     run::unless,
     set_entries::{Entry, entries},
     set_guard::LockSetGuard,
-    together::together,
 };
 use crate::{
     engine::{AcquireKind, Command, ONE_ATTEMPT},
@@ -59,8 +59,9 @@ async fn acquire_each(
         let next: Vec<_> = entries.iter().skip(guard.len()).take(at_once).collect();
         let waits = next.len() == 1;
         let wait = if waits { patience.left() } else { ONE_ATTEMPT };
-        let requests = next.iter().map(|entry| acquire(&entry.lock, wait, patience)).collect();
-        let results = unless(together(requests), guard.lost()).await.map_err(AcquireError::Lost)?;
+        let requests: Vec<_> =
+            next.iter().map(|entry| acquire(&entry.lock, wait, patience)).collect();
+        let results = unless(join_all(requests), guard.lost()).await.map_err(AcquireError::Lost)?;
         let is_last = waits || patience.is_over();
         at_once *= GROWTH;
         // Leaving this loop drops the later results, which releases their locks.

@@ -2,9 +2,10 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use tenure_core::{LockKey, Timestamp};
 
-use super::{Lock, set_entries::Entry, together::together};
+use super::{Lock, set_entries::Entry};
 use crate::{
     engine::LeaseGroup,
     error::{ExtendError, Loss, ReleaseError, RenewalFailure, RevalidateError},
@@ -157,7 +158,7 @@ impl LockSetGuard {
     ///
     /// Dropping the future does not undo the requests: the TTLs may still be raised.
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
-        let results = together(self.guards().map(|guard| guard.extend(ttl)).collect()).await;
+        let results = join_all(self.guards().map(|guard| guard.extend(ttl))).await;
         loss_first(results, |error| matches!(error, ExtendError::NotHeld(_)))
     }
 
@@ -173,7 +174,7 @@ impl LockSetGuard {
     ///
     /// Dropping the future does not undo the requests: the leases may still be restored.
     pub async fn revalidate(&self) -> Result<(), RevalidateError> {
-        let results = together(self.guards().map(LockGuard::revalidate).collect()).await;
+        let results = join_all(self.guards().map(LockGuard::revalidate)).await;
         loss_first(results, |error| matches!(error, RevalidateError::NotHeld(_)))
     }
 
@@ -189,8 +190,9 @@ impl LockSetGuard {
     /// Dropping the future does not undo the releases: they continue in the background.
     #[doc(alias = "unlock")]
     pub async fn release(self) -> Result<(), ReleaseError> {
-        let releases = self.into_guards().into_iter().map(LockGuard::send_release).collect();
-        loss_first(together(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
+        let releases: Vec<_> =
+            self.into_guards().into_iter().map(LockGuard::send_release).collect();
+        loss_first(join_all(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
     }
 
     fn guards(&self) -> impl Iterator<Item = &LockGuard> {

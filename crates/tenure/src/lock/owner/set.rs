@@ -2,6 +2,7 @@
 
 use std::{fmt, future::poll_fn, task::Poll, time::Duration};
 
+use futures_util::future::join_all;
 use tenure_core::Wait;
 
 use super::{HoldId, Owner, ReentrantGuard};
@@ -16,7 +17,6 @@ use crate::{
         set_acquisition::acquire_all,
         set_entries::{Entry, entries},
         set_guard::{loss_first, with_name},
-        together::together,
     },
 };
 
@@ -233,8 +233,8 @@ impl ReentrantSetGuard {
     ///
     /// Dropping the future does not undo the requests: the TTLs may still be raised.
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
-        let requests = self.guards().map(|guard| guard.extend(ttl)).collect();
-        loss_first(together(requests).await, |error| matches!(error, ExtendError::NotHeld(_)))
+        let requests: Vec<_> = self.guards().map(|guard| guard.extend(ttl)).collect();
+        loss_first(join_all(requests).await, |error| matches!(error, ExtendError::NotHeld(_)))
     }
 
     /// See [`LockSetGuard::revalidate`](crate::LockSetGuard::revalidate).
@@ -247,8 +247,8 @@ impl ReentrantSetGuard {
     ///
     /// Dropping the future does not undo the requests: the leases may still be restored.
     pub async fn revalidate(&self) -> Result<(), RevalidateError> {
-        let requests = self.guards().map(ReentrantGuard::revalidate).collect();
-        loss_first(together(requests).await, |error| matches!(error, RevalidateError::NotHeld(_)))
+        let requests: Vec<_> = self.guards().map(ReentrantGuard::revalidate).collect();
+        loss_first(join_all(requests).await, |error| matches!(error, RevalidateError::NotHeld(_)))
     }
 
     /// Leaves all locks, as [`ReentrantGuard::release`] leaves one.
@@ -263,8 +263,9 @@ impl ReentrantSetGuard {
     /// Dropping the future does not undo the releases: they continue in the background.
     #[doc(alias = "unlock")]
     pub async fn release(self) -> Result<(), ReleaseError> {
-        let releases = self.into_guards().into_iter().map(ReentrantGuard::release).collect();
-        loss_first(together(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
+        let releases: Vec<_> =
+            self.into_guards().into_iter().map(ReentrantGuard::release).collect();
+        loss_first(join_all(releases).await, |error| matches!(error, ReleaseError::NotHeld(_)))
     }
 
     fn guards(&self) -> impl Iterator<Item = &ReentrantGuard> {
