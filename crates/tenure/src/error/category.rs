@@ -23,6 +23,7 @@ use super::{
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_enums, reason = "callers rely on the list being complete")]
 pub enum ErrorKind {
     /// Another holder has the lock.
     Busy,
