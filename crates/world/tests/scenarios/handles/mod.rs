@@ -1,6 +1,7 @@
 //! Sets, shares, elections, owners and jobs.
 
 mod downgrades;
+mod dropped;
 mod elections;
 mod jobs;
 mod next_run;
