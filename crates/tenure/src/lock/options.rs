@@ -13,6 +13,7 @@ use crate::{Lock, LockGuard};
 /// [`Lock::with_options`] applies them to one lock, and
 /// [`Client::with_options`](crate::Client::with_options) to all locks of a client. A bad value is
 /// stored, and the first operation on the lock returns it as an error before anything is sent.
+/// Permits, readers and candidates refuse [`LockOptions::min_hold`].
 ///
 /// ```
 /// # fn example(client: &tenure::Client) -> tenure::Lock {
@@ -96,7 +97,8 @@ impl LockOptions {
     /// The longest time that a lease may be held; no limit unless set.
     ///
     /// When it is over, [`LockGuard::lost`] resolves and renewals stop: a limit for work that never
-    /// ends. The key then still exists for up to the TTL, so the holder has time to stop.
+    /// ends. The key then still exists for up to the TTL, so the holder has time to stop. For a
+    /// [`LockSet`](crate::LockSet), the time counts from the moment that the set is complete.
     #[must_use]
     pub fn max_hold(mut self, longest: Duration) -> Self {
         self.max_hold = Some(longest);
@@ -113,7 +115,8 @@ impl LockOptions {
     /// ([`Renewal::Manual`]) or, with several servers, than [`LockOptions::max_ttl`]. A steal, a
     /// forced release and a release by token ([`Lock::release`]) free the lock at once, and so does
     /// the end of a lease that was lost. For a lease that was resumed ([`Lock::resume`]), the time
-    /// counts from then.
+    /// counts from then, and for a [`LockSet`](crate::LockSet) from the moment that the set is
+    /// complete. An acquisition that is cancelled serves no minimum hold.
     #[must_use]
     pub fn min_hold(mut self, least: Duration) -> Self {
         self.min_hold = Some(least);

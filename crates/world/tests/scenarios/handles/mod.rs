@@ -5,5 +5,6 @@ mod dropped;
 mod elections;
 mod jobs;
 mod next_run;
+mod options;
 mod owners;
 mod sets;
