@@ -1,9 +1,9 @@
 //! A sample of the random plans, and plans that have broken an invariant before.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::ops::Range;
 
 use tenure_core::Share;
-use tenure_testkit::{Need, Suite, needs};
+use tenure_testkit::Suite;
 
 use super::{
     Run, crossings,

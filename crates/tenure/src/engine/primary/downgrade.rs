@@ -90,14 +90,18 @@ impl Downgrade {
         loop {
             let result = until_settled(&self.primary, &self.request).await;
             let Err(AcquireError::NoQuorum(failure)) = &result else { return result };
-            let now = clock::now();
-            if now >= self.deadline || !failure.failed.iter().any(NodeError::is_retryable) {
+            if !failure.failed.iter().any(NodeError::is_retryable) {
                 return result;
             }
+            let now = clock::now();
             // As for a renewal, a pause leaves half of the remaining time.
             let longest = (self.deadline.since(now) / 2).max(MIN_PAUSE);
             let pause = backoff.next_delay(random::jitter()).min(longest);
-            self.primary.context.timers.sleep_until(now + pause).await;
+            self.primary.context.timers.sleep_until((now + pause).min(self.deadline)).await;
+            // By then the key may have ended, and a late request may have set it again.
+            if clock::now() >= self.deadline {
+                return result;
+            }
         }
     }
 }
