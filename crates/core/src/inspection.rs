@@ -19,8 +19,7 @@ pub struct Shares {
     pub holders: Vec<ShareHolder>,
     /// The number of shares.
     pub count: u64,
-    /// The permits that they take together. Beside more than [`Shares::MAX_LISTED`] shares that
-    /// have ended and are not removed yet, this may be too high.
+    /// The permits that they take together.
     pub permits_in_use: u64,
 }
 

@@ -7,7 +7,7 @@
 
 use super::{
     NodeTime, Row, Stored, StoredValue,
-    group::{ENDS, LIMITS, end_score},
+    group::{ENDS, LIMITS, end_score, permits_of},
     queue::Members,
 };
 use crate::{
@@ -59,13 +59,16 @@ enum Question {
     Waiters,
     Waiting,
     TurnOfOthers,
-    EndedShares,
     LiveShares,
     ShareCount,
-    Permits,
+    EndedCount,
+    Slots,
+    /// A page of the shares that have not ended, from this rank on.
+    Permits(u64),
 }
 
 /// The reading of one lock. Most locks need one round of commands, and the others two.
+/// Only shares of several permits beside expired ones need more.
 #[derive(Debug)]
 pub struct Glance {
     key: LockKey,
@@ -81,9 +84,10 @@ pub struct Glance {
     /// The number of all entries, and whether one of them is the turn of other libraries.
     entries: u64,
     has_turn_of_others: bool,
-    /// The first shares that have ended, and the first that have not.
+    /// The first shares that have not ended.
     shares: Members,
     share_count: u64,
+    ended_count: u64,
     permits: u64,
 }
 
@@ -117,6 +121,7 @@ impl Glance {
             has_turn_of_others: false,
             shares: Members::new(),
             share_count: 0,
+            ended_count: 0,
             permits: 0,
         }
     }
@@ -160,14 +165,24 @@ impl Glance {
             }
             Question::Waiting => send(&[b"ZCOUNT", &queue(), b"-inf", &below(TOMBSTONES)]),
             Question::TurnOfOthers => send(&[b"ZSCORE", &queue(), OTHERS.as_bytes()]),
-            Question::EndedShares => {
-                first_members(&shares(), [&from(ENDS), &below(now)], Shares::MAX_LISTED, send);
-            }
             Question::LiveShares => {
                 first_members(&shares(), [&from(now), b"+inf"], Shares::MAX_LISTED, send);
             }
             Question::ShareCount => send(&[b"ZCOUNT", &shares(), &from(now), b"+inf"]),
-            Question::Permits => send(&[b"ZCOUNT", &shares(), b"0", &below(LIMITS)]),
+            Question::EndedCount => send(&[b"ZCOUNT", &shares(), &from(ENDS), &below(now)]),
+            Question::Slots => send(&[b"ZCOUNT", &shares(), b"0", &below(LIMITS)]),
+            Question::Permits(rank) => {
+                let page = [from(rank), from(PAGE)];
+                send(&[
+                    b"ZRANGEBYSCORE",
+                    &shares(),
+                    &from(now),
+                    b"+inf",
+                    b"LIMIT",
+                    &page[0],
+                    &page[1],
+                ]);
+            }
         }
     }
 
@@ -205,7 +220,7 @@ impl Glance {
         match (question, answer) {
             (Q::Value, Answer::Bytes(value)) => {
                 if value == SHARED.as_bytes() {
-                    self.open.extend([Q::EndedShares, Q::LiveShares, Q::ShareCount, Q::Permits]);
+                    self.open.extend([Q::LiveShares, Q::ShareCount, Q::EndedCount, Q::Slots]);
                 }
                 self.value = Some(StoredValue::Bytes(value));
             }
@@ -229,12 +244,35 @@ impl Glance {
             (Q::TurnOfOthers, Answer::Bytes(text)) => {
                 self.has_turn_of_others = score(&text)? < TOMBSTONES;
             }
-            (Q::EndedShares | Q::LiveShares, Answer::Array(scored)) => {
-                self.shares.extend(members(scored)?);
-            }
+            (Q::LiveShares, Answer::Array(scored)) => self.shares = members(scored)?,
             (Q::ShareCount, Answer::Int(count)) => self.share_count = count.try_into().ok()?,
-            (Q::Permits, Answer::Int(count)) => self.permits = count.try_into().ok()?,
+            (Q::EndedCount, Answer::Int(count)) => self.ended_count = count.try_into().ok()?,
+            (Q::Slots, Answer::Int(count)) => self.take_slots(count.try_into().ok()?),
+            (Q::Permits(rank), Answer::Array(tokens)) => self.take_permits(rank, &tokens)?,
             _ => return None,
+        }
+        Some(())
+    }
+
+    /// A share that has ended keeps its slots until a script removes it.
+    fn take_slots(&mut self, slots: u64) {
+        if self.ended_count == 0 {
+            self.permits = slots;
+        } else if slots == self.share_count + self.ended_count {
+            self.permits = self.share_count;
+        } else {
+            self.open.push(Question::Permits(0));
+        }
+    }
+
+    fn take_permits(&mut self, rank: u64, tokens: &[Answer]) -> Option<()> {
+        for token in tokens {
+            let Answer::Bytes(token) = token else { return None };
+            self.permits += permits_of(token);
+        }
+        let next = rank + PAGE;
+        if tokens.len() as u64 == PAGE && next < self.share_count {
+            self.open.push(Question::Permits(next));
         }
         Some(())
     }
@@ -264,7 +302,6 @@ impl Glance {
         if self.ttl_ms == NO_KEY {
             row.lock = None;
         }
-        let unused = row.permits_of_ended_shares(at);
         let last_run = Row { lock: self.record.map(lasting), ..Row::default() };
         let mut sighting = Sighting::of_rows(at, row, last_run);
         // The row has only the first waiters and shares.
@@ -274,11 +311,14 @@ impl Glance {
         inspection.source = source;
         if let Some(shares) = &mut inspection.shares {
             shares.count = shares.count.max(self.share_count);
-            shares.permits_in_use = self.permits.saturating_sub(unused);
+            shares.permits_in_use = self.permits;
         }
         sighting
     }
 }
+
+/// Shares in one reply. A client accepts arrays of up to 1 024 elements.
+const PAGE: u64 = 1_000;
 
 /// The reply of `PTTL` for a missing key.
 const NO_KEY: i64 = -2;

@@ -119,14 +119,8 @@ impl Row {
         Shares {
             holders: self.live_shares(at).take(Shares::MAX_LISTED).filter_map(holder).collect(),
             count: self.live_shares(at).count() as u64,
-            permits_in_use: self.permits_in_use().saturating_sub(self.permits_of_ended_shares(at)),
+            permits_in_use: self.live_shares(at).map(|(_, token)| permits_of(token)).sum(),
         }
-    }
-
-    /// The permits of the first shares that have ended, but are not removed yet.
-    pub(super) fn permits_of_ended_shares(&self, at: NodeTime) -> u64 {
-        let ended = self.scored(ENDS, end_score(at, 0)).take(Shares::MAX_LISTED);
-        ended.filter_map(|(_, token)| terms(token)).map(|share| u64::from(share.permits())).sum()
     }
 
     fn permits_in_use(&self) -> u64 {
@@ -163,6 +157,10 @@ impl Row {
 
 pub(super) fn end_score(at: NodeTime, ttl_ms: u64) -> u64 {
     ENDS + at.ttl_ms + ttl_ms.min(MAX_SHARE_MS)
+}
+
+pub(super) fn permits_of(token: &[u8]) -> u64 {
+    terms(token).map_or(0, |share| share.permits().into())
 }
 
 fn terms(token: &[u8]) -> Option<Share> {

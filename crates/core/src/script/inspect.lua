@@ -28,6 +28,27 @@ local function source()
   return 'primary'
 end
 
+local function permits_between(min, max)
+  local sum = 0
+  for _, token in ipairs(redis.call('ZRANGEBYSCORE', KEYS[SHARES], min, max)) do
+    local _, permits = terms(token)
+    sum = sum + (permits or 0)
+  end
+  return sum
+end
+
+-- The number of shares that have not ended, and their permits. The others keep their slots until a
+-- script removes them. Only shares of several permits make it necessary to read one of both kinds.
+local function count_shares()
+  local now = digits(end_score(0))
+  local live = redis.call('ZCOUNT', KEYS[SHARES], now, '+inf')
+  local ended = redis.call('ZCOUNT', KEYS[SHARES], '2e10', '(' .. now)
+  local slots = permits_in_use()
+  if slots == live + ended then return live, live end
+  if live < ended then return live, permits_between(now, '+inf') end
+  return live, math.max(slots - permits_between('2e10', '(' .. now), 0)
+end
+
 local from, refusal = source()
 if refusal and ARGV[3] ~= '1' then return refusal end
 local number = last_number_digits()
@@ -58,14 +79,9 @@ else
   reply[10] = redis.call('PTTL', KEYS[LOCK])
 end
 if value == SHARED then
-  local permits = permits_in_use()
-  for _, token in ipairs(ended_shares(most)) do
-    local _, unused = terms(token)
-    permits = permits - (unused or 0)
-  end
   local holders = live_shares(most)
   for i = 2, #holders, 2 do holders[i] = holders[i] - end_score(0) end
-  reply[11] = redis.call('ZCOUNT', KEYS[SHARES], digits(end_score(0)), '+inf')
-  reply[12], reply[13] = math.max(permits, 0), holders
+  reply[11], reply[12] = count_shares()
+  reply[13] = holders
 end
 return reply

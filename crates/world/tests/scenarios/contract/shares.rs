@@ -1,6 +1,6 @@
 //! Readers and permits, each with a TTL of its own.
 
-use tenure::{AcquireError, ExtendError, LossReason, ReleaseError};
+use tenure::{AcquireError, ExtendError, ListOptions, LossReason, ReleaseError};
 use tenure_world::Setup;
 
 use super::{for_a_second, is_held, loss_of, wait_for, without_quorums};
@@ -91,6 +91,34 @@ fn a_share_that_expires_frees_only_its_own_permit() {
         assert_eq!(available(), 0, "the late release has freed a permit");
         world.finish(stays.release()).unwrap();
     });
+}
+
+/// No script removes them meanwhile. The rows have more live or ended shares than are listed, or
+/// than one reply holds.
+#[test]
+fn expired_permits_are_not_counted_however_many_they_are() {
+    let setups = [Setup::Memory, Setup::Server];
+    for (live, dead, each) in [(1, 150, 1), (1, 150, 2), (120, 110, 2), (1_030, 101, 2)] {
+        in_each(setups.into_iter(), |world, at| {
+            let alice = world.client("alice", at.url());
+            let pool = alice.semaphore("k", 5_000);
+            let take = |lock: tenure::Lock| world.finish(lock.acquire()).unwrap();
+            let _live: Vec<_> = (0..live).map(|_| take(pool.permit().ttl(LONG))).collect();
+            for _ in 0..dead {
+                drop(take(pool.permits(each).ttl(secs(5))).detach());
+            }
+            world.advance(secs(6));
+
+            let inspected = world.finish(pool.permit().inspect()).unwrap();
+            let mut listing = alice.list(ListOptions::new());
+            let listed = world.finish(listing.next()).unwrap().unwrap().inspection;
+
+            assert_eq!(world.finish(pool.available()).unwrap(), 5_000 - live);
+            for shares in [inspected.shares.unwrap(), listed.shares.unwrap()] {
+                assert_eq!((shares.count, shares.permits_in_use), (live.into(), live.into()));
+            }
+        });
+    }
 }
 
 /// A waiter that does not take its permit within a second loses its turn, so only virtual time can
