@@ -77,6 +77,7 @@ mod config;
 mod fair;
 mod forgetting;
 mod grant;
+mod heads;
 mod ids;
 mod message;
 mod model;
@@ -102,6 +103,7 @@ mod world;
 
 pub use config::{Config, Faults, Flaw, HandOver};
 pub use forgetting::{ForgettingConfig, ForgettingFault, ForgettingRule, search_forgetting};
+pub use heads::{HeadsConfig, HeadsFlaw, search_heads};
 pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
 pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};
 pub use report::{Counterexample, Report};

@@ -4,6 +4,7 @@ mod glance;
 mod group;
 mod numbers;
 mod others;
+mod question;
 mod queue;
 mod record;
 mod release;

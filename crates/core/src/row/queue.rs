@@ -58,7 +58,7 @@ impl Outbox<'_> {
     }
 
     /// Makes a waiter a successor watch. Returns whether the message was sent.
-    fn notify_watch(
+    pub(super) fn notify_watch(
         &mut self,
         token: &str,
         to: Channel,
@@ -132,7 +132,12 @@ impl Row {
         });
         // Another program may have written any score, and an entry must not look like a tombstone.
         let ticket = Ticket::new(score).unwrap_or(Ticket::LAST);
+        // A waiter that has missed a reply may not know its ticket, and still answers a question.
+        let mark = question_mark(&member, ticket.get());
         self.add(ticket.get(), member);
+        if old.is_some() || place.ticket.is_some() {
+            self.remove(&mark);
+        }
         ticket
     }
 
@@ -172,10 +177,7 @@ impl Row {
             return;
         }
         let now_ms = at.wall_us / 1_000;
-        let old = TOMBSTONES + now_ms.saturating_sub(TOMBSTONE_MS);
-        self.change_members(|members| {
-            members.retain(|(score, _)| *score < TOMBSTONES || *score > old);
-        });
+        self.remove_old_tombstones(at);
         self.add(TOMBSTONES + now_ms, tombstone(token.as_str()));
         if held {
             self.add(TOMBSTONES + now_ms, released(token));
@@ -183,6 +185,13 @@ impl Row {
         if let Some(queue) = &mut self.queue {
             queue.ends_ms = queue.ends_ms.max(Some(at.ttl_ms + QUEUE_EXTRA_MS));
         }
+    }
+
+    pub(super) fn remove_old_tombstones(&mut self, at: NodeTime) {
+        let old = TOMBSTONES + (at.wall_us / 1_000).saturating_sub(TOMBSTONE_MS);
+        self.change_members(|members| {
+            members.retain(|(score, _)| *score < TOMBSTONES || *score > old);
+        });
     }
 
     /// Removes the waiter's entries from the queue.
@@ -344,7 +353,7 @@ impl Row {
     }
 
     /// The members before the tombstones, in order.
-    fn entries(&self) -> impl DoubleEndedIterator<Item = &(u64, Vec<u8>)> {
+    pub(super) fn entries(&self) -> impl DoubleEndedIterator<Item = &(u64, Vec<u8>)> {
         self.members().range(..(TOMBSTONES, Vec::new()))
     }
 
@@ -415,6 +424,11 @@ impl Row {
 
 pub(super) fn tombstone(token: &str) -> Vec<u8> {
     [b"!", token.as_bytes()].concat()
+}
+
+/// The mark of a question that a waiter has not answered while it has this score.
+pub(super) fn question_mark(entry: &[u8], score: u64) -> Vec<u8> {
+    [b"!", entry, b" ", score.to_string().as_bytes()].concat()
 }
 
 /// The second mark, for a token that held the lock when it was released.

@@ -14,6 +14,12 @@ use crate::{
 /// Waiters that one op examines. Each one that it admits goes on with the next.
 const MAX_EXAMINED: usize = 8;
 
+/// Entries among which one op looks for a share that fits.
+const MAX_HINDERED: usize = 64;
+
+/// Terms that fit if any do.
+const SMALLEST: &str = "%p1/4294967295";
+
 /// Why an admission of waiters has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
@@ -35,6 +41,8 @@ struct Caller<'a> {
     /// The channel over which it has waited.
     own: Option<&'a Channel>,
     suspect: Option<&'a Channel>,
+    /// Whether an earlier reply has told it its place.
+    has_ticket: bool,
 }
 
 impl Row {
@@ -53,7 +61,8 @@ impl Row {
     ) -> Reply {
         let own = place.map(|place| &place.entry.channel);
         let suspect = place.and_then(|place| place.suspect.as_ref());
-        let holder = Caller { me: None, own, suspect };
+        let has_ticket = place.is_some_and(|place| place.ticket.is_some());
+        let holder = Caller { me: None, own, suspect, has_ticket };
         if self.is_entitled(at, token) {
             // The queue has reached the caller by itself, so nobody before it was stopped.
             return self.hold_share(at, token, ttl, Caller { suspect: None, ..holder }, outbox);
@@ -257,13 +266,15 @@ impl Row {
     }
 
     /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
-    /// they fit, and removes dead ones. Also returns whether a waiter got a share.
+    /// they fit, and removes dead and silent ones. Also returns whether a waiter got a share.
     fn admit(&mut self, at: NodeTime, caller: Caller<'_>, outbox: &mut Outbox<'_>) -> (Stop, bool) {
         if self.remove_ended(at) {
             return (Stop::More, false);
         }
         let mut stop = Stop::More;
         let mut granted = None;
+        // A first waiter that does not fit, while there is room for others.
+        let mut head = None;
         for _ in 0..MAX_EXAMINED.min(outbox.most) {
             let Some(entry) = self.first_entry() else {
                 stop = Stop::Nobody;
@@ -275,6 +286,13 @@ impl Row {
                 (is_me(*token) || (outbox.present)(channel)) && !self.has_share(at, token)
             });
             if waiter.as_ref().is_some_and(|waiter| !self.fits(waiter.token)) {
+                if self.fits(SMALLEST) {
+                    if self.skip_if_silent(at, &entry, caller.me, outbox) {
+                        self.remove(&entry);
+                        continue;
+                    }
+                    head = Some(entry);
+                }
                 stop = Stop::Blocked;
                 break;
             }
@@ -295,7 +313,52 @@ impl Row {
         if let Some((channel, grant_ttl)) = &granted {
             self.watch_hand_over(caller.me, caller.own, channel, grant_ttl.as_millis(), outbox);
         }
+        // This comes last, since a waiter follows its latest message, and the first must answer at
+        // once.
+        if let Some(head) = head {
+            self.watch_head(at, &head, caller, outbox);
+        }
         (stop, granted.is_some())
+    }
+
+    /// Asks the first waiter whether it runs, if it keeps out a share of another connection. That
+    /// share is told when to come back. So is the caller, since that share may be stopped too; but
+    /// only when it arrives or causes the question, so that not all waiters come back each time.
+    fn watch_head(
+        &mut self,
+        at: NodeTime,
+        head: &[u8],
+        caller: Caller<'_>,
+        outbox: &mut Outbox<'_>,
+    ) {
+        let Some(Parsed { channel: channel_of_head, .. }) = parse(head) else { return };
+        let me = caller.me.map(Token::as_str);
+        let is_hindered =
+            caller.own != Some(&channel_of_head) && me.is_some_and(|me| self.fits(me));
+        let would_enter = |Parsed { token, channel, .. }: &Parsed<'_>| {
+            *channel != channel_of_head
+                && self.fits(token)
+                && !self.has_share(at, token)
+                && (me == Some(token) || (outbox.present)(channel))
+        };
+        let first =
+            self.entries().take(MAX_HINDERED).filter_map(|(_, it)| parse(it)).find(would_enter);
+        let first = first.map(|waiter| (waiter.token.to_owned(), waiter.channel));
+        if first.is_none() && !is_hindered {
+            return;
+        }
+        let Some(question) = self.question(at, head, outbox) else { return };
+        let is_first = first.as_ref().is_some_and(|(token, _)| me == Some(token));
+        if let Some((token, channel)) = first {
+            outbox.remind(&token, channel, question.left_ms);
+        }
+        if let (Some(me), Some(own)) = (me, caller.own)
+            && is_hindered
+            && !is_first
+            && (question.is_new || !caller.has_ticket)
+        {
+            outbox.remind(me, own.clone(), question.left_ms);
+        }
     }
 
     fn has_value(&self, value: &str) -> bool {

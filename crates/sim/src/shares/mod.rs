@@ -24,7 +24,8 @@
 //! # What is not modelled
 //!
 //! Timers and notifications, since a client may ask at any time; new connections; other libraries;
-//! and more waiters than a script examines. The simulated engine has all of these. A late
+//! and more waiters than a script examines. The simulated engine has all of these, and
+//! [`search_heads`](crate::search_heads) has the skipping of a stopped waiter. A late
 //! acquisition of a holder whose lock was released by force is left out as well: like that of an
 //! exclusive lease, it would acquire anew.
 //!

@@ -37,12 +37,15 @@ pub(super) enum SharePhase {
 }
 
 /// Identifies a state. Numbers, tickets and the ends of the queue and the counter are left out:
-/// only the order of the first two matters, and the others outlive a run.
+/// only the order of the first two matters, and the others outlive a run. So are the marks of
+/// questions, whose answers never fall due here.
 pub(super) fn print(state: &SharesState) -> Fingerprint {
     let SharesState { row, clients, last_number: _, was_forced } = state;
     let Row { lock, fence: _, queue, shares } = row;
     let ends = [lock, shares].map(|stored| stored.as_ref().map(|stored| stored.ends_ms));
-    let queue: Vec<_> = members(queue.as_ref()).map(|(_, member)| member).collect();
+    let is_mark = |member: &[u8]| member.split(|byte| *byte == b' ').count() == 4;
+    let queue = members(queue.as_ref()).map(|(_, member)| member);
+    let queue: Vec<_> = queue.filter(|member| !is_mark(member)).collect();
     let shares: Vec<_> = members(shares.as_ref()).collect();
     print_fields(&(value(row), ends, queue, shares, clients, was_forced))
 }

@@ -1,5 +1,6 @@
 -- The members of a queue.
 require 'lib/queue'
+require 'lib/time'
 
 -- The token, the channel and the TTL of a provisional grant; nothing for any other member.
 local function parse_entry(member)
@@ -11,4 +12,9 @@ end
 local function put_back(member, score)
   redis.call('ZADD', KEYS[QUEUE], score, member)
   redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
+end
+
+-- The mark of a question that a waiter has not answered while it has this score: see lib/question.
+local function question_mark(entry, score)
+  return '!' .. entry .. ' ' .. digits(score)
 end

@@ -1,9 +1,12 @@
 -- Entering and leaving the group of shares, and admitting waiters to it.
 require 'lib/shares'
 require 'lib/watch'
+require 'lib/question'
 
 local MAX_ENDED = 64 -- shares that one call removes
 local MAX_EXAMINED = 8 -- waiters that one call examines; each that it admits goes on with the next
+local MAX_HINDERED = 64 -- entries among which one call looks for a share that fits
+local SMALLEST = '%p1/4294967295' -- terms that fit if any do
 
 -- The score of a share that has not ended, or false.
 local function live_score(token)
@@ -71,16 +74,38 @@ local function cover()
   return ttl
 end
 
--- The entry of the first waiter. The turn of other libraries waits for the end of the group.
-local function first_entry()
-  -- pcall: a foreign value there must not prevent a renewal or a release.
-  local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
-  return first[first[1] == OTHERS and 2 or 1]
+-- The token and the channel of the first live waiter that fits, of another connection than this.
+local function first_hindered(channel_of_head, me)
+  local entries =
+    redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
+  for i = 1, #entries do
+    local token, channel = parse_entry(entries[i])
+    local would_enter = token and channel ~= channel_of_head and fits(token)
+    if would_enter and not live_score(token) and (token == me or is_heard(channel)) then
+      return token, channel
+    end
+  end
+end
+
+-- Asks the first waiter whether it runs, if it keeps out a share of another connection. That share
+-- is told when to come back. So is the caller, since that share may be stopped too; but only when it
+-- arrives or causes the question, so that not all waiters come back each time.
+local function watch_head(head, caller, me)
+  local _, channel_of_head = parse_entry(head)
+  local own = caller.entry and string.match(caller.entry, ' (%S+)')
+  local is_hindered = me and own ~= channel_of_head and fits(me)
+  local token, channel = first_hindered(channel_of_head, me)
+  if not token and not is_hindered then return end
+  local left, is_new = question(head)
+  if token then notify_watch(token, channel, NO_SUSPECT, left) end
+  if is_hindered and own and token ~= me and (is_new or not caller.ticket) then
+    notify_watch(me, own, NO_SUSPECT, left)
+  end
 end
 
 -- Removes shares that have ended. Then gives waiters provisional shares in their order, while they
--- fit, and removes dead ones. `me` is the caller's token if it wants a share. Returns one of these
--- words, and whether a waiter got a share:
+-- fit, and removes dead and silent ones. `me` is the caller's token if it wants a share. Returns one
+-- of these words, and whether a waiter got a share:
 --
 --   'me'       the caller is the first waiter, and fits
 --   'nobody'   nobody waits any more
@@ -91,6 +116,7 @@ local function admit(caller, me)
   for i = 1, #ended do leave(ended[i]) end
   if #ended == MAX_ENDED then return 'more' end
   local outcome, granted, granted_ttl = 'more', nil, nil
+  local head -- a first waiter that does not fit, while there is room for others
   for _ = 1, MAX_EXAMINED do
     local entry = first_entry()
     if not entry then
@@ -101,8 +127,12 @@ local function admit(caller, me)
     -- An old entry of a token that has its share must not give it other slots.
     local waits = token and (token == me or is_heard(channel)) and not live_score(token)
     if waits and not fits(token) then
-      outcome = 'blocked'
-      break
+      local has_room = fits(SMALLEST)
+      if not has_room or not skip_if_silent(entry, me) then
+        outcome, head = 'blocked', has_room and entry
+        break
+      end
+      waits = false
     end
     redis.call('ZREM', KEYS[QUEUE], entry)
     if waits and token == me then
@@ -118,5 +148,7 @@ local function admit(caller, me)
     end
   end
   if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
+  -- This comes last, since a waiter follows its latest message, and the first must answer at once.
+  if head then watch_head(head, caller, me) end
   return outcome, granted
 end

@@ -1,5 +1,6 @@
 -- Joining the queue.
 require 'lib/time'
+require 'lib/entries'
 require 'lib/others'
 
 local MAX_KEPT_US = 1000000
@@ -28,6 +29,8 @@ local function join(caller)
   -- Another program may have written any score.
   local text = as_ticket(math.max(0, ticket))
   if tonumber(text) ~= old then redis.call('ZADD', KEYS[QUEUE], text, caller.entry) end
+  -- A waiter that has missed a reply may not know its ticket, and still answers a question.
+  if old or caller.ticket then redis.call('ZREM', KEYS[QUEUE], question_mark(caller.entry, text)) end
   return text
 end
 

@@ -15,6 +15,7 @@
 --   TOMBSTONES + a time (ms)  "!TOKEN": it was released then, so its late commands do nothing
 --                             "!TOKEN released": and it held the lock
 --                             "!" .. OTHERS: a waiter saw another library hold the lock then
+--                             "!ENTRY SCORE": the first waiter was asked then whether it runs
 require 'lib/keys'
 
 local FIRST_TICKET = 1e14 -- the year 1973 in microseconds, and 5138 in milliseconds

@@ -67,7 +67,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if not has_shares then",
         "if false then",
     ),
-    Mutant("an old entry gives a holder other slots", RELEASE, "and not live_score(token)", ""),
+    Mutant(
+        "an old entry gives a holder other slots",
+        RELEASE,
+        "is_heard(channel)) and not live_score(token)",
+        "is_heard(channel))",
+    ),
     Mutant("a suspect is admitted", ACQUIRE, "waits and channel ~= caller.suspect", "waits"),
     Mutant(
         "an admission names no successor watch",
@@ -109,4 +114,30 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if false then",
     ),
     Mutant("a confirmation skips the suspect's waiters", ACQUIRE, "caller.suspect = nil", ""),
+    Mutant(
+        "the first waiter is never asked",
+        ACQUIRE,
+        "if head then watch_head",
+        "if false then watch_head",
+    ),
+    Mutant("a silent waiter stays", ACQUIRE, "if not left or left > 0 then", "if true then"),
+    Mutant(
+        "a waiter has no time to answer",
+        ACQUIRE,
+        "if not left or left > 0 then",
+        "if not left then",
+    ),
+    Mutant(
+        "a question leaves the score as it is",
+        ACQUIRE,
+        "local placed = raised",
+        "local placed = score",
+    ),
+    Mutant("a question makes a tie", ACQUIRE, "neighbours > 1 or", ""),
+    Mutant(
+        "each script asks anew",
+        ACQUIRE,
+        "if pending and pending > 0",
+        "if false and pending > 0",
+    ),
 ];

@@ -1,6 +1,7 @@
 //! The queue, and callers that wait.
 
 mod batches;
+mod blocked_shares;
 mod cancelled;
 mod dead;
 mod deleted;

@@ -1,0 +1,99 @@
+//! Finding out whether the first waiter runs, while it does not fit and a share behind it does.
+//! `lib/question.lua` explains the rule.
+
+use super::{
+    NodeTime, Row,
+    queue::{Outbox, Parsed, parse, question_mark},
+};
+use crate::{
+    Channel, Token, Ttl,
+    queue::{FAR_WATCH_CANDIDATES, TOMBSTONES},
+};
+
+/// A question to the first waiter.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Question {
+    /// The time until the waiter is skipped, or asked again.
+    pub(super) left_ms: u64,
+    pub(super) is_new: bool,
+}
+
+impl Outbox<'_> {
+    /// Tells a waiter to ask again after this time, without a suspect.
+    pub(super) fn remind(&mut self, token: &str, to: Channel, after_ms: u64) {
+        self.notify_watch(token, to, &Channel::named("?"), after_ms);
+    }
+}
+
+impl Row {
+    /// Removes the first waiter if its answer is overdue, and the waiters of its connection that
+    /// follow it directly. Returns whether it was overdue.
+    pub(super) fn skip_if_silent(
+        &mut self,
+        at: NodeTime,
+        entry: &[u8],
+        me: Option<&Token>,
+        outbox: &mut Outbox<'_>,
+    ) -> bool {
+        let Some(Parsed { token, channel, grant_ttl }) = parse(entry) else { return false };
+        let Some(score) = self.score(entry) else { return false };
+        let mark = question_mark(entry, score);
+        if self.time_to_answer(at, &mark, grant_ttl) != Some(0) {
+            return false;
+        }
+        self.remove(&mark);
+        // If it has only missed the question, it returns to its place at once.
+        outbox.remind(token, channel.clone(), AT_ONCE_MS);
+        let me = me.map(Token::as_str);
+        for _ in 0..FAR_WATCH_CANDIDATES {
+            let Some(first) = self.first_entry() else { break };
+            if parse(&first).is_none_or(|it| it.channel != channel || Some(it.token) == me) {
+                break;
+            }
+            self.remove(&first);
+        }
+        true
+    }
+
+    /// Tells the first waiter to ask again, at most once in the TTL of its provisional grant.
+    pub(super) fn question(
+        &mut self,
+        at: NodeTime,
+        entry: &[u8],
+        outbox: &mut Outbox<'_>,
+    ) -> Option<Question> {
+        let Parsed { token, channel, grant_ttl } = parse(entry)?;
+        let score = self.score(entry)?;
+        let time_at = |score| self.time_to_answer(at, &question_mark(entry, score), grant_ttl);
+        // More than the TTL remains only if the clock has stepped back.
+        if let Some(left_ms) = time_at(score).or_else(|| time_at(score + 1))
+            && (1..=grant_ttl.as_millis()).contains(&left_ms)
+        {
+            return Some(Question { left_ms, is_new: false });
+        }
+
+        let mut raised = score + 1;
+        let mut placed = raised;
+        let neighbours = self.members().range((score, Vec::new())..(raised + 1, Vec::new()));
+        if neighbours.count() > 1 || raised >= TOMBSTONES {
+            // With a tie, the next waiter might come first. This round gives the waiter a lower
+            // ticket, and counts as answered.
+            placed = score.saturating_sub(1);
+            raised = placed + 1;
+        }
+        self.remove_old_tombstones(at);
+        self.add(placed, entry.to_vec());
+        self.add(TOMBSTONES + at.wall_us / 1_000, question_mark(entry, raised));
+        outbox.remind(token, channel, AT_ONCE_MS);
+        Some(Question { left_ms: grant_ttl.as_millis(), is_new: true })
+    }
+
+    /// The milliseconds until the answer to the question with this mark is due; 0 from then on.
+    fn time_to_answer(&self, at: NodeTime, mark: &[u8], grant_ttl: Ttl) -> Option<u64> {
+        let due = self.score(mark)?.saturating_add(grant_ttl.as_millis());
+        Some(due.saturating_sub(TOMBSTONES + at.wall_us / 1_000))
+    }
+}
+
+/// The shortest time that a message to a successor watch names.
+const AT_ONCE_MS: u64 = 1;

@@ -1,0 +1,74 @@
+-- Finding out whether the first waiter runs, while it does not fit and a share behind it does.
+--
+-- A group may hold the lock forever, so no provisional grant would expose a stopped waiter. It is
+-- told to ask again instead, and a mark in the queue records when. It is skipped if it has not done
+-- so after the TTL of its provisional grant.
+--
+-- The mark names the waiter's score, which is raised by one. Any acquisition restores the ticket, so
+-- a client of an earlier release answers too, though it knows no marks.
+require 'lib/time'
+require 'lib/watch'
+
+local NO_SUSPECT = '?' -- in place of the channel that the lock was granted to
+
+-- The entry of the first waiter. The turn of other libraries waits for the end of the group.
+local function first_entry()
+  -- pcall: a foreign value there must not prevent a renewal or a release.
+  local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
+  return first[first[1] == OTHERS and 2 or 1]
+end
+
+local function score_of(member)
+  return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
+end
+
+-- The time until the answer to the question with this mark is due, or nil without the mark.
+local function time_to_answer(mark, grant_ttl)
+  local asked = score_of(mark)
+  return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
+end
+
+-- Removes the first waiter if its answer is overdue, and the waiters of its connection that follow
+-- it directly. Returns whether it was overdue.
+local function skip_if_silent(entry, me)
+  local token, channel, grant_ttl = parse_entry(entry)
+  local mark = question_mark(entry, score_of(entry))
+  local left = time_to_answer(mark, grant_ttl)
+  if not left or left > 0 then return false end
+  redis.call('ZREM', KEYS[QUEUE], mark)
+  -- If it has only missed the question, it returns to its place at once.
+  notify_watch(token, channel, NO_SUSPECT, '1')
+  for _ = 1, FAR_WATCH_CANDIDATES do
+    local first = first_entry()
+    local its_token, its_channel = parse_entry(first or '')
+    if its_channel ~= channel or its_token == me then break end
+    redis.call('ZREM', KEYS[QUEUE], first)
+  end
+  return true
+end
+
+-- Tells the first waiter to ask again, at most once in the TTL of its provisional grant. Returns the
+-- time until the next step, and whether this is a new question.
+local function question(entry)
+  local token, channel, grant_ttl = parse_entry(entry)
+  local score = score_of(entry)
+  local pending = time_to_answer(question_mark(entry, score), grant_ttl)
+    or time_to_answer(question_mark(entry, score + 1), grant_ttl)
+  -- More than the TTL remains only if the clock has stepped back.
+  if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
+
+  local raised = score + 1
+  local placed = raised
+  local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
+  if neighbours > 1 or raised >= TOMBSTONES then
+    -- With a tie, the next waiter might come first. This round gives the waiter a lower ticket, and
+    -- counts as answered.
+    placed = math.max(0, score - 1)
+    raised = placed + 1
+  end
+  local now = TOMBSTONES + wall_ms()
+  redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
+  redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
+  notify_watch(token, channel, NO_SUSPECT, '1')
+  return grant_ttl, true
+end
