@@ -189,7 +189,7 @@ fn token(acquired: &Value) -> &str {
 }
 
 /// Stops a process at a moment at which it has locked no file, since it would block a store.
-fn stop_outside_of_a_transaction(process: &Process) {
+pub(super) fn stop_outside_of_a_transaction(process: &Process) {
     let pid = Pid::from_child(&process.child);
     eventually(PATIENCE, "a waiter is outside of a transaction", || {
         kill_process(pid, Signal::STOP).expect("stop a child");

@@ -12,6 +12,7 @@ mod queue;
 mod quorum;
 mod readers;
 mod semaphore;
+mod stopped_writer;
 mod topologies;
 
 use crate::releases::Release;
@@ -40,6 +41,12 @@ pub(crate) const CHECKS: &[Check] = &[
     check("together: order at a store", Release::shares_store, queue::order_at_a_store),
     check("together: between readers at a server", always, readers::at_a_server),
     check("together: between readers at a store", Release::shares_store, readers::at_a_store),
+    check("together: a stopped writer at a server", always, stopped_writer::at_a_server),
+    check(
+        "together: a stopped writer at a store",
+        Release::shares_store,
+        stopped_writer::at_a_store,
+    ),
     check("together: a semaphore at a server", Release::has_shares, semaphore::at_a_server),
     check("together: a semaphore at a store", Release::has_shares, semaphore::at_a_store),
     check("together: under Sentinel", Release::has_topologies, topologies::under_sentinel),
