@@ -61,7 +61,7 @@ pub(super) fn keys_stay_for_5_s(stage: &Stage) -> Seen {
 
 /// Whether one attempt fails with these words if each reply takes 200 ms.
 pub(super) fn rejects_a_slow_grant(stage: &Stage, words: &str) -> Seen {
-    stage.alice.route_to(&stage.servers[0]).delay_replies(ms(200));
+    stage.alice.route_to(stage.first_server()).delay_replies(ms(200));
 
     match stage.world.finish(stage.acquire(stage.options.clone().max_wait(Duration::ZERO))) {
         Ok(_) => Ok(false),
@@ -77,7 +77,7 @@ pub(super) fn extends_to_60_s(stage: &Stage) -> Seen {
 
 pub(super) fn deleted_keys_stay_deleted(stage: &Stage) -> Seen {
     let _held = stage.hold()?;
-    let server = &stage.servers[0];
+    let server = stage.first_server();
     for key in stage.keys() {
         server.cmd(&["DEL", key]);
     }
@@ -98,7 +98,7 @@ pub(super) fn fencing_tokens_stay_for_an_hour(stage: &Stage) -> Seen {
 /// The member's release plans the turn, so the lock stays free after its successor's.
 pub(super) fn other_libraries_get_a_turn(stage: &Stage) -> Seen {
     let world = &stage.world;
-    let server = &stage.servers[0];
+    let server = stage.first_server();
     let held = stage.hold()?;
     let bob = world.client("bob", &stage.url);
     let wait = || {
@@ -136,7 +136,7 @@ pub(super) fn counts_as_reports(stage: &Stage) -> Seen {
 #[expect(clippy::unnecessary_wraps, reason = "the table needs one signature")]
 pub(super) fn destroys_data(stage: &Stage) -> Seen {
     const DATA: &str = r#"{"balance":7}"#;
-    let server = &stage.servers[0];
+    let server = stage.first_server();
     server.cmd(&["SET", KEY, DATA]);
 
     match stage.as_lock(stage.options.clone()) {

@@ -89,6 +89,10 @@ impl Stage {
         if self.member == Member::Set { &["j", KEY] } else { &[KEY] }
     }
 
+    pub(super) fn first_server(&self) -> &Server {
+        self.servers.first().unwrap()
+    }
+
     /// Whether this is true of each key at each server.
     pub(super) fn everywhere(&self, is_true: impl Fn(&Server, &str) -> bool) -> bool {
         self.servers.iter().all(|server| self.keys().iter().all(|key| is_true(server, key)))
