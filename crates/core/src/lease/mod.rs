@@ -101,6 +101,19 @@ impl LeaseState {
         self.settings.ttl
     }
 
+    /// When the maximum hold is over.
+    #[must_use]
+    pub fn hold_until(&self) -> Timestamp {
+        self.settings.max_hold.map_or(Timestamp::MAX, |longest| self.granted + longest)
+    }
+
+    /// Ends the lease at this time at the latest, for a maximum hold that begins after the grant.
+    pub fn limit_hold(&mut self, end: Timestamp) {
+        if end < self.hold_until() {
+            self.settings.max_hold = Some(end.since(self.granted));
+        }
+    }
+
     /// When to call [`LeaseState::handle_time`] or [`LeaseState::poll_renewal`] next.
     #[must_use]
     pub fn poll_timeout(&self) -> Timestamp {
@@ -246,10 +259,6 @@ impl LeaseState {
             return Timestamp::MAX;
         }
         self.deadline.before(loss_margin(self.ttl))
-    }
-
-    fn hold_until(&self) -> Timestamp {
-        self.settings.max_hold.map_or(Timestamp::MAX, |longest| self.granted + longest)
     }
 }
 

@@ -76,8 +76,6 @@ pub(in crate::engine) struct LeaseEntry<D: LeaseDetails> {
     pub(in crate::engine) cell: Arc<LeaseCell>,
     pub(in crate::engine) class: Class,
     pub(in crate::engine) policy: Policy,
-    /// When the maximum hold is over. [`Leases::limit_hold`] can set it after the grant.
-    pub(in crate::engine) max_hold_end: Timestamp,
     pub(in crate::engine) details: D,
     /// The longest TTL that the nodes were asked for. Without an answer, they may have set it.
     requested_ttl: Ttl,
@@ -95,21 +93,6 @@ impl<D: LeaseDetails> LeaseEntry<D> {
     /// Ends the lease because its holder released or detached it.
     pub(in crate::engine) fn settle(self) {
         self.cell.lose(LossReason::Released);
-    }
-
-    fn enforce_max_hold(&mut self, now: Timestamp) {
-        if now >= self.max_hold_end {
-            // An expiry before it stays the reason.
-            self.lease.handle_time(now);
-            self.lease.lose(LossReason::MaxHold);
-        }
-    }
-
-    fn next_due(&self) -> Timestamp {
-        match self.lease.lost() {
-            Some(_) => Timestamp::MAX,
-            None => self.lease.poll_timeout().min(self.max_hold_end),
-        }
     }
 
     /// When no node can have the key any more, even if the last requests were never answered.
@@ -158,7 +141,6 @@ impl<D: LeaseDetails> Leases<D> {
             cell: Arc::clone(&cell),
             class: class.clone(),
             policy: *policy,
-            max_hold_end: settings.max_hold.map_or(Timestamp::MAX, |most| lease.granted() + most),
             requested_ttl: settings.ttl,
             fence_key_due: lease.granted() + fence_key_kept,
             details,
@@ -186,14 +168,10 @@ impl<D: LeaseDetails> Leases<D> {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.get_mut(&id)?;
         let was_lost = entry.lease.lost().is_some();
-        let now = clock::now();
-        if let Some(pause) = self.status.pulse.last_pause(now) {
+        if let Some(pause) = self.status.pulse.last_pause(clock::now()) {
             entry.lease.handle_pause(pause);
         }
-        // Before the change, which may ask for a renewal, and after it, which may restore the lease.
-        entry.enforce_max_hold(now);
         let result = change(entry);
-        entry.enforce_max_hold(now);
         match entry.lease.lost() {
             Some(_) if was_lost => {}
             Some(reason) => {
@@ -209,7 +187,7 @@ impl<D: LeaseDetails> Leases<D> {
                 entry.cell.set_deadline(entry.lease.deadline(), entry.lease.excuse());
             }
         }
-        let due = entry.next_due();
+        let due = entry.lease.poll_timeout();
         let was = std::mem::replace(&mut entry.due, due);
         drop(entries);
         if due != was {
@@ -260,7 +238,7 @@ impl<D: LeaseDetails> Leases<D> {
 
     /// Ends a lease at this time at the latest, as its maximum hold does.
     pub(in crate::engine) fn limit_hold(&self, id: LeaseId, end: Timestamp) {
-        self.update(id, |entry| entry.max_hold_end = entry.max_hold_end.min(end));
+        self.update(id, |entry| entry.lease.limit_hold(end));
     }
 
     /// Reads or changes what is known about a lease, except its state. `None` if it was released.
@@ -307,10 +285,7 @@ impl<D: LeaseDetails> Leases<D> {
         // This reports an expiry before a proof can restore the lease.
         let over = self.update(id, |entry| {
             entry.lease.handle_time(now);
-            match entry.lease.final_loss(now) {
-                None if now >= entry.max_hold_end => Some(LossReason::MaxHold),
-                loss => loss,
-            }
+            entry.lease.final_loss(now)
         });
         over.unwrap_or(Some(LossReason::Released))
     }

@@ -55,8 +55,8 @@ impl PrimaryProtocol {
         let downgrade = Downgrade {
             primary: Rc::clone(self),
             request,
-            deadline: entry.lease.deadline().min(entry.max_hold_end),
-            max_hold_end: entry.max_hold_end,
+            deadline: entry.lease.deadline().min(entry.lease.hold_until()),
+            max_hold_end: entry.lease.hold_until(),
             expiry: entry.latest_expiry(),
             undo: Some(undo),
             _acquiring: self.context.acquiring.begin(),
