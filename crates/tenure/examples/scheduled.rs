@@ -11,7 +11,11 @@
 
 use std::error::Error;
 
-use tenure::{AcquireError, Calendar, Client, Period};
+use tenure::{
+    Client,
+    error::AcquireError,
+    job::{Calendar, Period},
+};
 use tokio::task::JoinSet;
 
 const REPLICAS: u32 = 3;

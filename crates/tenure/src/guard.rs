@@ -382,7 +382,7 @@ impl fmt::Debug for LockGuard {
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
-/// fn write_all(lease: &tenure::Lease, rows: &[&str]) -> Result<(), tenure::Loss> {
+/// fn write_all(lease: &tenure::Lease, rows: &[&str]) -> Result<(), tenure::error::Loss> {
 ///     for row in rows {
 ///         lease.ensure_held()?;
 ///         println!("writing {row} with fencing token {}", lease.fencing_token());

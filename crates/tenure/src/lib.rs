@@ -14,11 +14,13 @@
 //! ```
 //!
 //! Start with [`Client::connect`] and [`Lock::run_fallible`]. The work may use `?` on any error,
-//! and the call returns one [`error::WorkError`]. To hold a lock by hand, use the [`LockGuard`] of
-//! [`Lock::acquire`], which waits, or of [`Lock::try_acquire`], which does not.
+//! and the call returns one [`error::WorkError`], which has the work's error in a box. To hold a
+//! lock by hand, use the [`LockGuard`] of [`Lock::acquire`], which waits, or of
+//! [`Lock::try_acquire`], which does not.
 //!
 //! Every handle has a setter for each of the [`LockOptions`], such as `.ttl(..)` and
-//! `.max_wait(..)`. By default a lease is renewed in the background, and a wait has no limit.
+//! `.max_wait(..)`. By default the TTL is 10 s, the lease is renewed in the background, and a wait
+//! has no limit.
 //!
 //! [`blocking`] has the same names for threads. The async API runs on any executor: a [`Client`]
 //! owns one thread with its connections, renewals and releases. Clients and handles are cheap to
@@ -46,8 +48,8 @@
 //!
 //! ## A worker pool with permits
 //!
-//! A permit is a [`Lock`]. Its [slot](Lease::slot) is a number below the limit that no other holder
-//! has.
+//! A permit is a [`Lock`]. Its [slot](Lease::slot) is `Some` number below the limit that no other
+//! holder has.
 //!
 //! ```
 //! # async fn render(_: u32, _: Option<u32>) -> std::io::Result<()> { Ok(()) }
@@ -73,9 +75,10 @@
 //!
 //! ## A leader with state
 //!
-//! [`Election::run_fallible`] calls the work in each term of this process, and drops its future
-//! when the term is lost. The closure's state outlives the terms. When the work returns, the leader
-//! resigns. Others find the leader with [`Election::leader`] or [`Election::observe`].
+//! [`Election::run_fallible`] calls the work anew in each term of this process, and drops its future
+//! when the term is lost. The closure's state outlives the terms, but a step that was interrupted
+//! runs again. When the work returns or fails, the leader resigns. The first argument is a text for
+//! others, such as the leader's address.
 //!
 //! ```
 //! # async fn dispatch(_: u32, _: tenure::FencingToken) -> std::io::Result<()> { Ok(()) }
@@ -98,13 +101,27 @@
 //! # }
 //! ```
 //!
+//! Others follow the leaders with an [`Observer`]:
+//!
+//! ```no_run
+//! # async fn example(client: tenure::Client) -> anyhow::Result<()> {
+//! let mut observer = client.election("scheduler").observe();
+//! loop {
+//!     match observer.next().await? {
+//!         Some(leader) => println!("{} leads with {}", leader.value, leader.fencing_token),
+//!         None => println!("nobody leads"),
+//!     }
+//! }
+//! # }
+//! ```
+//!
 //! ## A transfer between two accounts
 //!
 //! A set acquires its keys in a fixed order, so opposite transfers do not deadlock. The work gets a
-//! [`Lease`] for each key, in the order in which you gave them.
+//! [`Lease`] for each key, in the order in which you gave them. A repeated key is locked once.
 //!
 //! ```
-//! # async fn add(_: &str, _: i64, _: tenure::FencingToken) -> std::io::Result<()> { Ok(()) }
+//! # async fn transfer(_: [(&str, tenure::FencingToken); 2], _: i64) -> std::io::Result<()> { Ok(()) }
 //! # #[tokio::main] async fn main() -> anyhow::Result<()> {
 //! # let client = tenure::Client::connect("memory://")?;
 //! let (from, to) = ("account:2", "account:1");
@@ -113,15 +130,13 @@
 //!     if from == to {
 //!         return Err("the accounts are the same".into());
 //!     }
-//!     add(from, -25, leases[0].fencing_token()).await?;
-//!     add(to, 25, leases[1].fencing_token()).await?;
+//!     // One transaction, since a lost lease stops the work at any `await`.
+//!     transfer([(from, leases[0].fencing_token()), (to, leases[1].fencing_token())], 25).await?;
 //!     Ok(())
 //! }).await?;
 //! # Ok(())
 //! # }
 //! ```
-//!
-//! A lost lease stops the work at any `await`, so make both writes in one transaction.
 //!
 //! # What a lock cannot do
 //!

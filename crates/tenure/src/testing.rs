@@ -14,7 +14,7 @@
 //! let client = tenure::blocking::Client::connect("memory://")?;
 //! let guard = client.lock("stock").acquire()?;
 //! tenure::testing::lose(&client, "stock");
-//! assert_eq!(guard.lost(), tenure::LossReason::Gone);
+//! assert_eq!(guard.lost(), tenure::error::LossReason::Gone);
 //! # Ok(())
 //! # }
 //! ```
@@ -23,7 +23,7 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use tenure::{LockOptions, LossReason, blocking::Client, testing};
+//! use tenure::{LockOptions, blocking::Client, testing, error::LossReason};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = Client::connect("memory://")?;

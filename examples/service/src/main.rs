@@ -20,7 +20,11 @@ use axum::{
     http::StatusCode,
     routing::post,
 };
-use tenure::{AcquireError, Client, FencingToken, LockOptions, RunError, Wait};
+use tenure::{
+    Client, FencingToken, LockOptions,
+    error::{AcquireError, RunError},
+    options::Wait,
+};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {

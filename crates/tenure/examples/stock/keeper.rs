@@ -19,7 +19,7 @@ use std::{
     thread,
 };
 
-use tenure::{FenceGate, FencingToken, Token};
+use tenure::{FencingToken, Token, fence::FenceGate};
 
 /// The keeper, with its door open.
 pub(crate) struct Keeper {

@@ -20,8 +20,9 @@ use crate::clock;
 ///
 /// ```
 /// use std::time::Duration;
+/// use tenure::options::Credentials;
 ///
-/// let login = tenure::Credentials::new("app", "secret").expires_in(Duration::from_secs(900));
+/// let login = Credentials::new("app", "secret").expires_in(Duration::from_secs(900));
 /// assert!(!format!("{login:?}").contains("secret"));
 /// ```
 #[derive(Clone, PartialEq, Eq)]

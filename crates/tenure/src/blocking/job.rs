@@ -66,7 +66,7 @@ impl Lock {
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// use tenure::{Once, Period};
+/// use tenure::job::{Once, Period};
 ///
 /// if let Once::Due(run) = client.lock("migrate").once(&Period::named("v7"))? {
 ///     println!("migrating with fencing token {}", run.fencing_token());

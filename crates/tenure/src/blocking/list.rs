@@ -10,7 +10,7 @@ impl Client {
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// let client = tenure::blocking::Client::connect("memory://")?;
     /// let _guard = client.lock("stock").acquire()?;
-    /// let locks: Vec<_> = client.list(tenure::ListOptions::new()).collect::<Result<_, _>>()?;
+    /// let locks: Vec<_> = client.list(tenure::list::ListOptions::new()).collect::<Result<_, _>>()?;
     /// assert_eq!(locks[0].key.as_bytes(), b"stock");
     /// # Ok(())
     /// # }
@@ -24,7 +24,7 @@ impl Client {
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// for lock in client.list(tenure::ListOptions::new().pattern("order:*")) {
+/// for lock in client.list(tenure::list::ListOptions::new().pattern("order:*")) {
 ///     println!("{}", lock?.key);
 /// }
 /// # Ok::<_, Box<dyn std::error::Error>>(())

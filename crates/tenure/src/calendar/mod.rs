@@ -34,11 +34,11 @@ use crate::error::ConfigError;
 /// ```
 /// use std::time::{Duration, SystemTime};
 ///
-/// let calendar = tenure::Calendar::new("30 7 * * mon-fri", "America/New_York")?;
+/// let calendar = tenure::job::Calendar::new("30 7 * * mon-fri", "America/New_York")?;
 /// let saturday = SystemTime::UNIX_EPOCH + Duration::from_secs(1_804_939_200);
 /// let next = calendar.next(saturday).map(|time| calendar.format(time));
 /// assert_eq!(next.as_deref(), Some("2027-03-15T07:30:00-04:00"));
-/// # Ok::<(), tenure::ConfigError>(())
+/// # Ok::<(), tenure::error::ConfigError>(())
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Calendar {

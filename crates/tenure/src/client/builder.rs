@@ -16,7 +16,7 @@ use crate::{
 /// Builds a [`Client`] with settings that an address cannot express. See [`Client::builder`].
 ///
 /// ```
-/// # fn example() -> Result<(), tenure::ConfigError> {
+/// # fn example() -> Result<(), tenure::error::ConfigError> {
 /// let client = tenure::Client::builder()
 ///     .address("redis://app@redis.example:6379")
 ///     .password_file("/run/secrets/redis")
@@ -66,11 +66,11 @@ impl ClientBuilder {
     ///
     /// ```
     /// use std::time::Duration;
-    /// use tenure::{Client, Credentials};
+    /// use tenure::{Client, options::Credentials};
     ///
     /// # type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
     /// # async fn issue_token(_server: &str) -> Result<String> { Ok("token".into()) }
-    /// # fn example() -> std::result::Result<(), tenure::ConfigError> {
+    /// # fn example() -> std::result::Result<(), tenure::error::ConfigError> {
     /// let client = Client::builder()
     ///     .address("redis://redis.example:6379")
     ///     .credentials(async |server| {

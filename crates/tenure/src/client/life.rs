@@ -98,7 +98,7 @@ impl Client {
     /// # Examples
     ///
     /// ```
-    /// # fn example(mut client: tenure::Client) -> Result<(), tenure::ConfigError> {
+    /// # fn example(mut client: tenure::Client) -> Result<(), tenure::error::ConfigError> {
     /// if !client.is_running() {
     ///     client = client.restart()?;
     /// }

@@ -116,7 +116,7 @@ impl Client {
     /// # Examples
     ///
     /// ```
-    /// # fn example() -> Result<(), tenure::ConfigError> {
+    /// # fn example() -> Result<(), tenure::error::ConfigError> {
     /// let one = tenure::Client::connect("redis://127.0.0.1:6379")?;
     /// let quorum = tenure::Client::connect("redis://a:6379,redis://b:6379,redis://c:6379")?;
     /// # Ok(())
@@ -136,7 +136,7 @@ impl Client {
     /// # Examples
     ///
     /// ```
-    /// # fn example() -> Result<(), tenure::ConfigError> {
+    /// # fn example() -> Result<(), tenure::error::ConfigError> {
     /// let port = 6379;
     /// let client = tenure::Client::connect_to(format!("redis://127.0.0.1:{port}"))?;
     /// # Ok(())
@@ -149,7 +149,7 @@ impl Client {
     /// Begins a client with settings that an address cannot express.
     ///
     /// ```
-    /// # fn example() -> Result<(), tenure::ConfigError> {
+    /// # fn example() -> Result<(), tenure::error::ConfigError> {
     /// let client = tenure::Client::builder().address("redis://127.0.0.1:6379").connect()?;
     /// // The same client for threads.
     /// let client = tenure::blocking::Client::from(client);
@@ -276,8 +276,8 @@ impl Client {
     /// slot, the listing usually ends with an error, but may also just miss a lock of that slot.
     ///
     /// ```
-    /// # async fn example(client: tenure::Client) -> Result<(), tenure::ListError> {
-    /// let mut locks = client.list(tenure::ListOptions::new().pattern("order:*"));
+    /// # async fn example(client: tenure::Client) -> Result<(), tenure::error::ListError> {
+    /// let mut locks = client.list(tenure::list::ListOptions::new().pattern("order:*"));
     /// while let Some(lock) = locks.next().await {
     ///     let lock = lock?;
     ///     println!("{} {} {:?}", lock.key, lock.kind, lock.inspection.held_for());
@@ -370,7 +370,7 @@ impl Client {
     /// # Examples
     ///
     /// ```no_run
-    /// # async fn reopen(client: tenure::Client) -> Result<(), tenure::InspectError> {
+    /// # async fn reopen(client: tenure::Client) -> Result<(), tenure::error::InspectError> {
     /// for report in client.reopen(std::time::Duration::from_secs(30)).await? {
     ///     if let Some(trouble) = report.trouble {
     ///         eprintln!("{} was not opened: {trouble}", report.node);

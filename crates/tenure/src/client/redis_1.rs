@@ -16,7 +16,7 @@ use crate::{address::PATH, error::ConfigError};
 /// use redis::IntoConnectionInfo as _;
 ///
 /// let info = "redis://app:secret@127.0.0.1:6379/2".into_connection_info()?;
-/// let client = tenure::ClientBuilder::try_from(info)?.connect()?;
+/// let client = tenure::options::ClientBuilder::try_from(info)?.connect()?;
 /// # Ok(())
 /// # }
 /// ```

@@ -10,7 +10,7 @@ use super::{ConfigError, Loss, NodeError, NodeErrorKind, STOPPED, hint, named};
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// use tenure::AcquireError;
+/// use tenure::error::AcquireError;
 ///
 /// match client.lock("stock").acquire_within(std::time::Duration::from_secs(5)) {
 ///     Ok(guard) => guard.release()?,
@@ -129,7 +129,9 @@ pub enum AcquireError {
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// if let Err(tenure::AcquireError::NoQuorum(unknown)) = client.lock("stock").try_acquire() {
+/// use tenure::error::AcquireError;
+///
+/// if let Err(AcquireError::NoQuorum(unknown)) = client.lock("stock").try_acquire() {
 ///     for error in &unknown.failed {
 ///         eprintln!("{error}");
 ///     }

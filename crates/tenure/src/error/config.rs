@@ -9,7 +9,7 @@ use super::{NodeError, NodeErrorKind};
 ///
 /// ```
 /// let refused = tenure::Client::connect("ftp://redis.example");
-/// assert!(matches!(refused, Err(tenure::ConfigError::Address { .. })));
+/// assert!(matches!(refused, Err(tenure::error::ConfigError::Address { .. })));
 /// ```
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]

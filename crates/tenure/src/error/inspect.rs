@@ -9,7 +9,7 @@ use super::{ConfigError, NodeErrors, STOPPED, described, named};
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// let refused = client.lock("").inspect();
-/// assert!(matches!(refused, Err(tenure::InspectError::Config { .. })));
+/// assert!(matches!(refused, Err(tenure::error::InspectError::Config { .. })));
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[non_exhaustive]

@@ -3,7 +3,7 @@
 /// The kinds of failure of a server.
 ///
 /// ```
-/// use tenure::{NodeError, NodeErrorKind};
+/// use tenure::error::{NodeError, NodeErrorKind};
 ///
 /// fn needs_a_password(error: &NodeError) -> bool {
 ///     matches!(error.kind(), NodeErrorKind::PasswordMissing | NodeErrorKind::Denied)

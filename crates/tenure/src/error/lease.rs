@@ -12,7 +12,7 @@ use super::{ConfigError, NodeErrors, RenewalFailure, STOPPED, named, unconfirmed
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// let lease = client.lock("stock").run(|lease| lease)?;
 /// let loss = lease.ensure_held().unwrap_err();
-/// assert_eq!(loss.reason, tenure::LossReason::Released);
+/// assert_eq!(loss.reason, tenure::error::LossReason::Released);
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[non_exhaustive]
@@ -81,7 +81,7 @@ impl std::error::Error for Loss {}
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// let guard = client.lock("stock").acquire()?;
 /// let refused = guard.extend(std::time::Duration::ZERO);
-/// assert!(matches!(refused, Err(tenure::ExtendError::Config { .. })));
+/// assert!(matches!(refused, Err(tenure::error::ExtendError::Config { .. })));
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[non_exhaustive]
@@ -120,7 +120,7 @@ pub enum ExtendError {
 /// let lock = client.lock("stock");
 /// let guard = lock.acquire()?;
 /// lock.force_release()?;
-/// assert!(matches!(guard.revalidate(), Err(tenure::RevalidateError::NotHeld(_))));
+/// assert!(matches!(guard.revalidate(), Err(tenure::error::RevalidateError::NotHeld(_))));
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[non_exhaustive]
@@ -152,7 +152,7 @@ pub enum RevalidateError {
 /// let lock = client.lock("stock");
 /// let guard = lock.acquire()?;
 /// let _thief = lock.steal()?;
-/// assert!(matches!(guard.release(), Err(tenure::ReleaseError::NotHeld(_))));
+/// assert!(matches!(guard.release(), Err(tenure::error::ReleaseError::NotHeld(_))));
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 #[non_exhaustive]

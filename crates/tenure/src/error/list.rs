@@ -6,8 +6,8 @@ use super::{NodeErrors, STOPPED, hint};
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// let locks: Result<Vec<_>, _> = client.list(tenure::ListOptions::new()).collect();
-/// if let Err(tenure::ListError::Incomplete { errors, .. }) = locks {
+/// let locks: Result<Vec<_>, _> = client.list(tenure::list::ListOptions::new()).collect();
+/// if let Err(tenure::error::ListError::Incomplete { errors, .. }) = locks {
 ///     eprintln!("locks may be missing: {errors}");
 /// }
 /// # Ok::<_, Box<dyn std::error::Error>>(())

@@ -11,7 +11,7 @@ use super::{NodeErrorKind, Remedy};
 /// It never means contention: "held by another client" is an answer, not an error.
 ///
 /// ```
-/// fn explain(error: &tenure::NodeError) {
+/// fn explain(error: &tenure::error::NodeError) {
 ///     eprintln!("{error}");
 ///     if let Some(hint) = error.hint() {
 ///         eprintln!("{hint}");

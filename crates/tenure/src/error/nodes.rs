@@ -12,8 +12,8 @@ use super::NodeError;
 /// causes, so [`source`](Error::source) returns nothing.
 ///
 /// ```
-/// fn is_worth_a_retry(errors: &tenure::NodeErrors) -> bool {
-///     errors.iter().all(tenure::NodeError::is_retryable)
+/// fn is_worth_a_retry(errors: &tenure::error::NodeErrors) -> bool {
+///     errors.iter().all(tenure::error::NodeError::is_retryable)
 /// }
 /// ```
 #[derive(Clone, Debug)]

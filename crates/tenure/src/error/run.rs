@@ -10,7 +10,7 @@ use super::{AcquireError, Loss, ReleaseError};
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// use tenure::RunError;
+/// use tenure::error::RunError;
 ///
 /// match client.lock("report").run(|_lease| "the report") {
 ///     Ok(report) | Err(RunError::Release { output: report, .. }) => println!("{report}"),

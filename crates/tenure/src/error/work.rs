@@ -12,7 +12,7 @@ pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
 /// Unlike [`RunError`], it does not contain the work's output, so one `#[from]` serves every call.
 ///
 /// ```
-/// use tenure::{RunError, WorkError};
+/// use tenure::error::{RunError, WorkError};
 ///
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// match client.lock("stock").run_fallible(|_| Ok("many".parse::<u32>()?)) {

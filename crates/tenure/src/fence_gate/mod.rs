@@ -25,7 +25,7 @@ pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// # let lock = client.lock("stock");
-/// let gate = tenure::FenceGate::new();
+/// let gate = tenure::fence::FenceGate::new();
 /// let early = lock.acquire()?;
 /// gate.admit(early.fencing_token(), early.token())?;
 /// let later = lock.steal()?;
@@ -72,7 +72,7 @@ impl FenceGate {
 /// The resource has admitted a larger number: this holder's lease has ended.
 ///
 /// ```
-/// fn write(gate: &tenure::FenceGate, lease: &tenure::Lease) {
+/// fn write(gate: &tenure::fence::FenceGate, lease: &tenure::Lease) {
 ///     if let Err(stale) = gate.admit(lease.fencing_token(), lease.token()) {
 ///         eprintln!("refused {}: the holder of {} was here", stale.fencing_token, stale.seen);
 ///     }

@@ -11,7 +11,7 @@ use crate::lock::PastRun;
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// let _guard = client.lock("order:7").acquire()?;
-/// let lock = client.list(tenure::ListOptions::new()).next().ok_or("no locks")??;
+/// let lock = client.list(tenure::list::ListOptions::new()).next().ok_or("no locks")??;
 /// assert_eq!(lock.key.as_bytes(), b"order:7");
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
@@ -32,7 +32,7 @@ pub struct ListedLock {
 /// What a lock is used as, judged by its holders and its records.
 ///
 /// ```
-/// assert_eq!(tenure::LockKind::Semaphore.as_str(), "semaphore");
+/// assert_eq!(tenure::list::LockKind::Semaphore.as_str(), "semaphore");
 /// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -41,7 +41,7 @@ use crate::{
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
-/// let mut locks = client.list(tenure::ListOptions::new());
+/// let mut locks = client.list(tenure::list::ListOptions::new());
 /// while let Some(lock) = locks.next().await {
 ///     println!("{}", lock?.key);
 /// }

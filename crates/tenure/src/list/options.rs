@@ -10,7 +10,7 @@ use crate::error::ListError;
 ///
 /// ```
 /// // The locks of hand-written code, too.
-/// let options = tenure::ListOptions::new().pattern("lock:order:*").other_libraries(true);
+/// let options = tenure::list::ListOptions::new().pattern("lock:order:*").other_libraries(true);
 /// ```
 #[derive(Clone, Debug, Default)]
 #[must_use = "options do nothing until a client lists with them"]

@@ -11,7 +11,7 @@ use std::sync::{
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
-/// let locks = client.list(tenure::ListOptions::new());
+/// let locks = client.list(tenure::list::ListOptions::new());
 /// let progress = locks.progress();
 /// println!("{} locks among {} keys", locks.count(), progress.keys_scanned());
 /// # Ok::<_, Box<dyn std::error::Error>>(())

@@ -29,7 +29,7 @@ impl Lock {
     /// # Examples
     ///
     /// ```
-    /// # async fn check(client: tenure::Client) -> Result<(), tenure::InspectError> {
+    /// # async fn check(client: tenure::Client) -> Result<(), tenure::error::InspectError> {
     /// let options = tenure::LockOptions::new().ttl(std::time::Duration::from_secs(90));
     /// let report = client.lock("order:doctor").with_options(options).doctor().await?;
     /// println!("{report}");

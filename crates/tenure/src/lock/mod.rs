@@ -202,7 +202,7 @@ impl Lock {
     /// let lock = client.lock("stock");
     /// let _guard = lock.acquire().await?;
     /// let second = lock.acquire_within(std::time::Duration::from_millis(10)).await;
-    /// assert!(matches!(second, Err(tenure::AcquireError::TimedOut { .. })));
+    /// assert!(matches!(second, Err(tenure::error::AcquireError::TimedOut { .. })));
     /// # Ok::<_, Box<dyn std::error::Error>>(())
     /// # }).unwrap();
     /// ```

@@ -204,7 +204,7 @@ impl LockOptions {
     /// lock free for them now and then; [`OtherLibraries::Unknown`] unless set.
     ///
     /// ```
-    /// use tenure::{LockOptions, OtherLibraries};
+    /// use tenure::{LockOptions, options::OtherLibraries};
     ///
     /// // A service in Go polls for this lock with redsync.
     /// let options = LockOptions::new().other_libraries(OtherLibraries::Present);
@@ -277,7 +277,7 @@ const DEFAULT_TTL: Duration = Duration::from_secs(10);
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
-/// let guard = client.lock("stock").renewal(tenure::Renewal::Manual).acquire().await?;
+/// let guard = client.lock("stock").renewal(tenure::options::Renewal::Manual).acquire().await?;
 /// guard.extend(std::time::Duration::from_secs(30)).await?;
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// # }).unwrap();

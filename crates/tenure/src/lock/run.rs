@@ -111,7 +111,7 @@ impl Lock {
     ///     #[error("sold out")]
     ///     SoldOut,
     ///     #[error(transparent)]
-    ///     Lock(#[from] tenure::WorkError),
+    ///     Lock(#[from] tenure::error::WorkError),
     /// }
     ///
     /// async fn sell(stock: u32) -> Result<u32, SaleError> {

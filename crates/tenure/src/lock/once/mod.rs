@@ -25,7 +25,7 @@ use crate::error::{AcquireError, InspectError};
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
-/// use tenure::{Once, Period};
+/// use tenure::job::{Once, Period};
 ///
 /// match client.lock("migrate").once(&Period::named("v7")).await? {
 ///     Once::Due(run) => run.succeed().await?,
@@ -84,7 +84,7 @@ impl Lock {
     ///
     /// ```no_run
     /// use std::time::Duration;
-    /// use tenure::{Client, Once, Period};
+    /// use tenure::{Client, job::{Once, Period}};
     ///
     /// # async fn send_report() -> bool { true }
     /// # async fn example(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -124,7 +124,7 @@ impl Lock {
     ///
     /// ```no_run
     /// use std::time::Duration;
-    /// use tenure::{Client, Once, Period};
+    /// use tenure::{Client, job::{Once, Period}};
     ///
     /// # async fn migrate() {}
     /// # async fn example(client: &Client) -> Result<(), Box<dyn std::error::Error>> {

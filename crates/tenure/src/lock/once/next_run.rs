@@ -42,7 +42,7 @@ impl Lock {
     /// # Examples
     ///
     /// ```no_run
-    /// use tenure::{Client, Period};
+    /// use tenure::{Client, job::Period};
     ///
     /// # async fn send_report() {}
     /// # async fn example(client: &Client, daily: Period) -> Result<(), Box<dyn std::error::Error>> {

@@ -27,7 +27,7 @@ pub(super) struct Start {
 /// ```
 /// # smol::block_on(async {
 /// # let client = tenure::Client::connect("memory://")?;
-/// use tenure::{Once, Period};
+/// use tenure::job::{Once, Period};
 ///
 /// let job = client.lock("migrate");
 /// let release = Period::named("v7");

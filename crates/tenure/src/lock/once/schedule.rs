@@ -83,7 +83,7 @@ impl Lock {
     /// # Examples
     ///
     /// ```no_run
-    /// # async fn example(client: &tenure::Client) -> Result<(), tenure::InspectError> {
+    /// # async fn example(client: &tenure::Client) -> Result<(), tenure::error::InspectError> {
     /// if let Some(schedule) = client.lock("report").schedule().await?
     ///     && let Some(missed) = schedule.missed
     /// {

@@ -28,10 +28,10 @@ impl Period {
     /// [forced](Period::force).
     ///
     /// ```
-    /// use tenure::{Calendar, Period};
+    /// use tenure::job::{Calendar, Period};
     ///
     /// let mornings = Period::cron(Calendar::new("30 7 * * MON-FRI", "UTC")?).retries(1);
-    /// # Ok::<(), tenure::ConfigError>(())
+    /// # Ok::<(), tenure::error::ConfigError>(())
     /// ```
     #[must_use]
     pub const fn cron(calendar: Calendar) -> Self {

@@ -17,7 +17,7 @@ use crate::error::ConfigError;
 ///
 /// ```
 /// use std::time::Duration;
-/// use tenure::Period;
+/// use tenure::job::Period;
 ///
 /// let hourly = Period::every(Duration::from_secs(3600)).retries(2);
 /// let once_per_release = Period::named("v7");
@@ -104,7 +104,7 @@ impl Period {
     /// earlier one.
     ///
     /// ```
-    /// let again = tenure::Period::named("release 7").force();
+    /// let again = tenure::job::Period::named("release 7").force();
     /// ```
     #[must_use]
     pub const fn force(mut self) -> Self {
@@ -122,7 +122,7 @@ impl Period {
     /// use std::time::Duration;
     ///
     /// let pause = Duration::from_secs(45);
-    /// let period = tenure::Period::every(Duration::from_secs(60)).delayed_by(pause);
+    /// let period = tenure::job::Period::every(Duration::from_secs(60)).delayed_by(pause);
     /// ```
     #[must_use]
     pub const fn delayed_by(mut self, delay: Duration) -> Self {
