@@ -8,7 +8,6 @@
 mod connection;
 mod contract;
 mod handles;
-mod known_failures;
 mod lease;
 mod quorum;
 mod routing;

@@ -99,7 +99,7 @@ fn a_share_that_expires_frees_only_its_own_permit() {
 fn expired_permits_are_not_counted_however_many_they_are() {
     let setups = [Setup::Memory, Setup::Server];
     for (live, dead, each) in [(1, 150, 1), (1, 150, 2), (120, 110, 2), (1_030, 101, 2)] {
-        in_each(setups.into_iter(), |world, at| {
+        in_each(setups, |world, at| {
             let alice = world.client("alice", at.url());
             let pool = alice.semaphore("k", 5_000);
             let take = |lock: tenure::Lock| world.finish(lock.acquire()).unwrap();

@@ -91,7 +91,8 @@ fn a_stopped_head_does_not_keep_out_a_client_that_only_tries() {
 
 #[test]
 fn waiting_shares_enter_however_the_head_ends() {
-    let endings: [(fn(&Client, Task<LockGuard>), Duration); 3] = [
+    type Ending = fn(&Client, Task<LockGuard>);
+    let endings: [(Ending, Duration); 3] = [
         (|_, waiting| waiting.cancel(), ms(50)),
         (|bob, _waiting| bob.kill(), GRANT_TTL + ms(100)),
         (|bob, _waiting| bob.stop(), TWO_ROUNDS),
