@@ -10,6 +10,8 @@ compile! {
     readme: "README.md",
     readme_in_chinese: "README.zh-CN.md",
     readme_of_package: "crates/tenure/README.md",
+    doctor: "docs/doctor.md",
+    doctor_in_chinese: "docs/zh-CN/doctor.md",
     errors: "docs/errors.md",
     errors_in_chinese: "docs/zh-CN/errors.md",
     fencing: "docs/fencing.md",

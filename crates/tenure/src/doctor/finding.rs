@@ -15,7 +15,7 @@ use std::fmt;
 #[non_exhaustive]
 pub struct Finding {
     /// The name of the check, such as `eviction`. Programs may rely on it; later versions may add
-    /// others. `docs/operating.md` lists them with their figures.
+    /// others. `docs/doctor.md` lists them with their figures.
     pub id: &'static str,
     /// How grave it is.
     pub severity: Severity,
