@@ -9,7 +9,10 @@ use crate::place::Place;
 use crate::versions::Versions;
 
 pub(super) fn at_a_server(versions: &Versions) {
-    assert_is_passed_only_while_stopped(versions, &Place::server(ServerKind::any()));
+    let place = Place::server(ServerKind::any());
+    // On a clock that stands still, no answer is ever overdue.
+    place.servers.iter().for_each(|server| server.clock().thaw());
+    assert_is_passed_only_while_stopped(versions, &place);
 }
 
 pub(super) fn at_a_store(versions: &Versions) {
