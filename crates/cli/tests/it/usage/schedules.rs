@@ -1,4 +1,4 @@
-//! What docs/schedules.md shows for cron, systemd and containers.
+//! What docs/jobs.md shows for cron, systemd and containers.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use tenure_testkit::{Need, Server, ServerKind, TempDir, eventually, needs, scale
 
 use crate::tool::{PATIENCE, TENURE, Tenure, in_a_session, is_running};
 
-const DOCUMENT: &str = include_str!("../../../../../docs/schedules.md");
+const DOCUMENT: &str = include_str!("../../../../../docs/jobs.md");
 
 /// The code blocks in this language.
 fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
@@ -22,7 +22,7 @@ fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn both_languages_show_the_same_schedules() {
-    let chinese = include_str!("../../../../../docs/zh-CN/schedules.md");
+    let chinese = include_str!("../../../../../docs/zh-CN/jobs.md");
     for language in ["crontab", "ini", "dockerfile", "yaml"] {
         assert!(!blocks(DOCUMENT, language).is_empty());
         assert_eq!(blocks(DOCUMENT, language), blocks(chinese, language));
