@@ -1,8 +1,7 @@
 //! All log events and metrics.
 //!
 //! Metrics are labelled with the class of a lock, never with its key, since the number of keys has
-//! no bound. The names are part of the public interface; `docs/logs.md` and `docs/metrics.md` list
-//! them.
+//! no bound. The names are part of the public interface; `docs/monitoring.md` lists them.
 
 use std::time::Duration;
 

@@ -231,7 +231,7 @@
 //! # Logs and metrics
 //!
 //! The library logs through [`tracing`](https://docs.rs/tracing), with the target `tenure::event`.
-//! In the repository, `docs/logs.md` lists the events and spans, and `docs/metrics.md` the metrics.
+//! In the repository, `docs/monitoring.md` lists the events, spans and metrics.
 
 mod address;
 pub mod blocking;

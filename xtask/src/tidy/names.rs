@@ -28,7 +28,7 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
 }
 
 /// These documents explain functions of other libraries.
-const EXCUSED: [&str; 2] = ["docs/from-", "docs/zh-CN/from-"];
+const EXCUSED: [&str; 2] = ["docs/migrating.md", "docs/zh-CN/migrating.md"];
 
 /// Paths in diagrams, that is, in Markdown code blocks without a language.
 fn drawn_paths(source: &SourceFile) -> Vec<(usize, &str)> {
@@ -269,8 +269,8 @@ mod tests {
         assert_eq!(check("crates/core/src/a.rs", text), [2, 3, 4]);
         assert_eq!(check("A.md", &text.replace("// ", "").replace("let", "")), [2, 3, 4, 5]);
         assert!(check("A.md", "`/etc/a.sh` `.sh` `GET key.md`\n").is_empty());
-        assert!(check("docs/from-go.md", "`go.sh`\n").is_empty());
-        assert!(check("docs/zh-CN/from-go.md", "`go.sh`\n").is_empty());
+        assert!(check("docs/migrating.md", "`go.sh`\n").is_empty());
+        assert!(check("docs/zh-CN/migrating.md", "`go.sh`\n").is_empty());
     }
 
     #[test]

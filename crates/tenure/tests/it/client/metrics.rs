@@ -1,4 +1,4 @@
-//! The metrics have the names of docs/metrics.md.
+//! The metrics have the names of docs/monitoring.md.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -166,7 +166,7 @@ fn every_metric_is_counted_once_under_its_documented_name() {
     ];
     assert_eq!(counted, expected, "a lease that is resumed by its token counts as acquired");
 
-    let document = include_str!("../../../../../docs/metrics.md");
+    let document = include_str!("../../../../../docs/monitoring.md");
     let promised = document.split('`').filter(|word| word.starts_with("tenure_"));
     let name = |line: &String| line.split(' ').next().unwrap().to_owned();
     let reported: BTreeSet<_> = counted.iter().chain(&failed).map(name).collect();

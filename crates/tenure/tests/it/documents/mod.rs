@@ -24,20 +24,17 @@ fn every_document_with_rust_is_compiled() {
     }
 }
 
-/// The documents contain each name that the code logs or counts: messages, metrics and labels.
+/// The document contains each name that the code logs or counts: messages, metrics and labels.
 #[test]
 fn every_event_and_metric_is_documented() {
     let code = include_str!("../../../src/event.rs");
     let (code, _tests) = code.split_once("#[cfg(test)]").expect("the code, and then its tests");
-    let documents = [
-        include_str!("../../../../../docs/logs.md"),
-        include_str!("../../../../../docs/metrics.md"),
-    ];
+    let document = include_str!("../../../../../docs/monitoring.md");
     let lines = code.lines().filter(|line| !line.trim_start().starts_with(['/', '#']));
     let texts = lines.flat_map(|line| line.split('"').skip(1).step_by(2));
     for text in texts.filter(|text| !text.contains('{')) {
         let quoted = format!("`{text}");
-        assert!(documents.iter().any(|document| document.contains(&quoted)), "{text:?}");
+        assert!(document.contains(&quoted), "{text:?}");
     }
 }
 
