@@ -26,7 +26,7 @@ pub(crate) const NOT_WRITTEN: u8 = 74;
 /// Another client holds the lock.
 pub(crate) const BUSY: u8 = 75;
 
-/// The job has run in this period by another calendar than that of this call.
+/// The job has run in this period by another schedule than that of this call.
 pub(crate) const OTHER_CALENDAR: u8 = 78;
 
 /// The command exists but cannot be executed.
@@ -58,8 +58,8 @@ struct Meaning {
     text: &'static str,
 }
 
-/// The table in the help, the manual and `docs/exit-codes.md`.
-const TABLE: [Meaning; 32] = [
+/// The table in the help, the manual and `docs/command.md`.
+const TABLE: [Meaning; 33] = [
     of(0, &["acquire", "steal", "extend", "release", "init"], "done"),
     of(0, &["once"], "CMD succeeded, now or earlier in this period"),
     of(0, &["status"], "the lock is held"),
@@ -82,9 +82,13 @@ const TABLE: [Meaning; 32] = [
     of(NOT_A_LOCK, &["release"], "with --force: the value at KEY cannot be a lock, such as a hash"),
     of(
         UNKNOWN,
-        &[],
-        "the state is unknown: the server, or too many of several, is unreachable or refuses",
+        &[
+            "run", "once", "elect", "leader", "acquire", "extend", "release", "status", "list",
+            "wait", "steal", "ping", "doctor", "init",
+        ],
+        "the state is unknown: too many servers are unreachable or refuse",
     ),
+    of(UNKNOWN, &["dashboard"], "an internal error stopped it; an outage does not"),
     of(LOST, &["run", "once"], "the lease was lost, or --max-hold was over, whatever CMD returned"),
     of(LOST, &["elect"], "the lease was lost, and a signal has ruled out another term"),
     of(NO_RESOURCES, &[], "the system has run out of file descriptors, threads or memory"),
@@ -137,7 +141,8 @@ pub(crate) fn table_of(command: &str) -> String {
     text
 }
 
-/// The codes of all commands.
+/// The codes of all commands, for the manual page.
+#[cfg(test)]
 pub(crate) fn table() -> String {
     let first = format!("Exit codes:\n  run, once, elect: {OF_RUN}\n  acquire, wait: {OF_WAIT}\n");
     TABLE.iter().fold(first, |text, row| {

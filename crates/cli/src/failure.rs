@@ -176,7 +176,9 @@ fn remedy<'a>(errors: impl Iterator<Item = &'a NodeError>) -> Option<&'static st
         Kind::DiskFull => {
             Some("free space on that disk, or use another file with --server file:///path")
         }
-        Kind::Restarted | Kind::ClockStepped => Some("try again later: it will vote then"),
+        Kind::Restarted | Kind::ClockStepped => {
+            Some("it will grant locks by itself, so try again later")
+        }
         Kind::UnfitStore => Some("to use another file: --server file:///path"),
         _ => error.hint(),
     }

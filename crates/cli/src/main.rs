@@ -28,7 +28,7 @@ mod waiting;
 
 use std::process::ExitCode;
 
-use self::{args::CommandLine, failure::Failure};
+use self::{args::CommandLine, failure::Failure, system::Standard};
 
 fn main() -> ExitCode {
     system::outlive_file_limits();
@@ -49,6 +49,11 @@ fn main() -> ExitCode {
         CommandLine::Dashboard(wanted) => dashboard::dashboard(&wanted),
         CommandLine::Init(wanted) => script::init(&wanted),
         CommandLine::Text(text) => output::show(&text).map(|()| 0),
+        CommandLine::Empty(summary) => {
+            // Fails if standard error is closed, and the exit code says enough then.
+            _ = Standard::Error.write_all(summary.as_bytes());
+            Ok(exit::USAGE)
+        }
     });
     let code = outcome.map_or_else(|failure: Failure| failure.report(), ExitCode::from);
     messages::flush();

@@ -183,7 +183,7 @@ async fn report_waiting(locks: &[Lock], reporting: WaitReporting<'_>, timer: &Re
     }
 }
 
-/// Why a server does not grant the lock, unless it only may not vote yet.
+/// Why a server does not grant the lock, unless it will do so by itself later.
 async fn refusal(lock: &Lock) -> Option<NodeError> {
     let reports = lock.try_nodes().await.ok()?;
     let mut errors = reports.into_iter().filter_map(|report| report.trouble);
@@ -214,7 +214,7 @@ pub(crate) fn print_holder(lock: &Lock, now: Option<&Inspection>, verbose: bool)
         _ if !nested => "",
         // Another share may make room.
         Some(Inspection { shares: Some(_), .. }) => {
-            "; this process runs under a share of that lock, so it may wait for itself"
+            "; this process runs under a reader or permit holder of it, so it may wait for itself"
         }
         _ => "; this process runs under that lock, so it waits for itself",
     };
@@ -242,7 +242,7 @@ fn not_acquired(
             };
             let mut what = format!("the lock {key} is held by {holder}{waited}");
             if settings.share.is_some() && now.as_ref().is_some_and(has_queue_behind_shares) {
-                what += "; a share does not pass those who wait";
+                what += "; a reader or permit holder does not pass those who wait";
             }
             let holder =
                 now.and_then(|now| now.held).map_or_else(|| last.clone(), |held| held.holder);
@@ -281,8 +281,8 @@ async fn held(lock: &Lock) -> Option<Inspection> {
     lock.inspect().await.ok()
 }
 
-/// Why one of several servers would not vote on the lock now. Always reported for a server that may
-/// not vote yet, since a wait for a free lock would otherwise be surprising.
+/// Why a server of a quorum would not grant the lock now. Always reported for a server that grants
+/// no locks yet, since a wait for a free lock would otherwise be surprising.
 fn trouble(nodes: &[NodeReport], reporting: WaitReporting<'_>) -> Option<String> {
     use NodeErrorKind as Kind;
     if nodes.len() < 2 {

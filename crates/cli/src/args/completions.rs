@@ -8,7 +8,7 @@ use super::options;
 pub(super) fn command() -> Command {
     Command::new("completions")
         .about("Print a completion script for a shell")
-        .after_long_help(EXAMPLES)
+        .after_long_help(PLACES)
         .disable_help_flag(true)
         .arg(
             Arg::new("shell")
@@ -30,8 +30,9 @@ pub(super) fn script(matches: &ArgMatches) -> String {
 }
 
 /// Where shells look for such scripts.
-const EXAMPLES: &str = "\
-bash: tenure completions bash > ~/.local/share/bash-completion/completions/tenure
-zsh:  tenure completions zsh > \"${fpath[1]}/_tenure\"
-fish: tenure completions fish > ~/.config/fish/completions/tenure.fish
+const PLACES: &str = "\
+To install the script:
+  bash: tenure completions bash > ~/.local/share/bash-completion/completions/tenure
+  zsh:  tenure completions zsh > \"${fpath[1]}/_tenure\"
+  fish: tenure completions fish > ~/.config/fish/completions/tenure.fish
 ";

@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 
-use super::{options, ping::PingArgs, prefix, run::DEFAULT_TTL, script::json};
+use super::{heading, options, ping::PingArgs, prefix, run::DEFAULT_TTL, script::json};
 use crate::{exit, failure::Failure};
 
 /// The arguments of `tenure doctor`.
@@ -31,8 +31,9 @@ pub(super) fn command() -> Command {
         .about("Say what this setup guarantees, and what threatens that")
         .after_long_help(format!(
             "Acquires a lock for a moment at each server, and checks eviction, persistence,\n\
-             replicas, failover times, clocks, permissions, certificates and memory. Each\n\
-             finding says what to do. What a server hides is reported as unknown.\n\n\
+             replicas, failover times, clocks, permissions, certificates and memory. It\n\
+             examines every shard, replica and sentinel. Each finding says what to do. What\n\
+             a server hides is reported as unknown.\n\n\
              Name a KEY to check this user's permissions for keys like it. It must be one that\n\
              nobody locks. A prefix is put only before such a KEY.\n\n\
              {}",
@@ -41,7 +42,11 @@ pub(super) fn command() -> Command {
         .disable_help_flag(true)
         .args(options::servers())
         .arg(prefix::option())
-        .arg(options::span("ttl").help("TTL that must outlast a failover (default: 30s)"))
+        .arg(
+            options::span("ttl")
+                .help_heading(heading::LOCK)
+                .help("TTL that must outlast a failover (default: 30s)"),
+        )
         .arg(key.help("Key of the lock to try (default: tenure:{doctor})"))
         .arg(json("Print one line of JSON"))
         .arg(options::help())

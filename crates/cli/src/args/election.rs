@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use tenure::Wait;
 
 use super::{
-    options,
+    heading, options,
     run::{self, CandidateArgs, RunArgs},
     script::{self, LockArgs},
 };
@@ -45,9 +45,9 @@ pub(super) fn elect() -> Command {
         .after_long_help(format!("{NOTES}\n{}\n{}", options::DURATIONS, exit::table_of("elect")));
     let value = Arg::new("value")
         .long("value")
+        .help_heading(heading::ELECTION)
         .value_name("TEXT")
         .conflicts_with("label")
-        .display_order(0)
         .help("What tenure leader prints, such as an address (default: the label)")
         .long_help(
             "What tenure leader prints while this host leads, such as an address; at most 192 \
@@ -74,6 +74,7 @@ pub(super) fn leader() -> Command {
     .arg(
         Arg::new("follow")
             .long("follow")
+            .help_heading(heading::OUTPUT)
             .short('f')
             .action(ArgAction::SetTrue)
             .help("Print a line for each change, an empty one if nobody leads"),

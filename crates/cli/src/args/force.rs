@@ -2,6 +2,8 @@
 
 use clap::{Arg, ArgAction, ArgMatches};
 
+use super::heading;
+
 /// The confirmations that the user gave.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ForceArgs {
@@ -22,11 +24,13 @@ pub(super) fn confirmation() -> [Arg; 2] {
     [
         Arg::new("yes")
             .long("yes")
+            .help_heading(heading::FORCE)
             .short('y')
             .action(ArgAction::SetTrue)
             .help("Do not ask; needed without a terminal"),
         Arg::new("any-value")
             .long("any-value")
+            .help_heading(heading::FORCE)
             .action(ArgAction::SetTrue)
             .help("Also delete a value that no lock library writes"),
     ]

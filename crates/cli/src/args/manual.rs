@@ -4,12 +4,17 @@ use std::{fs, path::Path};
 
 use clap_mangen::Man;
 
+use super::examples::FIRST_STEPS;
+use crate::exit;
+
 /// Writes the pages instead if `TENURE_WRITE_MANUAL` is 1.
 #[test]
 fn the_manual_matches_the_help() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/man");
     let write = std::env::var_os("TENURE_WRITE_MANUAL").is_some();
-    let mut tenure = super::tenure().display_name("tenure");
+    // The exit codes of all commands would bury the commands in the help.
+    let notes = format!("{FIRST_STEPS}\n{}", exit::table());
+    let mut tenure = super::tenure().display_name("tenure").after_long_help(notes);
     // Fills in the full names of the subcommands.
     tenure.build();
     let commands = [&tenure].into_iter().chain(tenure.get_subcommands());

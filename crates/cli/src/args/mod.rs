@@ -7,7 +7,11 @@ mod dashboard;
 mod defaults;
 mod doctor;
 mod election;
+mod examples;
 mod force;
+mod heading;
+#[cfg(test)]
+mod help_tests;
 mod list;
 #[cfg(test)]
 mod manual;
@@ -25,7 +29,7 @@ mod share;
 use std::ffi::OsString;
 
 use clap::{
-    ArgMatches, Command,
+    Arg, ArgMatches, Command,
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
@@ -81,6 +85,8 @@ pub(crate) enum CommandLine {
     Init(InitArgs),
     /// The help or the version, to be printed.
     Text(String),
+    /// There are no arguments. That is bad usage, and this summary of the commands answers it.
+    Empty(String),
 }
 
 /// Parses the command line and the environment.
@@ -90,6 +96,9 @@ pub(crate) enum CommandLine {
 /// Bad usage, found before anything is sent.
 pub(crate) fn parse(line: impl IntoIterator<Item = OsString>) -> Result<CommandLine, Failure> {
     let line = with_help_as_option(line.into_iter().collect());
+    if line.len() <= 1 {
+        return Ok(CommandLine::Empty(tenure().render_help().to_string()));
+    }
     match Defaults::read() {
         Ok(defaults) => parse_with(&defaults, &line),
         // Help is available whatever the configuration contains.
@@ -246,7 +255,12 @@ fn tenure() -> Command {
 /// The definition for the parser. If the line names a subcommand, the others are left out: they
 /// would take a quarter of a millisecond at each start.
 fn tenure_for(line: &[OsString]) -> Command {
-    verb_on(line).map_or_else(tenure, |verb| with_verbs(&[verb]))
+    let Some(verb @ (name, _)) = verb_on(line) else { return tenure() };
+    let tenure = with_verbs(&[verb]);
+    if line.iter().any(|word| word.as_encoded_bytes().starts_with(b"--key-hex")) {
+        return tenure.mut_subcommand(name, run::with_optional_words);
+    }
+    tenure
 }
 
 /// The subcommand that the line names.
@@ -262,13 +276,20 @@ fn with_verbs(verbs: &[Verb]) -> Command {
         .disable_help_subcommand(true)
         .disable_help_flag(true)
         .disable_version_flag(true)
-        .arg(options::help())
+        .arg(options::help().help("Print help").long_help(None))
         .arg(options::version())
-        .after_help(
-            "See `tenure <COMMAND> --help` for a command, `tenure --help` for the exit codes.",
-        )
-        .after_long_help(exit::table())
-        .subcommands(verbs.iter().map(|(_, command)| options::with_no_default(command())))
+        .after_help(format!(
+            "{}\nSee `tenure <COMMAND> --help` for a command's options, examples and exit codes.",
+            examples::FIRST_STEPS
+        ))
+        .subcommands(verbs.iter().map(|(_, command)| completed(command())))
+}
+
+/// Adds what all subcommands have: the general options, which come last, and examples.
+fn completed(command: Command) -> Command {
+    let command = options::with_no_default(command);
+    let last = |help: Arg| help.help_heading(heading::GENERAL).display_order(usize::MAX);
+    examples::add(command.mut_arg("help", last))
 }
 
 #[cfg(test)]

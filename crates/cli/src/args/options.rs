@@ -11,6 +11,7 @@ use std::{
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parser};
 use tenure::{ClientBuilder, Token, Wait};
 
+use super::heading;
 use crate::{
     duration, exit,
     failure::{Failure, quoted},
@@ -30,7 +31,11 @@ pub(super) fn version() -> Arg {
 
 /// `--server` and `--local`.
 pub(super) fn servers() -> [Arg; 3] {
-    let server = Arg::new("server").long("server").value_name("URL").action(ArgAction::Append);
+    let server = Arg::new("server")
+        .long("server")
+        .help_heading(heading::SERVERS)
+        .value_name("URL")
+        .action(ArgAction::Append);
     let server =
         server.help("Server or store; repeat it for a quorum (default: TENURE_SERVERS)").long_help(
             "Server: redis://[user:password@]host[:port][/database], the same with rediss:// for \
@@ -38,12 +43,19 @@ pub(super) fn servers() -> [Arg; 3] {
              redis+unix:///path/to/socket or file:///path/to/store; repeat it for a quorum of \
              servers (default: TENURE_SERVERS, separated by commas)",
         );
-    let local = Arg::new("local").long("local").action(ArgAction::SetTrue).conflicts_with("server");
+    let local = Arg::new("local")
+        .long("local")
+        .help_heading(heading::SERVERS)
+        .action(ArgAction::SetTrue)
+        .conflicts_with("server");
     let local = local.help("Use the store of this user on this host").long_help(
         "Use the store of this user on this host, like --server local:; it excludes only \
          processes of this user on this host",
     );
-    let file = Arg::new("password-file").long("password-file").value_name("FILE");
+    let file = Arg::new("password-file")
+        .long("password-file")
+        .help_heading(heading::SERVERS)
+        .value_name("FILE");
     let file = file.help("File with the password (default: TENURE_PASSWORD_FILE)").long_help(
         "File whose first line is the password of the servers whose URLs contain none; it is read \
          again for each connection, or once if it is a pipe (default: TENURE_PASSWORD_FILE). Other \
@@ -59,6 +71,7 @@ pub(super) fn with_no_default(command: Command) -> Command {
     }
     let no_default = Arg::new("no-default")
         .long("no-default")
+        .help_heading(heading::GENERAL)
         .value_name("OPTION")
         .action(ArgAction::Append)
         .value_delimiter(',')
@@ -92,7 +105,7 @@ impl ServerArgs {
         Self { addresses, password_file, builder: OnceLock::new() }
     }
 
-    /// Whether there are several addresses.
+    /// Whether there are several addresses, which make a quorum.
     pub(crate) fn are_several(&self) -> bool {
         self.parts().filter(|part| part.contains("://") || part == "local:").count() > 1
     }
@@ -155,7 +168,8 @@ const NOT_REDIS_URL: &str = "REDIS_URL is not used, since it often names a cache
 pub(super) fn key() -> Arg {
     Arg::new("key")
         .value_name("KEY")
-        .required_unless_present("key-hex")
+        // The conflict lifts the requirement.
+        .required(true)
         .conflicts_with("key-hex")
         .value_parser(value_parser!(OsString))
         .help("Key of the lock on the server, exactly as given, after any prefix")
@@ -165,6 +179,7 @@ pub(super) fn key() -> Arg {
 pub(super) fn key_hex() -> Arg {
     Arg::new("key-hex")
         .long("key-hex")
+        .help_heading(heading::LOCK)
         .value_name("HEX")
         .value_parser(hex_bytes)
         .help("Bytes of the key in hex, instead of KEY")
@@ -196,6 +211,7 @@ pub(super) fn hex_key(matches: &ArgMatches) -> Option<OsString> {
 pub(super) fn waiting() -> [Arg; 3] {
     [
         span("wait")
+            .help_heading(heading::WAITING)
             .short('w')
             .help("Wait at most this long for the lock (default: no limit)")
             .long_help(
@@ -204,12 +220,14 @@ pub(super) fn waiting() -> [Arg; 3] {
             ),
         Arg::new("no-wait")
             .long("no-wait")
+            .help_heading(heading::WAITING)
             .short('n')
             .action(ArgAction::SetTrue)
             .conflicts_with("wait")
             .help("Fail at once if another holds the lock"),
         Arg::new("busy")
             .long("conflict-exit-code")
+            .help_heading(heading::WAITING)
             .short('E')
             .value_name("N")
             .allow_negative_numbers(true)
@@ -241,25 +259,30 @@ pub(super) fn span(name: &'static str) -> Arg {
 /// `--max-ttl`.
 pub(super) fn max_ttl() -> Arg {
     span("max-ttl")
+        .help_heading(heading::SERVERS)
         .alias("longest-ttl")
         .help("Longest TTL that any client takes this lock with (default: 30s)")
         .long_help(
-            "Longest TTL that any client takes this lock with; of several servers, one that lost \
-             its data does not vote for that long (default: 30s, or the TTL if longer)",
+            "Longest TTL that any client takes this lock with; in a quorum, a server that lost \
+             its data grants no locks for that long (default: 30s, or the TTL if longer)",
         )
 }
 
 /// `--node-limit`.
 pub(super) fn node_limit() -> Arg {
-    span("node-limit").help("Time limit for each server's vote").long_help(
-        "Time limit for each server's vote (default: from the TTL and the round-trip time)",
-    )
+    span("node-limit")
+        .help_heading(heading::SERVERS)
+        .help("Time limit for each server's answer")
+        .long_help(
+            "Time limit for each server's answer (default: from the TTL and the round-trip time)",
+        )
 }
 
 /// `--label`.
 pub(super) fn label() -> Arg {
     Arg::new("label")
         .long("label")
+        .help_heading(heading::LOCK)
         .value_name("L")
         .help("Name of the holder that others see (default: host/process)")
         .long_help("Name of the holder that others see, at most 64 bytes (default: host/process)")
@@ -267,7 +290,11 @@ pub(super) fn label() -> Arg {
 
 /// `--verbose`.
 pub(super) fn verbose() -> Arg {
-    let verbose = Arg::new("verbose").long("verbose").short('v').action(ArgAction::SetTrue);
+    let verbose = Arg::new("verbose")
+        .long("verbose")
+        .help_heading(heading::OUTPUT)
+        .short('v')
+        .action(ArgAction::SetTrue);
     verbose.help("Report waits, acquisitions and releases on standard error").long_help(
         "Report on standard error: the holder during a wait, and each acquisition and release",
     )
@@ -288,7 +315,7 @@ pub(super) fn is_quiet(matches: &ArgMatches) -> bool {
 
 /// A required `--ttl`.
 pub(super) fn ttl(help: &'static str) -> Arg {
-    span("ttl").required(true).help(help)
+    span("ttl").help_heading(heading::LOCK).display_order(0).required(true).help(help)
 }
 
 /// The value of [`ttl`].
@@ -298,7 +325,7 @@ pub(super) fn needed_ttl(matches: &ArgMatches) -> Duration {
 
 /// `--token`.
 pub(super) fn token() -> Arg {
-    let token = Arg::new("token").long("token").value_name("T");
+    let token = Arg::new("token").long("token").help_heading(heading::LOCK).value_name("T");
     token.help("Lock token that acquire printed (default: TENURE_TOKEN)").long_help(
         "Lock token that acquire printed (default: TENURE_TOKEN, which other users cannot see in \
          the process list)",

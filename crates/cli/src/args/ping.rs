@@ -38,8 +38,10 @@ pub(super) fn command() -> Command {
     Command::new("ping")
         .about("Check whether locks can be acquired at the servers now")
         .after_long_help(format!(
-            "Acquires a lock for a moment at each server, and prints a line for each. With\n\
-             several servers, a majority of them must vote.\n\n\
+            "Acquires a lock for a moment at each server, and prints a line for each. In a\n\
+             quorum, a majority of the servers must grant locks, and the trial starts the wait of\n\
+             a restarted server. In a cluster, every shard must grant locks; a KEY with a hash\n\
+             tag tries only its own. With ?replicas=N, that many replicas must acknowledge.\n\n\
              Name a KEY if this user may not use keys that begin with tenure:. It must be one\n\
              that nobody locks. A prefix is put only before such a KEY.\n\n\
              {}",

@@ -8,7 +8,7 @@ use clap::{
 };
 use tenure::{LockOptions, OtherLibraries};
 
-use super::options;
+use super::{heading, options};
 
 /// The values of those options.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +40,7 @@ const DEFAULT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// `--fence-retention`.
 pub(super) fn fence_retention() -> Arg {
-    options::span("fence-retention").hide_short_help(true).help(
+    options::span("fence-retention").help_heading(heading::LOCK).hide_short_help(true).help(
         "How long the server remembers the last fencing token after the lock has ended; fencing \
          tokens keep growing unless its clock steps back by more (default: 1d, minimum: 1s)",
     )
@@ -51,6 +51,7 @@ pub(super) fn other_libraries() -> Arg {
     let parser = PossibleValuesParser::new(["present", "absent", "unknown"]);
     Arg::new("other-libraries")
         .long("other-libraries")
+        .help_heading(heading::LOCK)
         .value_name("WORD")
         .value_parser(parser.map(|word| match word.as_str() {
             "present" => OtherLibraries::Present,

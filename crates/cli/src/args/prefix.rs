@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 
 use clap::{Arg, ArgMatches};
 
-use super::options;
+use super::{heading, options};
 use crate::failure::quoted;
 
 /// The prefix of the keys. `None` if nothing mentions one, and empty if it is turned off.
@@ -39,7 +39,7 @@ impl Prefix {
 
 /// `--prefix`.
 pub(super) fn option() -> Arg {
-    let prefix = Arg::new("prefix").long("prefix").value_name("TEXT");
+    let prefix = Arg::new("prefix").long("prefix").help_heading(heading::LOCK).value_name("TEXT");
     prefix.help("Put this before KEY (default: TENURE_PREFIX)").long_help(
         "Put this before KEY, without a separator, such as tenant:7: (default: TENURE_PREFIX). It \
          replaces the prefix of an outer run, and is not added to it",

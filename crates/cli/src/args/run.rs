@@ -11,6 +11,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource, value_parse
 use tenure::{Period, Wait};
 
 use super::{
+    heading,
     options::{self, ServerArgs},
     prefix::{self, Prefix},
     settings::AcquireSettings,
@@ -329,7 +330,7 @@ pub(super) fn command() -> Command {
         .override_usage("tenure run [OPTIONS] KEY [--] CMD [ARGS]...")
         .about("Wait for the lock, run a command while holding it, and release it")
         .after_long_help(format!("{NOTES}\n{}\n{}", options::DURATIONS, exit::table_of("run")));
-    under_lock(run, options::waiting().into_iter().chain(share::options()).chain(other_holds()))
+    under_lock(run, other_holds().into_iter().chain(options::waiting()).chain(share::options()))
 }
 
 /// `--also` and `--reentrant`.
@@ -337,6 +338,7 @@ fn other_holds() -> [Arg; 2] {
     [
         Arg::new("also")
             .long("also")
+            .help_heading(heading::LOCK)
             .value_name("KEY")
             .action(ArgAction::Append)
             .value_parser(value_parser!(OsString))
@@ -347,6 +349,7 @@ fn other_holds() -> [Arg; 2] {
             ),
         Arg::new("reentrant")
             .long("reentrant")
+            .help_heading(heading::LOCK)
             .action(ArgAction::SetTrue)
             .conflicts_with("also")
             .help("Use the hold of the outer run if it has this lock")
@@ -363,7 +366,9 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
         .after_help(options::DURATIONS)
         .disable_help_flag(true)
         .args(options::servers())
-        .arg(options::span("ttl")
+        .args(own)
+        .arg(options::span("ttl").help_heading(heading::LOCK)
+            .display_order(0)
             .value_parser(duration::parse_ttl)
             .help("TTL of the lock (default: 30s)")
             .long_help(
@@ -372,11 +377,10 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
             ))
         .arg(options::max_ttl())
         .arg(options::node_limit())
-        .args(own)
         .args([super::policy::fence_retention(), super::policy::other_libraries()])
         .arg(options::label())
         .args(limits())
-        .arg(Arg::new("report").long("report").value_name("FILE|FD")
+        .arg(Arg::new("report").long("report").help_heading(heading::OUTPUT).value_name("FILE|FD")
             .value_parser(value_parser!(OsString))
             .help("Write the outcome as JSON to this file or descriptor")
             .long_help(
@@ -390,7 +394,7 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
             // A single argument, so that nothing after its first word is parsed as an option.
             Arg::new("words")
                 .value_names(["KEY", "CMD", "ARGS"])
-                .required_unless_present_all(["key-hex", "command"])
+                .required(true)
                 .num_args(1..)
                 .trailing_var_arg(true)
                 .value_parser(value_parser!(OsString))
@@ -403,16 +407,24 @@ pub(super) fn under_lock(command: Command, own: impl IntoIterator<Item = Arg>) -
         .arg(options::help())
 }
 
+/// Lets the parser accept a line without KEY and CMD, which `--key-hex` and `-c` together replace.
+/// The help would show KEY as optional if the definition said so itself.
+pub(super) fn with_optional_words(command: Command) -> Command {
+    command.mut_args(|arg| if arg.get_id() == "words" { arg.required(false) } else { arg })
+}
+
 /// For calls by cron, and for shell commands.
 fn manners() -> [Arg; 4] {
     [
         Arg::new("command")
             .long("command")
+            .help_heading(heading::COMMAND)
             .short('c')
             .value_name("STRING")
             .value_parser(value_parser!(OsString))
             .help("Run this string with sh -c, instead of CMD"),
         options::span("jitter")
+            .help_heading(heading::WAITING)
             .help("Begin after a random part of this time (default: at once)")
             .long_help(
                 "Begin after a random part of this time, so that hosts whose crontabs name the \
@@ -420,6 +432,7 @@ fn manners() -> [Arg; 4] {
             ),
         Arg::new("quiet")
             .long("quiet")
+            .help_heading(heading::OUTPUT)
             .short('q')
             .action(ArgAction::SetTrue)
             .conflicts_with("verbose")
@@ -430,6 +443,7 @@ fn manners() -> [Arg; 4] {
             ),
         Arg::new("no-env")
             .long("no-env")
+            .help_heading(heading::COMMAND)
             .action(ArgAction::SetTrue)
             .help("Do not set TENURE_SERVERS for CMD")
             .long_help(
@@ -441,6 +455,7 @@ fn manners() -> [Arg; 4] {
 fn limits() -> [Arg; 5] {
     [
         options::span("min-hold")
+            .help_heading(heading::LOCK)
             .help("Keep the lock for at least this long, even if CMD ends earlier")
             .long_help(
                 "Keep the lock for at least this long, even if CMD ends earlier, so that a host \
@@ -448,6 +463,7 @@ fn limits() -> [Arg; 5] {
             ),
         Arg::new("wait-group")
             .long("wait-group")
+            .help_heading(heading::COMMAND)
             .action(ArgAction::SetTrue)
             .help("Hold the lock until all processes that CMD started have ended")
             .long_help(
@@ -456,6 +472,7 @@ fn limits() -> [Arg; 5] {
             ),
         Arg::new("on-lost")
             .long("on-lost")
+            .help_heading(heading::COMMAND)
             .value_name("STRING")
             .value_parser(value_parser!(OsString))
             .help("Run this string with sh -c if the lock is lost")
@@ -464,11 +481,13 @@ fn limits() -> [Arg; 5] {
                  is released; TENURE_LOST is the reason",
             ),
         options::span("max-hold")
+            .help_heading(heading::COMMAND)
             .help("End CMD after it has held the lock this long (default: no limit)")
             .long_help(
                 "End CMD after it has held the lock this long, like a loss (default: no limit)",
             ),
         options::span("kill-after")
+            .help_heading(heading::COMMAND)
             .help("Time for CMD to end after a loss, before SIGKILL (default: TTL/4)")
             .long_help(
                 "Time for CMD between SIGTERM and SIGKILL after a loss (default: a quarter of the \
@@ -509,10 +528,10 @@ tenure is killed by SIGKILL, so is CMD, but not what CMD started.
 
 Nesting: a tenure run for the same lock inside CMD waits for the outer one, which waits for CMD,
 and says so: use --reentrant, -n or --wait there. --reentrant knows only the locks of the nearest
-outer run, and exits with 64 if that holds a share and more is asked for. It does not raise
-the outer TTL unless --ttl is on its command line. It does not prolong the outer hold either: when
-that ends, CMD is ended as after a loss, so the outer CMD must wait for it. An inner --prefix
-replaces the outer one; to add to it, give --prefix \"${TENURE_PREFIX}more:\".
+outer run, and exits with 64 if it asks for more than an outer reader or permit holder has. It
+does not raise the outer TTL unless --ttl is on its command line. It does not prolong the outer
+hold either: when that ends, CMD is ended as after a loss, so the outer CMD must wait for it. An
+inner --prefix replaces the outer one; to add to it, give --prefix \"${TENURE_PREFIX}more:\".
 
 Report: key (and key_hex if it is not text), outcome, reason (the message, if any), exit_code,
 waited_ms, held_ms, fence, child_status, child_signal, holder (if another holds the lock),

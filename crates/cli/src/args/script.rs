@@ -1,4 +1,4 @@
-//! The command lines of `acquire`, `extend`, `release`, `status` and `init`.
+//! The command lines of `acquire`, `extend`, `release`, `status`, `steal`, `wait` and `init`.
 
 use std::{ffi::OsString, time::Duration};
 
@@ -7,6 +7,7 @@ use tenure::{Token, Wait};
 
 use super::{
     force::{self, ForceArgs},
+    heading,
     options::{self, ServerArgs},
     policy::{self, PolicyArgs},
     prefix::{self, Prefix},
@@ -188,12 +189,9 @@ pub(super) fn acquire() -> Command {
         "acquire",
         "Wait for the lock, acquire it, and print its lock token",
         "The lock is not renewed: it ends with its TTL unless you extend or release it with the\n\
-         lock token. That is a secret, so keep it in TENURE_TOKEN and off command lines:\n\n  \
-         TENURE_TOKEN=$(tenure acquire --local --ttl 60 nightly) || exit\n  \
-         export TENURE_TOKEN\n  \
-         trap 'tenure release --local nightly' EXIT\n\n\
-         The lock token of a share says that it is one, so extend and release need no option.\n\
-         --json also prints its slots.\n",
+         lock token. That is a secret, so keep it in TENURE_TOKEN and off command lines.\n\n\
+         After --shared or --limit, extend and release need only the lock token, and --json\n\
+         also prints the slots.\n",
     )
     .arg(options::ttl("TTL of the lock, which is not renewed").long_help(
         "TTL of the lock, which ends then unless it is extended or released (minimum: 10ms)",
@@ -228,13 +226,14 @@ pub(super) fn release() -> Command {
         "Release the lock that the lock token holds",
         "The lock of another holder is never touched. A second release with the same lock token\n\
          within a minute reports that the lock is already released, and exits with 0.\n\n\
-         --force releases the lock of any holder, or all its shares. A holder may keep working\n\
-         until its next renewal: use it only if the holder is gone.\n",
+         --force releases the lock of any holder, or of all readers and permit holders. A holder\n\
+         may keep working until its next renewal: use it only if the holder is gone.\n",
     )
     .arg(options::token())
     .arg(
         Arg::new("force")
             .long("force")
+            .help_heading(heading::FORCE)
             .action(ArgAction::SetTrue)
             .conflicts_with("token")
             .help("Release the lock of any holder"),
@@ -244,22 +243,25 @@ pub(super) fn release() -> Command {
 }
 
 pub(super) fn status() -> Command {
-    let stale = Arg::new("allow-stale").long("allow-stale").action(ArgAction::SetTrue);
+    let stale = Arg::new("allow-stale")
+        .long("allow-stale")
+        .help_heading(heading::SERVERS)
+        .action(ArgAction::SetTrue);
     described(
         "status",
         "Print who holds the lock; exit with 0 if it is held, 1 if it is free",
         "The state may have changed by the time you read it: to act on it, acquire the lock.\n\n\
-         With several servers the output also lists which of them vote on this lock, and why the\n\
+         For a quorum, the output also lists which servers grant locks, and why the\n\
          others do not, even if too few answer to know the holder.\n\n\
          JSON: key (and key_hex if it is not text), held, holder, foreign (the holder is another\n\
          library's), ttl_ms (null without a TTL), held_ms, last_fence, fault (why it cannot be\n\
          acquired), source (primary, replica or unverified), waiting (how many), waiters (the\n\
-         first 100 in order, each with holder and waiting_ms). Several servers have no queue:\n\
+         first 100 in order, each with holder and waiting_ms). A quorum has no queue:\n\
          waiting and waiters are null, and nodes lists each server with node, votes, reason,\n\
-         votes_in_ms (how long until it votes by itself) and level (A, or less if it refuses\n\
+         votes_in_ms (how long until it grants locks) and level (A, or less if it refuses\n\
          commands; a single server is listed only then). held is null if it is unknown.\n\n\
-         While shares hold the lock, there are also share_count, permits_in_use and shares (the\n\
-         first 100 to end, each with holder, permits, limit and ttl_ms). A waiting share has\n\
+         Readers and permit holders add share_count, permits_in_use and shares (the\n\
+         first 100 to end, each with holder, permits, limit and ttl_ms). If they wait, they have\n\
          permits and limit, too. The limit of a reader is null.\n\n\
          A job of tenure once has last_run. With --cron it also has schedule: cron, tz, next (the\n\
          next scheduled time), next_in_ms, missed (whether no run began for the latest scheduled\n\
@@ -310,12 +312,12 @@ pub(super) fn init() -> Command {
         .about("Declare, once and by hand, that new servers have lost no lock")
         .after_help(options::DURATIONS)
         .after_long_help(format!(
-            "A server without its marker, tenure:marker, may have lost its data. Of several\n\
-             servers such a server does not vote until the longest lock that it may have lost\n\
+            "A server without its marker, tenure:marker, may have lost its data. In a\n\
+             quorum, such a server grants no locks until the longest lock that it may have lost\n\
              has expired. A server that never granted a lock need not wait: init writes its\n\
              marker. It reports what it did on each server; a server that has a marker stays\n\
              closed, or open, as it is.\n\n\
-             A server that restarted or was a replica votes again by itself, or at once after\n\
+             A server that restarted or was a replica grants locks again by itself, or at once after\n\
              init --reopen. Use that only when every holder from before has ended, or if the\n\
              server has certainly kept all its keys.\n\n\
              Never put this into a script that starts servers: after a restart without data it\n\
@@ -332,13 +334,13 @@ pub(super) fn init() -> Command {
                 .help("Longest TTL that any client uses on these servers (default: 30s)")
                 .long_help(
                     "Longest TTL that any client uses on these servers; a server that comes \
-                     back with older data votes on no lock for that long. Only --reopen lowers \
+                     back with older data grants no locks for that long. Only --reopen lowers \
                      it (default: 30s)",
                 ),
         )
         .arg(
             Arg::new("reopen")
-                .long("reopen")
+                .long("reopen").help_heading(heading::SERVERS)
                 .action(ArgAction::SetTrue)
                 .help("Also open servers that restarted: nobody holds a lock that they forgot")
                 .long_help(
@@ -352,7 +354,11 @@ pub(super) fn init() -> Command {
 }
 
 pub(super) fn json(help: &'static str) -> Arg {
-    Arg::new("json").long("json").action(ArgAction::SetTrue).help(help)
+    Arg::new("json")
+        .long("json")
+        .help_heading(heading::OUTPUT)
+        .action(ArgAction::SetTrue)
+        .help(help)
 }
 
 /// A command about one lock.
@@ -366,5 +372,5 @@ pub(super) fn described(name: &'static str, about: &'static str, notes: &'static
         .arg(prefix::option())
         .arg(options::key_hex())
         .arg(options::key())
-        .arg(options::help().display_order(usize::MAX))
+        .arg(options::help())
 }

@@ -5,7 +5,10 @@ use std::ffi::OsString;
 use clap::{Arg, ArgAction, ArgMatches, value_parser};
 use tenure::{ListOptions, LockKey};
 
-use super::prefix::{self, Prefix};
+use super::{
+    heading,
+    prefix::{self, Prefix},
+};
 
 /// Which locks are wanted.
 #[derive(Clone, Debug)]
@@ -41,12 +44,16 @@ impl Selection {
 /// `--prefix`, `--no-foreign` and the positional argument PATTERN.
 pub(super) fn options() -> [Arg; 3] {
     [
-        prefix::option().help("Only keys that begin with this (default: TENURE_PREFIX)").long_help(
-            "Only keys that begin with this; PATTERN and the keys in the output leave it out \
+        prefix::option()
+            .help_heading(heading::SELECTION)
+            .help("Only keys that begin with this (default: TENURE_PREFIX)")
+            .long_help(
+                "Only keys that begin with this; PATTERN and the keys in the output leave it out \
              (default: TENURE_PREFIX)",
-        ),
+            ),
         Arg::new("no-foreign")
             .long("no-foreign")
+            .help_heading(heading::SELECTION)
             .action(ArgAction::SetTrue)
             .help("Do not search for the locks of other libraries by PATTERN"),
         Arg::new("pattern")

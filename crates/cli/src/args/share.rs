@@ -3,6 +3,7 @@
 use clap::{Arg, ArgAction, ArgMatches};
 use tenure::Share;
 
+use super::heading;
 use crate::{exit, failure::Failure};
 
 /// The share that the options ask for; `None` for the whole lock, or a command without them.
@@ -31,26 +32,29 @@ pub(super) fn options() -> [Arg; 3] {
     [
         Arg::new("shared")
             .long("shared")
+            .help_heading(heading::SHARES)
             .short('s')
             .action(ArgAction::SetTrue)
             .conflicts_with_all(["limit", "permits"])
             .help("Hold the lock as a reader, together with other readers")
             .long_help(
                 "Hold the lock as a reader, together with other readers; a holder without this \
-                 option is a writer. Not for a quorum of servers",
+                 option is a writer. Not for a quorum",
             ),
         Arg::new("limit")
             .long("limit")
+            .help_heading(heading::SHARES)
             .value_name("N")
             .allow_negative_numbers(true)
             .value_parser(|text: &str| count(text, u32::MAX))
             .help("Hold one of N permits of the lock, which is then a semaphore")
             .long_help(
                 "Hold one of N permits of the lock, which is then a semaphore; if holders name \
-                 different limits, the smallest applies. Not for a quorum of servers",
+                 different limits, the smallest applies. Not for a quorum",
             ),
         Arg::new("permits")
             .long("permits")
+            .help_heading(heading::SHARES)
             .value_name("K")
             .requires("limit")
             .allow_negative_numbers(true)

@@ -168,17 +168,8 @@ fn a_key_may_be_given_in_hex() {
         assert!(error.contains("--key-hex") && error.contains("two digits"), "{hex}: {error}");
     }
     assert!(error(&["status", "--local", "--key-hex", "61", "k"]).contains("cannot be used with"));
+    let status = parse(["tenure", "status", "--local", "--key-hex=6b"].map(OsString::from));
+    assert!(matches!(status, Ok(CommandLine::Status(status)) if status.lock.key == "k"));
     assert!(error(&["status", "--local"]).contains("<KEY>"));
     assert!(parsed(&["--key-hex", "6100", "c"]).unwrap_err().contains("NUL"));
-}
-
-#[test]
-fn each_option_has_one_line_in_the_summary() {
-    for command in tenure().get_subcommands_mut() {
-        let help = command.render_help().to_string();
-        let (_, options) = help.split_once("Options:\n").expect("a list of options");
-        for line in options.lines().take_while(|line| !line.is_empty()) {
-            assert!(line.trim_start().starts_with('-'), "{}: {line:?}", command.get_name());
-        }
-    }
 }

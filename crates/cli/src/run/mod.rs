@@ -254,7 +254,8 @@ fn acquire(
         let waited = seconds(began.elapsed());
         let numbers: Vec<_> = grants.iter().map(|grant| grant.number.to_string()).collect();
         let numbers = numbers.join(", ");
-        print_message(&format!("{verb} the lock {key} after {waited}, number {numbers}"));
+        let noun = if grants.len() == 1 { "fencing token" } else { "fencing tokens" };
+        print_message(&format!("{verb} the lock {key} after {waited}, {noun} {numbers}"));
     }
     Ok(held)
 }

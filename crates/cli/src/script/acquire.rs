@@ -81,7 +81,7 @@ pub(super) fn hand_out(
     }
     if settings.verbose {
         print_message(&format!(
-            "acquired the lock {key} for {}, number {number}",
+            "acquired the lock {key} for {}, fencing token {number}",
             seconds(settings.ttl)
         ));
     }

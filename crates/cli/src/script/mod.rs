@@ -1,5 +1,5 @@
-//! `acquire`, `extend`, `release` and `status`, for locks in shell scripts; and `init`, for
-//! servers.
+//! The subcommands that run no command and answer by their output and exit code: those that hold,
+//! take over or inspect one lock, and `ping`, `doctor` and `init`, which concern the servers.
 
 mod acquire;
 mod doctor;

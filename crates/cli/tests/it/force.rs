@@ -83,5 +83,5 @@ fn help_takes_the_name_of_a_command() {
     let help = Tenure::to("help").args(["once"]).run().code(0).stdout;
     assert_eq!(help, Tenure::to("once").args(["--help"]).run().code(0).stdout);
     let all = Tenure::to("help").run().code(0).stdout;
-    assert!(all.contains("steal") && all.contains("Exit codes"), "{all}");
+    assert!(all.contains("steal") && all.contains("Examples:"), "{all}");
 }

@@ -43,7 +43,10 @@ fn verbose_names_the_holder_while_waiting() {
     let ran = running.wait().code(0).stdout("ran\n");
     let lines: Vec<_> = ran.stderr.lines().collect();
     assert_eq!(lines.len(), 3, "{ran:?}");
-    assert!(lines[1].contains("acquired the lock") && lines[1].contains(", number "), "{ran:?}");
+    assert!(
+        lines[1].contains("acquired the lock") && lines[1].contains(", fencing token "),
+        "{ran:?}"
+    );
     assert!(lines[2].contains("released the lock"), "{ran:?}");
     assert!(is_free(shared(), &key));
 }

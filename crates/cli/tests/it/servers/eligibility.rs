@@ -191,5 +191,8 @@ fn the_advice_is_not_about_a_server_whose_answer_would_change_nothing() {
     servers[2].kill();
     let _frozen = servers[0].freeze_process();
     let run = Tenure::new().env("TENURE_SERVERS", &urls).args(["-n", &key()]);
-    run.sh("echo ran").run().code(69).mentions(&["try again later: it will vote then"]);
+    run.sh("echo ran")
+        .run()
+        .code(69)
+        .mentions(&["it will grant locks by itself, so try again later"]);
 }

@@ -1,4 +1,6 @@
-//! The servers that options and variables name.
+//! The servers that options and variables name, and a command line without arguments.
+
+use std::process::Command;
 
 use tenure_testkit::{Server, ServerKind};
 
@@ -55,4 +57,15 @@ fn each_command_names_every_server_that_failed() {
         assert!(ran.stdout.is_empty() || ran.stdout.contains("may vote"), "{ran:?}");
         ran.mentions(&["127.0.0.1:1 cannot be reached", "127.0.0.1:2 cannot be reached"]);
     }
+}
+
+#[test]
+fn without_arguments_it_shows_the_commands_and_exits_with_64() {
+    let help = Tenure::to("--help").run().code(0).silent().stdout;
+    assert!(help.contains("Commands:\n  run ") && !help.contains("Exit codes:"), "{help}");
+    let bare = Command::new(env!("CARGO_BIN_EXE_tenure")).output().unwrap();
+    assert_eq!(bare.status.code(), Some(64), "{bare:?}");
+    assert!(bare.stdout.is_empty(), "{bare:?}");
+    let shown = String::from_utf8(bare.stderr).unwrap();
+    assert!(shown.split_whitespace().eq(help.split_whitespace()), "{shown}");
 }
