@@ -42,14 +42,14 @@ fn help_manual_and_document_have_the_same_exit_codes() {
     let manual = fs::read_to_string(root.join("docs/man/tenure.1")).unwrap();
     let (_, table) = manual.split_once("Exit codes:").expect("a table");
     assert_eq!(codes(table.lines().filter_map(|line| line.split_whitespace().next())), all);
-    let document = fs::read_to_string(root.join("docs/exit-codes.md")).unwrap();
+    let document = fs::read_to_string(root.join("docs/command.md")).unwrap();
     let (_, table) = document.split_once("| exit code |").expect("a table of exit codes");
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let cells = rows.filter_map(|row| row.split('|').nth(1));
     // The row of the command's own codes contains no number except those of signals.
     let cells = cells.filter(|cell| !cell.contains("128 +"));
     let documented = codes(cells.flat_map(|cell| cell.split([',', ' ', '`'])));
-    assert_eq!(documented, all, "docs/exit-codes.md");
+    assert_eq!(documented, all, "docs/command.md");
 }
 
 fn codes<'a>(words: impl Iterator<Item = &'a str>) -> BTreeSet<u8> {
