@@ -1,4 +1,4 @@
-# Tests each change on Linux, macOS and Windows. docs/platforms.md says what each job covers.
+# Tests each change on Linux, macOS and Windows. See docs/contributing/platforms.md.
 name: ci
 on:
   push:

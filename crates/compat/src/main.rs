@@ -1,6 +1,6 @@
 //! `cargo xtask compat`: checks today's tenure against its releases.
 //!
-//! `docs/compatibility.md` has the promises. A check reports a broken one by a panic, as a test
+//! `docs/upgrading.md` has the promises. A check reports a broken one by a panic, as a test
 //! does. They are no tests of cargo, since each runs once for every release in a list.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command talks to its user")]

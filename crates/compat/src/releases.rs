@@ -1,4 +1,4 @@
-//! The list of releases. `docs/compatibility.md` says how to add one.
+//! The list of releases. `docs/contributing/compatibility.md` says how to add one.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ pub(crate) const RELEASES: [Release; 3] = [
         commit: "7f74ce7",
         features: "file",
         store_layout: 1,
-        // CHANGELOG.md has an upgrade step for each of these.
+        // docs/upgrading.md has an upgrade step for each of these.
         withdrawn: &[
             // Variants that name the key now, or have a `Loss` in place of a `LossReason`.
             "AcquireError::Config",

@@ -33,7 +33,7 @@
 //!
 //! A waiter relies on the notification of a hand-over if that is safe: [`HandOver::Numbered`].
 //! Otherwise it acquires the lock again, as every waiter does with [`HandOver::Confirmed`].
-//! `docs/decisions.md` explains the rule.
+//! `docs/contributing/decisions.md` explains the rule.
 //!
 //! # How the number of states is limited
 //!

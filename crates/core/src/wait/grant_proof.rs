@@ -6,8 +6,8 @@ use crate::{FencingToken, Timestamp, Ttl};
 /// after that request was sent, and its TTL began after that too.
 ///
 /// So a waiter that counts the TTL from before the request may stop too early, but never too late.
-/// This needs no clock of the server. `docs/decisions.md` has the assumptions, and the shortest
-/// counterexamples to simpler rules; `crates/sim` searches all of them.
+/// This needs no clock of the server. `docs/contributing/decisions.md` has the assumptions, and the
+/// shortest counterexamples to simpler rules; `crates/sim` searches all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantProof {
     sent: Timestamp,

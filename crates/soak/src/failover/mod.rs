@@ -1,5 +1,6 @@
 //! `cargo xtask soak failover`: client processes record their holds while primaries fail and slots
-//! move, and a checker reads only that history. `docs/failover.md` describes the method.
+//! move, and a checker reads only that history. `docs/contributing/failover-soak.md` describes
+//! the method.
 
 mod check;
 mod client;

@@ -117,7 +117,7 @@ impl PollWindow {
 /// Two round trips on one host. One takes 20 to 50 µs.
 const FOR_REPLY: Duration = Duration::from_micros(100);
 
-/// Enough to wake a caller. Twice as long was no faster: see `docs/decisions.md`.
+/// Enough to wake a caller. Twice as long was no faster: see `docs/contributing/decisions.md`.
 const FOR_COMMAND: Duration = Duration::from_micros(50);
 
 /// At this limit, misses cost less than 1 µs per request.
