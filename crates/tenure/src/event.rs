@@ -141,12 +141,12 @@ pub(crate) fn node_warning(node: &str, warning: NodeWarning, words: &str) {
             warn!("run_hidden", "the server hides whether it restarted");
         }
         NodeWarning::SameServer => {
-            warn!("same_server", "two addresses lead to one server, which has one vote");
+            warn!("same_server", "two addresses lead to one server, which counts once");
         }
         NodeWarning::NotPrimary => warn!("not_primary", "the server is a replica"),
         NodeWarning::ClockStepped => warn!("clock_stepped", "the server's wall clock was stepped"),
         NodeWarning::NumberAhead => {
-            warn!("number_ahead", "the server's fencing numbers are far ahead of its clock");
+            warn!("number_ahead", "the server's fencing tokens are far ahead of its clock");
         }
         NodeWarning::Evicts => {
             warn!("evicts", "the server may evict locks when its memory is full");

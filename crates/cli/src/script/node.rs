@@ -1,17 +1,17 @@
-//! Describes in text and in JSON whether a server votes.
+//! Describes in text and in JSON whether a server grants locks.
 
 use tenure::{NodeError, NodeReport};
 
 use super::trouble_of;
 use crate::{failure::chain, json::Object, level::shortcomings};
 
-/// One line says whether the server votes, and others what it does not offer.
+/// One line says whether the server grants locks, and others what it does not offer.
 pub(super) fn lines(report: &NodeReport) -> String {
-    let votes = match &report.trouble {
+    let first = match &report.trouble {
         Some(error) => trouble_of(error),
-        None => format!("{} may vote", report.node),
+        None => format!("{} grants locks", report.node),
     };
-    [votes].into_iter().chain(shortcomings(report)).map(|line| line + "\n").collect()
+    [first].into_iter().chain(shortcomings(report)).map(|line| line + "\n").collect()
 }
 
 pub(super) fn json(report: &NodeReport) -> Object {

@@ -50,7 +50,7 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     let of = reports.len();
     let what = match of {
         1 => "the server grants no locks".to_owned(),
-        _ => format!("{vote} of {of} servers can vote, but {} are needed", of / 2 + 1),
+        _ => format!("{vote} of {of} servers grant locks, but {} are needed", of / 2 + 1),
     };
     let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
     let code = if troubles.any(NodeError::is_bad_input) { exit::USAGE } else { exit::UNKNOWN };

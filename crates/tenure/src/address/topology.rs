@@ -72,11 +72,11 @@ pub(super) fn may_vote(server: &ServerAddress) -> Result<(), ConfigError> {
         Topology::Single if server.replicas == 0 => return Ok(()),
         Topology::Single => "`replicas` has no effect in a quorum, which needs no replicas",
         Topology::Cluster(_) => {
-            "a cluster cannot vote in a quorum; write its nodes behind one scheme, and no other \
-             address: `redis-cluster://h1,h2`"
+            "a cluster cannot be part of a quorum; write its nodes behind one scheme, and no \
+             other address: `redis-cluster://h1,h2`"
         }
         Topology::Sentinel(_) => {
-            "sentinels cannot vote in a quorum; write them behind one scheme, and no other \
+            "sentinels cannot be part of a quorum; write them behind one scheme, and no other \
              address: `redis-sentinel://s1,s2,s3?master_name=NAME`"
         }
     };

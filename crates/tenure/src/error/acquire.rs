@@ -85,8 +85,8 @@ pub enum AcquireError {
     /// An [`Owner`](crate::Owner) asked for more than it holds of this lock, such as a write inside
     /// a read. Nothing has changed, and its hold remains.
     #[error(
-        "acquiring {}: its owner holds a smaller share of it, and could wait for itself; release \
-         that first, or begin with the larger request",
+        "acquiring {}: its owner holds less of it than it asks for, and could wait for itself; \
+         release that first, or begin with the larger request",
         named(Some(key))
     )]
     #[non_exhaustive]

@@ -61,7 +61,7 @@ impl NodeError {
             Kind::Loading | Kind::Busy | Kind::Down => "try again later, or wait longer",
             Kind::OutOfMemory => "raise its maxmemory, or delete unused keys",
             Kind::DiskFull => "free space on that disk, or use another file: file:///path",
-            Kind::Restarted | Kind::ClockStepped => "wait longer: it will vote later",
+            Kind::Restarted | Kind::ClockStepped => "wait longer, until it grants locks",
             Kind::SameServer => "list each server once",
             Kind::CannotSave => "check the server's disk and log",
             Kind::NoReplicas => "check its replicas and min-replicas-to-write",

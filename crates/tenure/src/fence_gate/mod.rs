@@ -80,7 +80,7 @@ impl FenceGate {
 /// ```
 #[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the fencing number {fencing_token} is stale: {seen} came earlier")]
+#[error("the fencing token {fencing_token} is stale: {seen} came earlier")]
 pub struct StaleToken {
     /// The refused fencing token.
     pub fencing_token: FencingToken,

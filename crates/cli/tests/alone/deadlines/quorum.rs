@@ -49,7 +49,7 @@ fn lose_three() {
     assert!(last < killed + 1_500, "alive {} ms after the end", last - killed - 1_500);
     assert!(last > killed, "it went on without them for a while");
     let status = Tenure::to("status").env("TENURE_SERVERS", &urls).args([&key]).run().code(69);
-    assert_eq!(status.stdout.matches("may vote").count(), 2, "{status:?}");
+    assert_eq!(status.stdout.matches("grants locks").count(), 2, "{status:?}");
     assert_eq!(status.stdout.matches("cannot be reached").count(), 3, "{status:?}");
     status.mentions(&["could not determine whether the lock", "cannot be reached"]);
 }

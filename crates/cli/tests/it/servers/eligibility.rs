@@ -25,10 +25,12 @@ fn status_says_of_each_server_whether_it_votes() {
     // The server that votes knows no holder, but the others may have had one.
     let ran = status(&urls, &[&key]).run().code(69).mentions(&["could not determine whether"]);
     let lines: Vec<_> = ran.stdout.lines().collect();
-    assert_eq!(lines[0], format!("{one} may vote"));
-    let why =
-        format!("{young} may have forgotten locks, so it does not vote yet: it has no marker");
-    assert!(lines[1].starts_with(&why) && lines[1].contains("it will vote in 30.3 s"), "{ran:?}");
+    assert_eq!(lines[0], format!("{one} grants locks"));
+    let why = format!("{young} may have forgotten locks, so it grants none yet: it is new");
+    assert!(
+        lines[1].starts_with(&why) && lines[1].contains("it will grant locks in 30.3 s"),
+        "{ran:?}"
+    );
     assert!(lines[2].starts_with(&format!("{three} cannot be reached")), "{ran:?}");
     assert_eq!(lines.len(), 3, "{ran:?}");
     let json = status(&urls, &["--json", &key]).run().code(69).stdout;
@@ -53,7 +55,7 @@ fn max_ttl_sets_how_long_a_server_is_ineligible() {
     let ran = run(&["--max-ttl", "1h", "-n"]).code(69).stdout("");
     ran.mentions(&[
         &names[1],
-        "does not vote yet",
+        "grants none yet",
         "`tenure init`",
         "cannot be reached",
         "try again later",
@@ -63,13 +65,10 @@ fn max_ttl_sets_how_long_a_server_is_ineligible() {
     let other = crate::tool::key();
     let waits = Tenure::new().env("TENURE_SERVERS", &urls).args(["--max-ttl", "1h", &other]);
     let words = waits.sh("echo ran").start().first_words();
-    assert!(
-        words.contains("waiting for the lock") && words.contains("does not vote yet"),
-        "{words}"
-    );
+    assert!(words.contains("waiting for the lock") && words.contains("grants none yet"), "{words}");
     let for_short_locks = || status(&urls, &["--max-ttl", "0.5", &key]).run();
     eventually(PATIENCE, "it votes", || {
-        for_short_locks().stdout.contains(&format!("{} may vote\n", names[1]))
+        for_short_locks().stdout.contains(&format!("{} grants locks\n", names[1]))
     });
     for_short_locks().code(1).silent();
     run(&["--max-ttl", "29"]).code(64).stdout("").mentions(&["max_ttl is 29s", "own TTL"]);
@@ -90,7 +89,7 @@ fn without_a_majority_status_still_lists_each_server() {
         .code(69)
         .mentions(&["could not determine whether the lock", &key]);
     let lines: Vec<_> = ran.stdout.lines().collect();
-    assert_eq!(lines[0], format!("{one} may vote"));
+    assert_eq!(lines[0], format!("{one} grants locks"));
     assert!(lines[1].starts_with(&format!("{two} cannot be reached")), "{ran:?}");
     assert!(lines[2].starts_with(&format!("{three} cannot be reached")), "{ran:?}");
     let json = status(&urls, &["--json", &key]).run().code(69).stdout;
@@ -112,7 +111,7 @@ fn a_run_gets_no_lock_that_a_server_forgot_whatever_its_uptime() {
     for _ in 0..3 {
         let run = Tenure::new().url(&urls[0]).url(&urls[1]).url(&urls[2]);
         let ran = run.args(["-n", "--max-ttl", "60", &key]).sh("echo ran").run();
-        ran.code(69).stdout("").mentions(&["does not vote yet", "it will vote in"]);
+        ran.code(69).stdout("").mentions(&["grants none yet", "it will grant locks in"]);
     }
 }
 
@@ -136,7 +135,7 @@ fn init_opens_new_servers_once_and_says_what_it_did() {
     let not = |server: &Server| format!("{} not opened: it ", name(server));
     assert_eq!(lines[0], name(&servers[0]) + " was already open");
     assert!(
-        lines[1].starts_with(&not(&servers[1])) && lines[1].contains("it will vote in"),
+        lines[1].starts_with(&not(&servers[1])) && lines[1].contains("it will grant locks in"),
         "{ran:?}"
     );
     assert!(lines[2].starts_with(&not(&servers[2])) && lines[2].contains("reached"), "{ran:?}");
@@ -182,7 +181,7 @@ fn nobody_is_told_to_wait_for_a_server_that_never_votes() {
     let urls = format!("{},{}?durable=yes,{again}?durable=yes", young.url(), one.url());
     let ran = Tenure::new().env("TENURE_SERVERS", &urls).args(["-n", &key()]).sh("echo ran").run();
     let ran = ran.code(69).stdout("");
-    ran.mentions(&["does not vote yet", "has no vote of its own", "list each server once"]);
+    ran.mentions(&["grants none yet", "counts only once", "list each server once"]);
 }
 
 #[test]

@@ -94,7 +94,7 @@ fn a_server_with_numbers_far_ahead_is_excluded_and_named() {
     }
     let ran = Tenure::to("status").url(&urls.join(",")).args([&key]).run().code(1);
     assert!(ran.stdout.contains("far ahead of its clock"), "{ran:?}");
-    assert_eq!(ran.stdout.matches("may vote").count(), 2, "{ran:?}");
+    assert_eq!(ran.stdout.matches("grants locks").count(), 2, "{ran:?}");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn status_says_what_a_server_does_not_offer() {
     let ran = Tenure::to("status").url(&sole.url()).args([&key]).run().code(1).silent();
     let name = sole.url().replace("redis://", "");
     let words =
-        format!("free\n{name} may vote\n{name} is at level B: it does not report changed keys");
+        format!("free\n{name} grants locks\n{name} is at level B: it does not report changed keys");
     assert!(ran.stdout.starts_with(&words), "{ran:?}");
     assert_eq!(ran.stdout.lines().count(), 3, "{ran:?}");
 

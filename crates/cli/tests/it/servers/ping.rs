@@ -28,7 +28,7 @@ fn ping_fails_where_an_acquisition_fails() {
         let run = Tenure::new().server(&server).args(["-n", "k", "true"]);
         run.run().code(69).mentions(&[reason]);
         let ran = ping(&server.url()).run().code(69);
-        assert!(ran.stdout.contains(reason) && !ran.stdout.contains("may vote"), "{ran:?}");
+        assert!(ran.stdout.contains(reason) && !ran.stdout.contains("grants locks"), "{ran:?}");
         let json = ping(&server.url()).args(["--json"]).run().code(69).stdout;
         assert!(json.starts_with("{\"available\":false,"), "{json}");
         assert!(json.contains("\"votes\":false"), "{json}");

@@ -54,7 +54,7 @@ fn each_command_names_every_server_that_failed() {
     ] {
         let ran = run.run().code(69);
         // `status` still reports for each server whether it may vote.
-        assert!(ran.stdout.is_empty() || ran.stdout.contains("may vote"), "{ran:?}");
+        assert!(ran.stdout.is_empty() || ran.stdout.contains("grants locks"), "{ran:?}");
         ran.mentions(&["127.0.0.1:1 cannot be reached", "127.0.0.1:2 cannot be reached"]);
     }
 }

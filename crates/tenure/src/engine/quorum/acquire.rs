@@ -244,7 +244,7 @@ impl QuorumAcquisition<'_> {
         let quorum = voters.quorum();
         if quorum.nodes() - replicas < quorum.needed() {
             let reason = format!(
-                "{replicas} of the {} servers are replicas, which cannot vote; write only the \
+                "{replicas} of the {} servers are replicas, which grant no locks; write only the \
                  primary's address, or that of its sentinels: \
                  `redis-sentinel://s1,s2,s3?master_name=NAME`",
                 quorum.nodes()

@@ -183,7 +183,7 @@ fn read_numbers(transaction: &Transaction<'_>) -> Result<Option<(String, Numbers
         Some((boot, numbers, sum)) if sum == numbers_sum(&boot, numbers) => {
             Ok(Some((boot, numbers)))
         }
-        Some(_) => Err(Fault::Damaged("the range of its fencing numbers is corrupt".into())),
+        Some(_) => Err(Fault::Damaged("the range of its fencing tokens is corrupt".into())),
         None => Ok(None),
     }
 }

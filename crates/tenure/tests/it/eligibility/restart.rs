@@ -118,7 +118,7 @@ fn a_new_server_has_no_vote_and_the_error_says_what_opens_it() {
         assert_eq!(error.kind(), NodeErrorKind::Restarted);
         assert!(error.votes_in().is_some_and(|left| left > LONG), "{none:?}");
         let cause = error.source().unwrap().to_string();
-        assert!(cause.contains("it has no marker yet"), "{cause}");
+        assert!(cause.contains("it is new, or its data"), "{cause}");
         assert!(cause.contains("`tenure init`"), "{cause}");
     }
     let reports = lock.nodes().unwrap();

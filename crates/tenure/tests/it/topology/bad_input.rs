@@ -97,7 +97,7 @@ fn the_forms_of_other_clients_are_answered_with_ours() {
         ("redis-sentinel://a,b", "?master_name=NAME"),
         ("sentinel://a;sentinel://b", OF_SENTINELS),
         ("redis:?host[a]&host[b]&redis_sentinel=m", OF_SENTINELS),
-        ("redis://a,redis-sentinel://b?master_name=m", "cannot vote"),
+        ("redis://a,redis-sentinel://b?master_name=m", "cannot be part of a quorum"),
         ("redis://a?replicas=1,redis://b,redis://c", "no effect in a quorum"),
         ("redis://a?replicas=all", "`replicas=1`"),
         ("redis-sentinel://a?master_name=m&sentinel_username=u", "sentinel_password_file"),

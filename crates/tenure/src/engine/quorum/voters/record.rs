@@ -112,7 +112,7 @@ impl VoterRecord {
         let last_error = self.link.last_error();
         let is_replica = last_error.is_some_and(|error| error.kind() == NodeErrorKind::ReadOnly);
         if is_replica && !self.logged.not_primary {
-            self.log(NodeWarning::NotPrimary, "it is a replica, so it has no vote");
+            self.log(NodeWarning::NotPrimary, "it is a replica, so it grants no locks");
         }
         self.logged.not_primary = is_replica;
     }
@@ -132,7 +132,8 @@ impl VoterRecord {
         let by = secs(step.by);
         let ago = secs(now.since(step.seen));
         let left = secs(step.until.since(now));
-        let why = format!("by {by} {direction}, noticed {ago} ago; it will vote again in {left}");
+        let why =
+            format!("by {by} {direction}, noticed {ago} ago; it will grant locks again in {left}");
         if step.is_first {
             self.log(NodeWarning::ClockStepped, &why);
         }
@@ -194,7 +195,8 @@ impl VoterRecord {
     ) -> Option<NodeError> {
         let ahead = last.filter(|last| tenure_core::is_far_ahead(*last, None, wall_us));
         let was_ahead = std::mem::replace(&mut self.logged.number_ahead, ahead.is_some());
-        let words = format!("its last number is {}, but its clock shows {wall_us} \u{b5}s", ahead?);
+        let words =
+            format!("its last fencing token is {}, but its clock shows {wall_us} \u{b5}s", ahead?);
         if !was_ahead {
             self.log(NodeWarning::NumberAhead, &words);
         }
@@ -244,24 +246,27 @@ fn secs(span: Duration) -> String {
 /// The marker does not show which event changed the server's identity, so none is named.
 fn closure_in_words(cause: MarkerCause, left: Duration, longest: Ttl) -> String {
     let why = match cause {
-        MarkerCause::New => "it has no marker yet: it is new, or its data was deleted",
+        MarkerCause::New => "it is new, or its data was deleted",
         MarkerCause::Changed => {
-            "its marker names another identity: its data may have been reloaded or replaced"
+            "it has another identity, so its data may have been reloaded or replaced"
         }
     };
-    let declared = if left > MarkerCheck::span(longest) {
+    let remark = if left > MarkerCheck::span(longest) {
         " (its marker records a longer TTL than this lock's)"
+    } else if left == MarkerCheck::span(longest) {
+        // An inspection writes no marker, and so starts no wait.
+        " (counted from the first attempt to lock, such as `tenure ping`)"
     } else {
         ""
     };
     let command = match cause {
         MarkerCause::New if longest.get() <= INIT_MAX_TTL => "`tenure init`",
-        MarkerCause::New => "`tenure init` (`tenure init --reopen` if it votes on shorter locks)",
+        MarkerCause::New => "`tenure init` (`tenure init --reopen` if it grants shorter locks)",
         MarkerCause::Changed => "`tenure init --reopen`",
     };
     format!(
-        "{why}; it will vote in {}{declared}, or at once after {command}, if nobody holds a lock \
-         that it may have forgotten",
+        "{why}; it will grant locks in {}{remark}, or at once after {command}, if nobody holds a \
+         lock that it may have forgotten",
         secs(left)
     )
 }

@@ -27,7 +27,7 @@ fn a_grant_of_an_ineligible_server_is_undone() {
     assert_eq!(failures(&none.failed[..2]), each(&servers[..2], NodeErrorKind::Restarted));
     // No sooner than this very lock could end.
     let why = cause(&none.failed[0]);
-    assert!(why.contains("it will vote in 606.0 s"), "{why}");
+    assert!(why.contains("it will grant locks in 606.0 s"), "{why}");
     assert!(servers[0].exists(KEY));
     servers[2].start_again();
     becomes_free(&world, &servers);
