@@ -5,13 +5,15 @@
 //! holder may appear with the TTL or the number of the next one. The replies fill a [`Row`], so the
 //! model says what they mean.
 
+use std::collections::BTreeSet;
+
 use super::{
     NodeTime, Row, Stored, StoredValue,
     group::{ENDS, LIMITS, end_score, permits_of},
-    queue::Members,
+    queue::{Members, parse},
 };
 use crate::{
-    Holder, Inspection, JobRecord, LockKey, RecordName, Reply, Shares, Source,
+    Channel, Holder, Inspection, JobRecord, LockKey, RecordName, Reply, Shares, Source,
     queue::{OTHERS, TOMBSTONES},
     script::Answer,
     share::SHARED,
@@ -26,29 +28,40 @@ pub struct Sighting {
     pub inspection: Inspection,
     /// The record of the last run of its job.
     pub record: Option<JobRecord>,
+    /// The record of its last run by a schedule, which has that schedule.
+    pub scheduled: Option<JobRecord>,
 }
 
 impl Sighting {
     /// Combines the state of a lock and the record of its job.
     #[must_use]
     pub const fn new(inspection: Inspection, record: Option<JobRecord>) -> Self {
-        Self { inspection, record }
+        Self { inspection, record, scheduled: None }
     }
 
     /// Reads the row of a lock, and the row of its last run.
     #[must_use]
-    pub fn of_rows(at: NodeTime, mut lock: Row, mut last_run: Row) -> Self {
+    pub fn of_rows(at: NodeTime, mut lock: Row, last_run: Row) -> Self {
         lock.expire(at);
-        let record = match last_run.read_record(at) {
-            Reply::Record { record, .. } => record,
-            _ => None,
-        };
-        Self { inspection: lock.inspect(at), record }
+        Self::new(lock.inspect(at), record_in(last_run, at))
+    }
+
+    /// Also reads the row of the last run by a schedule.
+    #[must_use]
+    pub fn with_scheduled(self, at: NodeTime, row: Row) -> Self {
+        Self { scheduled: record_in(row, at), ..self }
+    }
+}
+
+fn record_in(mut row: Row, at: NodeTime) -> Option<JobRecord> {
+    match row.read_record(at) {
+        Reply::Record { record, .. } => record,
+        _ => None,
     }
 }
 
 /// One command about a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 enum Question {
     Value,
     Ttl,
@@ -56,9 +69,13 @@ enum Question {
     HasQueueOrRecord,
     Type,
     Record,
+    ScheduledRecord,
     Waiters,
     Waiting,
     TurnOfOthers,
+    /// Whether a waiter's connection is alive, as `lib/messages.lua` decides it.
+    Subscribers(Channel),
+    ShardSubscribers(Channel),
     LiveShares,
     ShareCount,
     EndedCount,
@@ -67,8 +84,14 @@ enum Question {
     Permits(u64),
 }
 
+impl Question {
+    const fn is_about_channel(&self) -> bool {
+        matches!(self, Self::Subscribers(_) | Self::ShardSubscribers(_))
+    }
+}
+
 /// The reading of one lock. Most locks need one round of commands, and the others two.
-/// Only shares of several permits beside expired ones need more.
+/// Only waiters, and shares of several permits beside expired ones, need more.
 #[derive(Debug)]
 pub struct Glance {
     key: LockKey,
@@ -79,11 +102,14 @@ pub struct Glance {
     ttl_ms: i64,
     fence: Option<StoredValue>,
     record: Option<StoredValue>,
+    scheduled: Option<StoredValue>,
     /// The first entries.
     queue: Option<StoredValue>,
     /// The number of all entries, and whether one of them is the turn of other libraries.
     entries: u64,
     has_turn_of_others: bool,
+    /// The channels of the first entries that have no subscriber.
+    absent: BTreeSet<Channel>,
     /// The first shares that have not ended.
     shares: Members,
     share_count: u64,
@@ -116,9 +142,11 @@ impl Glance {
             ttl_ms: NO_KEY,
             fence: None,
             record: None,
+            scheduled: None,
             queue: None,
             entries: 0,
             has_turn_of_others: false,
+            absent: BTreeSet::new(),
             shares: Members::new(),
             share_count: 0,
             ended_count: 0,
@@ -136,11 +164,11 @@ impl Glance {
     /// of the round before; the first one does not use it.
     pub fn ask(&self, wall_us: u64, send: &mut dyn FnMut(&[&[u8]])) {
         for question in &self.open {
-            self.command(*question, server_time(wall_us), send);
+            self.command(question, server_time(wall_us), send);
         }
     }
 
-    fn command(&self, question: Question, at: NodeTime, send: &mut dyn FnMut(&[&[u8]])) {
+    fn command(&self, question: &Question, at: NodeTime, send: &mut dyn FnMut(&[&[u8]])) {
         let lock = self.key.as_bytes();
         let queue = || self.key.queue();
         let shares = || wire::shares_key(&self.key);
@@ -155,6 +183,14 @@ impl Glance {
             Question::Value => beginning(lock, Holder::MAX_FOREIGN_BYTES),
             Question::Fence => beginning(&self.key.fence(), Holder::MAX_FOREIGN_BYTES),
             Question::Record => beginning(record().as_bytes(), JobRecord::MAX_BYTES + 1),
+            Question::ScheduledRecord => {
+                let key = self.key.record(&RecordName::cron());
+                beginning(key.as_bytes(), JobRecord::MAX_BYTES + 1);
+            }
+            Question::Subscribers(channel) => send(&[b"PUBSUB", b"NUMSUB", channel.as_bytes()]),
+            Question::ShardSubscribers(channel) => {
+                send(&[b"PUBSUB", b"SHARDNUMSUB", channel.as_bytes()]);
+            }
             Question::Ttl => send(&[b"PTTL", lock]),
             Question::Type => send(&[b"TYPE", lock]),
             Question::HasQueueOrRecord => send(&[b"EXISTS", &queue(), record().as_bytes()]),
@@ -172,7 +208,7 @@ impl Glance {
             Question::EndedCount => send(&[b"ZCOUNT", &shares(), &from(ENDS), &below(now)]),
             Question::Slots => send(&[b"ZCOUNT", &shares(), b"0", &below(LIMITS)]),
             Question::Permits(rank) => {
-                let page = [from(rank), from(PAGE)];
+                let page = [from(*rank), from(PAGE)];
                 send(&[
                     b"ZRANGEBYSCORE",
                     &shares(),
@@ -200,8 +236,10 @@ impl Glance {
         for question in std::mem::take(&mut self.open) {
             let read = match replies.next() {
                 Some(Ok(answer)) => self.take(question, answer).ok_or(GlanceError::Malformed),
+                // A waiter counts as alive unless the server says otherwise.
+                Some(Err(_)) if question.is_about_channel() => Ok(()),
                 Some(Err(words)) if words.starts_with("WRONGTYPE") => {
-                    self.take_other_type(question);
+                    self.take_other_type(&question);
                     Ok(())
                 }
                 Some(Err(words)) => Err(GlanceError::Refused(words)),
@@ -225,20 +263,33 @@ impl Glance {
                 self.value = Some(StoredValue::Bytes(value));
             }
             // A missing key reads as the empty string, or at Kvrocks as nil.
-            (Q::Fence | Q::Record, Answer::Bytes(value)) if value.is_empty() => {}
-            (Q::Value | Q::Fence | Q::Record | Q::TurnOfOthers, Answer::Other) => {}
+            (Q::Fence | Q::Record | Q::ScheduledRecord, Answer::Bytes(value))
+                if value.is_empty() => {}
+            (
+                Q::Value | Q::Fence | Q::Record | Q::ScheduledRecord | Q::TurnOfOthers,
+                Answer::Other,
+            ) => {}
             (Q::Fence, Answer::Bytes(value)) => self.fence = Some(StoredValue::Bytes(value)),
             (Q::Record, Answer::Bytes(value)) => self.record = Some(StoredValue::Bytes(value)),
+            (Q::ScheduledRecord, Answer::Bytes(value)) => {
+                self.scheduled = Some(StoredValue::Bytes(value));
+            }
             (Q::Ttl, Answer::Int(ms)) => self.ttl_ms = ms,
             (Q::Type, Answer::Bytes(name)) => {
                 self.value = Some(StoredValue::OtherType(String::from_utf8(name).ok()?));
             }
             (Q::HasQueueOrRecord, Answer::Int(0)) => {}
             (Q::HasQueueOrRecord, Answer::Int(_)) => {
-                self.open.extend([Q::Record, Q::Waiters, Q::Waiting, Q::TurnOfOthers]);
+                self.open.extend([Q::Record, Q::ScheduledRecord]);
+                self.open.extend([Q::Waiters, Q::Waiting, Q::TurnOfOthers]);
             }
-            (Q::Waiters, Answer::Array(scored)) => {
-                self.queue = Some(StoredValue::Sorted(members(scored)?));
+            (Q::Waiters, Answer::Array(scored)) => self.take_waiters(members(scored)?),
+            (Q::Subscribers(_) | Q::ShardSubscribers(_), answer) if !is_nobody(&answer) => {}
+            (Q::Subscribers(channel), _) if Channel::slot_of(channel.as_bytes()).is_some() => {
+                self.open.push(Q::ShardSubscribers(channel));
+            }
+            (Q::Subscribers(channel) | Q::ShardSubscribers(channel), _) => {
+                self.absent.insert(channel);
             }
             (Q::Waiting, Answer::Int(count)) => self.entries = count.try_into().ok()?,
             (Q::TurnOfOthers, Answer::Bytes(text)) => {
@@ -252,6 +303,14 @@ impl Glance {
             _ => return None,
         }
         Some(())
+    }
+
+    /// A waiter that has died keeps its entry until the lock is released.
+    fn take_waiters(&mut self, entries: Members) {
+        let parsed = entries.iter().filter_map(|(_, member)| parse(member));
+        let channels: BTreeSet<_> = parsed.map(|entry| entry.channel).collect();
+        self.open.extend(channels.into_iter().map(Question::Subscribers));
+        self.queue = Some(StoredValue::Sorted(entries));
     }
 
     /// A share that has ended keeps its slots until a script removes it.
@@ -277,7 +336,7 @@ impl Glance {
         Some(())
     }
 
-    fn take_other_type(&mut self, question: Question) {
+    fn take_other_type(&mut self, question: &Question) {
         let other = Some(StoredValue::OtherType(String::new()));
         match question {
             Question::Value => self.open.push(Question::Type),
@@ -303,10 +362,14 @@ impl Glance {
             row.lock = None;
         }
         let last_run = Row { lock: self.record.map(lasting), ..Row::default() };
-        let mut sighting = Sighting::of_rows(at, row, last_run);
+        let scheduled = Row { lock: self.scheduled.map(lasting), ..Row::default() };
+        let entries_read = row.members().len();
+        row.forget_absent(&|channel| !self.absent.contains(channel));
+        let dead = (entries_read - row.members().len()) as u64;
+        let mut sighting = Sighting::of_rows(at, row, last_run).with_scheduled(at, scheduled);
         // The row has only the first waiters and shares.
         let inspection = &mut sighting.inspection;
-        let waiting = self.entries.saturating_sub(self.has_turn_of_others.into());
+        let waiting = self.entries.saturating_sub(u64::from(self.has_turn_of_others) + dead);
         inspection.waiting = Some(waiting.max(inspection.waiters.len() as u64));
         inspection.source = source;
         if let Some(shares) = &mut inspection.shares {
@@ -330,6 +393,11 @@ const fn server_time(wall_us: u64) -> NodeTime {
 fn first_members(key: &[u8], [min, max]: [&[u8]; 2], most: usize, send: &mut dyn FnMut(&[&[u8]])) {
     let most = most.to_string();
     send(&[b"ZRANGEBYSCORE", key, min, max, b"WITHSCORES", b"LIMIT", b"0", most.as_bytes()]);
+}
+
+/// Whether a reply to `PUBSUB` says that its channel has no subscriber.
+fn is_nobody(answer: &Answer) -> bool {
+    matches!(answer, Answer::Array(fields) if matches!(fields[..], [_, Answer::Int(0)]))
 }
 
 /// Reads members with their scores, which are pairs in RESP3 and one list in RESP2.

@@ -357,8 +357,8 @@ impl Row {
         self.members().range(..(TOMBSTONES, Vec::new()))
     }
 
-    /// Removes the waiters whose channel has no subscriber. Only for a node where a channel ends
-    /// with its client, so that none of them can return.
+    /// Removes the waiters whose channel has no subscriber. Only for a copy of a row, or for a
+    /// node where a channel ends with its client, so that none of them can return.
     pub fn forget_absent(&mut self, present: &dyn Fn(&Channel) -> bool) {
         let is_there = |member: &[u8]| parse(member).is_none_or(|entry| present(&entry.channel));
         if !self.queue_is_foreign() && self.queue.is_some() {

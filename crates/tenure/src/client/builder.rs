@@ -156,6 +156,18 @@ impl ClientBuilder {
         let table = address::first_table(&addresses);
         Ok(Client::of(self, Engine::start(addresses)?, warnings, table))
     }
+
+    /// The paths in the `file://` addresses; none if an address is invalid. A client creates a
+    /// missing store, so a program that only looks at locks can check them before it connects.
+    #[cfg(all(feature = "sqlite", unix))]
+    #[must_use]
+    pub fn store_paths(&self) -> Vec<std::path::PathBuf> {
+        let path = |address| match address {
+            Address::File(address::Location::At(path)) => Some(path),
+            _ => None,
+        };
+        self.parse().into_iter().flatten().filter_map(path).collect()
+    }
 }
 
 impl fmt::Debug for ClientBuilder {

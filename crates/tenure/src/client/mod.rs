@@ -287,7 +287,7 @@ impl Client {
     /// ```
     #[doc(alias("scan", "keys"))]
     pub fn list(&self, options: ListOptions) -> Listing {
-        Listing::new(self.engine.clone(), &self.prefix, options)
+        Listing::new(self.engine.clone(), &self.prefix, self.options.max_ttl_or_default(), options)
     }
 
     /// Checks whether each server would vote now, in the order of the addresses.

@@ -4,7 +4,10 @@ use std::{fmt, sync::Arc};
 
 use tenure_core::{Holder, Inspection, LockKey, Share, Sighting, wire};
 
-use crate::lock::PastRun;
+use super::request::Found;
+#[cfg(feature = "cron")]
+use crate::{error::ConfigError, lock::Schedule};
+use crate::{error::NodeErrors, lock::PastRun};
 
 /// A lock that is held, has waiters, or belongs to a job. It contains no token.
 ///
@@ -27,6 +30,13 @@ pub struct ListedLock {
     pub inspection: Inspection,
     /// The last run of its job, like that from [`Lock::last_run`](crate::Lock::last_run).
     pub last_run: Option<PastRun>,
+    /// The schedule of its job, like that from [`Lock::schedule`](crate::Lock::schedule). It is an
+    /// error if this host does not know the schedule's time zone.
+    #[cfg(feature = "cron")]
+    pub schedule: Result<Option<Schedule>, ConfigError>,
+    /// Why it is unknown whether the lock is held. [`inspection`](Self::inspection) is then empty.
+    /// Always `None` without [`ListOptions::unknown_locks`](super::ListOptions::unknown_locks).
+    pub unknown: Option<NodeErrors>,
 }
 
 /// What a lock is used as, judged by its holders and its records.
@@ -50,8 +60,14 @@ pub enum LockKind {
 }
 
 impl ListedLock {
-    pub(super) fn new(key: LockKey, sighting: Sighting) -> Self {
+    pub(super) fn new(found: Found) -> Self {
+        let Found { key, sighting, unknown } = found;
         let kind = LockKind::of(&sighting);
+        #[cfg(feature = "cron")]
+        let schedule = sighting.record.as_ref().map_or(Ok(None), |last| {
+            let now_us = wire::wall_us(&sighting.inspection);
+            Schedule::of_record(sighting.scheduled.as_ref(), last.number, now_us)
+        });
         let Sighting { mut inspection, record, .. } = sighting;
         let held = inspection.held.iter_mut().map(|held| &mut held.holder);
         let waiters = inspection.waiters.iter_mut().map(|waiter| &mut waiter.holder);
@@ -61,7 +77,15 @@ impl ListedLock {
             }
         }
         let last_run = record.map(|record| PastRun::new(record, wire::wall_us(&inspection)));
-        Self { key, kind, inspection, last_run }
+        Self {
+            key,
+            kind,
+            inspection,
+            last_run,
+            #[cfg(feature = "cron")]
+            schedule,
+            unknown,
+        }
     }
 }
 

@@ -17,10 +17,10 @@ use std::{
     vec,
 };
 
-use tenure_core::{LockKey, Sighting};
+use tenure_core::Ttl;
 use tokio::sync::mpsc;
 
-use self::request::{ListMessage, ListRequest};
+use self::request::{Found, ListMessage, ListRequest};
 pub use self::{
     entry::{ListedLock, LockKind},
     options::ListOptions,
@@ -54,7 +54,7 @@ pub struct Listing {
     progress: ListProgress,
     stage: ListStage,
     /// The rest of the last message.
-    received: vec::IntoIter<(LockKey, Sighting)>,
+    received: vec::IntoIter<Found>,
 }
 
 enum ListStage {
@@ -64,11 +64,11 @@ enum ListStage {
 }
 
 impl Listing {
-    pub(crate) fn new(engine: Engine, prefix: &[u8], options: ListOptions) -> Self {
+    pub(crate) fn new(engine: Engine, prefix: &[u8], max_ttl: Ttl, options: ListOptions) -> Self {
         Self {
             engine,
             progress: ListProgress::new(),
-            stage: ListStage::New(options.into_request(prefix)),
+            stage: ListStage::New(options.into_request(prefix, max_ttl)),
             received: vec::IntoIter::default(),
         }
     }
@@ -94,8 +94,8 @@ impl Listing {
 
     fn poll_lock(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<ListedLock, ListError>>> {
         loop {
-            if let Some((key, sighting)) = self.received.next() {
-                return Poll::Ready(Some(Ok(ListedLock::new(key, sighting))));
+            if let Some(found) = self.received.next() {
+                return Poll::Ready(Some(Ok(ListedLock::new(found))));
             }
             let ListStage::Running(messages) = &mut self.stage else {
                 match std::mem::replace(&mut self.stage, ListStage::Over) {

@@ -1,6 +1,6 @@
 //! Which locks a listing shows.
 
-use tenure_core::{KeyPattern, LockKey};
+use tenure_core::{KeyPattern, LockKey, Ttl};
 
 use super::request::ListRequest;
 use crate::error::ListError;
@@ -18,6 +18,7 @@ pub struct ListOptions {
     pattern: Option<Vec<u8>>,
     other_libraries: bool,
     only: Option<Vec<LockKey>>,
+    unknown_locks: bool,
 }
 
 impl ListOptions {
@@ -52,8 +53,21 @@ impl ListOptions {
         Self { only: Some(keys.into_iter().collect()), ..self }
     }
 
-    pub(super) fn into_request(self, prefix: &[u8]) -> Result<ListRequest, ListError> {
-        let Self { pattern, other_libraries, only } = self;
+    /// Also lists the locks of which it is unknown whether they are held, with the reason in
+    /// [`ListedLock::unknown`](super::ListedLock::unknown). These are the locks that too few
+    /// servers of a quorum remember, and the keys of [`only`](Self::only) that could not be read.
+    ///
+    /// With or without this, such a listing ends with [`ListError::Incomplete`].
+    pub fn unknown_locks(self, unknown_locks: bool) -> Self {
+        Self { unknown_locks, ..self }
+    }
+
+    pub(super) fn into_request(
+        self,
+        prefix: &[u8],
+        max_ttl: Ttl,
+    ) -> Result<ListRequest, ListError> {
+        let Self { pattern, other_libraries, only, unknown_locks } = self;
         if other_libraries && pattern.is_none() && only.is_none() {
             let reason =
                 "there is none, but the locks of other libraries need one, such as `lock:*`";
@@ -61,6 +75,6 @@ impl ListOptions {
         }
         let pattern = KeyPattern::new(prefix, pattern.as_deref().unwrap_or(b"*"));
         let pattern = pattern.map_err(|reason| ListError::InvalidPattern { reason })?;
-        Ok(ListRequest { pattern, other_libraries, only })
+        Ok(ListRequest { pattern, other_libraries, only, unknown_locks, max_ttl })
     }
 }

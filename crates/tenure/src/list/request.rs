@@ -1,6 +1,6 @@
 //! What a listing asks for, and what it gets.
 
-use tenure_core::{Held, KeyPattern, LockKey, Sighting, TtlLeft};
+use tenure_core::{Held, KeyPattern, LockKey, Sighting, Ttl, TtlLeft};
 
 use crate::error::NodeErrors;
 
@@ -12,6 +12,9 @@ pub(crate) struct ListRequest {
     pub(crate) other_libraries: bool,
     /// The keys to read, instead of searching for them.
     pub(crate) only: Option<Vec<LockKey>>,
+    pub(crate) unknown_locks: bool,
+    /// The longest TTL of any lock, and so how long a server may lack one that it has forgotten.
+    pub(crate) max_ttl: Ttl,
 }
 
 impl ListRequest {
@@ -27,10 +30,19 @@ impl ListRequest {
     }
 }
 
+/// A lock that the pass has found.
+#[derive(Debug)]
+pub(crate) struct Found {
+    pub(crate) key: LockKey,
+    pub(crate) sighting: Sighting,
+    /// Why it is unknown whether the lock is held. The sighting then has only the job's records.
+    pub(crate) unknown: Option<NodeErrors>,
+}
+
 /// A message from the pass, on the engine's thread, to its listing.
 #[derive(Debug)]
 pub(crate) enum ListMessage {
-    Locks(Vec<(LockKey, Sighting)>),
+    Locks(Vec<Found>),
     /// The last message, with the reasons why locks may be missing.
     End(Option<NodeErrors>),
 }

@@ -40,6 +40,11 @@ impl LockOptions {
         }
     }
 
+    /// The same for a listing, which a bad setting of locks does not fail.
+    pub(crate) fn max_ttl_or_default(&self) -> Ttl {
+        self.checked_max_ttl().unwrap_or_else(|_| Ttl::new(DEFAULT_MAX_TTL).unwrap_or(Ttl::MIN_TTL))
+    }
+
     /// The request for these settings. Boxed, since many callers may wait.
     ///
     /// # Errors

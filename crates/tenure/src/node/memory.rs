@@ -172,7 +172,10 @@ impl Rows for MemoryNode {
         let at = clock::node_time();
         let row = |key: &LockKey| shared.table.row(key).cloned().unwrap_or_default();
         let last_run = |key| row(&wire::record_key(key, &RecordName::last()));
-        let sightings = keys.iter().map(|key| Sighting::of_rows(at, row(key), last_run(key)));
+        let scheduled = |key| row(&wire::record_key(key, &RecordName::cron()));
+        let sightings = keys.iter().map(|key| {
+            Sighting::of_rows(at, row(key), last_run(key)).with_scheduled(at, scheduled(key))
+        });
         Box::pin(ready(Ok(sightings.collect())))
     }
 }

@@ -134,12 +134,12 @@ fn a_scheduled_time_is_missed_once_its_grace_is_over() {
     due(&lock, &period).fail(Some(1)).unwrap();
     let monday = sunday() + DAY;
     assert_eq!(next_and_missed(saturday() - secs(20)), (sunday(), None), "it ran early");
-    assert_eq!(next_and_missed(sunday() + secs(299)), (monday, None));
-    assert_eq!(next_and_missed(sunday() + secs(300)), (monday, Some(sunday())));
+    assert_eq!(next_and_missed(sunday() + secs(1_799)), (monday, None));
+    assert_eq!(next_and_missed(sunday() + secs(1_800)), (monday, Some(sunday())));
     assert_eq!(next_and_missed(monday), (monday + DAY, Some(sunday())));
     due(&lock, &period).withdraw().unwrap();
-    assert_eq!(next_and_missed(monday + secs(300)), (monday + DAY, Some(monday)));
+    assert_eq!(next_and_missed(monday + secs(1_800)), (monday + DAY, Some(monday)));
     let run = due(&lock, &period);
-    assert_eq!(next_and_missed(monday + secs(301)), (monday + DAY, None), "it is running");
+    assert_eq!(next_and_missed(monday + secs(1_801)), (monday + DAY, None), "it is running");
     run.succeed().unwrap();
 }

@@ -3,8 +3,10 @@
 //! A held lock has a fence key, a lock with waiters a queue, and a job a record. So the derived
 //! keys lead to all locks, and no index has to be written.
 
+mod marker;
 mod reader;
 mod server;
+mod time;
 mod voters;
 
 use std::{
@@ -16,10 +18,13 @@ use std::{
 use tenure_core::{LockKey, Timestamp};
 use tokio::sync::{Notify, mpsc};
 
-use self::{reader::Reader, voters::VotingReaders};
+use self::{
+    reader::Reader,
+    voters::{Look, VotingReaders, without_state},
+};
 use super::{
     progress::ListProgress,
-    request::{ListMessage, ListRequest},
+    request::{Found, ListMessage, ListRequest},
 };
 use crate::{
     clock,
@@ -38,6 +43,8 @@ struct ListPass {
     messages: mpsc::Sender<ListMessage>,
     /// The locks that were sent. Keys of free locks are not kept, since there may be millions.
     listed: RefCell<HashSet<LockKey>>,
+    /// The keys that the request names, until they are read.
+    unread: RefCell<BTreeSet<LockKey>>,
 }
 
 /// Sends all locks and then the end, unless the receiver is dropped before.
@@ -48,8 +55,17 @@ pub(super) async fn list(
     progress: ListProgress,
     messages: mpsc::Sender<ListMessage>,
 ) {
-    let pass =
-        ListPass { survey, protocol, request, progress, messages, listed: RefCell::default() };
+    let given = request.only.iter().flatten().filter(|key| request.pattern.matches(key));
+    let unread = RefCell::new(given.cloned().collect());
+    let pass = ListPass {
+        survey,
+        protocol,
+        request,
+        progress,
+        messages,
+        listed: RefCell::default(),
+        unread,
+    };
     tokio::select! {
         biased;
         () = pass.messages.closed() => {}
@@ -66,7 +82,14 @@ impl ListPass {
             self.progress.set_total(counts.into_iter().sum::<Option<u64>>().unwrap_or(0));
         }
         let errors = task::all(shards.into_iter().map(|shard| self.list_shard(shard))).await;
-        NodeErrors::of(errors.concat())
+        let errors = NodeErrors::of(errors.concat())?;
+        if self.request.unknown_locks {
+            let unknown =
+                |key| Found { key, sighting: without_state(&[]), unknown: Some(errors.clone()) };
+            let locks = self.unread.take().into_iter().map(unknown).collect();
+            self.send(ListMessage::Locks(locks)).await;
+        }
+        Some(errors)
     }
 
     /// Returns the readers of each shard, one from each node. A primary may have several shards,
@@ -124,7 +147,8 @@ impl ListPass {
             }
             self.pause(began).await;
         }
-        shard.into_errors(is_certain)
+        shard.check_markers(&self.request).await;
+        shard.errors(is_certain)
     }
 
     fn is_candidate(&self, key: &LockKey) -> bool {
@@ -134,27 +158,53 @@ impl ListPass {
     /// Returns whether the state of each lock is certain. While a voter is missing, a lock that is
     /// just being acquired or released is not, so it is read again.
     async fn list_batch(&self, shard: &mut VotingReaders, mut keys: Vec<LockKey>) -> bool {
+        let mut uncertain = Vec::new();
         for _ in 0..MAX_READS {
-            let sightings = shard.look_at(&keys).await;
+            let looks = shard.look_at(&keys, &self.request).await;
             let mut locks = Vec::new();
-            for (key, sighting) in std::mem::take(&mut keys).into_iter().zip(sightings) {
-                let Some(sighting) = sighting else {
-                    keys.push(key);
-                    continue;
-                };
-                if self.request.wants(&sighting) && self.listed.borrow_mut().insert(key.clone()) {
-                    locks.push((key, sighting));
+            uncertain.clear();
+            for (key, look) in keys.into_iter().zip(looks) {
+                match look {
+                    Look::Certain(sighting) => {
+                        self.unread.borrow_mut().remove(&key);
+                        if self.request.wants(&sighting) {
+                            locks.push(Found { key, sighting, unknown: None });
+                        }
+                    }
+                    Look::Uncertain(sightings) => uncertain.push((key, sightings)),
                 }
             }
-            if !locks.is_empty() {
-                self.send(ListMessage::Locks(locks)).await;
-            }
-            if keys.is_empty() || !shard.are_enough() {
+            self.send_new(locks).await;
+            if uncertain.is_empty() || !shard.are_enough() {
                 break;
             }
+            keys = uncertain.iter().map(|(key, _)| key.clone()).collect();
             self.survey.timers.sleep_until(clock::now() + READ_AGAIN_AFTER).await;
         }
-        keys.is_empty()
+        let is_certain = uncertain.is_empty();
+        if self.request.unknown_locks
+            && let Some(errors) = NodeErrors::of(shard.errors(is_certain))
+        {
+            uncertain.retain(|(_, sightings)| sightings.iter().any(|one| self.request.wants(one)));
+            let locks = uncertain.into_iter().map(|(key, sightings)| Found {
+                key,
+                sighting: without_state(&sightings),
+                unknown: Some(errors.clone()),
+            });
+            self.send_new(locks.collect()).await;
+        }
+        is_certain
+    }
+
+    /// Sends those locks that were not sent before.
+    async fn send_new(&self, mut locks: Vec<Found>) {
+        locks.retain(|lock| {
+            self.unread.borrow_mut().remove(&lock.key);
+            self.listed.borrow_mut().insert(lock.key.clone())
+        });
+        if !locks.is_empty() {
+            self.send(ListMessage::Locks(locks)).await;
+        }
     }
 
     /// Leaves a server or a store to others for as long as the last step took. A table in memory

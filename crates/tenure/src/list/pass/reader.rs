@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use tenure_core::{LockKey, Sighting, wire};
+use tenure_core::{LockKey, Sighting, Ttl, wire};
 
 use super::server::{SCAN_COUNT, ServerReader};
 use crate::{
@@ -15,6 +15,8 @@ pub(super) struct Reader {
     keyspace: Keyspace,
     /// Where the next page begins; `None` after the last one.
     cursor: Option<Vec<u8>>,
+    /// Why the server may lack locks that are still held, as of the last [`Reader::check_marker`].
+    pub(super) forgetfulness: Option<NodeError>,
 }
 
 enum Keyspace {
@@ -28,7 +30,7 @@ impl Reader {
         backend: &Rc<dyn Backend>,
         request: &ListRequest,
     ) -> Vec<Result<Self, NodeError>> {
-        let begin = |keyspace| Self { keyspace, cursor: Some(Vec::new()) };
+        let begin = |keyspace| Self { keyspace, cursor: Some(Vec::new()), forgetfulness: None };
         let mut readers = Vec::new();
         for inquiry in Rc::clone(backend).primaries().await {
             let pattern = request.pattern.for_scan(request.other_libraries);
@@ -55,9 +57,9 @@ impl Reader {
     }
 
     /// Why a lock was left out, if one was.
-    pub(super) fn into_skipped(self) -> Option<NodeError> {
-        match self.keyspace {
-            Keyspace::Server(server) => server.skipped,
+    pub(super) fn skipped(&self) -> Option<&NodeError> {
+        match &self.keyspace {
+            Keyspace::Server(server) => server.skipped.as_ref(),
             Keyspace::Table(_) => None,
         }
     }
@@ -89,12 +91,25 @@ impl Reader {
         Ok(page.keys.iter().filter_map(lock).collect())
     }
 
-    /// The state of these locks, in the same order.
-    pub(super) async fn look_at(&mut self, keys: &[LockKey]) -> Result<Vec<Sighting>, NodeError> {
+    /// The state of these locks, in the same order; `None` for one that is skipped.
+    pub(super) async fn look_at(
+        &mut self,
+        keys: &[LockKey],
+    ) -> Result<Vec<Option<Sighting>>, NodeError> {
         match &mut self.keyspace {
             Keyspace::Server(server) => server.look_at(keys).await.map_err(of_listing),
-            Keyspace::Table(rows) => rows.look_at(keys.to_vec()).await,
+            Keyspace::Table(rows) => {
+                Ok(rows.look_at(keys.to_vec()).await?.into_iter().map(Some).collect())
+            }
         }
+    }
+
+    /// Finds out whether a server of a quorum may have forgotten locks.
+    pub(super) async fn check_marker(&mut self, max_ttl: Ttl) -> Result<(), NodeError> {
+        if let Keyspace::Server(server) = &mut self.keyspace {
+            self.forgetfulness = server.forgetfulness(max_ttl).await?;
+        }
+        Ok(())
     }
 }
 

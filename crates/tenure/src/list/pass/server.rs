@@ -1,9 +1,9 @@
 //! Finds and reads the locks of one server, over a connection of its own.
 
-use tenure_core::{Glance, GlanceError, LockKey, Sighting, Source, script::Answer, wire};
+use tenure_core::{Glance, GlanceError, LockKey, Sighting, Source, Ttl, script::Answer};
 
+use super::{marker, time};
 use crate::{
-    clock,
     error::{NodeError, NodeErrorKind},
     node::{Inquiry, KeyPage, Pipeline},
 };
@@ -55,8 +55,11 @@ impl ServerReader {
         Ok(page)
     }
 
-    /// The state of these locks, in the same order. One that is skipped appears free.
-    pub(super) async fn look_at(&mut self, keys: &[LockKey]) -> Result<Vec<Sighting>, NodeError> {
+    /// The state of these locks, in the same order; `None` for one that is skipped.
+    pub(super) async fn look_at(
+        &mut self,
+        keys: &[LockKey],
+    ) -> Result<Vec<Option<Sighting>>, NodeError> {
         let is_cluster = self.inquiry.is_cluster();
         let begin = |key: &LockKey| Some(Glance::new(key.clone(), is_cluster));
         let mut glances: Vec<_> = keys.iter().map(begin).collect();
@@ -65,11 +68,15 @@ impl ServerReader {
             wall_us = self.round(&mut glances, wall_us).await?;
         }
         let source = if self.inquiry.is_primary() { Source::Primary } else { Source::Unverified };
-        let finish = |glance: Option<Glance>| match glance {
-            Some(glance) => glance.finish(wall_us, source),
-            None => Sighting::new(wire::inspection(wall_us, source), None),
-        };
-        Ok(glances.into_iter().map(finish).collect())
+        Ok(glances.into_iter().map(|glance| Some(glance?.finish(wall_us, source))).collect())
+    }
+
+    /// Why the server may lack a lock that is still held; `None` if it cannot.
+    pub(super) async fn forgetfulness(
+        &mut self,
+        max_ttl: Ttl,
+    ) -> Result<Option<NodeError>, NodeError> {
+        marker::forgetfulness(&mut self.inquiry, max_ttl).await
     }
 
     /// Sends the next commands of all glances in one write, and returns the server's clock after
@@ -98,9 +105,7 @@ impl ServerReader {
             self.skipped = Some(error);
             *entry = None;
         }
-        // `+@read` does not permit `TIME`.
-        let time = replies.next().and_then(|reply| microseconds(&reply.ok()?));
-        Ok(time.unwrap_or_else(|| clock::node_time().wall_us))
+        Ok(time::wall_us(replies.next().as_ref()))
     }
 
     fn malformed(&self) -> NodeError {
@@ -120,14 +125,6 @@ fn page_of(answer: Answer) -> Option<KeyPage> {
         b"0" => Some(KeyPage { keys, next: None }),
         _ => Some(KeyPage { keys, next: Some(cursor) }),
     }
-}
-
-/// Reads the reply to `TIME`.
-fn microseconds(answer: &Answer) -> Option<u64> {
-    let Answer::Array(fields) = answer else { return None };
-    let [Answer::Bytes(seconds), Answer::Bytes(micros)] = fields.as_slice() else { return None };
-    let number = |digits| std::str::from_utf8(digits).ok()?.parse::<u64>().ok();
-    number(seconds)?.checked_mul(1_000_000)?.checked_add(number(micros)?)
 }
 
 fn of_first_scan(error: NodeError) -> NodeError {

@@ -1,6 +1,6 @@
 //! The readers that know the same locks: one shard, or all servers of a quorum.
 
-use tenure_core::{LockKey, Sighting};
+use tenure_core::{Inspection, JobRecord, LockKey, Sighting, Source, wire};
 
 use super::reader::Reader;
 use crate::{
@@ -9,6 +9,14 @@ use crate::{
     list::{progress::ListProgress, request::ListRequest},
     runtime::task,
 };
+
+/// What the readers together know about a lock.
+pub(super) enum Look {
+    Certain(Sighting),
+    /// It depends on servers that have failed, or may have forgotten the lock. These are the
+    /// sightings of all that answered.
+    Uncertain(Vec<Sighting>),
+}
 
 pub(super) struct VotingReaders {
     protocol: ProtocolKind,
@@ -34,14 +42,19 @@ impl VotingReaders {
         self.readers.len() >= self.protocol.quorum().needed()
     }
 
-    /// Why locks may be missing. A minority that failed matters only if the state of a lock was not
-    /// certain without it.
-    pub(super) fn into_errors(mut self, is_certain: bool) -> Vec<NodeError> {
-        if is_certain && self.are_enough() {
-            self.errors.clear();
+    /// Why locks may be missing. A minority that has failed, or may have forgotten locks, matters
+    /// only if the state of a lock was not certain without it.
+    pub(super) fn errors(&self, is_certain: bool) -> Vec<NodeError> {
+        let forgetful = || self.readers.iter().filter_map(|reader| reader.forgetfulness.as_ref());
+        let quorum = self.protocol.quorum();
+        let unreliable = quorum.nodes().saturating_sub(self.readers.len()) + forgetful().count();
+        let mut errors = Vec::new();
+        // A majority of unreliable servers may have granted a lock of which no other has a trace.
+        if !is_certain || !self.are_enough() || unreliable >= quorum.needed() {
+            errors.extend(self.errors.iter().chain(forgetful()).cloned());
         }
-        self.errors.extend(self.readers.into_iter().filter_map(Reader::into_skipped));
-        self.errors
+        errors.extend(self.readers.iter().filter_map(Reader::skipped).cloned());
+        errors
     }
 
     pub(super) fn have(&self, key: &LockKey) -> bool {
@@ -67,12 +80,32 @@ impl VotingReaders {
         self.drop_failed(pages).concat()
     }
 
-    /// The state of each lock on a majority; `None` where that depends on a server that has failed.
-    pub(super) async fn look_at(&mut self, keys: &[LockKey]) -> Vec<Option<Sighting>> {
-        let looks = task::all(self.readers.iter_mut().map(|reader| reader.look_at(keys))).await;
-        let mut looks: Vec<_> = self.drop_failed(looks).into_iter().map(Vec::into_iter).collect();
-        let next = |_| merged(self.protocol, looks.iter_mut().filter_map(Iterator::next).collect());
+    /// The state of each lock on a majority.
+    pub(super) async fn look_at(&mut self, keys: &[LockKey], request: &ListRequest) -> Vec<Look> {
+        let is_quorum = self.protocol != ProtocolKind::Primary;
+        let looks = self.readers.iter_mut().map(async |reader| {
+            let sightings = reader.look_at(keys).await?;
+            // Afterwards, in case the server loses its data in between.
+            if is_quorum {
+                reader.check_marker(request.max_ttl).await?;
+            }
+            Ok(sightings.into_iter())
+        });
+        let looks = task::all(looks).await;
+        let mut looks = self.drop_failed(looks);
+        let next = |_| {
+            let of_readers = self.readers.iter().zip(&mut looks);
+            let seen = of_readers.filter_map(|(reader, look)| Some((reader, look.next()??)));
+            merged(self.protocol, &seen.collect::<Vec<_>>())
+        };
         keys.iter().map(next).collect()
+    }
+
+    /// Finds out which servers may have forgotten locks, since a search finds no trace of those.
+    pub(super) async fn check_markers(&mut self, request: &ListRequest) {
+        if self.protocol != ProtocolKind::Primary {
+            self.look_at(&[], request).await;
+        }
     }
 
     /// Takes one result for each reader, and returns those that are no errors.
@@ -91,10 +124,37 @@ impl VotingReaders {
     }
 }
 
-fn merged(protocol: ProtocolKind, sightings: Vec<Sighting>) -> Option<Sighting> {
-    let records = sightings.iter().filter_map(|sighting| sighting.record.clone());
-    let record =
-        records.reduce(|newest, one| if one.is_newer_than(&newest) { one } else { newest });
-    let inspection = protocol.merge(sightings.into_iter().map(|it| it.inspection).collect())?;
-    Some(Sighting::new(inspection, record))
+fn merged(protocol: ProtocolKind, seen: &[(&Reader, Sighting)]) -> Look {
+    // As for `Lock::inspect`, "free" does not count from a server that may have forgotten a holder.
+    let reliable = seen.iter().filter(|(reader, sighting)| {
+        reader.forgetfulness.is_none() || sighting.inspection.held.is_some()
+    });
+    let inspections = reliable.map(|(_, sighting)| sighting.inspection.clone()).collect();
+    let sightings = seen.iter().map(|(_, sighting)| sighting);
+    match protocol.merge(inspections) {
+        Some(inspection) => Look::Certain(with_records(inspection, sightings)),
+        None => Look::Uncertain(sightings.cloned().collect()),
+    }
+}
+
+/// What can be said about a lock whose state is not certain: only the records of its job.
+pub(super) fn without_state(sightings: &[Sighting]) -> Sighting {
+    let mut clocks: Vec<_> = sightings.iter().map(|it| wire::wall_us(&it.inspection)).collect();
+    clocks.sort_unstable();
+    let wall_us = clocks.get(clocks.len() / 2).copied().unwrap_or_default();
+    with_records(wire::inspection(wall_us, Source::Primary), sightings.iter())
+}
+
+fn with_records<'a>(
+    inspection: Inspection,
+    sightings: impl Iterator<Item = &'a Sighting> + Clone,
+) -> Sighting {
+    let last = newest(sightings.clone().filter_map(|it| it.record.as_ref()));
+    let mut sighting = Sighting::new(inspection, last);
+    sighting.scheduled = newest(sightings.filter_map(|it| it.scheduled.as_ref()));
+    sighting
+}
+
+fn newest<'a>(records: impl Iterator<Item = &'a JobRecord>) -> Option<JobRecord> {
+    records.reduce(|newest, one| if one.is_newer_than(newest) { one } else { newest }).cloned()
 }

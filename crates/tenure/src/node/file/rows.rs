@@ -47,7 +47,8 @@ fn sighting(table: &StoredTable<'_>, key: &LockKey) -> Result<Sighting, Fault> {
     let mut row = table.peek(key)?;
     row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
     let last_run = table.peek(&wire::record_key(key, &RecordName::last()))?;
-    Ok(Sighting::of_rows(table.at, row, last_run))
+    let scheduled = table.peek(&wire::record_key(key, &RecordName::cron()))?;
+    Ok(Sighting::of_rows(table.at, row, last_run).with_scheduled(table.at, scheduled))
 }
 
 /// How long a read waits for its turn among busy clients.

@@ -1,0 +1,79 @@
+//! Whether a server of a quorum may have forgotten locks, found out by plain commands.
+
+use tenure_core::{
+    Closure, Eligibility, MARKER_KEY, Marker, MarkerCheck, MarkerFound, MarkerMode, ReplicaHistory,
+    ServerIdentity, Ttl, script::Answer,
+};
+
+use super::time::wall_us;
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::{Inquiry, Pipeline, info_field},
+};
+
+/// Why the server may lack a lock with at most this TTL that is still held; `None` if it cannot.
+pub(super) async fn forgetfulness(
+    inquiry: &mut Inquiry,
+    max_ttl: Ttl,
+) -> Result<Option<NodeError>, NodeError> {
+    let mut commands = Pipeline::default();
+    commands.push(&[b"GETRANGE", MARKER_KEY, b"0", LAST_BYTE]);
+    commands.push(&[b"GETRANGE", ReplicaHistory::RECEIPT_KEY, b"0", LAST_BYTE]);
+    commands.push(&[b"INFO"]);
+    commands.push(&[b"TIME"]);
+    let replies = inquiry.ask_all(commands).await?;
+    let [marker, receipt, info, time] = replies.as_slice() else {
+        return Err(NodeError::new(inquiry.name(), NodeErrorKind::Protocol));
+    };
+    let found = match marker {
+        Err(words) if words.starts_with("WRONGTYPE") => MarkerFound::OtherType,
+        Err(words) => return Ok(Some(inquiry.refusal(words))),
+        Ok(_) => bytes_of(marker).map_or(MarkerFound::Nothing, MarkerFound::Text),
+    };
+    let info = bytes_of(info).and_then(|info| str::from_utf8(info).ok()).unwrap_or_default();
+    let history = ReplicaHistory {
+        second_replid: info_field(info, "master_replid2").unwrap_or_default(),
+        received_bytes: info_field(info, "total_net_repl_input_bytes").and_then(|n| n.parse().ok()),
+        receipt: bytes_of(receipt),
+    };
+    // For a user without `INFO`, the marker's own word must do. A server that restarts empty has
+    // none, and the next request for a lock closes one that is out of date.
+    let recorded = bytes_of(marker).and_then(Marker::read);
+    let replid = recorded.as_ref().map(|marker| marker.replid.as_str());
+    let identity = ServerIdentity {
+        replid: info_field(info, "master_replid").or(replid).unwrap_or_default().to_owned(),
+        has_second_replid: history.second_replid.bytes().any(|digit| digit != b'0'),
+        run_id: info_field(info, "run_id").unwrap_or_default().to_owned(),
+    };
+    let check = MarkerCheck {
+        span_ms: u64::try_from(MarkerCheck::span(max_ttl).as_millis())
+            .unwrap_or(u64::MAX)
+            .min(Ttl::MAX_MS - 1),
+        client_ms: clock::node_time().wall_us / 1_000,
+        database: inquiry.address().database.into(),
+        is_durable: inquiry.address().durable,
+        mode: MarkerMode::Peek,
+    };
+    let verdict = check.verdict(found, Some(&identity), &history, wall_us(Some(time)) / 1_000);
+    Ok(match verdict.eligibility {
+        Eligibility::Eligible | Eligibility::Opened => None,
+        Eligibility::Closed(Closure::Forgetful(_, left)) => {
+            Some(NodeError::new(inquiry.name(), NodeErrorKind::Restarted).eligible_in(left))
+        }
+        Eligibility::Closed(_) => {
+            Some(NodeError::new(inquiry.name(), NodeErrorKind::MarkerUnusable))
+        }
+    })
+}
+
+/// The string in a reply. A missing key reads as the empty one.
+fn bytes_of(reply: &Result<Answer, String>) -> Option<&[u8]> {
+    match reply {
+        Ok(Answer::Bytes(bytes)) if !bytes.is_empty() => Some(bytes),
+        _ => None,
+    }
+}
+
+/// Beyond the end of every marker and receipt.
+const LAST_BYTE: &[u8] = b"1023";
