@@ -33,6 +33,36 @@ pub(crate) fn connect_silently(server: &ServerArgs) -> Result<Client, Failure> {
     builder(server).clone().connect().map_err(|error| of_config(&error))
 }
 
+/// Refuses the path of a store that does not exist, for a command that only looks. The client would
+/// create the store, and find every lock free. `--local` cannot be mistyped, so it passes.
+///
+/// # Errors
+///
+/// A [`Failure`] that names the path.
+#[cfg(feature = "sqlite")]
+pub(crate) fn require_stores(server: &ServerArgs) -> Result<(), Failure> {
+    if !server.has_store() {
+        return Ok(());
+    }
+    for path in builder(server).store_paths() {
+        // The client explains every other fault of a path.
+        if matches!(path.try_exists(), Ok(false)) {
+            let path = tenure_core::Shown::new(path.as_os_str().as_encoded_bytes());
+            let failure = Failure::new(exit::UNKNOWN, format!("there is no store at {path}"));
+            return Err(
+                failure.hint("check the path; the first lock or `tenure ping` creates a store")
+            );
+        }
+    }
+    Ok(())
+}
+
+#[cfg(not(feature = "sqlite"))]
+#[expect(clippy::unnecessary_wraps, reason = "it can fail with the feature")]
+pub(crate) const fn require_stores(_: &ServerArgs) -> Result<(), Failure> {
+    Ok(())
+}
+
 /// The lock with this key, or a share of it.
 pub(crate) fn lock(client: &Client, key: &OsStr, share: Option<Share>) -> Lock {
     let key = key.as_encoded_bytes();

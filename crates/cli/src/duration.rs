@@ -65,12 +65,13 @@ pub(crate) fn parse_ttl(text: &str) -> Result<Duration, String> {
     Ok(ttl)
 }
 
-/// Formats a duration with two decimal places.
+/// Formats a duration for people, in one unit.
 pub(crate) fn seconds(span: Duration) -> String {
     match span.as_secs() {
         0..60 => format!("{:.1} s", span.as_secs_f64()),
         60..7_200 => format!("{} min", span.as_secs() / 60),
-        hours => format!("{} h", hours / 3_600),
+        7_200..172_800 => format!("{} h", span.as_secs() / 3_600),
+        _ => format!("{} days", span.as_secs() / 86_400),
     }
 }
 
@@ -175,7 +176,13 @@ mod tests {
 
     #[test]
     fn spans_are_short() {
-        for (ms, text) in [(0, "0.0 s"), (1_234, "1.2 s"), (90_000, "1 min"), (10_800_000, "3 h")] {
+        for (ms, text) in [
+            (0, "0.0 s"),
+            (1_234, "1.2 s"),
+            (90_000, "1 min"),
+            (172_799_000, "47 h"),
+            (172_800_000, "2 days"),
+        ] {
             assert_eq!(seconds(Duration::from_millis(ms)), text);
         }
     }

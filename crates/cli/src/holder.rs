@@ -4,7 +4,7 @@ use tenure::{
     Holder, HolderLabel, Inspection, JobState, PastRun, Share, ShareHolder, Shares, TtlLeft,
 };
 
-use crate::duration::seconds;
+use crate::{duration::seconds, judgement::Outcome};
 
 /// The holder's label, how long it has held the lock, and when the TTL ends.
 pub(crate) fn described(inspection: &Inspection) -> Option<String> {
@@ -28,14 +28,12 @@ pub(crate) fn described(inspection: &Inspection) -> Option<String> {
     Some(text)
 }
 
-/// How many shares hold a lock, and how many permits they have.
+/// How many readers or permit holders hold a lock, and how many permits they have.
 fn of_group(shares: &Shares) -> String {
-    let Shares { count, permits_in_use, .. } = shares;
-    let noun = if *count == 1 { "share" } else { "shares" };
-    if permits_in_use == count {
-        return format!("{count} {noun}");
+    if shares.permits_in_use == shares.count {
+        return members(shares);
     }
-    format!("{count} {noun} with {permits_in_use} permits")
+    format!("{} with {} permits", members(shares), shares.permits_in_use)
 }
 
 /// How many readers or permit holders hold a lock.
@@ -81,19 +79,41 @@ pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
 
 /// Who ran a job, when, and how that ended. `may_run` says whether the run may still hold its lock.
 pub(crate) fn of_run(run: &PastRun, may_run: bool) -> String {
+    match Outcome::without_lock(run) {
+        Outcome::DidNotFinish if may_run => with_outcome(run, Outcome::Running),
+        outcome => with_outcome(run, outcome),
+    }
+}
+
+/// Who ran a job, when, and what has become of the run.
+pub(crate) fn with_outcome(run: &PastRun, outcome: Outcome) -> String {
     let ago = run.began_ago.map(|ago| format!(" {} ago", seconds(ago))).unwrap_or_default();
-    let holder = &run.holder;
-    let number = run.fencing_token;
-    let end = match run.state {
-        JobState::Started if may_run => "it has not ended".to_owned(),
-        JobState::Started => "it recorded no end: its process died, or lost the lock".to_owned(),
-        JobState::Failed { .. } if run.attempt == 0 => "its command could not start".to_owned(),
-        JobState::Succeeded { took } => format!("it succeeded after {}", seconds(took)),
-        JobState::Failed { took, code: Some(code) } => {
-            format!("it failed with code {code} after {}", seconds(took))
+    let after = match run.state {
+        JobState::Succeeded { took } | JobState::Failed { took, .. } => {
+            format!(" after {}", seconds(took))
         }
-        JobState::Failed { took, .. } => format!("it failed after {}", seconds(took)),
-        _ => "its end is unknown".to_owned(),
+        _ => String::new(),
     };
-    format!("{holder} began{ago}, number {number}; {end}")
+    let end = match outcome {
+        Outcome::Running => "it is running".to_owned(),
+        Outcome::DidNotFinish => {
+            "it did not finish, since its process died or lost the lock".to_owned()
+        }
+        Outcome::Unknown => "the state of the job is unknown".to_owned(),
+        Outcome::Failed if run.attempt == 0 => {
+            "it failed, since its command could not start".to_owned()
+        }
+        Outcome::Failed | Outcome::Succeeded => format!("it {}{after}", in_short(run, outcome)),
+    };
+    format!("{} began{ago} with fencing token {}; {end}", run.holder, run.fencing_token)
+}
+
+/// What has become of a run, in a few words.
+pub(crate) fn in_short(run: &PastRun, outcome: Outcome) -> String {
+    match (outcome, run.state) {
+        (Outcome::Failed, JobState::Failed { code: Some(code), .. }) => {
+            format!("failed with code {code}")
+        }
+        _ => outcome.id().replace('_', " "),
+    }
 }

@@ -71,6 +71,11 @@ impl Object {
         self.member(name, Some(value.to_string()))
     }
 
+    /// A boolean, or null.
+    pub(crate) fn flag_or_null(self, name: &str, value: Option<bool>) -> Self {
+        self.member(name, value.map(|value| value.to_string()))
+    }
+
     /// An object, or null.
     pub(crate) fn object(self, name: &str, value: Option<Self>) -> Self {
         self.member(name, value.map(Self::end))

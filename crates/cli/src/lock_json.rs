@@ -2,10 +2,51 @@
 
 use tenure::{Inspection, JobState, PastRun, Share, Shares, Source};
 
-use crate::{duration::ms, json::Object};
+use crate::{
+    duration::ms,
+    json::Object,
+    judgement::{Job, Judgement, ScheduledRuns},
+};
 
-/// The last run of a job.
-pub(crate) fn of_past_run(run: &PastRun) -> Object {
+/// Appends `state`, and `reason` if the lock is neither held nor free.
+pub(crate) fn with_holding(object: Object, judgement: &Judgement) -> Object {
+    object.text("state", Some(judgement.holding.id())).text("reason", judgement.holding.reason())
+}
+
+/// Appends the job that the lock protects.
+pub(crate) fn with_job(object: Object, judgement: &Judgement) -> Object {
+    let job = judgement.job.as_ref();
+    let object = object
+        .object("job", job.map(of_job))
+        .object("last_run", judgement.last_run().map(of_past_run));
+    if let Some(runs) = judgement.scheduled_runs() {
+        return object.object("schedule", Some(of_schedule(runs)));
+    }
+    match job.and_then(|job| job.schedule.error()) {
+        Some(error) => object.text("schedule_error", Some(error)),
+        None => object,
+    }
+}
+
+fn of_job(job: &Job) -> Object {
+    Object::new()
+        .text("state", Some(job.outcome.id()))
+        .flag_or_null("failed", job.has_failed())
+        .flag_or_null("missed", job.has_missed())
+}
+
+fn of_schedule(runs: &ScheduledRuns) -> Object {
+    Object::new()
+        .text("cron", Some(&runs.expression))
+        .text("tz", Some(&runs.zone))
+        .text("next", runs.next.as_deref())
+        .number("next_in_ms", runs.next_in.map(ms))
+        .flag("missed", runs.missed.is_some())
+        .text("missed_at", runs.missed.as_deref())
+}
+
+/// The record of the last run of a job.
+fn of_past_run(run: &PastRun) -> Object {
     let (state, took, code) = match run.state {
         JobState::Started => ("started", None, None),
         JobState::Succeeded { took } => ("succeeded", Some(took), Some(0)),

@@ -14,6 +14,7 @@ mod failure;
 mod fuzz;
 mod holder;
 mod json;
+mod judgement;
 mod key_argument;
 mod level;
 mod list;

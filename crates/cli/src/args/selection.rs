@@ -31,8 +31,9 @@ impl Selection {
 
     /// The same for a client of the library that has the prefix.
     pub(crate) fn list_options(&self) -> ListOptions {
-        let Some(pattern) = &self.pattern else { return ListOptions::new() };
-        ListOptions::new().pattern(pattern.as_encoded_bytes()).other_libraries(self.finds_foreign)
+        let options = ListOptions::new().unknown_locks(true);
+        let Some(pattern) = &self.pattern else { return options };
+        options.pattern(pattern.as_encoded_bytes()).other_libraries(self.finds_foreign)
     }
 
     /// The key as other commands take it with the same prefix; `None` if it has another prefix.

@@ -17,7 +17,7 @@ use crate::{
     duration::ms,
     json::Object,
     key_argument,
-    lock_json::{of_past_run, with_terms},
+    lock_json::{with_job, with_terms},
     script::doctor_json,
 };
 
@@ -80,11 +80,14 @@ fn of_counts(counts: &Counts) -> Object {
     let object = Object::new()
         .number("total", Some(counts.total))
         .number("held", Some(counts.held))
-        .number("waited", Some(counts.waited))
-        .number("waiters", Some(counts.waiters));
+        .number("waited", counts.waited.known())
+        .number("waiters", counts.waiters.known())
+        .number("jobs", Some(counts.jobs))
+        .number("failed_jobs", counts.failed_jobs.known())
+        .number("missed_jobs", counts.missed_jobs.known());
     let add =
         |object: Object, (state, count): (LockState, u64)| object.number(state.id(), Some(count));
-    counts.by_state.into_iter().fold(object, add)
+    counts.by_state.iter().copied().fold(object, add)
 }
 
 fn of_row((name, lock): Row<'_>, now: Instant) -> Object {
@@ -96,13 +99,14 @@ fn of_row((name, lock): Row<'_>, now: Instant) -> Object {
         .key(name)
         .text("shown", Some(&Shown::new(name).to_string()))
         .text("kind", Some(lock.sample.kind.as_str()))
-        .text("state", Some(lock.state.id()));
-    with_holders(object, holder, share_count)
+        .text("state", Some(lock.state.id()))
+        .text("reason", lock.sample.judgement.holding.reason());
+    let object = with_holders(object, holder, share_count)
         .number("held_ms", lock.held_for(now).map(ms))
         .number("ttl_ms", lock.ttl_left(now).map(ms))
         .number("waiting", inspection.waiting)
-        .number("longest_wait_ms", lock.longest_wait(now).map(ms))
-        .object("last_run", lock.sample.last_run.as_ref().map(of_past_run))
+        .number("longest_wait_ms", lock.longest_wait(now).map(ms));
+    with_job(object, &lock.sample.judgement)
 }
 
 fn of_details((name, lock): Row<'_>, now: Instant) -> Object {

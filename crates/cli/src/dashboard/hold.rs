@@ -7,6 +7,10 @@ use tenure::{FencingToken, Holder};
 /// The state of a lock, as far as samples reveal it. The states that need attention come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockState {
+    /// Too few servers know whether the lock is held.
+    Unknown,
+    /// It is not held, but cannot be acquired.
+    Blocked,
     /// The key has no TTL.
     NoExpiry,
     /// A renewal is overdue: the holder is dead, or does not renew.
@@ -21,7 +25,9 @@ pub(super) enum LockState {
 }
 
 impl LockState {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 8] = [
+        Self::Unknown,
+        Self::Blocked,
         Self::NoExpiry,
         Self::Expiring,
         Self::Undecided,
@@ -33,6 +39,8 @@ impl LockState {
     /// The name in JSON and in metrics.
     pub(super) const fn id(self) -> &'static str {
         match self {
+            Self::Unknown => "unknown",
+            Self::Blocked => "blocked",
             Self::NoExpiry => "no_expiry",
             Self::Expiring => "expiring",
             Self::Undecided => "undecided",

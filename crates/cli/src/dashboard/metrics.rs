@@ -5,31 +5,35 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{
-    JobState,
-    doctor::{Report, Severity},
-};
+use tenure::doctor::{Report, Severity};
 
 use super::{
     board::{Board, Current},
     table::Counts,
     watched::Watched,
 };
+use crate::judgement::Outcome;
 
 /// All metrics. What is not known now is left out, so that Prometheus marks it as stale.
 pub(super) fn text(board: &Board, now: Instant) -> String {
     let mut gauges = Gauges::default();
     let current = board.current();
-    let is_up = u8::from(current.is_some());
-    gauges.one("tenure_dashboard_up", "Whether the dashboard can read the locks.", is_up);
+    let is_complete =
+        current.is_some_and(|current| current.rows().all(|(_, lock)| lock.sample.is_known()));
+    let help = "Whether the dashboard can read all locks.";
+    gauges.one("tenure_dashboard_up", help, u8::from(is_complete));
     if let Some(current) = current {
+        let help = "Whether some locks cannot be read, so that the counts are lower bounds.";
+        gauges.one("tenure_dashboard_incomplete", help, u8::from(!is_complete));
         let age = current.sample_age(now).as_secs_f64();
         gauges.one("tenure_dashboard_sample_age_seconds", "Age of the oldest sample.", age);
         // The first scan finds the locks one by one, and a part of them would look like all.
         if board.scan_interval().is_some() {
             let help = "Whether there are more locks than the dashboard counts.";
             gauges.one("tenure_dashboard_truncated", help, u8::from(board.is_truncated()));
-            of_locks(&mut gauges, current, now);
+            let counted = Counted { current, counts: Counts::of(current.rows()), is_complete, now };
+            counted.locks(&mut gauges);
+            counted.jobs(&mut gauges);
         }
         if let Some(Ok(report)) = current.checkup().map(|checkup| &checkup.report) {
             of_servers(&mut gauges, report);
@@ -38,29 +42,79 @@ pub(super) fn text(board: &Board, now: Instant) -> String {
     gauges.0
 }
 
-fn of_locks(gauges: &mut Gauges, current: Current<'_>, now: Instant) {
-    let counts = Counts::of(current.rows());
-    let by_state = counts.by_state.map(|(state, count)| (state.id(), count));
-    gauges.by("tenure_locks", "Locks in each state.", "state", by_state);
-    gauges.one("tenure_contended_locks", "Locks that have waiters.", counts.waited);
-    gauges.one("tenure_waiters", "Waiters in all queues.", counts.waiters);
-    let longest = |duration: fn(&Watched, Instant) -> Option<Duration>| {
-        let durations = current.rows().filter_map(|(_, lock)| duration(lock, now));
-        durations.max().unwrap_or_default().as_secs_f64()
-    };
-    let wait = longest(Watched::longest_wait);
-    gauges.one("tenure_longest_wait_seconds", "Longest wait that still lasts.", wait);
-    let hold = longest(Watched::held_for);
-    gauges.one("tenure_longest_hold_seconds", "Longest hold that still lasts.", hold);
-    let runs = current.rows().filter_map(|(_, lock)| lock.sample.last_run.as_ref());
-    let failed = runs.filter(|run| matches!(run.state, JobState::Failed { .. })).count();
-    gauges.one("tenure_failed_jobs", "Jobs whose last run failed.", failed);
+/// The locks that the dashboard has read.
+struct Counted<'a> {
+    current: Current<'a>,
+    counts: Counts,
+    is_complete: bool,
+    now: Instant,
 }
 
+impl Counted<'_> {
+    fn locks(&self, gauges: &mut Gauges) {
+        let Counts { by_state, waited, waiters, .. } = &self.counts;
+        let by_state =
+            by_state.iter().filter_map(|(state, count)| Some((state.id(), self.known(*count)?)));
+        gauges.by("tenure_locks", "Locks in each state.", "state", by_state);
+        let waited = waited.known().and_then(|count| self.known(count));
+        gauges.if_known("tenure_contended_locks", "Locks that have waiters.", waited);
+        let waiters = waiters.known().and_then(|count| self.known(count));
+        gauges.if_known("tenure_waiters", "Waiters in all queues.", waiters);
+        let wait = waiters.and_then(|_| self.longest(Watched::longest_wait));
+        gauges.if_known("tenure_longest_wait_seconds", "Longest wait that still lasts.", wait);
+        let hold = self.longest(Watched::held_for);
+        gauges.if_known("tenure_longest_hold_seconds", "Longest hold that still lasts.", hold);
+    }
+
+    fn jobs(&self, gauges: &mut Gauges) {
+        let by_state = OUTCOMES.into_iter().filter_map(|outcome| {
+            let jobs = self.current.rows().filter_map(|(_, lock)| lock.job());
+            let count = jobs.filter(|job| job.outcome == outcome).count();
+            Some((outcome.id(), self.known(count as u64)?))
+        });
+        gauges.by("tenure_jobs", "Jobs by the state of their last run.", "state", by_state);
+        let failed = self.counts.failed_jobs.known().and_then(|count| self.known(count));
+        gauges.if_known(
+            "tenure_failed_jobs",
+            "Jobs whose last run failed or did not finish.",
+            failed,
+        );
+        let missed = self.counts.missed_jobs.known().and_then(|count| self.known(count));
+        gauges.if_known(
+            "tenure_missed_jobs",
+            "Jobs without a run for their latest scheduled time.",
+            missed,
+        );
+        let next = self.current.rows().filter_map(|(_, lock)| lock.next_run_in(self.now)).min();
+        let help = "Time until the next scheduled run of any job.";
+        gauges.if_known("tenure_next_run_seconds", help, next.map(|next| next.as_secs_f64()));
+    }
+
+    /// A count, unless it is a zero that only says that locks are missing.
+    fn known(&self, count: u64) -> Option<u64> {
+        (count > 0 || self.is_complete).then_some(count)
+    }
+
+    fn longest(&self, duration: fn(&Watched, Instant) -> Option<Duration>) -> Option<f64> {
+        match self.current.rows().filter_map(|(_, lock)| duration(lock, self.now)).max() {
+            Some(longest) => Some(longest.as_secs_f64()),
+            None => self.is_complete.then_some(0.0),
+        }
+    }
+}
+
+const OUTCOMES: [Outcome; 5] = [
+    Outcome::Running,
+    Outcome::Succeeded,
+    Outcome::Failed,
+    Outcome::DidNotFinish,
+    Outcome::Unknown,
+];
+
 fn of_servers(gauges: &mut Gauges, report: &Report) {
-    gauges.one("tenure_servers", "Primaries or voters.", report.servers.len());
+    gauges.one("tenure_servers", "Primaries, or servers of a quorum.", report.servers.len());
     let voting = report.servers.iter().filter(|server| server.votes).count();
-    gauges.one("tenure_voting_servers", "Primaries or voters that grant locks.", voting);
+    gauges.one("tenure_voting_servers", "Servers that grant locks.", voting);
     let by_severity = [Severity::Critical, Severity::Warning, Severity::Unknown].map(|severity| {
         let findings = report.findings.iter().chain(&report.unknowns);
         (severity.id(), findings.filter(|finding| finding.severity == severity).count())
@@ -76,6 +130,12 @@ impl Gauges {
     fn one(&mut self, name: &str, help: &str, value: impl Display) {
         self.declare(name, help);
         _ = writeln!(self.0, "{name} {value}");
+    }
+
+    fn if_known(&mut self, name: &str, help: &str, value: Option<impl Display>) {
+        if let Some(value) = value {
+            self.one(name, help, value);
+        }
     }
 
     fn by(

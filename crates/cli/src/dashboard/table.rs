@@ -10,6 +10,7 @@ use tenure::HolderLabel;
 use tenure_core::Shown;
 
 use super::{hold::LockState, watched::Watched};
+use crate::judgement::{Holding, Job, JobSchedule, Outcome};
 
 /// A lock with its key, which lacks the dashboard's prefix.
 pub(super) type Row<'a> = (&'a [u8], &'a Watched);
@@ -20,12 +21,15 @@ pub(super) struct TableQuery {
     /// In lower case.
     filter: String,
     state: Option<LockState>,
-    only_waited: bool,
+    group: Option<Group>,
     column: Column,
     is_descending: bool,
     pub(super) offset: usize,
     pub(super) limit: usize,
 }
+
+/// Says whether a lock belongs to a group that is not a state.
+type Group = fn(&Watched) -> bool;
 
 /// Gives the value by which a row is sorted.
 type Column = for<'a> fn(Row<'a>, Instant) -> SortKey<'a>;
@@ -34,7 +38,10 @@ type Column = for<'a> fn(Row<'a>, Instant) -> SortKey<'a>;
 enum SortKey<'a> {
     Text(&'a [u8]),
     State(LockState),
-    Count(u64),
+    MissedJob,
+    Job(Outcome),
+    NoJob,
+    Count(Option<u64>),
     Time(Option<Duration>),
 }
 
@@ -46,11 +53,15 @@ impl TableQuery {
     /// What is wrong, without repeating the value.
     pub(super) fn read(query: &HashMap<String, String>) -> Result<Self, &'static str> {
         let value = |name| query.get(name).map(String::as_str).filter(|value| !value.is_empty());
+        let group = value("state").and_then(group);
         let state = match value("state") {
-            None | Some("waited") => None,
+            None => None,
+            Some(_) if group.is_some() => None,
             Some(id) => {
                 let state = LockState::ALL.into_iter().find(|state| state.id() == id);
-                Some(state.ok_or("state is not the state of a lock, or waited")?)
+                Some(state.ok_or(
+                    "state is not the state of a lock, waited, jobs, failed_jobs or missed_jobs",
+                )?)
             }
         };
         let is_descending = match value("order") {
@@ -65,7 +76,7 @@ impl TableQuery {
         Ok(Self {
             filter: value("filter").unwrap_or_default().to_lowercase(),
             state,
-            only_waited: value("state") == Some("waited"),
+            group,
             column: column(value("sort").unwrap_or("key")).ok_or("sort is not a column")?,
             is_descending,
             offset: offset.map_err(|_| "offset is not a number")?,
@@ -95,9 +106,19 @@ impl TableQuery {
                 || lock.label().is_some_and(|label| contains(label.to_string()))
         };
         self.state.is_none_or(|state| state == lock.state)
-            && (!self.only_waited || lock.waiting() > 0)
+            && self.group.is_none_or(|has| has(lock))
             && (self.filter.is_empty() || has_text())
     }
+}
+
+fn group(name: &str) -> Option<Group> {
+    Some(match name {
+        "waited" => |lock| lock.waiting() > Some(0),
+        "jobs" => |lock| lock.job().is_some(),
+        "failed_jobs" => |lock| lock.job().and_then(Job::has_failed) == Some(true),
+        "missed_jobs" => |lock| lock.job().and_then(Job::has_missed) == Some(true),
+        _ => return None,
+    })
 }
 
 fn column(name: &str) -> Option<Column> {
@@ -114,34 +135,80 @@ fn column(name: &str) -> Option<Column> {
         },
         "waiting" => |(_, lock), _| Count(lock.waiting()),
         "longest_wait" => |(_, lock), now| Time(lock.longest_wait(now)),
+        "job" => |(_, lock), _| match lock.job() {
+            Some(job) if job.has_missed() == Some(true) => SortKey::MissedJob,
+            Some(job) => SortKey::Job(job.outcome),
+            None => SortKey::NoJob,
+        },
+        "last_run" => {
+            |(_, lock), _| Time(lock.sample.judgement.last_run().and_then(|run| run.began_ago))
+        }
+        "next_run" => |(_, lock), now| Time(Some(lock.next_run_in(now).unwrap_or(Duration::MAX))),
         _ => return None,
     })
 }
 
-/// The numbers of locks and of their waiters.
-#[derive(Debug)]
+/// A sum, some of whose terms may be unknown.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Tally {
+    sum: u64,
+    has_unknown: bool,
+}
+
+impl Tally {
+    fn add(&mut self, term: Option<impl Into<u64>>) {
+        match term {
+            Some(term) => self.sum = self.sum.saturating_add(term.into()),
+            None => self.has_unknown = true,
+        }
+    }
+
+    /// The sum of the known terms. `None` instead of a zero that may be false.
+    pub(super) fn known(self) -> Option<u64> {
+        (self.sum > 0 || !self.has_unknown).then_some(self.sum)
+    }
+}
+
+/// The numbers of locks, of their waiters, and of jobs.
+#[derive(Debug, Default)]
 pub(super) struct Counts {
-    pub(super) by_state: [(LockState, u64); LockState::ALL.len()],
+    pub(super) by_state: Vec<(LockState, u64)>,
     pub(super) total: u64,
     pub(super) held: u64,
     /// The locks that have waiters.
-    pub(super) waited: u64,
-    pub(super) waiters: u64,
+    pub(super) waited: Tally,
+    pub(super) waiters: Tally,
+    pub(super) jobs: u64,
+    pub(super) failed_jobs: Tally,
+    pub(super) missed_jobs: Tally,
 }
 
 impl Counts {
     pub(super) fn of<'a>(rows: impl Iterator<Item = Row<'a>>) -> Self {
-        let by_state = LockState::ALL.map(|state| (state, 0));
-        let mut counts = Self { by_state, total: 0, held: 0, waited: 0, waiters: 0 };
+        let by_state = LockState::ALL.map(|state| (state, 0)).into();
+        let mut counts = Self { by_state, ..Self::default() };
         for (_, lock) in rows {
             for (state, count) in &mut counts.by_state {
                 *count += u64::from(*state == lock.state);
             }
             counts.total += 1;
-            counts.held += u64::from(lock.state != LockState::Free);
-            counts.waited += u64::from(lock.waiting() > 0);
-            counts.waiters = counts.waiters.saturating_add(lock.waiting());
+            counts.held += u64::from(lock.sample.judgement.holding == Holding::Held);
+            counts.waited.add(lock.waiting().map(|count| count > 0));
+            counts.waiters.add(lock.waiting());
+            if let Some(job) = lock.job() {
+                counts.add_job(job);
+            }
         }
         counts
+    }
+
+    fn add_job(&mut self, job: &Job) {
+        self.jobs += 1;
+        self.failed_jobs.add(job.has_failed());
+        let has_no_schedule =
+            job.outcome != Outcome::Unknown && matches!(job.schedule, JobSchedule::None);
+        if !has_no_schedule {
+            self.missed_jobs.add(job.has_missed());
+        }
     }
 }

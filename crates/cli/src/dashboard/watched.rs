@@ -2,20 +2,23 @@
 
 use std::time::{Duration, Instant};
 
-use tenure::{Holder, HolderLabel, Inspection, ListedLock, LockKey, LockKind, PastRun, TtlLeft};
+use tenure::{Holder, HolderLabel, Inspection, ListedLock, LockKey, LockKind, TtlLeft};
 
 use super::{
     hold::{Hold, LockState, TtlSample},
     timeline::{Occupancy, Span, Timeline},
 };
-use crate::holder::is_cooling_down;
+use crate::{
+    holder::is_cooling_down,
+    judgement::{Holding, Job, Judgement},
+};
 
 /// A lock, as the servers read it at some moment between `asked` and `answered`.
 #[derive(Debug)]
 pub(super) struct Sample {
     pub(super) kind: LockKind,
     pub(super) inspection: Inspection,
-    pub(super) last_run: Option<PastRun>,
+    pub(super) judgement: Judgement,
     pub(super) asked: Instant,
     pub(super) answered: Instant,
 }
@@ -23,8 +26,9 @@ pub(super) struct Sample {
 impl Sample {
     /// The sample of an entry that has just arrived.
     pub(super) fn of(listed: ListedLock, asked: Instant) -> (LockKey, Self) {
-        let ListedLock { key, kind, inspection, last_run, .. } = listed;
-        (key, Self { kind, inspection, last_run, asked, answered: Instant::now() })
+        let judgement = Judgement::of_listed(&listed);
+        let ListedLock { key, kind, inspection, .. } = listed;
+        (key, Self { kind, inspection, judgement, asked, answered: Instant::now() })
     }
 
     /// The sample that follows this one if a listing no longer has the lock.
@@ -34,14 +38,32 @@ impl Sample {
         inspection.shares = None;
         inspection.waiters.clear();
         inspection.waiting = inspection.waiting.and(Some(0));
-        Self { kind: self.kind, inspection, last_run: None, asked, answered }
+        let judgement = Judgement { holding: Holding::Free, job: None };
+        Self { kind: self.kind, inspection, judgement, asked, answered }
+    }
+
+    /// Whether the servers knew if the lock is held.
+    pub(super) const fn is_known(&self) -> bool {
+        self.judgement.is_known()
+    }
+
+    /// Keeps what a lock is used as while its servers do not tell.
+    fn inherit(&mut self, before: &Self) {
+        if self.is_known() || self.judgement.job.is_some() {
+            return;
+        }
+        self.kind = before.kind;
+        if before.judgement.job.is_some() {
+            self.judgement.job = Some(Job::UNKNOWN);
+        }
     }
 
     /// Whether `tenure list` would show the lock.
     fn is_in_use(&self) -> bool {
         self.inspection.held.is_some()
             || !self.inspection.waiters.is_empty()
-            || self.last_run.is_some()
+            || self.judgement.job.is_some()
+            || !self.is_known()
     }
 }
 
@@ -57,18 +79,25 @@ pub(super) struct Watched {
 
 impl Watched {
     /// The lock after another sample, or after its first. It keeps at most `spans` spans.
-    pub(super) fn after(before: Option<Self>, sample: Sample, spans: usize) -> Self {
+    pub(super) fn after(before: Option<Self>, mut sample: Sample, spans: usize) -> Self {
+        if let Some(before) = &before {
+            sample.inherit(&before.sample);
+        }
         let Sample { asked, answered, .. } = sample;
         let (mut timeline, hold, last_used) = match before {
             Some(before) => (before.timeline, before.hold, before.last_used),
             None => (Timeline::default(), None, answered),
         };
-        let occupancy = Some(Occupancy::of(&sample.inspection));
+        let occupancy = sample.is_known().then(|| Occupancy::of(&sample.inspection));
         timeline.record(Span { from: answered, occupancy }, spans);
-        let (state, hold) = match &sample.inspection.held {
-            None => (LockState::Free, None),
-            Some(held) if is_cooling_down(&held.holder) => (LockState::CoolingDown, None),
-            Some(held) => match held.ttl_left {
+        let (state, hold) = match (&sample.judgement.holding, &sample.inspection.held) {
+            (Holding::Unknown(_), _) => (LockState::Unknown, hold),
+            (Holding::Blocked(_), _) => (LockState::Blocked, None),
+            (Holding::Free, _) | (Holding::Held, None) => (LockState::Free, None),
+            (Holding::Held, Some(held)) if is_cooling_down(&held.holder) => {
+                (LockState::CoolingDown, None)
+            }
+            (Holding::Held, Some(held)) => match held.ttl_left {
                 TtlLeft::Never => (LockState::NoExpiry, None),
                 TtlLeft::Ends(left) => {
                     let grant = (held.holder.clone(), sample.inspection.last_number);
@@ -115,8 +144,17 @@ impl Watched {
         Some(left.saturating_sub(self.age(now)))
     }
 
-    pub(super) fn waiting(&self) -> u64 {
-        self.sample.inspection.waiting.unwrap_or_default()
+    /// `None` if the lock is unknown, or on a quorum, which has no queue.
+    pub(super) const fn waiting(&self) -> Option<u64> {
+        self.sample.inspection.waiting
+    }
+
+    pub(super) const fn job(&self) -> Option<&Job> {
+        self.sample.judgement.job.as_ref()
+    }
+
+    pub(super) fn next_run_in(&self, now: Instant) -> Option<Duration> {
+        Some(self.sample.judgement.scheduled_runs()?.next_in?.saturating_sub(self.age(now)))
     }
 
     pub(super) fn longest_wait(&self, now: Instant) -> Option<Duration> {

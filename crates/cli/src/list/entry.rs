@@ -2,26 +2,28 @@
 
 use std::time::Duration;
 
-use tenure::{Inspection, JobState, ListedLock, PastRun, TtlLeft};
+use tenure::{Inspection, ListedLock, TtlLeft};
 
 use crate::{
     args::Prefix,
     duration::{ms, seconds},
-    holder::{exact, members},
+    holder::{exact, in_short, members},
     json::Object,
+    judgement::{Holding, Job, JobSchedule, Judgement},
     key_argument,
-    lock_json::{of_past_run, with_inspection},
+    lock_json::{with_holding, with_inspection, with_job},
 };
 
 /// The headings of the cells of [`row`].
-pub(super) const HEADINGS: [&str; 8] =
-    ["KEY", "KIND", "HOLDER", "HELD", "TTL", "WAITERS", "LONGEST WAIT", "LAST RUN"];
+pub(super) const HEADINGS: [&str; 9] =
+    ["KEY", "KIND", "HOLDER", "HELD", "TTL", "WAITERS", "LONGEST WAIT", "LAST RUN", "NEXT RUN"];
 
 /// Stands for a holder of another library. A listing does not have its value.
 const FOREIGN: &str = "another library";
 
 /// The cells for the lock with this name. A dash stands for what is unknown or does not apply.
-pub(super) fn row(name: &[u8], lock: &ListedLock) -> [String; 8] {
+pub(super) fn row(name: &[u8], lock: &ListedLock) -> [String; 9] {
+    let judgement = Judgement::of_listed(lock);
     let inspection = &lock.inspection;
     let ttl = inspection.held.as_ref().map(|held| match held.ttl_left {
         TtlLeft::Ends(left) => seconds(left),
@@ -30,12 +32,13 @@ pub(super) fn row(name: &[u8], lock: &ListedLock) -> [String; 8] {
     let cells = [
         Some(key_argument::of(name)),
         Some(lock.kind.to_string()),
-        holder(inspection),
+        holder(&judgement.holding, inspection),
         inspection.held_for().map(seconds),
         ttl,
         inspection.waiting.map(|count| count.to_string()),
         longest_wait(inspection).map(seconds),
-        lock.last_run.as_ref().map(|run| last_run(run, inspection.held.is_some())),
+        judgement.job.as_ref().and_then(last_run),
+        judgement.job.as_ref().and_then(next_run),
     ];
     cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
 }
@@ -52,13 +55,22 @@ pub(super) fn json(name: &[u8], prefix: &Prefix, lock: &ListedLock) -> Object {
         .prefix(prefix)
         .text("id", Some(&key_argument::hex(name)))
         .text("kind", Some(lock.kind.as_str()));
-    with_inspection(object, inspection, holder.as_deref())
-        .number("longest_wait_ms", longest_wait(inspection).map(ms))
-        .object("last_run", lock.last_run.as_ref().map(of_past_run))
+    let judgement = Judgement::of_listed(lock);
+    let object = with_holding(object, &judgement);
+    let object = if judgement.is_known() {
+        with_inspection(object, inspection, holder.as_deref())
+    } else {
+        object.text("held", None)
+    };
+    with_job(object.number("longest_wait_ms", longest_wait(inspection).map(ms)), &judgement)
 }
 
-fn holder(inspection: &Inspection) -> Option<String> {
-    let holder = &inspection.held.as_ref()?.holder;
+fn holder(holding: &Holding, inspection: &Inspection) -> Option<String> {
+    let holder = match holding {
+        Holding::Free => return None,
+        Holding::Blocked(_) | Holding::Unknown(_) => return Some(holding.id().to_owned()),
+        Holding::Held => &inspection.held.as_ref()?.holder,
+    };
     Some(match &inspection.shares {
         Some(shares) => members(shares),
         None if holder.is_foreign() => FOREIGN.to_owned(),
@@ -70,18 +82,26 @@ fn longest_wait(inspection: &Inspection) -> Option<Duration> {
     inspection.waiters.iter().filter_map(|waiter| inspection.waiting_for(waiter)).max()
 }
 
-/// How the run ended, and when it began.
-fn last_run(run: &PastRun, is_held: bool) -> String {
-    let end = match run.state {
-        JobState::Started if is_held => "running".to_owned(),
-        JobState::Started => "did not finish".to_owned(),
-        JobState::Succeeded { .. } => "succeeded".to_owned(),
-        JobState::Failed { code: Some(code), .. } => format!("failed with code {code}"),
-        JobState::Failed { .. } => "failed".to_owned(),
-        _ => "unknown".to_owned(),
+/// What has become of the last run, and when it began.
+fn last_run(job: &Job) -> Option<String> {
+    let run = job.last_run.as_ref()?;
+    let outcome = in_short(run, job.outcome);
+    Some(match run.began_ago {
+        Some(ago) => format!("{outcome}, began {} ago", seconds(ago)),
+        None => outcome,
+    })
+}
+
+/// The next scheduled time, and the latest one if that was missed.
+fn next_run(job: &Job) -> Option<String> {
+    let runs = match &job.schedule {
+        JobSchedule::None => return None,
+        JobSchedule::Unknown(_) => return Some("unknown".to_owned()),
+        JobSchedule::Known(runs) => runs,
     };
-    match run.began_ago {
-        Some(ago) => format!("{end}, began {} ago", seconds(ago)),
-        None => end,
-    }
+    let next = runs.next.as_deref().unwrap_or("never");
+    Some(match &runs.missed {
+        Some(missed) => format!("{next} (missed {missed})"),
+        None => next.to_owned(),
+    })
 }

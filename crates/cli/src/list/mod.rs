@@ -11,7 +11,7 @@ use tenure::{ListError, blocking::Client};
 use self::{progress::ProgressLine, table::Table};
 use crate::{
     args::ListArgs,
-    client::connect,
+    client::{connect, require_stores},
     exit,
     failure::{Failure, chain, indeterminate},
     messages::print_message,
@@ -25,6 +25,7 @@ use crate::{
 /// A [`Failure`] if the pattern is invalid, if the list is incomplete, or if the output cannot be
 /// written.
 pub(crate) fn list(wanted: &ListArgs) -> Result<u8, Failure> {
+    require_stores(&wanted.server)?;
     let client = connect(&wanted.server)?.with_prefix(wanted.selection.prefix.as_str());
     match print(&Client::from(client), wanted) {
         Ok(Ok(0)) if !wanted.json && io::stdout().is_terminal() => {

@@ -10,8 +10,6 @@ mod init;
 mod leader;
 mod node;
 mod ping;
-#[cfg(feature = "cron")]
-mod schedule;
 mod status;
 
 use tenure::{Client, Lock, NodeError, Share, blocking};

@@ -3,26 +3,28 @@
 use std::{panic::resume_unwind, thread};
 
 use tenure::{
-    InspectError, Inspection, LockOptions, NodeReport, PastRun, Renewal, Shares, Source,
-    blocking::Lock,
+    InspectError, Inspection, JobState, ListOptions, LockOptions, NodeReport, PastRun, Renewal,
+    Shares, Source,
+    blocking::{Client, Lock},
 };
 
-#[cfg(feature = "cron")]
-use super::schedule::JobSchedule;
-use super::{blocking_lock, node};
+use super::{blocking_client, node};
 use crate::{
     args::{LockArgs, StatusArgs},
+    client::require_stores,
     duration::seconds,
     exit,
     failure::{Failure, chain, indeterminate, of_config},
-    holder::{described, exact, of_run, of_share},
+    holder::{described, exact, of_share, with_outcome},
     json::Object,
+    judgement::{Holding, Job, JobSchedule, Judgement},
     level::shortcomings,
-    lock_json::{of_past_run, with_inspection},
+    lock_json::{with_holding, with_inspection, with_job},
+    messages::one_line,
     output::show,
 };
 
-/// Prints the holder, the waiters and, with several servers, which of them vote.
+/// Prints the holder, the waiters, the job and, for a quorum, which servers grant locks.
 ///
 /// # Errors
 ///
@@ -35,55 +37,98 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<u8, Failure> {
             indeterminate(&format!("could not determine whether the lock {key} is held"), &error)
         }
     };
-    let mut lock = blocking_lock(&wanted.lock)?;
+    require_stores(&wanted.lock.server)?;
+    let client = blocking_client(&wanted.lock)?;
+    let lock = client.lock(wanted.lock.key.as_encoded_bytes());
+    let mut lock = lock.with_options(wanted.lock.policy.lock_options());
     if let Some(longest) = wanted.max_ttl {
         let options = LockOptions::new().renewal(Renewal::Manual).ttl(longest).max_ttl(longest);
         lock = lock.with_options(options);
     }
-    let (inspection, nodes, last_run) = asked(&lock, wanted.allow_stale);
+    let (mut inspection, nodes, last_run) = asked(&lock, wanted.allow_stale);
     let nodes = nodes.map_err(failed)?;
-    // A single server always votes.
+    // A single server always grants locks.
     let names_the_servers =
         nodes.len() > 1 || nodes.iter().any(|node| !shortcomings(node).is_empty());
     let nodes = if names_the_servers { nodes } else { Vec::new() };
-    let inspection = inspection.map_err(failed);
+    if let Ok(inspection) = &mut inspection {
+        leave_out_dead_waiters(&client, &lock, inspection);
+    }
+    let (judgement, run_error) = judged(&lock, inspection.as_ref(), last_run);
     let known = inspection.as_ref().ok();
-    // Only a job has one, so other locks cost no further request.
-    #[cfg(feature = "cron")]
-    let schedule = match (known, &last_run) {
-        (Some(_), Some(Ok(Some(_)))) => JobSchedule::read(&lock),
-        _ => JobSchedule::NONE,
-    };
     let text = if wanted.json {
-        let object = json(&wanted.lock, known, &last_run);
-        #[cfg(feature = "cron")]
-        let object = schedule.append_to(object);
+        let object = json(&wanted.lock, known, &judgement);
+        let object = match &run_error {
+            Some(error) => object.text("last_run_error", Some(error)),
+            None if wanted.allow_stale => object,
+            None => with_job(object, &judgement),
+        };
         with_nodes(object, &nodes).line()
     } else {
-        let may_run = known.is_none_or(|inspection| inspection.held.is_some());
-        let last_run = match &last_run {
-            None => None,
-            Some(Ok(run)) => run.as_ref().map(|run| of_run(run, may_run)),
-            Some(Err(error)) => known.map(|_| format!("unknown: {}", chain(error))),
-        };
-        let runs = last_run.map(|run| format!("last run: {run}\n")).unwrap_or_default();
-        #[cfg(feature = "cron")]
-        let runs = runs + &schedule.lines();
-        known.map(words).unwrap_or_default()
-            + &runs
+        known.map(|inspection| words(&judgement.holding, inspection)).unwrap_or_default()
+            + &run_error.map(|error| format!("last run: unknown: {error}\n")).unwrap_or_default()
+            + &judgement.job.as_ref().map(job_lines).unwrap_or_default()
             + &nodes.iter().map(node::lines).collect::<String>()
     };
     let shown = show(&text);
-    let code = match inspection? {
-        Inspection { held: Some(_), .. } => 0,
-        Inspection { fault: Some(_), .. } => exit::UNKNOWN,
-        _ => exit::NO,
+    inspection.map_err(failed)?;
+    let code = match judgement.holding {
+        Holding::Held => 0,
+        Holding::Free => exit::NO,
+        Holding::Blocked(_) | Holding::Unknown(_) => exit::UNKNOWN,
     };
     shown.map(|()| code)
 }
 
-/// The last run of the job that the lock protects, if there was one; `None` if nobody asked for it.
-type LastRun = Option<Result<Option<PastRun>, InspectError>>;
+/// The last run of the job that the lock protects, if there was one.
+type LastRun = Result<Option<PastRun>, InspectError>;
+
+/// The judgement, and why the last run is unknown although the lock is known.
+fn judged(
+    lock: &Lock,
+    inspection: Result<&Inspection, &InspectError>,
+    last_run: LastRun,
+) -> (Judgement, Option<String>) {
+    let inspection = match inspection {
+        Ok(inspection) => inspection,
+        Err(error) => {
+            let last_run = last_run.unwrap_or_default();
+            return (Judgement::of(Err(chain(error)), last_run, JobSchedule::None), None);
+        }
+    };
+    let last_run = match last_run {
+        // It may have ended before the lock was read.
+        Ok(Some(run)) if run.state == JobState::Started => lock.last_run(),
+        last_run => last_run,
+    };
+    let error = last_run.as_ref().err().map(|error| chain(error));
+    let last_run = last_run.unwrap_or_default();
+    // Only a job has one, so other locks cost no further request.
+    let schedule = match last_run {
+        #[cfg(feature = "cron")]
+        Some(_) => JobSchedule::of(&lock.schedule()),
+        _ => JobSchedule::None,
+    };
+    (Judgement::of(Ok(inspection), last_run, schedule), error)
+}
+
+/// A dead waiter stays in the queue until the next release, and only a listing asks who is alive.
+/// If the listing fails, all waiters stay.
+fn leave_out_dead_waiters(client: &Client, lock: &Lock, inspection: &mut Inspection) {
+    let Ok(key) = lock.key() else { return };
+    if inspection.waiters.is_empty() || inspection.source != Source::Primary {
+        return;
+    }
+    let alive = match client.list(ListOptions::new().only([key.clone()])).next() {
+        Some(Ok(listed)) => listed.inspection.waiters,
+        Some(Err(_)) => return,
+        None => Vec::new(),
+    };
+    let before = inspection.waiters.len();
+    inspection.waiters.retain(|waiter| alive.iter().any(|one| one.ticket == waiter.ticket));
+    let dead = (before - inspection.waiters.len()) as u64;
+    inspection.waiting = inspection.waiting.map(|count| count.saturating_sub(dead));
+}
 
 /// Sends all requests at once, since a silent server delays each.
 fn asked(
@@ -92,7 +137,7 @@ fn asked(
 ) -> (Result<Inspection, InspectError>, Result<Vec<NodeReport>, InspectError>, LastRun) {
     thread::scope(|scope| {
         // Only the lock itself is read at a replica.
-        let last_run = scope.spawn(|| (!allow_stale).then(|| lock.last_run()));
+        let last_run = scope.spawn(|| if allow_stale { Ok(None) } else { lock.last_run() });
         let nodes = scope.spawn(|| lock.nodes());
         let inspection = if allow_stale { lock.inspect_stale() } else { lock.inspect() };
         let nodes = nodes.join().unwrap_or_else(|panic| resume_unwind(panic));
@@ -101,12 +146,12 @@ fn asked(
 }
 
 /// Describes the holder and the waiters.
-fn words(inspection: &Inspection) -> String {
-    let free = || match inspection.fault {
-        Some(fault) => format!("not held, but cannot be acquired: {fault}"),
-        None => "free".to_owned(),
+fn words(holding: &Holding, inspection: &Inspection) -> String {
+    let mut text = match holding {
+        Holding::Held => format!("held by {}", described(inspection).unwrap_or_default()),
+        Holding::Blocked(reason) => format!("not held, but cannot be acquired: {reason}"),
+        Holding::Free | Holding::Unknown(_) => holding.id().to_owned(),
     };
-    let mut text = described(inspection).map_or_else(free, |holder| format!("held by {holder}"));
     text += match inspection.source {
         Source::Primary => "",
         Source::Replica => ", according to a replica, which may be out of date",
@@ -129,7 +174,28 @@ fn words(inspection: &Inspection) -> String {
     text
 }
 
-/// One line for each share.
+/// Describes the last, the missed and the next run.
+fn job_lines(job: &Job) -> String {
+    let mut text = String::new();
+    if let Some(run) = &job.last_run {
+        text += &format!("last run: {}\n", with_outcome(run, job.outcome));
+    }
+    let runs = match &job.schedule {
+        JobSchedule::None => return text,
+        JobSchedule::Unknown(error) => {
+            return text + &format!("next run: unknown: {}\n", one_line(error));
+        }
+        JobSchedule::Known(runs) => runs,
+    };
+    if let Some(missed) = &runs.missed {
+        text += &format!("missed run: {missed}\n");
+    }
+    let next = runs.next.as_deref().unwrap_or("never");
+    let left = runs.next_in.map(|left| format!(", in {}", seconds(left))).unwrap_or_default();
+    text + &format!("next run: {next}{left}, by '{}' in {}\n", runs.expression, runs.zone)
+}
+
+/// One line for each reader or permit holder.
 fn share_lines(shares: &Shares) -> String {
     let mut text = String::new();
     for one in &shares.holders {
@@ -145,18 +211,13 @@ fn share_lines(shares: &Shares) -> String {
     text
 }
 
-fn json(lock: &LockArgs, inspection: Option<&Inspection>, last_run: &LastRun) -> Object {
+fn json(lock: &LockArgs, inspection: Option<&Inspection>, judgement: &Judgement) -> Object {
     let object = Object::new().key(lock.key.as_encoded_bytes()).prefix(&lock.prefix);
-    match (inspection, last_run) {
-        (None, _) => object.text("held", None),
-        (Some(inspection), None) => of_lock(object, inspection),
-        (Some(inspection), Some(Ok(run))) => {
-            of_lock(object, inspection).object("last_run", run.as_ref().map(of_past_run))
-        }
-        (Some(inspection), Some(Err(error))) => {
-            of_lock(object, inspection).text("last_run_error", Some(&chain(error)))
-        }
-    }
+    let object = match inspection {
+        Some(inspection) => of_lock(object, inspection),
+        None => object.text("held", None),
+    };
+    with_holding(object, judgement)
 }
 
 fn with_nodes(object: Object, nodes: &[NodeReport]) -> Object {

@@ -141,3 +141,16 @@ fn a_list_needs_a_majority_and_is_unknown_without_one() {
     }
     at(&three[0].url(), "list order:[").run().code(64).mentions(&["pattern"]);
 }
+
+#[test]
+fn a_mistyped_store_is_not_created_and_not_called_free() {
+    let dir = tenure_testkit::TempDir::new();
+    let path = dir.path().join("lcoks.db").display().to_string();
+    let store = format!("file://{path}");
+    for line in ["list", "list --json", "status k", "status --json k"] {
+        at(&store, line).run().code(69).stdout("").mentions(&["there is no store at", &path]);
+    }
+    assert!(!std::path::Path::new(&path).exists());
+    at(&store, "ping").run().code(0);
+    at(&store, "status k").run().code(1).stdout("free\n");
+}

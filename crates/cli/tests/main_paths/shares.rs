@@ -11,7 +11,7 @@ fn readers_hold_together_and_a_waiting_writer_stops_later_ones() {
         let key = key();
         let first = acquired(servers, &format!("-s --label first {key}"));
         at(servers, &format!("run --shared -n {key} true")).run().code(0).silent();
-        at(servers, &format!("run -n {key} true")).run().code(75).mentions(&["held by 1 share"]);
+        at(servers, &format!("run -n {key} true")).run().code(75).mentions(&["held by 1 reader"]);
         let writer = at(servers, &format!("run --label writer {key} echo written")).start();
         until_status(servers, &key, "writer waits");
         let refused = at(servers, &format!("run -s -n {key} true")).run();

@@ -22,9 +22,16 @@ impl Setups {
         opened(&servers);
         let three = servers.each_ref().map(|one| format!("{}?durable=yes", one.url()));
         let dir = TempDir::new();
-        let store = format!("file://{}", dir.path().join("locks.db").display());
+        let store = store_in(&dir);
         Self { urls: [shared().url(), three.join(","), store], _servers: servers, dir }
     }
+}
+
+/// Creates a store, which `status` and `list` would not do, and returns its address.
+fn store_in(dir: &TempDir) -> String {
+    let store = format!("file://{}", dir.path().join("locks.db").display());
+    at(&store, "ping").run().code(0);
+    store
 }
 
 /// One server, a quorum and a store, which tests share.
@@ -36,9 +43,10 @@ pub(crate) fn everywhere() -> [&'static str; 3] {
 /// The shared server and, where the system has one, a shared store.
 pub(crate) fn server_and_store() -> Vec<String> {
     static DIR: LazyLock<TempDir> = LazyLock::new(TempDir::new);
+    static STORE: LazyLock<String> = LazyLock::new(|| store_in(&DIR));
     let mut urls = vec![shared().url()];
     if cfg!(all(target_os = "linux", not(tenure_portable))) {
-        urls.push(format!("file://{}", DIR.path().join("locks.db").display()));
+        urls.push(STORE.clone());
     }
     urls
 }

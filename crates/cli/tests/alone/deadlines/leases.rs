@@ -158,6 +158,6 @@ fn the_loss_of_a_share_ends_its_command() {
         let run = at(servers, &format!("run -s --ttl 3 {key}"));
         let ran = run.sh("$T release $TENURE_KEY; exec sleep 600").run();
         ran.code(70).mentions(&["lost the lock", &key]);
-        until_status(servers, &key, "held by 1 share\n");
+        until_status(servers, &key, "held by 1 reader\n");
     }
 }

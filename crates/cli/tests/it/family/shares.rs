@@ -24,7 +24,7 @@ fn the_token_of_a_share_extends_and_releases_only_that_share() {
         with_token("release").run().code(0).silent();
         with_token("extend --ttl 1h").run().code(1).mentions(&["no longer held"]);
         let status = at(servers, &format!("status {key}")).run().code(0).stdout;
-        assert!(status.starts_with("held by 1 share\nother holds it"), "{status}");
+        assert!(status.starts_with("held by 1 permit holder\nother holds it"), "{status}");
     }
 }
 
@@ -37,7 +37,7 @@ fn status_lists_shares_and_waiting_shares() {
         let waiter = at(servers, &format!("run --limit 3 --label next {key} true")).start();
         let status = until_status(servers, &key, "next waits");
         let lines = [
-            "held by 2 shares with 3 permits\n",
+            "held by 2 readers and permit holders with 3 permits\n",
             "trainer holds it with 2 of 3 permits (ends in ",
             "reader holds it as a reader (ends in ",
             ", with 1 of 3 permits\n",
@@ -63,7 +63,7 @@ fn a_wait_for_ones_own_share_is_reported() {
     for servers in with_shares() {
         let script = "$T run -s $TENURE_KEY true; exec $T run $TENURE_KEY true";
         let running = at(servers, "run -s").args([key()]).sh(script).start();
-        assert_has(&running.first_words(), &["held by 1 share", "it may wait for itself"]);
+        assert_has(&running.first_words(), &["held by 1 reader", "it may wait for itself"]);
         running.signal(Signal::TERM);
         running.wait().code(143);
     }

@@ -1,0 +1,92 @@
+//! What has become of the last run of a job.
+
+use std::time::Duration;
+
+use tenure::{Inspection, JobState, PastRun};
+
+use super::schedule::JobSchedule;
+
+/// A job: its last run, and its schedule.
+#[derive(Clone, Debug)]
+pub(crate) struct Job {
+    pub(crate) outcome: Outcome,
+    /// `None` only if the outcome is unknown.
+    pub(crate) last_run: Option<PastRun>,
+    pub(crate) schedule: JobSchedule,
+}
+
+impl Job {
+    /// One whose records cannot be read.
+    pub(crate) const UNKNOWN: Self =
+        Self { outcome: Outcome::Unknown, last_run: None, schedule: JobSchedule::None };
+
+    /// Whether the last run has failed or did not finish; `None` if that is unknown.
+    pub(crate) const fn has_failed(&self) -> Option<bool> {
+        match self.outcome {
+            Outcome::Failed | Outcome::DidNotFinish => Some(true),
+            Outcome::Running | Outcome::Succeeded => Some(false),
+            Outcome::Unknown => None,
+        }
+    }
+
+    /// Whether no run has begun for the latest scheduled time; `None` without a known schedule.
+    pub(crate) fn has_missed(&self) -> Option<bool> {
+        self.schedule.runs().map(|runs| runs.missed.is_some())
+    }
+}
+
+/// What has become of a run. Those that need attention come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Outcome {
+    /// Its process died, or lost the lock.
+    DidNotFinish,
+    Failed,
+    Unknown,
+    Running,
+    Succeeded,
+}
+
+impl Outcome {
+    /// The outcome of a run that does not hold its lock.
+    pub(crate) const fn without_lock(run: &PastRun) -> Self {
+        match run.state {
+            JobState::Started => Self::DidNotFinish,
+            JobState::Succeeded { .. } => Self::Succeeded,
+            JobState::Failed { .. } => Self::Failed,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// The outcome of a run whose record was read after its lock.
+    pub(super) fn of(run: &PastRun, lock: &Inspection) -> Self {
+        match Self::without_lock(run) {
+            Self::DidNotFinish if holds(run, lock) => Self::Running,
+            outcome => outcome,
+        }
+    }
+
+    /// The name in JSON and in metrics.
+    pub(crate) const fn id(self) -> &'static str {
+        match self {
+            Self::DidNotFinish => "did_not_finish",
+            Self::Failed => "failed",
+            Self::Unknown => "unknown",
+            Self::Running => "running",
+            Self::Succeeded => "succeeded",
+        }
+    }
+}
+
+/// Whether the run holds the lock, or has acquired it since the lock was read.
+fn holds(run: &PastRun, lock: &Inspection) -> bool {
+    let is_held = lock.held.as_ref().is_some_and(|held| !held.holder.is_foreign());
+    match lock.last_number {
+        Some(last) if last == run.fencing_token => is_held,
+        Some(last) => last < run.fencing_token,
+        // The server forgets a fencing token some minutes after its lease.
+        None => is_held || run.began_ago.is_some_and(|ago| ago < BETWEEN_READS),
+    }
+}
+
+/// Longer than the time between the reads of a lock and of its job's record.
+const BETWEEN_READS: Duration = Duration::from_secs(2);

@@ -1,0 +1,107 @@
+//! The one judgement of a lock and of its job.
+//!
+//! `status`, `list`, their JSON, the dashboard and its metrics only render a [`Judgement`], so they
+//! cannot disagree. What the servers do not prove is unknown, never free or zero.
+
+mod job;
+mod schedule;
+
+use tenure::{Inspection, ListedLock, PastRun};
+
+pub(crate) use self::{
+    job::{Job, Outcome},
+    schedule::{JobSchedule, ScheduledRuns},
+};
+use crate::failure::chain;
+
+/// What operators are told about a lock.
+#[derive(Clone, Debug)]
+pub(crate) struct Judgement {
+    pub(crate) holding: Holding,
+    /// The job that the lock protects, if one is known.
+    pub(crate) job: Option<Job>,
+}
+
+/// Whether a lock is held.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Holding {
+    Held,
+    Free,
+    /// It is not held, but cannot be acquired, for this reason.
+    Blocked(String),
+    /// Too few servers know, for this reason.
+    Unknown(String),
+}
+
+impl Judgement {
+    /// Judges the state of a lock, or the reason why it is unknown, and the last run of its job.
+    /// The run must have been read after the lock: one that ends in between would seem dead.
+    pub(crate) fn of(
+        lock: Result<&Inspection, String>,
+        last_run: Option<PastRun>,
+        schedule: JobSchedule,
+    ) -> Self {
+        let lock = match lock {
+            Ok(lock) => lock,
+            Err(reason) => {
+                // The servers that do not know the lock may lack a later run too.
+                let job = last_run.map(|run| Job { last_run: Some(run), ..Job::UNKNOWN });
+                return Self { holding: Holding::Unknown(reason), job };
+            }
+        };
+        let holding = match (&lock.held, lock.fault) {
+            (Some(_), _) => Holding::Held,
+            (None, Some(fault)) => Holding::Blocked(fault.to_string()),
+            (None, None) => Holding::Free,
+        };
+        let job = last_run.map(|run| Job {
+            outcome: Outcome::of(&run, lock),
+            last_run: Some(run),
+            schedule,
+        });
+        Self { holding, job }
+    }
+
+    pub(crate) fn of_listed(listed: &ListedLock) -> Self {
+        let lock = match &listed.unknown {
+            Some(errors) => Err(chain(errors)),
+            None => Ok(&listed.inspection),
+        };
+        #[cfg(feature = "cron")]
+        let schedule = JobSchedule::of(&listed.schedule);
+        #[cfg(not(feature = "cron"))]
+        let schedule = JobSchedule::None;
+        Self::of(lock, listed.last_run.clone(), schedule)
+    }
+
+    pub(crate) const fn is_known(&self) -> bool {
+        !matches!(self.holding, Holding::Unknown(_))
+    }
+
+    pub(crate) fn last_run(&self) -> Option<&PastRun> {
+        self.job.as_ref()?.last_run.as_ref()
+    }
+
+    pub(crate) fn scheduled_runs(&self) -> Option<&ScheduledRuns> {
+        self.job.as_ref()?.schedule.runs()
+    }
+}
+
+impl Holding {
+    /// The name in JSON.
+    pub(crate) const fn id(&self) -> &'static str {
+        match self {
+            Self::Held => "held",
+            Self::Free => "free",
+            Self::Blocked(_) => "blocked",
+            Self::Unknown(_) => "unknown",
+        }
+    }
+
+    pub(crate) fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Blocked(reason) | Self::Unknown(reason) => Some(reason),
+            Self::Held | Self::Free => None,
+        }
+    }
+}
