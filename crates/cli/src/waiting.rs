@@ -256,13 +256,14 @@ fn not_acquired(
         // Not a skip, so neither `--quiet` nor `-E` hides it.
         AcquireError::OtherCalendar { ours, theirs, holder, ends_in, .. } => {
             let what = format!(
-                "the job {key} is not run, since its calendars disagree: this call has {ours}, but \
+                "the job {key} is not run, since its schedules disagree: this call has {ours}, but \
                  {holder} ran it by {theirs}, and the period of that run ends in {}",
                 seconds(*ends_in)
             );
             Failure::new(exit::OTHER_CALENDAR, what)
                 .hint("give all hosts the same --cron and --tz")
-                .hint("--force runs the job now, and changes its calendar")
+                .hint("to change the schedule, add --was 'EXPR' or --was 'CRON_TZ=ZONE EXPR' with the old one")
+                .hint("--force runs the job now")
         }
         error => failure::indeterminate(
             &format!("could not determine whether the lock {key} is free"),

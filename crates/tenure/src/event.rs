@@ -95,6 +95,11 @@ pub(crate) fn release_unconfirmed(key: &LockKey, error: &NodeError) {
     tracing::warn!(%key, %error, "a release was not answered; it is repeated");
 }
 
+/// A call for a job is skipped, and no scheduled time is near.
+pub(crate) fn off_schedule(key: &LockKey) {
+    tracing::warn!(%key, "a skipped call is far from every scheduled time; check the time zone");
+}
+
 /// A warning about an address that works, but is not safe.
 pub(crate) fn unwise_address(warning: &str) {
     tracing::warn!(warning, "unsafe address");

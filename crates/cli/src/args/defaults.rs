@@ -103,10 +103,11 @@ impl Defaults {
         value: &Value,
         source: &str,
     ) -> Result<(), String> {
-        // Variables name servers, too, and take precedence over files.
+        // These variables say the same, and take precedence over files.
         let (option, variable) = match name {
             "servers" => ("server", Some("TENURE_SERVERS")),
             "password-file" => (name, Some("TENURE_PASSWORD_FILE")),
+            "tz" => (name, Some("CRON_TZ")),
             _ if OPTIONS.contains(&name) => (name, None),
             _ => {
                 let all = OPTIONS.into_iter().chain(["servers", "password-file"]);
@@ -266,7 +267,7 @@ const IGNORED: [io::ErrorKind; 3] =
     [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
 
 /// The options that can have a default, by their long names.
-const OPTIONS: [&str; 19] = [
+const OPTIONS: [&str; 20] = [
     "conflict-exit-code",
     "fence-retention",
     "jitter",
@@ -283,6 +284,7 @@ const OPTIONS: [&str; 19] = [
     "quiet",
     "retry",
     "ttl",
+    "tz",
     "verbose",
     "wait",
     "wait-group",

@@ -39,6 +39,9 @@ fn of(verb: &str) -> &'static str {
         "once" => {
             "  # Cron starts this on every host at 07:30, and one of them runs the report
   tenure once --cron '30 7 * * *' --tz Europe/Berlin report -- ./report.sh
+  # Move that job to 06:00 without losing a run
+  tenure once --cron '0 6 * * *' --was '30 7 * * *' --tz Europe/Berlin \\
+    report -- ./report.sh
   # Once an hour; after a failure, up to two later calls try again
   tenure once --every 1h --retry 2 sync -- ./sync.sh
   # Once for a release; the other hosts wait until it has succeeded

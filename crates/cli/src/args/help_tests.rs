@@ -47,7 +47,7 @@ fn each_option_of_a_subcommand_has_a_heading() {
 }
 
 /// Subcommands whose own options have no headings yet.
-const AWAITED: [&str; 2] = ["once", "dashboard"];
+const AWAITED: [&str; 1] = ["dashboard"];
 
 #[test]
 fn a_required_key_is_shown_as_required() {

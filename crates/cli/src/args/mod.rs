@@ -21,6 +21,8 @@ mod ping;
 mod policy;
 mod prefix;
 mod run;
+#[cfg(feature = "cron")]
+mod schedule;
 mod script;
 mod selection;
 mod settings;

@@ -14,7 +14,7 @@ use crate::{exit, failure::Failure};
 /// Reads the parser's result for this command line.
 pub(super) fn read(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, Failure> {
     let kind = kind(matches)?;
-    let mut period = period(&kind, matches);
+    let mut period = period(&kind, matches)?;
     period = period.retries(matches.get_one("retry").copied().unwrap_or_default());
     if matches.get_flag("force") {
         period = period.force();
@@ -25,8 +25,8 @@ pub(super) fn read(matches: &ArgMatches, line: &[OsString]) -> Result<RunArgs, F
 }
 
 fn kind(matches: &ArgMatches) -> Result<PeriodKind, Failure> {
-    if let Some(expression) = matches.get_one::<String>("cron") {
-        return calendar(expression, matches.get_one::<String>("tz").map(String::as_str));
+    if matches.contains_id("cron") {
+        return schedule(matches);
     }
     Ok(match matches.get_one("every") {
         Some(length) => PeriodKind::Every(*length),
@@ -35,47 +35,30 @@ fn kind(matches: &ArgMatches) -> Result<PeriodKind, Failure> {
 }
 
 #[cfg(feature = "cron")]
-fn calendar(expression: &str, zone: Option<&str>) -> Result<PeriodKind, Failure> {
-    use tenure::{Calendar, ConfigError};
-
-    let calendar = match zone {
-        Some(zone) => Calendar::new(expression, zone),
-        None => Calendar::local(expression),
-    };
-    calendar.map(PeriodKind::Cron).map_err(|error| {
-        let failure = crate::failure::of_config(&error);
-        // Without quotes, the shell leaves only the first field to the option.
-        if !expression.starts_with('@') && expression.split_whitespace().count() == 1 {
-            return failure.hint("put the whole expression in quotes: --cron '30 7 * * *'");
-        }
-        match error {
-            ConfigError::Setting { setting: "the host's time zone", .. } => {
-                failure.hint("name the zone with --tz, such as --tz Europe/Berlin")
-            }
-            _ => failure,
-        }
-    })
+fn schedule(matches: &ArgMatches) -> Result<PeriodKind, Failure> {
+    super::schedule::read(matches).map(PeriodKind::Cron)
 }
 
 #[cfg(not(feature = "cron"))]
-fn calendar(_expression: &str, _zone: Option<&str>) -> Result<PeriodKind, Failure> {
+fn schedule(_matches: &ArgMatches) -> Result<PeriodKind, Failure> {
     let what = "--cron needs the cargo feature `cron`, and this tenure was built without it";
     Err(Failure::new(exit::USAGE, what).hint("build it with that, or use --every or --period"))
 }
 
-fn period(kind: &PeriodKind, matches: &ArgMatches) -> Period {
-    match kind {
+#[cfg_attr(
+    not(feature = "cron"),
+    expect(clippy::unnecessary_wraps, reason = "only --was can fail")
+)]
+fn period(kind: &PeriodKind, matches: &ArgMatches) -> Result<Period, Failure> {
+    Ok(match kind {
         #[cfg(feature = "cron")]
-        PeriodKind::Cron(calendar) => match matches.get_one("tolerance") {
-            Some(early) => Period::cron(calendar.clone()).tolerance(*early),
-            None => Period::cron(calendar.clone()),
-        },
+        PeriodKind::Cron(calendar) => super::schedule::period(calendar, matches)?,
         PeriodKind::Every(length) => Period::every(*length),
         PeriodKind::Named(name) => match matches.get_one("keep") {
             Some(keep) => Period::named(name).keep(*keep),
             None => Period::named(name),
         },
-    }
+    })
 }
 
 pub(super) fn command() -> Command {
@@ -92,36 +75,56 @@ pub(super) fn command() -> Command {
             "Wait at most this long for a run on another host, or for an unreachable server \
              (default: 0; of the configured defaults, only that below [once] in a file applies)",
         );
-    let own = calendars().into_iter().chain(periods()).chain(repetitions()).chain([wait]);
-    run::under_lock(once, own.map(|arg| arg.display_order(0)).chain([busy]))
+    let own = [
+        ("Schedule", Vec::from(schedules())),
+        ("Other periods", Vec::from(periods())),
+        ("Running again", Vec::from(repetitions())),
+    ];
+    let own = own
+        .into_iter()
+        .flat_map(|(heading, args)| args.into_iter().map(move |arg| arg.help_heading(heading)));
+    run::under_lock(once.args(own), [wait, busy])
 }
 
-fn calendars() -> [Arg; 3] {
+fn schedules() -> [Arg; 4] {
     [
         Arg::new("cron")
             .long("cron")
             .value_name("EXPR")
-            .help("Run CMD once for each time of this crontab expression")
+            .action(ArgAction::Append)
+            .help("Run CMD once for each time of this crontab expression; may be repeated")
             .long_help(
                 "Run CMD once for each time of this crontab expression: five fields in quotes, \
-                 such as '30 7 * * mon-fri', or @hourly, @daily, @weekly, @monthly or @yearly",
+                 such as '30 7 * * mon-fri', or @hourly, @daily, @weekly, @monthly or @yearly. \
+                 If the job has several crontab lines, repeat it for each, on every line",
             ),
         Arg::new("tz")
             .long("tz")
             .value_name("ZONE")
             .allow_hyphen_values(true)
             .conflicts_with_all(["every", "period"])
-            .help("Time zone of --cron (default: the host's)")
+            .help("Time zone of --cron (default: CRON_TZ, or the host's)")
             .long_help(
-                "Time zone of --cron, such as America/New_York, UTC or +05:30 (default: the \
-                 host's)",
+                "Time zone of --cron, such as America/New_York, UTC or +05:30 (default: a prefix \
+                 CRON_TZ=ZONE in EXPR, or TENURE_TZ, CRON_TZ, tz in a file, or the host's)",
+            ),
+        Arg::new("was")
+            .long("was")
+            .value_name("EXPR")
+            .action(ArgAction::Append)
+            .conflicts_with_all(["every", "period"])
+            .help("Take over from this former schedule; may be repeated")
+            .long_help(
+                "Take over from this former schedule, at the first time of --cron after its last \
+                 run; may be repeated. Write 'CRON_TZ=ZONE EXPR' if it had another time zone",
             ),
         options::span("tolerance")
             .conflicts_with_all(["every", "period"])
             .help("How early a call may be for a time of --cron (default: 1m)")
             .long_help(
                 "How early a call may be for a time of --cron; at most half the interval since \
-                 the previous time is used (default: 1m)",
+                 the previous time is used (default: 1m). A call that is late by less gets no \
+                 warning",
             ),
     ]
 }
@@ -153,7 +156,7 @@ fn repetitions() -> [Arg; 2] {
             .value_parser(value_parser!(u32))
             .help("Run CMD up to N more times in a period if it fails (default: 0)")
             .long_help(
-                "Run CMD up to N more times in a period if it fails or its host dies: each call \
+                "Run CMD up to N more times in a period if it fails or does not finish: each call \
                  on any host is one try (default: 0)",
             ),
         Arg::new("force")
@@ -162,7 +165,8 @@ fn repetitions() -> [Arg; 2] {
             .help("Run CMD under the lock although its period is done")
             .long_help(
                 "Run CMD although it has succeeded or failed in this period, or has run by another \
-                 calendar; it still needs the lock",
+                 schedule; it still needs the lock. From another time zone, it leaves the job's \
+                 schedule as it is",
             ),
     ]
 }
@@ -176,19 +180,21 @@ run CMD leaves the period to the others.
 
 --cron: give the expression of the crontab line. A call belongs to the latest scheduled time by
 the server's clock, or to the next if that is within --tolerance. So a late host or a call by hand
-never takes the next period. A time that summer time skips or repeats runs once. A host whose
-expression or zone differs from that of this period's run says so and exits with 78, whatever
---quiet and -E say.
+never takes the next period. A time that daylight saving time skips or repeats runs once. A call
+that is skipped 5 minutes or more after its time prints a warning, even with --quiet, since its
+scheduler may have another expression or zone. A host whose expression or zone differs from that
+of this period's run says so and exits with 78, whatever --quiet and -E say. To change a schedule,
+name the old one with --was.
 
 --every: periods are centered on the multiples of their length, so a job that cron starts at 10:00
 belongs to 10:00, on hosts that are a little early, too. Periods of a day end at noon UTC. A call
 that is skipped shortly before the end of its period says so, unless it has --quiet.
 
-With both, a period is remembered until the end of the next one, and hosts' clocks do not matter.
+With both, a period is remembered beyond the end of the next one, and hosts' clocks do not matter.
 A call belongs to the period in which it began, whatever --jitter and --wait add.
 
 --wait: the call outlasts an outage, and waits while CMD runs on another host. It exits with 0
-once that run has succeeded. If that run fails or its host dies, one of the waiting calls runs CMD
+once that run has succeeded. If that run fails or does not finish, one of the waiting calls runs CMD
 if --retry permits. --verbose names the host that it waits for. A signal ends the wait.
 
 A CMD that runs longer than its period is not started a second time: the next period's run is

@@ -1,6 +1,6 @@
 //! Begins the run of a periodic job, or says why it is skipped.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tenure::{Client, Lock, Once, PastRun, PeriodRun};
 
@@ -32,13 +32,25 @@ pub(super) fn begin(
     let WaitReporting { key, settings, .. } = reporting;
     let period = job.period.clone().delayed_by(delay);
     let beginning = lock.once_within(&period, job.wait);
-    match waiting::until_signal(beginning, client, lock, events, reporting)? {
+    let called = SystemTime::now() - delay;
+    let found = waiting::until_signal(beginning, client, lock, events, reporting)?;
+    // Even with `--quiet`, which most crontabs have: this may be the only sign of a lost run.
+    if let Some(warning) = off_schedule(job, &found, called) {
+        print_message(&format!("the job {key} is skipped, and {warning}"));
+    }
+    match found {
         Once::Due(run) => {
             // Even with `--quiet`, since other hosts may still have the previous one.
             if let Some(previous) = run.previous_calendar() {
                 print_message(&format!(
-                    "the calendar of the job {key} has changed: its last run was by {previous}; \
-                     give all hosts the same --cron and --tz"
+                    "the schedule of the job {key} has changed, since its last run was by \
+                     {previous}; give all hosts the same --cron and --tz"
+                ));
+            }
+            if let Some(kept) = run.kept_calendar() {
+                print_message(&format!(
+                    "the job {key} runs by its schedule {kept}, and not by that of this call; to \
+                     change a schedule, name the old one with --was"
                 ));
             }
             Ok(run)
@@ -59,8 +71,8 @@ pub(super) fn begin(
                 "the job {key} is skipped, {left} before the end of its period: {}",
                 of_run(&run, false)
             );
-            let hint = "if this call was meant for the next period, as after a change to summer \
-                        time, give the schedule of the crontab with --cron instead of --every";
+            let hint = "if this call was meant for the next period, as after a change to daylight \
+                        saving time, give the schedule of the crontab with --cron instead of --every";
             Err(Failure { skipped: Some(Skipped::Done), ..Failure::new(0, what) }.hint(hint))
         }
         Once::Done(run) if settings.verbose => {
@@ -86,8 +98,44 @@ pub(super) fn begin(
     }
 }
 
+/// What to say about a skipped call that is far from every scheduled time. `called` is by this
+/// host's clock.
+#[cfg(feature = "cron")]
+fn off_schedule(job: &JobArgs, found: &Once, called: SystemTime) -> Option<String> {
+    let PeriodKind::Cron(calendar) = &job.kind else { return None };
+    let latest = match found {
+        Once::Due(_) => None,
+        Once::Done(run) | Once::Failed(run) => run.off_schedule,
+        // This answer has no time of the server. The scheduler follows the host's clock anyway.
+        Once::Running(_) => job.period.off_schedule(called),
+    }?;
+    let next = calendar.format(calendar.next(latest)?);
+    let hint = match calendar.in_kubernetes() {
+        Some(theirs) => format!(
+            "both day fields must match here, as in cron, but Kubernetes needs only one, which is \
+             --cron '{}'",
+            theirs.expression()
+        ),
+        None => "if a scheduler made this call, give --cron and --tz its expression and time zone"
+            .to_owned(),
+    };
+    Some(format!(
+        "this call is far from every scheduled time of '{}' in {} (the latest is {}, the next \
+         {next}); {hint}",
+        calendar.expression(),
+        calendar.zone(),
+        calendar.format(latest),
+    ))
+}
+
+#[cfg(not(feature = "cron"))]
+const fn off_schedule(_job: &JobArgs, _found: &Once, _called: SystemTime) -> Option<String> {
+    None
+}
+
 /// Whether a skipped call may have been meant for the next period: it came in the last sixteenth of
-/// its period, and the run in the first half. For a day that covers the hour of summer time.
+/// its period, and the run in the first half. For a day that covers the hour of daylight
+/// saving time.
 fn may_be_early(job: &JobArgs, run: &PastRun) -> bool {
     let PeriodKind::Every(length) = job.kind else { return false };
     let Some(left) = run.period_ends_in else { return false };

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-/// The time in whole seconds, in the format of RFC 3339, as calendars print it.
+/// The time in whole seconds, in the format of RFC 3339, as schedules print it.
 pub(super) fn format(time: SystemTime) -> String {
     let seconds = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
     let mut days = seconds / 86_400;

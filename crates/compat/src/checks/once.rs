@@ -42,6 +42,27 @@ pub(super) fn a_calendar_disturbs_no_release(versions: &Versions) {
         Ran::of(&mut jobs.command(today, yearly, "cron again")).code(0);
         assert_eq!(jobs.labels(), ["cron", "named", "every"]);
     }
+    if versions.release.has_calendars() {
+        new_forms_repeat_no_run(release, today);
+    }
+}
+
+/// `--force` from another zone, and a record with two expressions, beside a release.
+fn new_forms_repeat_no_run(release: &Tool, today: &Tool) {
+    let place = Place::server(ServerKind::Redis70);
+    let jobs = Jobs::at(&place.address);
+    let once = |tool: &Tool, options: &str, label: &str| {
+        Ran::of(&mut jobs.command(tool, &format!("once --ttl 1h {options}"), label))
+    };
+    let yearly = "--cron @yearly --tz UTC";
+    once(release, yearly, "first").code(0);
+    once(today, "--cron @yearly --tz Asia/Tokyo --force", "forced").code(0);
+    once(release, yearly, "still its schedule").code(0);
+    let two = "--cron @yearly --cron @annually --tz UTC";
+    once(today, two, "the same schedule").code(0);
+    once(today, &format!("{two} --force"), "two lines").code(0);
+    once(release, yearly, "cannot read it").code(78);
+    assert_eq!(jobs.labels(), ["first", "forced", "two lines"]);
 }
 
 /// The places that both versions share.

@@ -105,6 +105,12 @@ impl PeriodRun {
         self.0.previous_calendar()
     }
 
+    /// See [`crate::PeriodRun::kept_calendar`].
+    #[must_use]
+    pub fn kept_calendar(&self) -> Option<&str> {
+        self.0.kept_calendar()
+    }
+
     /// See [`crate::PeriodRun::succeed`].
     ///
     /// # Errors

@@ -1,4 +1,5 @@
-//! A cron expression as Debian's cron reads it. It knows wall-clock times, but no zone.
+//! A cron expression as Debian's cron reads it, with the spellings that Kubernetes adds. It knows
+//! wall-clock times, but no zone.
 
 use croner::{Cron, Weekday, parser::CronParser};
 use jiff::civil::DateTime;
@@ -6,13 +7,10 @@ use tenure_core::Shown;
 
 use crate::error::ConfigError;
 
-/// The record of a run carries the expression.
-const MAX_BYTES: usize = 200;
-
 /// A year that has every date.
 const LEAP_YEAR: i32 = 2000;
 
-const WHOLE: &str = "the cron expression";
+pub(super) const WHOLE: &str = "the cron expression";
 const DAY_OF_MONTH: &str = "the cron expression's day of month";
 
 /// The name of each field, and what it accepts.
@@ -27,7 +25,14 @@ const FIELDS: [(&str, &str); 5] = [
     ),
 ];
 
+/// The first and the last value of each field in Kubernetes, whose week ends with 6.
+const RANGES: [(u8, u8); 5] = [(0, 59), (0, 23), (1, 31), (1, 12), (0, 6)];
+
+/// The month, the day of the month and the weekday.
+pub(super) type Day = (u32, u32, Weekday);
+
 pub(super) struct Expression {
+    /// In the spelling of a crontab, which released clients can read in a record.
     text: String,
     cron: Cron,
     has_every_hour: bool,
@@ -36,25 +41,48 @@ pub(super) struct Expression {
 impl Expression {
     pub(super) fn parse(given: &str) -> Result<Self, ConfigError> {
         let fields: Vec<&str> = given.split_ascii_whitespace().collect();
-        let text = fields.join(" ");
-        if text.len() > MAX_BYTES {
-            let length = format!("{} bytes long", text.len());
-            let bound = "it may have 200 bytes; shorten its lists with ranges and steps";
-            return Err(ConfigError::setting(WHOLE, length, bound));
-        }
-        let cron = match *fields {
-            [nickname] if nickname.starts_with('@') => parse_nickname(nickname)?,
+        let (text, cron) = match *fields {
+            ["@every", ..] => {
+                let bound = "that names no fixed times, so use periods of that length, or five \
+                             fields such as '*/5 * * * *'";
+                return Err(refused(WHOLE, &fields.join(" "), bound));
+            }
+            [nickname] if nickname.starts_with('@') => {
+                (nickname.to_owned(), parse_nickname(nickname)?)
+            }
             [minute, hour, day, month, weekday] => {
                 parse_fields([minute, hour, day, month, weekday])?
             }
-            _ => {
-                let bound = "it needs five fields (minute, hour, day of month, month, day of \
-                             week), as in '30 7 * * *'";
-                return Err(refused(WHOLE, &text, bound));
-            }
+            _ => return Err(not_five_fields(&fields)),
         };
         let has_every_hour = cron.pattern.hours.values().len() == 24;
         Ok(Self { text, cron, has_every_hour })
+    }
+
+    /// The spelling of the times at which Kubernetes starts a job with this expression. It takes
+    /// `*/2` in a day field for a range, so either day field may match, where cron needs both.
+    pub(super) fn text_for_kubernetes(&self) -> String {
+        let fields = self.text.split(' ').zip(RANGES).enumerate();
+        let fields = fields.map(|(place, (field, (first, last)))| match field.strip_prefix("*/") {
+            Some(step) if matches!(place, 2 | 4) && step != "1" => format!("{first}-{last}/{step}"),
+            _ => field.to_owned(),
+        });
+        fields.collect::<Vec<_>>().join(" ")
+    }
+
+    pub(super) fn matches(&self, day: Day) -> bool {
+        matches(&self.cron, day)
+    }
+
+    /// For each hour of a day that matches, its minutes as bits.
+    pub(super) fn times_of_day(&self) -> [u64; 24] {
+        let pattern = &self.cron.pattern;
+        let minutes = pattern.minutes.values().into_iter().map(|minute| 1_u64 << minute).sum();
+        let mut times = [0; 24];
+        for hour in pattern.hours.values() {
+            times[usize::from(hour)] = minutes;
+        }
+        times
     }
 
     pub(super) fn text(&self) -> &str {
@@ -75,18 +103,31 @@ impl Expression {
     }
 }
 
-/// Expressions are equal if they match the same times.
-impl PartialEq for Expression {
-    fn eq(&self, other: &Self) -> bool {
-        let ours = &self.cron.pattern;
-        let theirs = &other.cron.pattern;
-        ours.minutes.values() == theirs.minutes.values()
-            && ours.hours.values() == theirs.hours.values()
-            && days(&self.cron).eq(days(&other.cron))
-    }
+/// The error for another number of fields, with the five that are probably meant.
+fn not_five_fields(fields: &[&str]) -> ConfigError {
+    let bound = "it needs five fields (minute, hour, day of month, month, day of week), as in \
+                 '30 7 * * *'";
+    let given = Shown::quoted(fields.join(" ").as_bytes()).to_string();
+    let five_from = |first: usize| {
+        let five = fields.get(first..first + 5)?.try_into().ok()?;
+        parse_fields(five).ok().map(|(text, _)| text)
+    };
+    let meant = match fields {
+        // Amazon EventBridge ends with a year. Quartz and Spring begin with seconds.
+        [_, _, _, _, "?", _] => five_from(0).map(|five| (five, "its year")),
+        [_, _, _, _, _, _] => match five_from(1) {
+            Some(five) => Some((five, "its seconds")),
+            None => five_from(0).map(|five| (five, "its last word")),
+        },
+        [_, _, _, _, _, _, _] => five_from(1).map(|five| (five, "its seconds and year")),
+        _ => None,
+    };
+    let value = match meant {
+        Some((five, rest)) => format!("{given}, which is '{five}' without {rest}"),
+        None => given,
+    };
+    ConfigError::setting(WHOLE, value, bound)
 }
-
-impl Eq for Expression {}
 
 fn parse_nickname(nickname: &str) -> Result<Cron, ConfigError> {
     let bound = "use five fields, or @hourly, @daily, @midnight, @weekly, @monthly, @yearly or \
@@ -97,43 +138,58 @@ fn parse_nickname(nickname: &str) -> Result<Cron, ConfigError> {
     }
 }
 
-fn parse_fields(fields: [&str; 5]) -> Result<Cron, ConfigError> {
-    for (place, (field, (setting, bound))) in fields.into_iter().zip(FIELDS).enumerate() {
-        if !is_valid(field, place) {
-            return Err(refused(setting, field, bound));
+/// Also returns the fields in the spelling of a crontab.
+fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
+    let fields: [String; 5] = std::array::from_fn(|place| respelled(given[place], RANGES[place]));
+    for (place, (setting, bound)) in FIELDS.into_iter().enumerate() {
+        if !is_valid(&fields[place], place) {
+            return Err(refused(setting, given[place], bound));
         }
     }
-    let [_, _, day, _, weekday] = fields;
+    let [_, _, day, _, weekday] = &fields;
     // For cron, `*/2` is a star too; for croner it is not.
     let needs_both = day.starts_with('*') || weekday.starts_with('*');
-    match CronParser::builder().dom_and_dow(needs_both).build().parse(&fields.join(" ")) {
-        Ok(cron) if days(&cron).next().is_some() => Ok(cron),
+    let text = fields.join(" ");
+    match CronParser::builder().dom_and_dow(needs_both).build().parse(&text) {
+        Ok(cron) if all_days().any(|day| matches(&cron, day)) => Ok((text, cron)),
         _ => Err(refused(DAY_OF_MONTH, day, "that day never comes in the months given")),
     }
+}
+
+/// A field without the forms that only Kubernetes knows: `?` is a star, and `5/15` is `5-59/15`.
+fn respelled(field: &str, (first, last): (u8, u8)) -> String {
+    let items = field.split(',').map(|item| match item.split_once('/') {
+        Some(("?", step)) => format!("{first}-{last}/{step}"),
+        Some((from, step)) if from != "*" && !from.contains('-') => format!("{from}-{last}/{step}"),
+        None if item == "?" => "*".to_owned(),
+        _ => item.to_owned(),
+    });
+    items.collect::<Vec<_>>().join(",")
 }
 
 /// Whether cron accepts this field. It is tried alone, since croner's errors name no field.
 fn is_valid(field: &str, place: usize) -> bool {
     let alone: [&str; 5] = std::array::from_fn(|other| if other == place { field } else { "*" });
     let Ok(Cron { pattern }) = CronParser::new().parse(&alone.join(" ")) else { return false };
-    // croner also knows `?`, `+`, `#`, `L` and `W`, which no crontab of Debian can contain.
+    // croner also knows `+`, `#`, `L` and `W`, which no crontab of Debian can contain.
     field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"*,-/".contains(&byte))
         && !pattern.days.has_modifiers()
         && !pattern.days_of_week.has_modifiers()
 }
 
-/// The month, day and weekday of all days that match. Each date falls on each weekday some year.
-fn days(cron: &Cron) -> impl Iterator<Item = (u32, u32, Weekday)> {
-    let months = cron.pattern.months.values().into_iter().map(u32::from);
-    let dates = months.flat_map(|month| (1..=31).map(move |day| (month, day)));
-    let days = dates.flat_map(|(month, day)| {
+/// Each date with each weekday, on which it falls in some year.
+pub(super) fn all_days() -> impl Iterator<Item = Day> {
+    let dates = (1..=12).flat_map(|month| (1..=31).map(move |day| (month, day)));
+    dates.flat_map(|(month, day)| {
         (0..7).map(move |weekday| (month, day, Weekday::from_days_from_sunday(weekday)))
-    });
-    days.filter(|&(month, day, weekday)| {
-        cron.pattern.day_match(LEAP_YEAR, month, day, weekday) == Ok(true)
     })
 }
 
-fn refused(setting: &'static str, value: &str, bound: &'static str) -> ConfigError {
+fn matches(cron: &Cron, (month, day, weekday): Day) -> bool {
+    cron.pattern.month_match(month) == Ok(true)
+        && cron.pattern.day_match(LEAP_YEAR, month, day, weekday) == Ok(true)
+}
+
+pub(super) fn refused(setting: &'static str, value: &str, bound: &'static str) -> ConfigError {
     ConfigError::setting(setting, Shown::quoted(value.as_bytes()), bound)
 }

@@ -1,6 +1,7 @@
 //! The times that a cron expression schedules in a time zone.
 
 mod expression;
+mod lines;
 #[cfg(test)]
 mod tests;
 mod zone;
@@ -13,10 +14,10 @@ use std::{
 
 use jiff::Timestamp;
 
-use self::{expression::Expression, zone::Zone};
+use self::{expression::Expression, lines::Lines, zone::Zone};
 use crate::error::ConfigError;
 
-/// A cron expression in a time zone: see [`Period::cron`](crate::Period::cron).
+/// A schedule, which is a cron expression in a time zone: see [`Period::cron`](crate::Period::cron).
 ///
 /// The expression means what it means to Debian's cron. It has five fields: minute, hour, day of
 /// month, month and day of week, where 0 and 7 are Sunday. A field is a list of numbers, names
@@ -24,11 +25,15 @@ use crate::error::ConfigError;
 /// day fields, or both if one of them starts with `*`. `@hourly`, `@daily`, `@midnight`,
 /// `@weekly`, `@monthly`, `@yearly` and `@annually` stand for all five fields.
 ///
-/// A time that summer time skips is scheduled at the moment of the change, and a time that it
+/// The spellings of Kubernetes work too: `?` is `*`, `5/15` is `5-59/15`, and a prefix such as
+/// `CRON_TZ=Asia/Tokyo` names the zone. A job with several crontab lines has `;` between their
+/// expressions, as in `0 9 * * mon-fri; 30 11 * * sat`.
+///
+/// A time that daylight saving time skips is scheduled at the moment of the change, and a time that it
 /// repeats is scheduled at its first occurrence. An expression for all 24 hours keeps its pace
 /// instead: it schedules each hour that really passes.
 ///
-/// Calendars are equal if they mean the same: `@daily` in `Asia/Calcutta` equals `0 0 * * *` in
+/// Schedules are equal if they mean the same: `@daily` in `Asia/Calcutta` equals `0 0 * * *` in
 /// `Asia/Kolkata`.
 ///
 /// ```
@@ -42,7 +47,7 @@ use crate::error::ConfigError;
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Calendar {
-    expression: Arc<Expression>,
+    lines: Arc<Lines>,
     zone: Zone,
 }
 
@@ -53,27 +58,55 @@ impl Calendar {
     /// # Errors
     ///
     /// [`ConfigError::Setting`], which names the field, if the expression is invalid, has more than
-    /// 200 bytes or names a date that never comes, or if the host does not know the zone.
+    /// 200 bytes or names a date that never comes, if its prefix names another zone, or if the host
+    /// does not know the zone.
     pub fn new(expression: &str, zone: &str) -> Result<Self, ConfigError> {
-        let expression = Arc::new(Expression::parse(expression)?);
-        Ok(Self { expression, zone: Zone::named(zone)? })
+        let (lines, prefix) = Lines::parse(expression)?;
+        let zone = Zone::named(zone)?;
+        if let Some(prefix) = prefix
+            && Zone::named(prefix)? != zone
+        {
+            let value = format!("{} in the expression, but {} beside it", prefix, zone.name());
+            return Err(ConfigError::setting("the time zone", value, "name only one of them"));
+        }
+        Ok(Self { lines: Arc::new(lines), zone })
     }
 
-    /// The expression in the host's zone: that of `TZ`, else that of `/etc/localtime`, else UTC.
+    /// The expression in the zone of its prefix, or else in the host's: that of `CRON_TZ`, else of
+    /// `TZ`, else of `/etc/localtime`, else UTC.
     ///
     /// # Errors
     ///
-    /// As [`Calendar::new`]. A zone that has summer time but no name is refused too, since other
-    /// hosts could not compare it with theirs.
+    /// As [`Calendar::new`]. A zone with daylight saving time is refused too if `tzdata` has no
+    /// name for it, since other hosts could not compare it with theirs.
     pub fn local(expression: &str) -> Result<Self, ConfigError> {
-        let expression = Arc::new(Expression::parse(expression)?);
-        Ok(Self { expression, zone: Zone::of_host()? })
+        let (lines, prefix) = Lines::parse(expression)?;
+        let zone = match prefix {
+            Some(name) => Zone::named(name)?,
+            None => Zone::of_host()?,
+        };
+        Ok(Self { lines: Arc::new(lines), zone })
     }
 
-    /// The expression as it was given, with one space between its fields.
+    /// The schedule by which Kubernetes starts a job with this expression, if it is another one.
+    ///
+    /// For cron, `0 0 */2 * mon` means Mondays with an odd date. For Kubernetes it means all Mondays
+    /// and all odd dates, which is `0 0 1-31/2 * mon` for both.
+    #[must_use]
+    pub fn in_kubernetes(&self) -> Option<Self> {
+        let lines = Arc::new(self.lines.in_kubernetes()?);
+        Some(Self { lines, zone: self.zone.clone() })
+    }
+
+    /// Whether this zone is known, and its clocks show the same times as those of the schedule.
+    pub(crate) fn is_in(&self, zone: &str) -> bool {
+        Zone::named(zone).is_ok_and(|zone| zone == self.zone)
+    }
+
+    /// The expression in the spelling of a crontab, without a prefix and with single spaces.
     #[must_use]
     pub fn expression(&self) -> &str {
-        self.expression.text()
+        self.lines.text()
     }
 
     /// The zone, in a form that [`Calendar::new`] accepts.
@@ -138,18 +171,18 @@ impl Calendar {
 
     fn next_second(&self, after: i64) -> Option<i64> {
         let from = Timestamp::from_second(after.checked_add(1)?).ok()?;
-        let next = match self.expression.has_every_hour() {
-            true => self.first_shown_from(from),
-            false => self.first_reached_from(from),
-        };
-        next.map(Timestamp::as_second)
+        let of_lines = self.lines.iter().filter_map(|line| match line.has_every_hour() {
+            true => self.first_shown_from(line, from),
+            false => self.first_reached_from(line, from),
+        });
+        of_lines.min().map(Timestamp::as_second)
     }
 
     /// The first moment from this one on at which the clocks show a time that matches.
-    fn first_shown_from(&self, mut from: Timestamp) -> Option<Timestamp> {
+    fn first_shown_from(&self, line: &Expression, mut from: Timestamp) -> Option<Timestamp> {
         loop {
             let offset = self.zone.offset_at(from);
-            let wall = self.expression.first_from(offset.to_datetime(from))?;
+            let wall = line.first_from(offset.to_datetime(from))?;
             let time = offset.to_timestamp(wall).ok()?;
             match self.zone.next_change(from) {
                 Some(change) if change <= time => from = change,
@@ -160,12 +193,12 @@ impl Calendar {
 
     /// The first moment from this one on at which the clocks reach or pass a time that matches,
     /// and have not done so before.
-    fn first_reached_from(&self, from: Timestamp) -> Option<Timestamp> {
+    fn first_reached_from(&self, line: &Expression, from: Timestamp) -> Option<Timestamp> {
         // If the clocks jump at `from`, the times that they skip are still to come.
         let just_before = Timestamp::from_second(from.as_second() - 1).ok()?;
         let mut wall = self.zone.offset_at(just_before).to_datetime(just_before);
         loop {
-            wall = self.expression.first_after(wall)?;
+            wall = line.first_after(wall)?;
             let time = self.zone.first_reaches(wall)?;
             if time >= from {
                 return Some(time);

@@ -100,6 +100,8 @@ fn calendars_are_compared_by_meaning() {
         ("0 0 * * *", "1 0 * * *", false),
         ("0 0 * * *", "0 1 * * *", false),
         ("@monthly", "@yearly", false),
+        ("0 15 * * *; 0 3 * * *", "0 3,15 * * *", true),
+        ("0 15 * * *; 30 3 * * *", "0,30 3,15 * * *", false),
     ] {
         assert_eq!(calendar(one, "UTC") == calendar(other, "UTC"), is_same, "{one}, {other}");
     }
@@ -125,11 +127,52 @@ fn a_zone_without_a_name_needs_a_fixed_offset() {
 }
 
 #[test]
+fn a_zone_under_a_false_name_gets_a_true_one() {
+    let name = |claimed, real| {
+        let zone = Zone::identified(Some(claimed), TimeZone::get(real).unwrap()).unwrap();
+        zone.name().to_owned()
+    };
+    assert_eq!(name("Etc/UTC", "Etc/UTC"), "Etc/UTC");
+    assert_eq!(name("Etc/UTC", "Asia/Shanghai"), "+08");
+    assert_eq!(name("Etc/UTC", NEW_YORK), NEW_YORK);
+}
+
+#[test]
+fn the_spellings_of_kubernetes_become_those_of_a_crontab() {
+    for (given, spelled) in [
+        ("0/5 * * * *", "0-59/5 * * * *"),
+        ("5/15,1 2/6 1/10 feb/3 mon/2", "5-59/15,1 2-23/6 1-31/10 feb-12/3 mon-6/2"),
+        ("0 3 ? * MON", "0 3 * * MON"),
+        ("0 3 ?/2 * 1", "0 3 1-31/2 * 1"),
+        ("CRON_TZ=Etc/UTC 15 6 1 * ?", "15 6 1 * *"),
+    ] {
+        assert_eq!(calendar(given, "UTC").expression(), spelled);
+    }
+    assert_eq!(Calendar::local("TZ=Asia/Tokyo @daily").unwrap().zone(), "Asia/Tokyo");
+    for (ours, theirs) in [
+        ("0 0 */2 * 1", Some("0 0 1-31/2 * 1")),
+        ("0 0 15 * */2", Some("0 0 15 * 0-6/2")),
+        ("0 0 */2 * *", None),
+        ("0 0 */1 * 1", None),
+        ("@daily", None),
+    ] {
+        let found = calendar(ours, "UTC").in_kubernetes();
+        assert_eq!(found.as_ref().map(Calendar::expression), theirs, "{ours}");
+    }
+}
+
+#[test]
+fn a_job_with_two_lines_has_the_times_of_both() {
+    let times = "2027-06-04T09:00Z 2027-06-05T11:30Z 2027-06-07T09:00Z";
+    assert_follows("0 9 * * mon-fri; 30 11 * * sat", "UTC", times);
+}
+
+#[test]
 fn an_error_names_the_field() {
     for (expression, words) in [
         ("60 * * * *", "minute is \"60\"; use 0 to 59"),
         ("*/0 * * * *", "minute is"),
-        ("5/10 * * * *", "minute is"),
+        ("60/10 * * * *", "minute is \"60/10\""),
         ("L * * * *", "minute is"),
         ("0 24 * * *", "hour is"),
         ("0 22-2 * * *", "hour is"),
@@ -137,7 +180,7 @@ fn an_error_names_the_field() {
         ("0 0 0 * *", "day of month is"),
         ("0 0 L * *", "day of month is"),
         ("0 0 15W * *", "day of month is"),
-        ("0 0 ? * 1", "day of month is"),
+        ("0 0 1? * 1", "day of month is"),
         ("0 0 30 feb *", "day of month is \"30\"; that day never comes"),
         ("0 0 31 4,6 */2", "never comes"),
         ("0 0 * 13 *", "'s month is"),
@@ -147,7 +190,14 @@ fn an_error_names_the_field() {
         ("0 0 * * 1#2", "day of week is"),
         ("0 0 * * \u{1b}", "day of week is"),
         ("", "five fields"),
-        ("0 0 0 * * *", "five fields"),
+        ("0 30 7 * * ?", "which is '30 7 * * *' without its seconds; it needs five fields"),
+        ("0 12 * * ? *", "which is '0 12 * * *' without its year"),
+        ("0 0 12 * * ? 2027", "which is '0 12 * * *' without its seconds and year"),
+        ("30 7 * * * root", "which is '30 7 * * *' without its last word"),
+        ("@every 5m", "'*/5 * * * *'"),
+        ("@daily;", "five fields"),
+        ("CRON_TZ=Asia/Tokyo @daily", "Asia/Tokyo in the expression, but UTC beside it"),
+        ("CRON_TZ=UTC @daily; 0 9 * * *", "the same prefix"),
         ("@reboot", "@hourly"),
         (&format!("{}0 * * * *", "0,".repeat(100)), "209 bytes long"),
     ] {

@@ -1,6 +1,6 @@
 //! A time zone, with a name by which other hosts find it.
 
-use std::{env, path::Path, sync::Arc};
+use std::{env, ffi::OsStr, fs, path::Path, sync::Arc};
 
 use jiff::{
     Timestamp,
@@ -16,6 +16,12 @@ use crate::error::ConfigError;
 /// give every host the same answer.
 const COMPARED_FROM: Timestamp = Timestamp::constant(1_767_225_600, 0);
 const COMPARED_UNTIL: Timestamp = Timestamp::constant(2_840_140_800, 0);
+
+const LOCALTIME: &str = "/etc/localtime";
+
+/// How the names of places begin. Other names, such as `Zulu`, may be links to a replaced file.
+const AREAS: [&str; 7] =
+    ["Africa/", "America/", "Asia/", "Atlantic/", "Australia/", "Europe/", "Pacific/"];
 
 #[derive(Clone)]
 pub(super) struct Zone {
@@ -43,14 +49,22 @@ impl Zone {
 
     pub(super) fn of_host() -> Result<Self, ConfigError> {
         const SETTING: &str = "the host's time zone";
+        if let Some(value) = env::var_os("CRON_TZ").filter(|value| !value.is_empty()) {
+            return Self::of_crontab(&value);
+        }
         let variable = env::var_os("TZ");
-        let default = if cfg!(unix) { "/etc/localtime" } else { "the zone in Windows' settings" };
+        let default = if cfg!(unix) { LOCALTIME } else { "the zone in Windows' settings" };
         let source = variable.as_deref().unwrap_or_else(|| default.as_ref());
         match TimeZone::try_system() {
-            Ok(rules) => Self::with_name(rules).ok_or_else(|| {
-                let bound = "it has summer time but no name, and other hosts need a named zone";
-                ConfigError::setting(SETTING, Shown::quoted(source.as_encoded_bytes()), bound)
-            }),
+            Ok(system) => {
+                let in_file = if variable.is_none() { rules_in(LOCALTIME) } else { None };
+                let rules = in_file.unwrap_or_else(|| system.clone());
+                Self::identified(system.iana_name(), rules).ok_or_else(|| {
+                    let bound = "it has daylight saving time but no name, and other hosts need a \
+                                 named zone";
+                    ConfigError::setting(SETTING, Shown::quoted(source.as_encoded_bytes()), bound)
+                })
+            }
             // The C library, and so cron, takes UTC where no zone is set.
             Err(_) if cfg!(unix) && variable.is_none() && !Path::new(source).exists() => {
                 Self::named("UTC")
@@ -62,12 +76,48 @@ impl Zone {
         }
     }
 
-    /// These rules under their own name, or under their offset if that never changes.
-    pub(super) fn with_name(rules: TimeZone) -> Option<Self> {
-        if let Some(name) = rules.iana_name() {
+    /// The zone in `CRON_TZ`, which cronie reads as the C library reads `TZ`.
+    fn of_crontab(value: &OsStr) -> Result<Self, ConfigError> {
+        let zone = value.to_str().and_then(|text| {
+            let text = text.strip_prefix(':').unwrap_or(text);
+            Self::named(text).ok().or_else(|| Self::identified(None, TimeZone::posix(text).ok()?))
+        });
+        zone.ok_or_else(|| unknown("CRON_TZ", value.as_encoded_bytes()))
+    }
+
+    /// These rules under a name that means them on other hosts too. The name that the host claims
+    /// may not: a file that is mounted over a container's `/etc/localtime` replaces the target of
+    /// that link, which is still called `Etc/UTC`.
+    pub(super) fn identified(claimed: Option<&str>, rules: TimeZone) -> Option<Self> {
+        if let Some(name) = claimed
+            && Self::named(name).is_ok_and(|zone| offsets(&zone.rules) == offsets(&rules))
+        {
             return Some(Self { name: name.into(), rules });
         }
-        let [(_, offset)] = *offsets(&rules) else { return None };
+        Self::with_offset(&rules).or_else(|| Self::in_database(&rules))
+    }
+
+    /// A place whose clocks follow these rules, preferably one that also has their history.
+    fn in_database(rules: &TimeZone) -> Option<Self> {
+        let ours = offsets(rules);
+        let our_history = history(rules);
+        let names = tz::db().available().map(|name| name.as_str().to_owned());
+        let places = names.filter(|name| AREAS.iter().any(|area| name.starts_with(area)));
+        let zones = places.filter_map(|name| Self::named(&name).ok());
+        let alike = zones.filter(|zone| offsets(&zone.rules) == ours);
+        alike.min_by_key(|zone| (history(&zone.rules) != our_history, zone.name.clone()))
+    }
+
+    /// These rules under their own name, or under their offset if that never changes.
+    pub(super) fn with_name(rules: TimeZone) -> Option<Self> {
+        match rules.iana_name() {
+            Some(name) => Some(Self { name: name.into(), rules }),
+            None => Self::with_offset(&rules),
+        }
+    }
+
+    fn with_offset(rules: &TimeZone) -> Option<Self> {
+        let [(_, offset)] = *offsets(rules) else { return None };
         let name = match offset.is_zero() {
             true => "UTC".into(),
             false => offset.to_string().into(),
@@ -112,6 +162,15 @@ fn offsets(rules: &TimeZone) -> Vec<(Timestamp, Offset)> {
     offsets.extend(changes.take_while(|(time, _)| *time < COMPARED_UNTIL));
     offsets.dedup_by_key(|(_, offset)| *offset);
     offsets
+}
+
+/// When the clocks were changed before the years that are compared.
+fn history(rules: &TimeZone) -> Vec<Timestamp> {
+    rules.preceding(COMPARED_FROM).map(|change| change.timestamp()).collect()
+}
+
+fn rules_in(path: &str) -> Option<TimeZone> {
+    TimeZone::tzif(path, &fs::read(path).ok()?).ok()
 }
 
 fn unknown(setting: &'static str, name: &[u8]) -> ConfigError {

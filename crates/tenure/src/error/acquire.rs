@@ -103,8 +103,8 @@ pub enum AcquireError {
     /// begin, and no key of this call remains.
     #[error(
         "acquiring {}: this call schedules the job as {ours}, but {} last ran it as {theirs}, and \
-         that period lasts for another {}s; give all hosts the same calendar, or force the run to \
-         change it now",
+         that period lasts for another {}s; give all hosts the same schedule, or name the old one \
+         with `Period::was` to change it",
         named(Some(key)),
         Holder::Tenure(holder.clone()),
         ends_in.as_secs()

@@ -63,7 +63,13 @@ pub(super) fn another_calendar_is_refused_unless_it_is_forced(at: &Place) {
     due(lock.once(&first).unwrap()).succeed().unwrap();
     let error = lock.once(&second).unwrap_err().to_string();
     assert!(error.contains("in Asia/Kolkata, but first last ran it as '30 7 1 "), "{error}");
-    assert!(is_refused(&Period::cron(yearly("31 7", "UTC"))));
+    // A forced run from another zone leaves the schedule alone.
+    let run = due(lock.once(&second.clone().force()).unwrap());
+    assert!(run.kept_calendar().unwrap().ends_with("in UTC"));
+    run.succeed().unwrap();
+    assert!(is_refused(&second));
+    let second = Period::cron(yearly("31 7", "UTC"));
+    assert!(is_refused(&second));
     // A forced run that cannot begin changes nothing.
     due(lock.once(&second.clone().force()).unwrap()).withdraw().unwrap();
     assert!(is_refused(&second));

@@ -1,16 +1,17 @@
 //! `once --cron`, with servers whose clock the tests move.
 
-use std::{process::Command, time::Duration};
+use std::{fs, process::Command, time::Duration};
 
 use serde_json::{Value, json};
-use tenure_testkit::{Clock, Cluster, Server, ServerKind, TempDir};
+use tenure_testkit::{Clock, Cluster, Need, Server, ServerKind, TempDir, needs, with_mounts};
 
 use crate::{
     setups::assert_has,
-    tool::{Ran, Tenure, opened},
+    tool::{Ran, TENURE, Tenure, opened},
 };
 
 const NEW_YORK: &str = "America/New_York";
+const FAR: &str = "far from every scheduled time";
 
 /// Sets the clock to a time in the format of RFC 3339, and lets it run.
 fn set(clock: &Clock, time: &str) {
@@ -44,7 +45,7 @@ const YEAR: [(&str, &str, bool, Option<&str>); 22] = [
     ("2027-02-28T23:55-05:00", "@monthly", false, None),
     ("2027-02-28T23:59:30-05:00", "@monthly", false, Some("2027-03-01T00:00:00-05:00")),
     ("2027-03-01T00:00-05:00", "@monthly", false, None),
-    // Summer time begins on March 14, and skips 02:30.
+    // Daylight saving time begins on March 14, and skips 02:30.
     ("2027-03-13T02:30-05:00", "30 2 * * *", false, Some("2027-03-13T02:30:00-05:00")),
     ("2027-03-13T07:30-05:00", "30 7 * * *", false, Some("2027-03-13T07:30:00-05:00")),
     ("2027-03-14T03:00-04:00", "30 2 * * *", false, Some("2027-03-14T03:00:00-04:00")),
@@ -76,8 +77,14 @@ fn lives_through_the_year(clock: &Clock, once: impl Fn() -> Tenure) {
         if is_forced {
             options.push("--force");
         }
-        let ran = call(once(), cron, &options).code(0).silent();
+        let ran = call(once(), cron, &options).code(0);
         assert_eq!(ran.stdout.lines().next(), period, "{cron} at {time}");
+        // Of the skipped calls, only the one on March 1 is near a scheduled time.
+        if period.is_some() || time.starts_with("2027-03-01") {
+            ran.silent();
+        } else {
+            ran.mentions(&[FAR]);
+        }
     }
 }
 
@@ -119,11 +126,11 @@ fn the_zone_is_the_hosts_and_the_tolerance_can_be_chosen() {
     let server = server_at("2027-06-01T09:00+05:30");
     let hourly = |options: &[&str]| {
         let once = Tenure::to("once").server(&server).env("TZ", "Asia/Kolkata");
-        call(once.args(["--cron", "@hourly"]), "job", options).code(0).silent()
+        call(once.args(["--cron", "@hourly"]), "job", options).code(0)
     };
     hourly(&[]).stdout("2027-06-01T09:00:00+05:30\n");
     set(server.clock(), "2027-06-01T09:52+05:30");
-    hourly(&[]).stdout("");
+    hourly(&[]).stdout("").mentions(&[FAR]);
     let early = hourly(&["--tolerance", "10m", "--report", "1"]).stdout;
     assert_has(&early, &["+05:30\n{", "\"period\":\"2027-06-01T10:00:00+05:30\""]);
 }
@@ -143,11 +150,139 @@ fn hosts_that_disagree_are_told_so_even_if_they_are_quiet() {
     let report = host("0 4 * * *", "UTC", &["--wait", "1h", "--report", "1"]).code(78).stdout;
     assert_has(&report, &["\"outcome\":\"other_calendar\""]);
     let forced = host("@daily", NEW_YORK, &["--force"]).code(0);
-    forced.stdout("2027-06-01T00:00:00-04:00\n").mentions(&["has changed", "in UTC"]);
-    host("@daily", "UTC", &[]).code(78).stdout("");
+    forced.stdout("2027-05-31T20:00:00-04:00\n").mentions(&["by its schedule", "in UTC", "--was"]);
+    // Nor does it change the schedule after a missed run, which it makes up for.
+    set(server.clock(), "2027-06-02T09:00Z");
+    host("@daily", NEW_YORK, &["--force"]).code(0).stdout("2027-06-01T20:00:00-04:00\n");
     set(server.clock(), "2027-06-03T00:00Z");
+    host("@daily", "UTC", &[]).code(0).stdout("2027-06-03T00:00:00+00:00\n").silent();
+    // In the same zone it does.
+    host("0 0 * * thu", "UTC", &["--force"]).code(0).mentions(&["has changed", "'@daily' in UTC"]);
+    host("@daily", "UTC", &[]).code(78).stdout("");
+    set(server.clock(), "2027-06-11T00:00Z");
     let later = host("@daily", "UTC", &[]).code(0);
-    later.stdout("2027-06-03T00:00:00+00:00\n").mentions(&["has changed", NEW_YORK]);
+    later.stdout("2027-06-11T00:00:00+00:00\n").mentions(&["has changed", "thu"]);
+}
+
+#[test]
+fn a_host_takes_over_from_the_schedule_that_it_names() {
+    let server = server_at("2027-05-01T03:00Z");
+    let host = |options: &[&str]| {
+        call(Tenure::to("once").server(&server).env("TZ", "UTC"), "job", options)
+    };
+    let monthly = ["--cron", "0 3 1 * *"];
+    let daily = ["--cron", "0 2 * * *", "--was", "0 3 1 * *"];
+    host(&monthly).code(0).stdout("2027-05-01T03:00:00+00:00\n");
+    host(&daily).code(0).stdout("");
+    set(server.clock(), "2027-05-02T02:00Z");
+    host(&["--cron", "0 2 * * *", "--was", "@weekly"]).code(78).mentions(&["--was"]);
+    // A host that cannot start the command leaves the schedule as it is.
+    let broken = Tenure::to("once").server(&server).env("TZ", "UTC").args(daily);
+    broken.args(["job", "/nonexistent"]).run().code(127);
+    host(&monthly).code(0).stdout("");
+    host(&daily).code(0).stdout("2027-05-02T02:00:00+00:00\n").silent();
+    host(&daily).code(0).stdout("").silent();
+    host(&monthly).code(78);
+    set(server.clock(), "2027-05-03T02:00+09:00");
+    let moved = ["--cron", "0 2 * * *", "--tz", "Asia/Tokyo", "--was", "CRON_TZ=UTC 0 2 * * *"];
+    host(&moved).code(0).stdout("2027-05-03T02:00:00+09:00\n").silent();
+}
+
+#[test]
+fn a_job_with_two_crontab_lines_runs_for_each() {
+    let server = server_at("2027-06-04T09:00Z");
+    let lines = ["--tz", "UTC", "--cron", "0 9 * * mon-fri", "--cron", "30 11 ? * sat"];
+    let host = |options: &[&str]| call(Tenure::to("once").server(&server), "job", options).code(0);
+    for time in ["2027-06-04T09:00:00+00:00", "2027-06-05T11:30:00+00:00"] {
+        set(server.clock(), time);
+        host(&lines).stdout(&format!("{time}\n")).silent();
+        host(&lines).stdout("").silent();
+    }
+    let status = Tenure::to("status").server(&server).args(["--json", "job"]).run().stdout;
+    assert_has(&status, &["0 9 * * mon-fri; 30 11 * * sat", "2027-06-07T09:00:00+00:00"]);
+    set(server.clock(), "2027-06-06T00:00Z");
+    let was = ["--was", "30 11 * * sat", "--was", "0 9 * * mon-fri"];
+    host(&[&["--tz", "UTC", "--cron", "@daily"][..], &was].concat())
+        .stdout("2027-06-06T00:00:00+00:00\n");
+}
+
+#[test]
+fn the_zone_comes_from_the_first_source_that_names_one() {
+    let server = server_at("2027-06-01T12:00Z");
+    let directory = TempDir::new();
+    let file = directory.path().join("tenure.toml").display().to_string();
+    fs::write(&file, "[once]\ntz = '+02:00'\n").unwrap();
+    // Each source is added to those before it.
+    let sources = [
+        ("TZ", "Etc/GMT-1", "+01:00"),
+        ("TENURE_CONFIG", &file, "+02:00"),
+        ("CRON_TZ", "Etc/GMT-3", "+03:00"),
+        ("TENURE_TZ", "+04:00", "+04:00"),
+    ];
+    let with = |count: usize| {
+        let once = Tenure::to("once").server(&server);
+        sources[..count].iter().fold(once, |once, (name, value, _)| once.env(name, value))
+    };
+    let midnight = |offset| format!("2027-06-01T00:00:00{offset}\n");
+    for (place, (name, _, offset)) in sources.iter().enumerate() {
+        call(with(place + 1), name, &["--cron", "@daily"]).code(0).stdout(&midnight(*offset));
+    }
+    call(with(4), "prefix", &["--cron", "CRON_TZ=+05:00 @daily"]).stdout(&midnight("+05:00"));
+    call(with(4), "option", &["--cron", "@daily", "--tz", "+06:00"]).stdout(&midnight("+06:00"));
+    call(with(4), "no schedule", &["--period", "v7"]).code(0).stdout("v7\n");
+}
+
+/// In a container, `/etc/localtime` is a link to UTC, so a mount replaces the rules of that zone.
+#[test]
+fn a_zone_that_is_mounted_over_that_of_a_container_is_recorded_as_what_it_is() {
+    if !needs(Need::Namespaces) {
+        return;
+    }
+    let server = server_at("2027-06-01T12:00Z");
+    for (zone, recorded) in [("Asia/Shanghai", "+08"), (NEW_YORK, NEW_YORK)] {
+        let mut container = with_mounts(
+            "mount -t tmpfs none /etc && ln -s /usr/share/zoneinfo/Etc/UTC /etc/localtime && \
+             mount --bind /usr/share/zoneinfo/$0 /etc/localtime && exec \"$@\"",
+        );
+        container.env_remove("TZ").env("TENURE_SERVERS", server.url());
+        container.args([zone, TENURE, "once", "--cron", "@daily", zone, "true"]);
+        assert!(container.status().unwrap().success());
+        let status = Tenure::to("status").server(&server).args(["--json", zone]).run().stdout;
+        assert_has(&status, &[&format!("\"tz\":\"{recorded}\"")]);
+        let elsewhere = Tenure::to("once").server(&server);
+        call(elsewhere, zone, &["--cron", "@daily", "--tz", zone]).code(0).stdout("");
+    }
+}
+
+#[test]
+fn a_skipped_call_far_from_every_scheduled_time_warns_even_if_it_is_quiet() {
+    let server = server_at("2027-06-07T17:00Z");
+    let quiet = |key: &str, cron: &str| {
+        call(Tenure::to("once").server(&server), key, &["-q", "--tz", "UTC", "--cron", cron])
+    };
+    quiet("done", "0 9-17 * * *").code(0).silent();
+    let failing = ["-q", "--tz", "UTC", "--cron", "0 9-17 * * *", "failed", "false"];
+    Tenure::to("once").server(&server).args(failing).run().code(1);
+    set(server.clock(), "2027-06-07T17:02Z");
+    quiet("done", "0 9-17 * * *").code(0).stdout("").silent();
+    quiet("failed", "0 9-17 * * *").code(75).silent();
+    set(server.clock(), "2027-06-07T18:00Z");
+    let both = [FAR, "2027-06-07T17:00:00+00:00", "2027-06-08T09:00:00+00:00", "--tz"];
+    quiet("done", "0 9-17 * * *").code(0).stdout("").mentions(&both);
+    quiet("failed", "0 9-17 * * *").code(75).mentions(&both);
+
+    // Kubernetes goes on from Monday the 7th to Wednesday the 9th, and from Monday the 31st of May
+    // to the next minute.
+    quiet("odd", "0 0 */2 * 1").code(0).silent();
+    set(server.clock(), "2027-06-09T00:00Z");
+    quiet("odd", "0 0 */2 * 1").code(0).stdout("").mentions(&[FAR, "--cron '0 0 1-31/2 * 1'"]);
+    set(server.clock(), "2027-05-31T23:59Z");
+    quiet("minutes", "* * */2 * 1").code(0).silent();
+    set(server.clock(), "2027-06-01T00:00Z");
+    quiet("minutes", "* * */2 * 1").code(0).stdout("").mentions(&[FAR, "Kubernetes"]);
+
+    Tenure::to("acquire").server(&server).args(["--ttl", "1h", "held"]).run().code(0);
+    quiet("held", "0 0 29 2 */7").code(75).mentions(&[FAR]);
 }
 
 #[test]
@@ -200,10 +335,19 @@ fn a_bad_calendar_is_refused_with_its_field_before_anything_is_sent() {
         ("0 0 * * someday", "UTC", &["day of week", "someday"]),
         ("@reboot", "UTC", &["@reboot"]),
         ("30", "UTC", &["in quotes"]),
+        ("0 30 7 * * *", "UTC", &["'30 7 * * *' without its seconds"]),
+        ("@every 5m", "UTC", &["use --every 5m"]),
+        ("CRON_TZ=Asia/Tokyo @daily", "UTC", &["Asia/Tokyo", "only one"]),
         ("@daily", "Mars/Olympus", &["time zone", "Mars/Olympus"]),
     ] {
         call(once(), "job", &["--cron", cron, "--tz", zone]).code(64).mentions(parts);
     }
     let unknown_zone = once().env("TZ", "Mars/Olympus");
     call(unknown_zone, "job", &["--cron", "@daily"]).code(64).mentions(&["host's", "--tz"]);
+    for variable in ["CRON_TZ", "TENURE_TZ"] {
+        let unknown_zone = once().env(variable, "Mars/Olympus");
+        call(unknown_zone, "job", &["--cron", "@daily"]).code(64).mentions(&[variable, "Mars"]);
+    }
+    let former = ["--cron", "@daily", "--tz", "UTC", "--was", "61 * * * *"];
+    call(once(), "job", &former).code(64).mentions(&["minute", "--was"]);
 }

@@ -16,7 +16,7 @@ fn server_at(time_ms: i64) -> Server {
     server
 }
 
-/// 07:30 in New York is 12:30 UTC in winter, and 11:30 UTC on the first day of summer time.
+/// 07:30 in New York is 12:30 UTC in winter, and 11:30 UTC with daylight saving time.
 #[test]
 fn a_call_that_is_skipped_near_the_end_of_its_period_says_so() {
     let server = server_at(12 * HOUR_MS + HOUR_MS / 2);
@@ -28,7 +28,11 @@ fn a_call_that_is_skipped_near_the_end_of_its_period_says_so() {
     server.clock().step_ms(20 * HOUR_MS);
     daily(&[]).stdout("").silent();
     server.clock().step_ms(3 * HOUR_MS);
-    daily(&[]).stdout("").mentions(&["before the end of its period", "summer time", "--cron"]);
+    daily(&[]).stdout("").mentions(&[
+        "before the end of its period",
+        "daylight saving time",
+        "--cron",
+    ]);
     daily(&["-q"]).stdout("").silent();
     assert!(daily(&["--report", "1"]).stdout.contains("\"outcome\":\"done\""));
 }

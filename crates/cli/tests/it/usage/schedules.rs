@@ -4,7 +4,7 @@ use std::{
     fs,
     os::unix::fs::{PermissionsExt, symlink},
     process::{Child, Command, Output, Stdio},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use rustix::process::Pid;
@@ -88,6 +88,8 @@ fn read_crontab(text: &str) -> (Vec<(&str, &str)>, Vec<String>) {
 fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
     let host = Host::new();
     let crontab = host.adapted(blocks(DOCUMENT, "crontab")[0]).replace("10s", "10ms");
+    // No call is far from its time, whenever this test runs.
+    let crontab = crontab.replace("--cron", "--tolerance 32d --cron");
     let (variables, commands) = read_crontab(&crontab);
     assert_eq!(commands.len(), 3);
     let run_all = |expected: [i32; 3]| {
@@ -114,7 +116,8 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
 }
 
 /// Runs cron itself for one minute, or three in the soak, with each line of the crontab in every
-/// minute. Nobody else sees its files. What it mails is written to a file.
+/// minute, and with a job in another zone than the host's.
+/// Nobody else sees its files. What it mails is written to a file.
 #[test]
 fn cron_runs_the_crontab_and_sends_no_mail() {
     // cron sets the groups of its jobs.
@@ -129,9 +132,22 @@ fn cron_runs_the_crontab_and_sends_no_mail() {
         Some((_, command)) => format!("* * * * * {}\n", command.trim_start()),
         None => format!("{line}\n"),
     };
-    // The last line shows that mail arrives.
+    // No call is far from its time, though cron makes one in each minute.
+    let crontab = crontab.replace("--cron", "--tolerance 32d --cron");
+    // This hour and the next in Kathmandu. In the host's zone, they are hours away.
+    let hour = |when: &str| {
+        let mut date = Command::new("date");
+        let hour = date.env("TZ", "Asia/Kathmandu").args(["-d", when, "+%-H"]).output().unwrap();
+        String::from_utf8(hour.stdout).unwrap().trim().to_owned()
+    };
+    let hours = format!("* {},{} * * *", hour("now"), hour("1 hour"));
+    host.install("abroad.sh", &format!("echo $TENURE_PERIOD >> {}", host.path("periods")));
+    let abroad = format!("* * * * * tenure once -q --cron '{hours}' abroad -- abroad.sh\n");
+    // Two lines stand for two hosts. The last line shows that mail arrives.
+    let more = ["CRON_TZ=Asia/Kathmandu\n", &abroad, &abroad, "* * * * * echo mail\n"];
     let crontab: String =
-        crontab.lines().map(every_minute).chain(["* * * * * echo mail\n".to_owned()]).collect();
+        crontab.lines().map(every_minute).chain(more.map(str::to_owned)).collect();
+    let started = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
     fs::write(host.path("crontab"), crontab).unwrap();
     let mut cron = with_mounts(
         "for directory in /run /etc/cron.d /var/spool/cron/crontabs /usr/sbin; do \
@@ -160,6 +176,14 @@ fn cron_runs_the_crontab_and_sends_no_mail() {
     };
     eventually(PATIENCE, "all mail is sent", is_idle);
     assert_eq!(texts(), vec!["mail"; minutes], "{}", mail());
+    let periods = fs::read_to_string(host.path("periods")).unwrap();
+    assert_eq!(periods.lines().count(), minutes, "{periods}");
+    for period in periods.lines() {
+        assert!(period.ends_with(":00+05:45"), "{period}");
+        let second = Command::new("date").args(["-d", period, "+%s"]).output().unwrap().stdout;
+        let second: u64 = String::from_utf8(second).unwrap().trim().parse().unwrap();
+        assert!(second >= started, "{period} is not a minute in which cron ran");
+    }
 }
 
 struct KilledOnDrop(Child);

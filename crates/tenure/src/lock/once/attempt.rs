@@ -33,6 +33,10 @@ impl Lock {
             match self.attempt(&mut call, &read, patience.left()).await {
                 Ok(Once::Running(_)) if !is_last => {}
                 Err(error) if patience.outlasts(&error) => {}
+                Ok(skipped @ (Once::Done(_) | Once::Failed(_) | Once::Running(_))) => {
+                    call.warn_if_off_schedule();
+                    return Ok(skipped);
+                }
                 result => return result,
             }
             patience.pause(&self.engine).await;
@@ -118,7 +122,7 @@ impl Lock {
             _ => HolderLabel::default(),
         };
         let record = call.start(&due, guard.fencing_token(), holder);
-        let keep = call.period.keep_at(record.period, read.wall_us);
+        let keep = call.periods_of(&due).keep_at(record.period, read.wall_us);
         let not_begun = match self.insist_on_record(guard, call.name, &record, keep).await {
             Ok(Recorded::Written) => {
                 return Ok(Continue(Start { due, record, time: ServerTime::of(&read) }));

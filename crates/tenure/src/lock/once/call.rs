@@ -3,7 +3,7 @@
 use std::{
     ops::ControlFlow::{self, Break, Continue},
     sync::Arc,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use tenure_core::{
@@ -16,7 +16,8 @@ use crate::{
     clock,
     engine::RecordRead,
     error::AcquireError,
-    lock::period::{Period, micros},
+    event,
+    lock::period::{OtherSchedule, Period, micros},
 };
 
 /// The servers' time at one moment. From there on, the local clock measures it.
@@ -61,8 +62,26 @@ pub(super) struct Due {
     attempt: u32,
     /// The result that a forced run replaces.
     pub(super) overridden: Option<JobRecord>,
-    /// The calendar of the last run, if it is another one.
+    /// The schedule of the last run, if this run replaces it unannounced.
     pub(super) previous_calendar: Option<String>,
+    /// Set if the run is by the schedule of the last run, and not by that of the call.
+    pub(super) kept: Option<KeptSchedule>,
+}
+
+/// The schedule in a record, for a run whose call has another one.
+#[derive(Debug)]
+pub(super) struct KeptSchedule {
+    /// Its periods; those of the call if this host cannot read it.
+    periods: Period,
+    recorded: Option<Arc<RecordedCalendar>>,
+    /// For people.
+    pub(super) shown: String,
+}
+
+impl Due {
+    const fn new(period: u64, attempt: u32) -> Self {
+        Self { period, attempt, overridden: None, previous_calendar: None, kept: None }
+    }
 }
 
 impl<'a> Call<'a> {
@@ -79,33 +98,42 @@ impl<'a> Call<'a> {
     /// the period.
     pub(super) fn turn(&self, read: &RecordRead) -> Result<ControlFlow<Once, Due>, AcquireError> {
         let last = self.last_of(read);
-        let number = self.period.number_at(self.began_us);
         if let Some(last) = last
-            && let Some(theirs) = self.period.other_calendar_of(last)
+            && let Some((theirs, other)) = self.period.other_schedule_of(last)
         {
-            return self.change_calendar(last, theirs, number, read.wall_us).map(Continue);
+            return self.turn_after_other(last, theirs, other, read.wall_us);
         }
+        Ok(self.turn_in(self.number_by(self.period, last), last, read.wall_us))
+    }
+
+    /// The number of this call's period. `periods` has the schedule of the last run, if any.
+    fn number_by(&self, periods: &Period, last: Option<&JobRecord>) -> u64 {
+        let number = periods.number_at(self.began_us);
         // Hosts whose zone rules differ in age may put the same day's run at different times.
-        let scheduled_us = self.period.scheduled_us(number).unwrap_or(u64::MAX);
-        let number = match last {
+        let scheduled_us = periods.scheduled_us(number).unwrap_or(u64::MAX);
+        match last {
             Some(last) if last.calendar.as_ref().is_some_and(|it| it.lasts_at(scheduled_us)) => {
                 last.period
             }
             _ => number,
-        };
-        Ok(match JobTurn::of(last.cloned(), number, self.period.retries) {
-            JobTurn::Due { period, attempt } => {
-                Continue(Due { period, attempt, overridden: None, previous_calendar: None })
+        }
+    }
+
+    fn turn_in(
+        &self,
+        number: u64,
+        last: Option<&JobRecord>,
+        wall_us: u64,
+    ) -> ControlFlow<Once, Due> {
+        match JobTurn::of(last.cloned(), number, self.period.retries) {
+            JobTurn::Due { period, attempt } => Continue(Due::new(period, attempt)),
+            JobTurn::Done(last) | JobTurn::Failed(last) if self.period.is_forced => {
+                let again = Due::new(last.period, last.attempt.saturating_add(1));
+                Continue(Due { overridden: result_of(&last), ..again })
             }
-            JobTurn::Done(last) | JobTurn::Failed(last) if self.period.is_forced => Continue(Due {
-                period: last.period,
-                attempt: last.attempt.saturating_add(1),
-                overridden: result_of(&last),
-                previous_calendar: None,
-            }),
-            JobTurn::Done(last) => Break(Once::Done(self.past(last, read.wall_us))),
-            JobTurn::Failed(last) => Break(Once::Failed(self.past(last, read.wall_us))),
-        })
+            JobTurn::Done(last) => Break(Once::Done(self.past(last, wall_us))),
+            JobTurn::Failed(last) => Break(Once::Failed(self.past(last, wall_us))),
+        }
     }
 
     /// The record that counts. This call knows that the job did not begin after its own start.
@@ -116,17 +144,20 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The first run by this call's calendar, unless the period of the last run still lasts.
-    fn change_calendar(
+    /// The turn after a run by another schedule.
+    fn turn_after_other(
         &self,
         last: &JobRecord,
         theirs: &RecordedCalendar,
-        period: u64,
+        other: OtherSchedule,
         wall_us: u64,
-    ) -> Result<Due, AcquireError> {
+    ) -> Result<ControlFlow<Once, Due>, AcquireError> {
+        let number = self.period.number_at(self.began_us);
+        let is_forced = self.period.is_forced;
+        let takes_over = other == OtherSchedule::Former;
         let lasts = theirs.lasts_at(self.began_us);
-        if lasts && !self.period.is_forced {
-            let ours = self.period.recorded_calendar(period);
+        if lasts && !is_forced && !takes_over {
+            let ours = self.period.recorded_calendar(number);
             return Err(AcquireError::OtherCalendar {
                 key: self.key.clone(),
                 ours: ours.map(|ours| ours.to_string()).unwrap_or_default(),
@@ -135,14 +166,68 @@ impl<'a> Call<'a> {
                 ends_in: Duration::from_micros(theirs.ends_us.saturating_sub(wall_us)),
             });
         }
-        let overridden = if lasts { result_of(last) } else { None };
-        Ok(Due { period, attempt: 1, overridden, previous_calendar: Some(theirs.to_string()) })
+        // Whoever forces a run from a laptop must not lock out the hosts that schedule the job.
+        if is_forced && other == OtherSchedule::InOtherZone {
+            let periods = self.period.by_schedule_of(last);
+            let number =
+                periods.map_or(last.period, |periods| self.number_by(&periods, Some(last)));
+            let turn = self.turn_in(number, Some(last), wall_us);
+            return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
+        }
+        // Both schedules may have this time, and the last run stands for all times up to its own.
+        if !is_forced && number <= last.period {
+            let turn = self.turn_in(last.period, Some(last), wall_us);
+            return Ok(turn.map_continue(|due| self.keeping(due, last, theirs)));
+        }
+        let mut first = Due::new(number, 1);
+        if lasts {
+            first.overridden = result_of(last);
+        }
+        if !takes_over {
+            first.previous_calendar = Some(theirs.to_string());
+        }
+        Ok(Continue(first))
+    }
+
+    /// The same run, by the schedule of the last one.
+    fn keeping(&self, due: Due, last: &JobRecord, theirs: &RecordedCalendar) -> Due {
+        let periods = self.period.by_schedule_of(last).unwrap_or_else(|| self.period.clone());
+        let recorded = match due.period == last.period {
+            true => last.calendar.clone(),
+            false => periods.recorded_calendar(due.period).map(Arc::new),
+        };
+        Due { kept: Some(KeptSchedule { periods, recorded, shown: theirs.to_string() }), ..due }
+    }
+
+    /// The periods by which a run is recorded.
+    pub(super) fn periods_of<'d>(&'d self, due: &'d Due) -> &'d Period {
+        due.kept.as_ref().map_or(self.period, |kept| &kept.periods)
     }
 
     fn past(&self, record: JobRecord, wall_us: u64) -> PastRun {
         let due_again_in = self.period.due_again_in(record.period, wall_us);
         let period_ends_in = self.period.left_at(self.began_us);
-        PastRun { due_again_in, period_ends_in, ..PastRun::new(record, wall_us) }
+        let off_schedule = self.off_schedule();
+        PastRun { due_again_in, period_ends_in, off_schedule, ..PastRun::new(record, wall_us) }
+    }
+
+    /// The scheduled time of this call, if the call is far from it.
+    #[cfg(feature = "cron")]
+    fn off_schedule(&self) -> Option<SystemTime> {
+        self.period.off_schedule(crate::lock::period::from_unix_us(self.began_us))
+    }
+
+    #[cfg(not(feature = "cron"))]
+    #[expect(clippy::unused_self, reason = "no call has a schedule")]
+    const fn off_schedule(&self) -> Option<SystemTime> {
+        None
+    }
+
+    /// Logs that this call is skipped, if it is far from every scheduled time.
+    pub(super) fn warn_if_off_schedule(&self) {
+        if self.off_schedule().is_some() {
+            event::off_schedule(self.key);
+        }
     }
 
     /// The longest time since a run in this call's period can have been recorded.
@@ -153,7 +238,10 @@ impl<'a> Call<'a> {
     /// The record of the start of a run.
     pub(super) fn start(&self, due: &Due, number: FencingToken, holder: HolderLabel) -> JobRecord {
         let mut record = JobRecord::started(number, due.period, due.attempt, holder);
-        record.calendar = self.period.recorded_calendar(due.period).map(Arc::new);
+        record.calendar = match &due.kept {
+            Some(kept) => kept.recorded.clone(),
+            None => self.period.recorded_calendar(due.period).map(Arc::new),
+        };
         record
     }
 

@@ -2,6 +2,8 @@
 
 mod attempt;
 mod call;
+#[cfg(all(test, feature = "cron"))]
+mod change_tests;
 mod next_run;
 mod past_run;
 mod records;

@@ -1,6 +1,6 @@
 //! An earlier run of a job, as callers see it.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, wire};
 
@@ -41,6 +41,10 @@ pub struct PastRun {
     /// How much of its period was left for the call that found this run. `None` for a named period,
     /// and for [`Lock::last_run`].
     pub period_ends_in: Option<Duration>,
+    /// The scheduled time of the call that found this run, if the call was far from it. Report it:
+    /// the caller's scheduler probably has another expression or time zone, so runs are lost.
+    /// `None` without a schedule, and for [`Lock::last_run`].
+    pub off_schedule: Option<SystemTime>,
 }
 
 impl PastRun {
@@ -57,6 +61,7 @@ impl PastRun {
             began_ago,
             due_again_in: None,
             period_ends_in: None,
+            off_schedule: None,
         }
     }
 }

@@ -58,7 +58,7 @@ impl PeriodRun {
         Self {
             guard,
             lock: lock.clone(),
-            period: call.period.clone(),
+            period: call.periods_of(&start.due).clone(),
             name: call.name.clone(),
             record: start.record,
             due: Box::new(start.due),
@@ -85,18 +85,27 @@ impl PeriodRun {
         self.record.attempt
     }
 
-    /// The time that this run is for, however late it began: the scheduled time of a calendar, or
+    /// The time that this run is for, however late it began: the scheduled time of a schedule, or
     /// the middle of a period of [`Period::every`]. `None` for a named period.
     #[must_use]
     pub fn scheduled(&self) -> Option<SystemTime> {
         self.period.scheduled_us(self.record.period).map(from_unix_us)
     }
 
-    /// The calendar of the last run, for people, if this run uses another one. Report it: unless
-    /// somebody has changed the schedule, the clients of this job disagree.
+    /// The schedule of the last run, for people, if this run replaces it and `Period::was` did not
+    /// name it. Report it: unless somebody has changed the schedule, the clients of this job
+    /// disagree.
     #[must_use]
     pub fn previous_calendar(&self) -> Option<&str> {
         self.due.previous_calendar.as_deref()
+    }
+
+    /// The schedule of the job, for people, if this run follows it although its call has another
+    /// one. That is so for a run that is [forced](Period::force) from another time zone, and for
+    /// the retry of a run by another schedule.
+    #[must_use]
+    pub fn kept_calendar(&self) -> Option<&str> {
+        self.due.kept.as_ref().map(|kept| kept.shown.as_str())
     }
 
     /// Records that the job succeeded, and releases the lock. No client runs it again in this

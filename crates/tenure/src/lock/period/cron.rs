@@ -1,31 +1,32 @@
-//! The periods of a calendar: each begins shortly before a scheduled time.
+//! The periods of a schedule: each begins shortly before a scheduled time.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tenure_core::RecordedCalendar;
 
 use super::{Interval, Period, Which, from_unix_us, unix_us};
 use crate::Calendar;
 
-/// A calendar, and how early a call may be.
+/// A schedule, how early a call may be, and the schedules that it takes over from.
 #[derive(Clone, Debug)]
 pub(super) struct Cron {
     calendar: Calendar,
     tolerance: Duration,
+    former: Vec<Calendar>,
 }
 
-/// Periods by the calendar. They need the feature `cron`.
+/// Periods by a schedule. They need the feature `cron`.
 impl Period {
-    /// One period for each scheduled time of a calendar.
+    /// One period for each scheduled time.
     ///
     /// A call belongs to the latest scheduled time by the server's clock, so a late call never
     /// takes the next period. It may be early by the [tolerance](Period::tolerance). The last run
-    /// is remembered until the end of the next period, and for at least a week.
+    /// is remembered for a year beyond the end of the next period.
     ///
-    /// All clients of a job must use the same calendar. Until the period of the last run has
+    /// All clients of a job must use the same schedule. Until the period of the last run has
     /// ended, a call with another one fails with
-    /// [`AcquireError::OtherCalendar`](crate::AcquireError::OtherCalendar), unless it is
-    /// [forced](Period::force).
+    /// [`AcquireError::OtherCalendar`](crate::AcquireError::OtherCalendar), unless it
+    /// [takes over](Period::was) or is [forced](Period::force).
     ///
     /// ```
     /// use tenure::job::{Calendar, Period};
@@ -35,7 +36,7 @@ impl Period {
     /// ```
     #[must_use]
     pub const fn cron(calendar: Calendar) -> Self {
-        Self::new(Which::Cron(Cron { calendar, tolerance: DEFAULT_TOLERANCE }))
+        Self::new(Which::Cron(Cron { calendar, tolerance: DEFAULT_TOLERANCE, former: Vec::new() }))
     }
 
     /// How long before a scheduled time a call already belongs to it; a minute by default.
@@ -49,10 +50,51 @@ impl Period {
         }
         self
     }
+
+    /// Takes over from this former schedule of the job. It may be given several times, and has an
+    /// effect only on [`Period::cron`].
+    ///
+    /// If the last run was by that schedule, the job is due at the first new time after that run's
+    /// scheduled time, even on the same day. From then on, clients that still have the former
+    /// schedule are refused while the period of a run by the new one lasts.
+    ///
+    /// ```
+    /// use tenure::job::{Calendar, Period};
+    ///
+    /// let nightly = Calendar::new("0 2 * * *", "UTC")?;
+    /// let period = Period::cron(nightly).was(Calendar::new("@monthly", "UTC")?);
+    /// # Ok::<(), tenure::error::ConfigError>(())
+    /// ```
+    #[must_use]
+    pub fn was(mut self, former: Calendar) -> Self {
+        if let Which::Cron(cron) = &mut self.which {
+            cron.former.push(former);
+        }
+        self
+    }
+
+    /// The scheduled time that a call at this moment belongs to, if the call is far from it: late
+    /// by five minutes and by the [tolerance](Period::tolerance), or on a day that only
+    /// [Kubernetes](Calendar::in_kubernetes) reads in the expression. `None` for other calls, and
+    /// for periods without a schedule.
+    ///
+    /// If such a call is skipped, its scheduler probably has another expression or zone, and a run
+    /// is lost. See [`PastRun::off_schedule`](crate::job::PastRun::off_schedule).
+    #[must_use]
+    pub fn off_schedule(&self, at: SystemTime) -> Option<SystemTime> {
+        let Which::Cron(Cron { calendar, tolerance, .. }) = &self.which else { return None };
+        let scheduled = calendar.scheduled_for(at, *tolerance)?;
+        let late_by = at.duration_since(scheduled).ok()?;
+        let is_for_kubernetes = || {
+            let theirs = calendar.in_kubernetes();
+            theirs.and_then(|theirs| theirs.scheduled_for(at, *tolerance)) > Some(scheduled)
+        };
+        (late_by >= FAR.max(*tolerance) || is_for_kubernetes()).then_some(scheduled)
+    }
 }
 
 impl Cron {
-    /// The period of this moment; `None` if a clock is beyond the years that a calendar knows.
+    /// The period of this moment; `None` if a clock is beyond the years that a schedule knows.
     pub(super) fn interval_at(&self, wall_us: u64) -> Option<Interval> {
         let scheduled = self.calendar.scheduled_for(from_unix_us(wall_us), self.tolerance)?;
         let next = self.calendar.next(scheduled)?;
@@ -65,18 +107,42 @@ impl Cron {
         })
     }
 
-    /// This calendar, for the record of a run in this period.
+    /// This schedule, for the record of a run in this period.
     pub(super) fn recorded(&self, interval: Interval) -> RecordedCalendar {
         RecordedCalendar::new(self.calendar.expression(), self.calendar.zone(), interval.ends_us)
     }
 
-    /// Whether a recorded calendar means the same. One that this host cannot read does not.
     pub(super) fn means(&self, recorded: &RecordedCalendar) -> bool {
-        let RecordedCalendar { expression, zone, .. } = recorded;
-        // Equal texts save the lookup of the zone.
-        (expression == self.calendar.expression() && zone == self.calendar.zone())
-            || Calendar::new(expression, zone).is_ok_and(|calendar| calendar == self.calendar)
+        means(&self.calendar, recorded)
+    }
+
+    pub(super) fn takes_over_from(&self, recorded: &RecordedCalendar) -> bool {
+        self.former.iter().any(|former| means(former, recorded))
+    }
+
+    pub(super) fn has_zone_of(&self, recorded: &RecordedCalendar) -> bool {
+        self.calendar.is_in(&recorded.zone)
+    }
+
+    /// The same with a recorded schedule, if this host can read that.
+    pub(super) fn by(&self, recorded: &RecordedCalendar) -> Option<Self> {
+        let calendar = Calendar::new(&recorded.expression, &recorded.zone).ok()?;
+        Some(Self { calendar, tolerance: self.tolerance, former: Vec::new() })
     }
 }
 
+/// Whether a recorded schedule means the same. One that this host cannot read does not.
+fn means(calendar: &Calendar, recorded: &RecordedCalendar) -> bool {
+    let RecordedCalendar { expression, zone, .. } = recorded;
+    // Equal texts save the lookup of the zone.
+    (expression == calendar.expression() && zone == calendar.zone())
+        || Calendar::new(expression, zone).is_ok_and(|theirs| theirs == *calendar)
+}
+
+/// How long a record outlasts the next period. Only the record shows that a job has stopped running.
+pub(super) const KEEP_MISSED: Duration = Duration::from_secs(366 * 86_400);
+
 const DEFAULT_TOLERANCE: Duration = Duration::from_secs(60);
+
+/// A container starts sooner than this, and time zones differ by a quarter of an hour at least.
+const FAR: Duration = Duration::from_secs(5 * 60);

@@ -53,6 +53,16 @@ pub(super) struct Interval {
     ends_us: u64,
 }
 
+/// How a call stands to another schedule in the record of its job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "cron"), expect(dead_code, reason = "no call has a schedule"))]
+pub(super) enum OtherSchedule {
+    /// The call takes over from it.
+    Former,
+    InSameZone,
+    InOtherZone,
+}
+
 impl Period {
     const fn new(which: Which) -> Self {
         Self { which, retries: 0, is_forced: false, delay: Duration::ZERO }
@@ -98,10 +108,11 @@ impl Period {
     }
 
     /// Makes the job due although it has succeeded in this period, has no retries left, or last ran
-    /// by another calendar.
+    /// by another schedule.
     ///
     /// The run still needs the lock. It counts as another attempt, and its result replaces the
-    /// earlier one.
+    /// earlier one. Another expression in the job's time zone becomes its schedule. A call from
+    /// another zone runs the job by the schedule that it has, and leaves that as it is.
     ///
     /// ```
     /// let again = tenure::job::Period::named("release 7").force();
@@ -158,7 +169,7 @@ impl Period {
     /// Refuses a period whose scheduled times a caller cannot wait for.
     pub(super) fn require_scheduled(&self) -> Result<(), ConfigError> {
         if matches!(self.which, Which::Named { .. }) {
-            let bound = "only periods by a calendar or of a length have a next run";
+            let bound = "only periods by a schedule or of a length have a next run";
             return Err(ConfigError::setting("the period", "named", bound));
         }
         if self.is_forced {
@@ -222,7 +233,7 @@ impl Period {
         self.interval_at(wall_us).map_or(0, |interval| interval.number)
     }
 
-    /// The calendar, if there is one, for the record of a run in period `number`.
+    /// The schedule, if there is one, for the record of a run in period `number`.
     pub(super) fn recorded_calendar(&self, number: u64) -> Option<RecordedCalendar> {
         match (&self.which, self.interval_of(number)) {
             #[cfg(feature = "cron")]
@@ -231,14 +242,34 @@ impl Period {
         }
     }
 
-    /// The calendar of a record, unless it means the same as this one.
-    pub(super) fn other_calendar_of<'r>(
+    /// The schedule of a record, unless it means the same as this one.
+    pub(super) fn other_schedule_of<'r>(
         &self,
         record: &'r JobRecord,
-    ) -> Option<&'r RecordedCalendar> {
+    ) -> Option<(&'r RecordedCalendar, OtherSchedule)> {
         match (&self.which, record.calendar.as_deref()) {
             #[cfg(feature = "cron")]
-            (Which::Cron(cron), Some(recorded)) if !cron.means(recorded) => Some(recorded),
+            (Which::Cron(cron), Some(recorded)) if !cron.means(recorded) => {
+                let other = if cron.takes_over_from(recorded) {
+                    OtherSchedule::Former
+                } else if cron.has_zone_of(recorded) {
+                    OtherSchedule::InSameZone
+                } else {
+                    OtherSchedule::InOtherZone
+                };
+                Some((recorded, other))
+            }
+            _ => None,
+        }
+    }
+
+    /// The same with the schedule of a record, if it has one that this host can read.
+    pub(super) fn by_schedule_of(&self, record: &JobRecord) -> Option<Self> {
+        match (&self.which, record.calendar.as_deref()) {
+            #[cfg(feature = "cron")]
+            (Which::Cron(cron), Some(recorded)) => {
+                Some(Self { which: Which::Cron(cron.by(recorded)?), ..*self })
+            }
             _ => None,
         }
     }
@@ -277,7 +308,12 @@ impl Period {
             let next =
                 self.interval_of(number).and_then(|interval| self.interval_at(interval.ends_us));
             let left_us = next.map_or(0, |next| next.ends_us.saturating_sub(wall_us));
-            Duration::from_micros(left_us).max(KEEP_RUN)
+            let left = Duration::from_micros(left_us);
+            match self.which {
+                #[cfg(feature = "cron")]
+                Which::Cron(_) => left + cron::KEEP_MISSED,
+                _ => left.max(KEEP_RUN),
+            }
         };
         Ttl::new(keep.max(MIN_PERIOD)).unwrap_or(Ttl::MIN_TTL)
     }
