@@ -240,6 +240,14 @@ impl Run {
         }
     }
 
+    #[cfg(feature = "cron")]
+    pub(crate) fn kept_calendar(&self) -> Option<&str> {
+        match self {
+            Self::Async(run) => run.kept_calendar(),
+            Self::Blocking(run) => run.kept_calendar(),
+        }
+    }
+
     pub(crate) fn succeed(self) -> Result<(), ReleaseError> {
         match self {
             Self::Async(run) => block_on(run.succeed()),
