@@ -77,12 +77,9 @@ pub(crate) fn is_cooling_down(holder: &Holder) -> bool {
     !holder.is_foreign() && holder.to_string().ends_with("cooling down")
 }
 
-/// Who ran a job, when, and how that ended. `may_run` says whether the run may still hold its lock.
-pub(crate) fn of_run(run: &PastRun, may_run: bool) -> String {
-    match Outcome::without_lock(run) {
-        Outcome::DidNotFinish if may_run => with_outcome(run, Outcome::Running),
-        outcome => with_outcome(run, outcome),
-    }
+/// Who ran a job, when, and how that ended, for a run that does not hold its lock.
+pub(crate) fn of_run(run: &PastRun) -> String {
+    with_outcome(run, Outcome::without_lock(run))
 }
 
 /// Who ran a job, when, and what has become of the run.

@@ -49,6 +49,6 @@ The column KEY is quoted for bash and zsh: paste it at the end of a tenure statu
 prefix. The rows are sorted by key; a very long list is sorted in parts.
 
 JSON is not sorted. Each line has key, id (the key in hex, for --key-hex), kind (lock, readers,
-semaphore, foreign or job), longest_wait_ms, last_run, and the members of tenure status --json
-that describe the lock.
+semaphore, foreign or job), longest_wait_ms, and the members of tenure status --json that
+describe the lock and its job.
 ";

@@ -259,13 +259,15 @@ pub(super) fn status() -> Command {
          first 100 in order, each with holder and waiting_ms). A quorum has no queue:\n\
          waiting and waiters are null, and nodes lists each server with node, votes, reason,\n\
          votes_in_ms (how long until it grants locks) and level (A, or less if it refuses\n\
-         commands; a single server is listed only then). held is null if it is unknown.\n\n\
+         commands; a single server is listed only then). held is null if it is unknown.\n\
+         state is held, free, blocked or unknown, and reason explains the last two.\n\n\
          Readers and permit holders add share_count, permits_in_use and shares (the\n\
          first 100 to end, each with holder, permits, limit and ttl_ms). If they wait, they have\n\
          permits and limit, too. The limit of a reader is null.\n\n\
-         A job of tenure once has last_run. With --cron it also has schedule: cron, tz, next (the\n\
-         next scheduled time), next_in_ms, missed (whether no run began for the latest scheduled\n\
-         time) and missed_at (that time).\n",
+         A job of tenure once has last_run, and job: state (running, succeeded, failed,\n\
+         did_not_finish or unknown), failed and missed. With --cron it also has schedule: cron,\n\
+         tz, next (the next scheduled time), next_in_ms, missed (whether no run began for the\n\
+         latest scheduled time) and missed_at (that time).\n",
     )
     .arg(options::max_ttl())
     .arg(stale.help("Also accept a replica, or a user without write access").long_help(

@@ -69,14 +69,14 @@ pub(super) fn begin(
             let left = seconds(run.period_ends_in.unwrap_or_default());
             let what = format!(
                 "the job {key} is skipped, {left} before the end of its period: {}",
-                of_run(&run, false)
+                of_run(&run)
             );
             let hint = "if this call was meant for the next period, as after a change to daylight \
                         saving time, give the schedule of the crontab with --cron instead of --every";
             Err(Failure { skipped: Some(Skipped::Done), ..Failure::new(0, what) }.hint(hint))
         }
         Once::Done(run) if settings.verbose => {
-            let run = of_run(&run, false);
+            let run = of_run(&run);
             Err(Failure::new(0, format!("the job {key} is done for this period: {run}")))
         }
         Once::Done(_) => Err(Failure::silent(0)),
@@ -90,7 +90,7 @@ pub(super) fn begin(
             Err(Failure::skip(settings.busy, what, holder))
         }
         Once::Failed(run) => {
-            let what = format!("the job {key} has failed in this period: {}", of_run(&run, false));
+            let what = format!("the job {key} has failed in this period: {}", of_run(&run));
             let failure = Failure::skip(settings.busy, what, None);
             let failure = Failure { skipped: Some(Skipped::Failed), ..failure };
             Err(failure.hint("--retry N lets it run again, and so does --force"))
