@@ -3,12 +3,15 @@
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::PathBuf,
+    time::Duration,
 };
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, builder::NonEmptyStringValueParser, value_parser};
+use tenure_core::Ttl;
 
 use super::{
     options::{self, ServerArgs},
+    run::DEFAULT_TTL,
     selection::{self, Selection},
 };
 use crate::{exit, failure::Failure};
@@ -25,6 +28,10 @@ pub(crate) struct DashboardArgs {
     pub(crate) token_file: Option<PathBuf>,
     /// The names by which browsers may reach the dashboard, besides `localhost`.
     pub(crate) hosts: Vec<String>,
+    /// What the page calls the deployment, in place of its addresses.
+    pub(crate) name: Option<String>,
+    /// The TTL by which `doctor` judges the servers.
+    pub(crate) ttl: Duration,
 }
 
 impl DashboardArgs {
@@ -36,12 +43,16 @@ impl DashboardArgs {
             let hint = "give --token-file FILE, or listen at 127.0.0.1 and use an SSH tunnel";
             return Err(Failure::new(exit::USAGE, what).hint(hint));
         }
+        let ttl = matches.get_one("ttl").copied().unwrap_or(DEFAULT_TTL);
+        Ttl::new(ttl).map_err(|error| Failure::new(exit::USAGE, error.to_string()))?;
         Ok(Self {
             server: options::server(matches)?,
             selection: Selection::read(matches),
             listen,
             token_file,
             hosts: matches.get_many("allow-host").into_iter().flatten().cloned().collect(),
+            name: matches.get_one("name").cloned(),
+            ttl,
         })
     }
 }
@@ -54,7 +65,8 @@ pub(super) fn command() -> Command {
         .after_long_help(format!(
             "Prints the address of the page, and serves it until a signal arrives. Prometheus\n\
              finds its metrics at /metrics. The dashboard samples the locks, so it may miss\n\
-             short holds. Once a minute it runs the checks of `tenure doctor`.\n\n\
+             short holds. Once a minute it runs the checks of `tenure doctor`. It keeps running\n\
+             while servers are unreachable, and shows what is unknown.\n\n\
              With --token-file, a browser asks for a user name and a password: give any name,\n\
              and the token. Other clients can send it as a bearer token. The dashboard speaks\n\
              plain HTTP, so put a proxy with TLS before it on a network that you do not trust.\n\n\
@@ -65,8 +77,24 @@ pub(super) fn command() -> Command {
         .args(options::servers())
         .args(selection::options())
         .arg(
+            Arg::new("name")
+                .long("name")
+                .help_heading("Page")
+                .value_name("TEXT")
+                .value_parser(NonEmptyStringValueParser::new())
+                .help(
+                    "Name of the deployment in the header and the title (default: its addresses)",
+                ),
+        )
+        .arg(
+            options::span("ttl")
+                .help_heading("Page")
+                .help("TTL that must outlast a failover, as for `tenure doctor` (default: 30s)"),
+        )
+        .arg(
             Arg::new("listen")
                 .long("listen")
+                .help_heading("Access")
                 .value_name("IP:PORT")
                 .value_parser(socket_address)
                 .help(format!("Address to listen at (default: {DEFAULT_ADDRESS})"))
@@ -78,6 +106,7 @@ pub(super) fn command() -> Command {
         .arg(
             Arg::new("token-file")
                 .long("token-file")
+                .help_heading("Access")
                 .value_name("FILE")
                 .value_parser(value_parser!(PathBuf))
                 .help("File whose first line is a token that each request must present"),
@@ -85,6 +114,7 @@ pub(super) fn command() -> Command {
         .arg(
             Arg::new("allow-host")
                 .long("allow-host")
+                .help_heading("Access")
                 .value_name("NAME")
                 .action(ArgAction::Append)
                 .value_parser(host_name)

@@ -36,18 +36,12 @@ fn each_option_has_one_line_in_the_summary() {
 #[test]
 fn each_option_of_a_subcommand_has_a_heading() {
     for command in tenure().get_subcommands() {
-        if AWAITED.contains(&command.get_name()) {
-            continue;
-        }
         for option in command.get_arguments().filter(|arg| !arg.is_positional()) {
             let name = command.get_name();
             assert!(option.get_help_heading().is_some(), "{name}: {}", option.get_id());
         }
     }
 }
-
-/// Subcommands whose own options have no headings yet.
-const AWAITED: [&str; 1] = ["dashboard"];
 
 #[test]
 fn a_required_key_is_shown_as_required() {
@@ -122,9 +116,6 @@ const OTHER_MEANINGS: [&str; 4] =
 #[test]
 fn the_help_has_one_word_for_each_thing() {
     for mut command in commands() {
-        if AWAITED.contains(&command.get_name()) {
-            continue;
-        }
         let help = format!("{} {}", command.render_help(), command.render_long_help());
         let help = help.to_lowercase();
         let words = help.split(|c: char| !c.is_alphanumeric() && c != '_');

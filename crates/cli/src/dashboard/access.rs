@@ -148,7 +148,7 @@ fn read_token(path: &Path) -> Result<Vec<u8>, Failure> {
             let code = exit::of_system(&error, exit::USAGE);
             Failure::new(code, format!("cannot read the token file {file}: {error}"))
         })?;
-    let token = line.trim_ascii();
+    let token = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line).trim_ascii();
     if !(MIN_TOKEN..=MAX_TOKEN).contains(&token.len()) || !token.iter().all(u8::is_ascii_graphic) {
         let what = format!(
             "the first line of {file} is no token: it needs {MIN_TOKEN} to {MAX_TOKEN} ASCII \
@@ -158,6 +158,9 @@ fn read_token(path: &Path) -> Result<Vec<u8>, Failure> {
     }
     Ok(token.to_vec())
 }
+
+/// Editors on Windows begin a file with it.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Nothing limits the attempts, so a token must be too long to guess.
 const MIN_TOKEN: usize = 16;

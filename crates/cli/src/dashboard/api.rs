@@ -8,7 +8,7 @@ use tenure::{FencingToken, Holder};
 use tenure_core::Shown;
 
 use super::{
-    board::{Board, Current},
+    board::Board,
     hold::LockState,
     table::{Counts, Row, TableQuery},
     timeline::{Occupancy, Span, Timeline},
@@ -46,7 +46,7 @@ pub(super) fn lock(board: &Board, name: &[u8], now: Instant) -> Object {
 
 /// The servers, with the findings of `doctor`.
 pub(super) fn servers(board: &Board, now: Instant) -> Object {
-    let checkup = board.current().and_then(Current::checkup);
+    let checkup = board.checkup();
     let report = checkup.map(|checkup| checkup.report.as_ref());
     status(board, now)
         .object("doctor", report.and_then(Result::ok).map(doctor_json))
@@ -56,8 +56,9 @@ pub(super) fn servers(board: &Board, now: Instant) -> Object {
 
 /// The members that every answer has.
 fn status(board: &Board, now: Instant) -> Object {
-    let status = match (board.current(), board.outage()) {
-        (Some(_), _) => "live",
+    let status = match (board.current(), board.trouble()) {
+        (Some(_), None) => "live",
+        (Some(_), Some(_)) => "partial",
         (None, Some(_)) => "down",
         (None, None) => "starting",
     };
@@ -65,8 +66,8 @@ fn status(board: &Board, now: Instant) -> Object {
     let pattern = pattern.map(|pattern| Shown::new(pattern.as_encoded_bytes()).to_string());
     Object::new()
         .text("status", Some(status))
-        .text("error", board.outage().map(|(error, _)| error))
-        .number("down_ms", board.outage().map(|(_, since)| ago(since, now)))
+        .text("error", board.trouble().map(|(error, _)| error))
+        .number("down_ms", board.trouble().map(|(_, since)| ago(since, now)))
         .number("sample_age_ms", board.current().map(|current| ms(current.sample_age(now))))
         .number("interval_ms", Some(ms(board.round_interval().unwrap_or_default())))
         .flag("scanning", board.scan_interval().is_none())

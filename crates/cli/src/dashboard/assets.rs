@@ -11,6 +11,7 @@ pub(super) const ASSETS: &[(&str, &str, &str)] = &[
     ("/dom.js", SCRIPT, include_str!("assets/dom.js")),
     ("/en.js", SCRIPT, include_str!("assets/en.js")),
     ("/format.js", SCRIPT, include_str!("assets/format.js")),
+    ("/jobs.js", SCRIPT, include_str!("assets/jobs.js")),
     ("/keyboard.js", SCRIPT, include_str!("assets/keyboard.js")),
     ("/main.js", SCRIPT, include_str!("assets/main.js")),
     ("/preferences.js", SCRIPT, include_str!("assets/preferences.js")),

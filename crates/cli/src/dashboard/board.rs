@@ -30,6 +30,7 @@ impl SharedBoard {
             round_error: None,
             scan_interval: None,
             scan_error: None,
+            is_blind: true,
             status_since: started,
             refused_at: None,
             is_truncated: false,
@@ -52,7 +53,9 @@ pub(super) struct Board {
     round_error: Option<String>,
     scan_interval: Option<Duration>,
     scan_error: Option<String>,
-    /// When the servers last stopped or began to answer.
+    /// Whether the last round gave the state of no lock.
+    is_blind: bool,
+    /// When the last trouble began or ended.
     status_since: Instant,
     /// When a scan last found a lock for which there was no room.
     refused_at: Option<Instant>,
@@ -85,11 +88,13 @@ impl Board {
     }
 
     /// Takes the result of a round that asked for these keys. Those without a sample are free.
+    /// `error` says why some samples are unknown.
     pub(super) fn record_round(
         &mut self,
         round: Round,
         keys: Vec<LockKey>,
         mut samples: HashMap<LockKey, Sample>,
+        error: Option<String>,
     ) {
         for key in keys {
             let vacated = || Some(self.locks.get(&key)?.sample.vacated(round.began, round.ended));
@@ -101,7 +106,9 @@ impl Board {
         let is_remembered = |lock: &Watched| !is_full && lock.unused_for(round.ended) < MEMORY;
         self.locks.retain(|_, lock| lock.is_followed() || is_remembered(lock));
         self.round = Some(round);
-        self.change_status(|board| board.round_error = None);
+        let is_known = |lock: &Watched| lock.is_followed() && lock.sample.is_known();
+        self.is_blind = !self.locks.values().any(is_known);
+        self.change_status(|board| board.round_error = error);
     }
 
     /// Notes that nothing is known since the last round.
@@ -110,6 +117,7 @@ impl Board {
         for lock in self.locks.values_mut().filter(|lock| lock.is_followed()) {
             lock.timeline.record(Span { from: lock.sample.answered, occupancy: None }, capacity);
         }
+        self.is_blind = true;
         self.change_status(|board| board.round_error = Some(error));
     }
 
@@ -148,9 +156,9 @@ impl Board {
     }
 
     fn change_status(&mut self, change: impl FnOnce(&mut Self)) {
-        let was_down = self.outage().is_some();
+        let had_trouble = self.trouble().is_some();
         change(self);
-        match (was_down, self.outage()) {
+        match (had_trouble, self.trouble()) {
             (false, Some((error, _))) => print_message(&format!("{error}; trying again")),
             (true, None) => print_message("the servers answer again"),
             _ => return,
@@ -162,18 +170,23 @@ impl Board {
 /// For pages and metrics.
 impl Board {
     /// The only way to the samples, so that no answer has old ones. `None` before the first round,
-    /// and during an outage.
+    /// and while no lock can be read.
     pub(super) fn current(&self) -> Option<Current<'_>> {
-        if self.outage().is_some() {
+        if self.is_blind && self.trouble().is_some() {
             return None;
         }
         Some(Current { board: self, round: self.round? })
     }
 
-    /// Why the locks cannot be read, and since when.
-    pub(super) fn outage(&self) -> Option<(&str, Instant)> {
+    /// Why some or all locks cannot be read, and since when.
+    pub(super) fn trouble(&self) -> Option<(&str, Instant)> {
         let error = self.round_error.as_deref().or(self.scan_error.as_deref())?;
         Some((error, self.status_since))
+    }
+
+    /// The latest checkup, unless a trouble has begun or ended since it began.
+    pub(super) fn checkup(&self) -> Option<&Checkup> {
+        self.checkup.as_ref().filter(|checkup| checkup.began >= self.status_since)
     }
 
     /// The time between two rounds; `None` before the first.
@@ -225,9 +238,13 @@ impl<'a> Current<'a> {
         now.saturating_duration_since(self.round.began)
     }
 
-    /// The latest checkup, unless there has been an outage since it began.
+    /// Whether all servers answered the last round and the last scan, and knew each lock.
+    pub(super) fn is_complete(self) -> bool {
+        self.board.trouble().is_none() && self.rows().all(|(_, lock)| lock.sample.is_known())
+    }
+
     pub(super) fn checkup(self) -> Option<&'a Checkup> {
-        self.board.checkup.as_ref().filter(|checkup| checkup.began >= self.board.status_since)
+        self.board.checkup()
     }
 }
 

@@ -18,8 +18,7 @@ use crate::judgement::Outcome;
 pub(super) fn text(board: &Board, now: Instant) -> String {
     let mut gauges = Gauges::default();
     let current = board.current();
-    let is_complete =
-        current.is_some_and(|current| current.rows().all(|(_, lock)| lock.sample.is_known()));
+    let is_complete = current.is_some_and(Current::is_complete);
     let help = "Whether the dashboard can read all locks.";
     gauges.one("tenure_dashboard_up", help, u8::from(is_complete));
     if let Some(current) = current {

@@ -7,6 +7,8 @@ mod access;
 mod api;
 mod assets;
 mod board;
+mod connections;
+mod deployment;
 mod hold;
 mod metrics;
 mod routes;
@@ -18,14 +20,14 @@ mod watched;
 use std::{io, net::SocketAddr, pin::pin, thread};
 
 use signal_hook::consts::SIGCHLD;
-use tenure::ListError;
+use tenure::{ListError, LockOptions, doctor};
 use tokio::{
     net::TcpListener,
     runtime::{self, Runtime},
     sync::oneshot,
 };
 
-use self::{access::Access, board::SharedBoard, sampler::Sampler};
+use self::{access::Access, board::SharedBoard, deployment::Deployment, sampler::Sampler};
 use crate::{
     args::DashboardArgs,
     client::connect,
@@ -43,7 +45,9 @@ use crate::{
 /// A [`Failure`] for bad input, or if it cannot listen. It outlives servers that do not answer.
 pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     let access = Access::new(wanted)?;
-    let client = connect(&wanted.server)?.with_prefix(wanted.selection.prefix.as_str());
+    let client = connect(&wanted.server)?;
+    let trial = client.lock(doctor::KEY).with_options(LockOptions::new().ttl(wanted.ttl));
+    let client = client.with_prefix(wanted.selection.prefix.as_str());
     let options = wanted.selection.list_options();
     let mut events = Events::watch().map_err(cannot_watch)?;
     // A listing checks its pattern before it sends anything.
@@ -58,8 +62,9 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
         while let None | Some(Event::Woken | Event::Signal(SIGCHLD)) = events.next(None) {}
     })?;
     let board = SharedBoard::new(wanted.selection.clone());
-    let router = routes::router(board.clone(), access);
-    let sampler = Sampler { client, options, board };
+    let deployment = Deployment::new(wanted.name.clone());
+    let router = routes::router(board.clone(), deployment.clone(), access);
+    let sampler = Sampler { client, options, trial, board, deployment };
     let timers = new_runtime()?;
     let sampling = in_thread("tenure-sampler", move || timers.block_on(Box::pin(sampler.run())))?;
     if !wanted.listen.ip().to_canonical().is_loopback() {
@@ -70,7 +75,7 @@ pub(crate) fn dashboard(wanted: &DashboardArgs) -> Result<u8, Failure> {
     runtime.block_on(async {
         tokio::select! {
             _ = signal => Ok(0),
-            served = axum::serve(listener, router) => served.map(|()| 0).map_err(failed),
+            never = connections::serve(listener, router, connections::capacity()) => match never {},
             // Only a panic ends it. Its last samples must not stay on the pages.
             _ = sampling => Err(Failure::new(exit::UNKNOWN, "the sampler has stopped")),
         }

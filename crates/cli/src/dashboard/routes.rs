@@ -16,17 +16,18 @@ use super::{
     api,
     assets::ASSETS,
     board::SharedBoard,
+    deployment::Deployment,
     metrics,
     table::TableQuery,
 };
 use crate::{args::hex_bytes, json::Object};
 
 /// All paths, and the answer for any other, behind the checks of `access`.
-pub(super) fn router(board: SharedBoard, access: Access) -> Router {
+pub(super) fn router(board: SharedBoard, deployment: Deployment, access: Access) -> Router {
     let mut router = Router::new()
         .route("/api/locks", get(locks))
         .route("/api/lock", get(lock))
-        .route("/api/servers", get(servers))
+        .route("/api/servers", get(move |board| servers(board, deployment)))
         .route("/metrics", get(gauges))
         .fallback(async || (StatusCode::NOT_FOUND, "no such page\n"));
     for (path, media_type, content) in ASSETS {
@@ -51,8 +52,8 @@ async fn lock(State(board): State<SharedBoard>, Query(parameters): Parameters) -
     }
 }
 
-async fn servers(State(board): State<SharedBoard>) -> Response {
-    json(api::servers(&board.lock(), Instant::now()))
+async fn servers(State(board): State<SharedBoard>, deployment: Deployment) -> Response {
+    json(api::servers(&board.lock(), Instant::now()).text("deployment", deployment.name()))
 }
 
 async fn gauges(State(board): State<SharedBoard>) -> Response {

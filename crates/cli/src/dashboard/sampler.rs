@@ -11,11 +11,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure::{Client, ListError, ListOptions, LockKey};
+use tenure::{Client, ListError, ListOptions, Lock, LockKey};
 use tokio::time::{sleep, timeout};
 
 use super::{
     board::{Checkup, Round, SharedBoard},
+    deployment::Deployment,
     watched::Sample,
 };
 use crate::{duration::seconds, failure::chain};
@@ -25,7 +26,17 @@ use crate::{duration::seconds, failure::chain};
 pub(super) struct Sampler {
     pub(super) client: Client,
     pub(super) options: ListOptions,
+    /// The lock that checkups try.
+    pub(super) trial: Lock,
     pub(super) board: SharedBoard,
+    pub(super) deployment: Deployment,
+}
+
+/// The samples of one round.
+struct Reading {
+    samples: HashMap<LockKey, Sample>,
+    /// Why some of them are unknown.
+    error: Option<String>,
 }
 
 impl Sampler {
@@ -71,10 +82,10 @@ impl Sampler {
             let ended = Instant::now();
             let took = ended - began;
             match samples {
-                Ok(samples) => {
+                Ok(Reading { samples, error }) => {
                     usual = took;
                     let round = Round { began, ended, interval: took + ROUND_PAUSE };
-                    self.board.lock().record_round(round, keys, samples);
+                    self.board.lock().record_round(round, keys, samples, error);
                 }
                 Err(error) => self.board.lock().record_failed_round(chain(&error)),
             }
@@ -88,12 +99,17 @@ impl Sampler {
         &self,
         keys: &[LockKey],
         limit: Duration,
-    ) -> Result<HashMap<LockKey, Sample>, ListError> {
+    ) -> Result<Reading, ListError> {
         let mut reading = pin!(async {
             let mut samples = HashMap::with_capacity(keys.len());
             let options = self.options.clone().only(keys.iter().cloned());
-            self.list(options, |key, sample| drop(samples.insert(key, sample))).await?;
-            Ok(samples)
+            let listed = self.list(options, |key, sample| drop(samples.insert(key, sample))).await;
+            let error = match listed {
+                Ok(()) => None,
+                Err(error @ ListError::Incomplete { .. }) => Some(chain(&error)),
+                Err(error) => return Err(error),
+            };
+            Ok(Reading { samples, error })
         });
         if let Ok(samples) = timeout(limit, &mut reading).await {
             return samples;
@@ -120,13 +136,12 @@ impl Sampler {
     }
 
     async fn checkups(&self) -> Infallible {
+        self.deployment.learn_name(&self.client).await;
         loop {
-            let is_due = self.board.lock().current().is_some_and(|current| {
-                current.checkup().is_none_or(|last| last.began.elapsed() >= CHECKUP_INTERVAL)
-            });
-            if is_due {
+            let last = self.board.lock().checkup().map(|checkup| checkup.began);
+            if last.is_none_or(|began| began.elapsed() >= CHECKUP_INTERVAL) {
                 let began = Instant::now();
-                let report = self.client.doctor().await.map_err(|error| chain(&error));
+                let report = self.trial.doctor().await.map_err(|error| chain(&error));
                 self.board.lock().record_checkup(Checkup { began, report });
             }
             sleep(ROUND_PAUSE).await;

@@ -4,7 +4,7 @@
 
 /**
  * @typedef {object} Envelope What every answer has.
- * @property {"starting" | "live" | "down"} status
+ * @property {"starting" | "live" | "partial" | "down"} status "partial" if only some locks are known
  * @property {string | null} error
  * @property {number | null} down_ms
  * @property {number} interval_ms
@@ -15,7 +15,10 @@
  * @property {string} prefix
  */
 
-/** @typedef {"renewing" | "expiring" | "no_expiry" | "undecided" | "cooling_down" | "free"} State */
+/**
+ * @typedef {"renewing" | "expiring" | "no_expiry" | "undecided" | "cooling_down" | "free"
+ *   | "blocked" | "unknown"} State
+ */
 
 /**
  * @typedef {object} Holding Who holds a lock.
@@ -26,7 +29,6 @@
 
 /**
  * @typedef {object} Run The last run of a job.
- * @property {"started" | "succeeded" | "failed" | "unknown"} state
  * @property {string} holder
  * @property {number | null} began_ms_ago
  * @property {number | null} took_ms
@@ -35,22 +37,46 @@
  */
 
 /**
+ * @typedef {object} Job
+ * @property {"running" | "succeeded" | "failed" | "did_not_finish" | "unknown"} state
+ * @property {boolean | null} missed `null` if its schedule is not known
+ */
+
+/**
+ * @typedef {object} Schedule
+ * @property {string} cron
+ * @property {string} tz
+ * @property {string | null} next
+ * @property {number | null} next_in_ms
+ * @property {string | null} missed_at
+ */
+
+/**
  * @typedef {Holding & {
  *   id: string,
  *   shown: string,
  *   kind: string,
  *   state: State,
+ *   reason: string | null,
  *   held_ms: number | null,
  *   ttl_ms: number | null,
  *   waiting: number | null,
  *   longest_wait_ms: number | null,
+ *   job: Job | null,
  *   last_run: Run | null,
+ *   schedule?: Schedule,
+ *   schedule_error?: string,
  * }} Lock A row of the table. `id` is the key in hex, and `shown` the key as printable text.
  */
 
 /**
+ * @typedef {Record<State | "total" | "jobs", number>
+ *   & Record<"waited" | "failed_jobs" | "missed_jobs", number | null>} Counts
+ */
+
+/**
  * @typedef {Envelope & {
- *   counts: Record<State | "total" | "waited", number> | null,
+ *   counts: Counts | null,
  *   truncated: boolean,
  *   matched: number,
  *   locks: Lock[],
@@ -105,7 +131,7 @@
 /**
  * @typedef {object} Server
  * @property {string} node
- * @property {boolean} votes
+ * @property {boolean | null} grants_locks `null` if that could not be tried
  * @property {string | null} version
  * @property {string | null} level
  * @property {number | null} replicas
@@ -129,6 +155,7 @@
 
 /**
  * @typedef {Envelope & {
+ *   deployment: string | null,
  *   doctor: Report | null,
  *   doctor_age_ms: number | null,
  *   doctor_error: string | null,
@@ -151,7 +178,7 @@ const TIME_LIMIT_MS = 5000;
 export async function fetchSample(route) {
   const rows = {
     filter: route.filter,
-    state: route.state,
+    state: route.state || (route.view === "jobs" ? "jobs" : ""),
     sort: route.sort,
     order: route.order,
     offset: String((Number(route.page) - 1) * PAGE_SIZE),

@@ -1,6 +1,7 @@
 // Commands to copy into a shell. The page itself changes nothing.
 
 import { html } from "./dom.js";
+import { isHeld } from "./format.js";
 import { texts } from "./preferences.js";
 
 /** @import { WholeLock } from "./api.js" */
@@ -17,11 +18,10 @@ let feedback = { id: "", isCopied: false, until: 0 };
  */
 export function commands(lock, prefix) {
   const words = prefix ? `--prefix=${quoted(prefix)} ${lock.argument}` : lock.argument;
-  const isHeld = lock.state !== "free";
   return [
     command("status", `tenure status ${words}`),
-    isHeld && command("wait", `tenure wait ${words}`),
-    isHeld && command("release", `tenure release --force ${words}`),
+    isHeld(lock) && command("wait", `tenure wait ${words}`),
+    isHeld(lock) && command("release", `tenure release --force ${words}`),
     html("p", { class: "note" }, texts.commandsNeedServers),
   ];
 }

@@ -2,12 +2,13 @@
 
 import { commands } from "./commands.js";
 import { facts, html } from "./dom.js";
-import { NONE, badge, count, duration, holder, kind, name, ttl } from "./format.js";
+import { NONE, badge, count, duration, holder, isHeld, kind, name, ttl } from "./format.js";
+import { lastRunFacts, scheduleFacts } from "./jobs.js";
 import { texts } from "./preferences.js";
 import { link } from "./route.js";
 import { timeline } from "./timeline.js";
 
-/** @import { Claim, Detail, Run, WholeLock } from "./api.js" */
+/** @import { Claim, Detail, WholeLock } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
 
@@ -46,16 +47,22 @@ function present(lock) {
       badge(lock.state, texts.states[lock.state]),
       texts.stateMeanings[lock.state],
     ),
+    lock.reason !== null && html("p", { id: "reason" }, name(lock.reason)),
     facts([
-      [texts.columns.holder, holder(lock)],
+      [texts.holder, holder(lock, lock.kind)],
       [texts.columns.held, lock.held_ms !== null && duration(lock.held_ms)],
-      [texts.columns.ttl, lock.state !== "free" && ttl(lock)],
+      [texts.columns.ttl, isHeld(lock) && ttl(lock)],
       [texts.columns.kind, kind(lock)],
       [texts.fence, lock.fence !== null && name(String(lock.fence))],
     ]),
-    section("shares", texts.sharesTitle, claims(shares, lock.share_count)),
+    section(
+      "shares",
+      lock.kind === "readers" ? texts.readers : texts.permitHolders,
+      claims(shares, lock.share_count),
+    ),
     section("queue", texts.queue, claims(waiters, lock.waiting)),
-    lock.last_run && section("last-run", texts.lastRun, [lastRun(lock.last_run)]),
+    section("last-run", texts.columns.last_run, lastRunFacts(lock)),
+    section("schedule", texts.columns.schedule, scheduleFacts(lock)),
   ];
 }
 
@@ -101,18 +108,6 @@ function claim({ holder: label, permits, limit }, time) {
     html("span", { class: "note" }, share),
     html("span", {}, time),
   );
-}
-
-/** @param {Run} run */
-function lastRun(run) {
-  return facts([
-    [texts.outcome, badge(run.state, texts.runs[run.state])],
-    [texts.began, run.began_ms_ago !== null && texts.ago(duration(run.began_ms_ago))],
-    [texts.took, run.took_ms !== null && duration(run.took_ms)],
-    [texts.exitCode, run.exit_code !== null && String(run.exit_code)],
-    [texts.attempt, String(run.attempt)],
-    [texts.ranBy, name(run.holder)],
-  ]);
 }
 
 /**

@@ -7,22 +7,28 @@ export const en = {
   otherLanguage: "中文",
   light: "Light",
   dark: "Dark",
-  views: { locks: "Locks", servers: "Servers" },
+  views: { locks: "Locks", jobs: "Jobs", servers: "Servers" },
   units: { ms: "ms", s: "s", m: "m", h: "h", d: "d" },
   ago: (/** @type {string} */ time) => `${time} ago`,
+  dueIn: (/** @type {string} */ time) => `in ${time}`,
 
   statuses: {
     starting: "Connecting…",
     live: "Live",
+    partial: "Partly unknown",
     down: "Server unavailable",
     gone: "Dashboard unreachable",
   },
   outages: {
+    partial: {
+      title: "Some locks and jobs are unknown",
+      meaning:
+        "Locks on the servers named below may still be held. The table marks them “Unknown” or " +
+        "lacks them. Its other rows are current.",
+    },
     down: {
       title: "The server is unavailable",
-      meaning:
-        "The state of the locks is unknown: they may still be held. " +
-        "Run “tenure doctor” to see what is wrong.",
+      meaning: "The state of the locks is unknown: they may still be held.",
     },
     gone: {
       title: "The dashboard does not answer",
@@ -31,8 +37,9 @@ export const en = {
         "Check that “tenure dashboard” still runs, and that you can reach it.",
     },
   },
-  downFor: (/** @type {string} */ time) => `No sample for ${time}. `,
-  retrying: "This page keeps trying.",
+  downFor: (/** @type {string} */ time) => `This began ${time} ago. `,
+  retrying: "This page keeps trying. ",
+  seeFindings: "See the findings",
 
   filter: "Filter by key or holder",
   all: "All",
@@ -40,11 +47,17 @@ export const en = {
     key: "Key",
     kind: "Kind",
     state: "State",
-    holder: "Holder",
+    holder: "Holder or last run",
     held: "Held for",
     ttl: "TTL left",
     waiting: "Waiters",
     longest_wait: "Longest wait",
+    job: "Outcome",
+    missed: "Missed run",
+    last_run: "Last run",
+    next_run: "Next run",
+    schedule: "Schedule",
+    ran_by: "Run by",
   },
   /** @type {Record<string, string>} */
   kinds: {
@@ -59,25 +72,39 @@ export const en = {
     renewing: "Renewing",
     expiring: "Running out",
     no_expiry: "Never expires",
-    undecided: "No renewal yet",
+    undecided: "Too early to tell",
     cooling_down: "Cooling down",
     free: "Free",
+    blocked: "Blocked",
+    unknown: "Unknown",
+    failed_jobs: "Failed",
+    missed_jobs: "Missed a run",
   },
   stateMeanings: {
     renewing: "The holder is alive and renews its lease.",
     expiring: "No renewal came: the holder is dead, or does not renew. The lock ends with its TTL.",
     no_expiry: "The key has no TTL. If its holder is gone, it stays until somebody releases it.",
-    undecided: "The lock is held. It is too early to tell whether its holder renews.",
+    undecided:
+      "The lock is held, but its holder may be dead. The dashboard has seen no renewal, and none is overdue.",
     cooling_down: "The holder has finished. The lock stays until its minimum hold is over.",
     free: "Nobody holds the lock.",
+    blocked: "Nobody holds the lock, but it cannot be acquired.",
+    unknown: "The lock may be held or free.",
   },
   foreignHolder: "another library",
-  shares: (/** @type {number} */ count) => (count === 1 ? "1 share" : `${count} shares`),
+  /** @type {(count: number, kind?: string) => string} */
+  holders: (count, kind) => {
+    const word = { readers: "reader", semaphore: "permit holder" }[kind ?? ""] ?? "holder";
+    return `${count} ${word}${count === 1 ? "" : "s"}`;
+  },
   scanning: "The first search for locks is under way, so the table may be incomplete.",
   truncated: "There are more locks than the dashboard follows. Start it with a pattern.",
-  noLocks:
-    "There are no locks. To see those of other libraries, start the dashboard with a pattern.",
-  noMatch: "No lock matches. ",
+  none: {
+    locks:
+      "There are no locks. To see those of other libraries, start the dashboard with a pattern.",
+    jobs: "There are no jobs. A job appears after its first “tenure once”.",
+  },
+  noMatch: { locks: "No lock matches. ", jobs: "No job matches. " },
   showAll: "Show all",
   /** @type {(first: string, last: string, total: string) => string} */
   rows: (first, last, total) => `${first}–${last} of ${total}`,
@@ -94,21 +121,29 @@ export const en = {
   forgotten: "The dashboard does not see this lock now.",
   stateUnknown: "Its present state is unknown.",
   fence: "Fencing token",
-  sharesTitle: "Shares",
+  holder: "Holder",
+  readers: "Readers",
+  permitHolders: "Permit holders",
   queue: "Queue",
   reader: "reader",
   /** @type {(permits: number, limit: number) => string} */
   permits: (permits, limit) => `${permits} of ${limit} permits`,
   left: (/** @type {string} */ time) => `${time} left`,
   more: (/** @type {string} */ count) => `and ${count} more`,
-  lastRun: "Last run",
-  runs: { started: "Started", succeeded: "Succeeded", failed: "Failed", unknown: "Unknown" },
-  outcome: "Outcome",
+  outcomes: {
+    running: "Running",
+    succeeded: "Succeeded",
+    failed: "Failed",
+    did_not_finish: "Did not finish",
+    unknown: "Unknown",
+  },
+  missed: "Missed",
+  noneMissed: "None",
+  expression: "Expression",
   began: "Began",
   took: "Took",
   exitCode: "Exit code",
   attempt: "Attempt",
-  ranBy: "Run by",
   timeline: "Timeline",
   now: "now",
   notSampled: "Unknown: no answer",

@@ -70,15 +70,21 @@ export function name(text) {
 /**
  * Who holds a lock, if anybody does.
  * @param {Holding} holding
+ * @param {string} [lockKind] tells readers from permit holders
  */
-export function holder(holding) {
+export function holder(holding, lockKind) {
   if (holding.holder !== null) {
     return name(holding.holder);
   }
   if (holding.share_count) {
-    return texts.shares(holding.share_count);
+    return texts.holders(holding.share_count, lockKind);
   }
   return holding.foreign ? texts.foreignHolder : null;
+}
+
+/** @param {Lock} lock */
+export function isHeld(lock) {
+  return !["free", "blocked", "unknown"].includes(lock.state);
 }
 
 /** @param {Lock} lock */

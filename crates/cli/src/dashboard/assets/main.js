@@ -6,7 +6,7 @@ import { detail } from "./detail.js";
 import { html, update } from "./dom.js";
 import { onKey } from "./keyboard.js";
 import * as preferences from "./preferences.js";
-import { current, link } from "./route.js";
+import { current, link, tableOf } from "./route.js";
 import { servers } from "./servers.js";
 import { header, outage, statusOf } from "./status.js";
 import { filters, footer, table } from "./table.js";
@@ -20,7 +20,7 @@ const POLL_MS = 500;
 let answered = current();
 
 /** @type {Knowledge} */
-let knowledge = { sample: null, failure: null };
+let knowledge = { sample: null, failure: null, deployment: null };
 
 /** Counts the requests, so that a late answer does not replace a newer one. */
 let requests = 0;
@@ -50,11 +50,12 @@ async function refresh() {
     location.replace(link(route, { page: String(Math.ceil(matched / PAGE_SIZE)) }));
     return;
   }
-  knowledge = answer;
+  knowledge = { ...answer, deployment: answer.sample?.servers.deployment ?? knowledge.deployment };
+  const before = answered;
+  answered = route;
   draw();
   document.body.classList.remove("stale");
-  moveFocus(answered, route);
-  answered = route;
+  moveFocus(before, route);
 }
 
 function draw() {
@@ -63,8 +64,9 @@ function draw() {
   const status = statusOf(knowledge);
   const { texts } = preferences;
   const title = status === "live" ? texts.views[route.view] : texts.statuses[status];
-  document.title = `${title} · tenure`;
-  const main = html("main", {}, ...(route.view === "servers" ? serversView() : locksView(route)));
+  document.title = [knowledge.deployment, title, "tenure"].filter(Boolean).join(" · ");
+  const view = route.view === "servers" ? serversView() : tableView(route);
+  const main = html("main", {}, outage(route, knowledge), ...view);
   const page = document.getElementById("page");
   if (page) {
     update(page, html("div", { id: "page" }, header(route, knowledge), main));
@@ -80,24 +82,26 @@ function draw() {
 }
 
 /** @param {Route} route */
-function locksView(route) {
+function tableView(route) {
   const { sample } = knowledge;
-  const live = sample?.locks.status === "live" ? sample.locks : null;
+  const known = sample?.locks.counts ? sample.locks : null;
+  // The rows of one table must not appear under the headings of the other.
+  const isOfThisTable = tableOf(answered.view) === tableOf(route.view);
   return [
-    filters(route, live?.counts ?? null),
+    filters(route, known?.counts ?? null),
     html(
       "div",
       { id: "panes" },
-      live ? table(route, live) : outage(knowledge),
+      known && isOfThisTable && table(route, known),
       sample?.detail ? detail(route, sample.detail) : null,
     ),
-    live && footer(live),
+    known && footer(known),
   ];
 }
 
 function serversView() {
   const answer = knowledge.sample?.servers;
-  return [answer?.status === "live" ? servers(answer) : outage(knowledge)];
+  return answer && answer.status !== "starting" ? [servers(answer)] : [];
 }
 
 /**

@@ -3,7 +3,7 @@
 
 /**
  * @typedef {object} Route
- * @property {"locks" | "servers"} view
+ * @property {"locks" | "jobs" | "servers"} view
  * @property {string} filter
  * @property {string} state
  * @property {string} sort
@@ -12,28 +12,30 @@
  * @property {string} lock the id of the lock whose detail is open
  */
 
-/** The states that the table can be narrowed to. */
-export const STATES = /** @type {const} */ ([
-  "waited",
-  "renewing",
-  "expiring",
-  "no_expiry",
-  "undecided",
-  "cooling_down",
-  "free",
-]);
+/** What each table can be narrowed to. */
+export const STATES = /** @type {const} */ ({
+  locks: [
+    "unknown",
+    "blocked",
+    "waited",
+    "renewing",
+    "expiring",
+    "no_expiry",
+    "undecided",
+    "cooling_down",
+    "free",
+  ],
+  jobs: ["failed_jobs", "missed_jobs"],
+});
 
-/** The columns of the table. */
-export const COLUMNS = /** @type {const} */ ([
-  "key",
-  "kind",
-  "state",
-  "holder",
-  "held",
-  "ttl",
-  "waiting",
-  "longest_wait",
-]);
+/** The columns of each table. */
+export const COLUMNS = /** @type {const} */ ({
+  locks: ["key", "kind", "state", "holder", "held", "ttl", "waiting", "longest_wait"],
+  jobs: ["key", "job", "missed", "last_run", "next_run", "schedule", "ran_by"],
+});
+
+/** The columns by which the dashboard can sort each table. */
+export const SORTS = { locks: COLUMNS.locks, jobs: ["key", "job", "last_run", "next_run"] };
 
 /** @type {Route} */
 const HOME = {
@@ -56,15 +58,24 @@ export function current() {
   const read = (name, valid) => given.get(name)?.match(valid)?.[0] ?? HOME[name];
   /** @type {(words: readonly string[]) => RegExp} */
   const oneOf = (words) => new RegExp(`^(${words.join("|")})$`);
+  const view = /** @type {Route["view"]} */ (read("view", /^(jobs|servers)$/));
   return {
-    view: given.get("view") === "servers" ? "servers" : "locks",
+    view,
     filter: given.get("filter") ?? "",
-    state: read("state", oneOf(STATES)),
-    sort: read("sort", oneOf(COLUMNS)),
+    state: read("state", oneOf(STATES[tableOf(view)])),
+    sort: read("sort", oneOf(SORTS[tableOf(view)])),
     order: read("order", /^desc$/),
     page: read("page", /^[1-9]\d{0,5}$/),
     lock: read("lock", /^([\da-f]{2})+$/),
   };
+}
+
+/**
+ * The view of servers has no table of its own, and remembers the settings of that of locks.
+ * @param {Route["view"]} view
+ */
+export function tableOf(view) {
+  return view === "jobs" ? "jobs" : "locks";
 }
 
 /**

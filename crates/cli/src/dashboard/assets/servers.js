@@ -78,7 +78,7 @@ function row(server) {
   const offsetMs = server.clock_offset_ms;
   const cells = [
     name(server.node),
-    server.votes ? badge("sound", texts.yes) : badge("critical", texts.no),
+    grantsLocks(server),
     server.version ?? NONE,
     server.level ?? NONE,
     count(server.replicas),
@@ -87,4 +87,12 @@ function row(server) {
     count(server.fence_keys),
   ];
   return html("tr", {}, ...cells.map((cell) => html("td", {}, cell)));
+}
+
+/** @param {Server} server */
+function grantsLocks({ grants_locks: grants }) {
+  if (grants === null) {
+    return badge("unknown", texts.severities.unknown);
+  }
+  return grants ? badge("sound", texts.yes) : badge("critical", texts.no);
 }

@@ -1,17 +1,19 @@
 // The head of the page, and whether what it shows is current.
 
 import { html } from "./dom.js";
-import { badge, duration, name } from "./format.js";
+import { badge, count, duration, name } from "./format.js";
 import { isDark, texts } from "./preferences.js";
-import { link } from "./route.js";
+import { link, tableOf } from "./route.js";
 
-/** @import { Sample } from "./api.js" */
+/** @import { Counts, Sample } from "./api.js" */
+/** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
 
 /**
- * @typedef {object} Knowledge What the page knows. Both are `null` while it waits for an answer.
+ * @typedef {object} Knowledge What the page knows. All is `null` before the first answer.
  * @property {Sample | null} sample
  * @property {string | null} failure why the dashboard did not answer
+ * @property {string | null} deployment its name, which stays when the dashboard is gone
  */
 
 /** @param {Knowledge} knowledge */
@@ -27,26 +29,30 @@ export function header(route, knowledge) {
   const status = statusOf(knowledge);
   const findings = knowledge.sample?.servers.doctor?.findings ?? [];
   const gravest = findings[0];
-  /** @type {(view: "locks" | "servers", mark: Element | null) => Element} */
-  const tab = (view, mark) =>
+  const counts = knowledge.sample?.locks.counts;
+  const deployment = knowledge.deployment;
+  /** @type {(view: Route["view"], ...marks: Child[]) => Element} */
+  const tab = (view, ...marks) =>
     html(
       "a",
       {
         id: `to-${view}`,
-        href: link(route, { view }),
+        href: link(route, entrance(route, view)),
         "aria-current": route.view === view && "page",
       },
       texts.views[view],
-      mark,
+      ...marks,
     );
   return html(
     "header",
     {},
     html("h1", {}, html("img", { src: "icon.svg", alt: "" }), "tenure"),
+    deployment !== null && html("p", { id: "deployment" }, name(deployment)),
     html(
       "nav",
       {},
-      tab("locks", null),
+      tab("locks"),
+      tab("jobs", jobMark("failed_jobs", counts), jobMark("missed_jobs", counts)),
       tab("servers", gravest ? badge(gravest.severity, String(findings.length)) : null),
     ),
     html("p", { id: "status", role: "status" }, badge(status, texts.statuses[status])),
@@ -56,20 +62,51 @@ export function header(route, knowledge) {
 }
 
 /**
- * Says why there is nothing to show.
+ * What a tab changes in the route. The jobs begin with those that need attention.
+ * @param {Route} route
+ * @param {Route["view"]} view
+ * @returns {Partial<Route>}
+ */
+function entrance(route, view) {
+  if (tableOf(view) === tableOf(route.view)) {
+    return { view };
+  }
+  return { view, state: "", sort: view === "jobs" ? "job" : "key", order: "asc", page: "1" };
+}
+
+/**
+ * @param {"failed_jobs" | "missed_jobs"} trouble
+ * @param {Counts | null | undefined} counts
+ */
+function jobMark(trouble, counts) {
+  if (!counts?.[trouble]) {
+    return null;
+  }
+  const mark = badge(trouble, count(counts[trouble]));
+  mark.setAttribute("title", texts.states[trouble]);
+  return mark;
+}
+
+/**
+ * Says what is unknown and why, unless all is known.
+ * @param {Route} route
  * @param {Knowledge} knowledge
  */
-export function outage(knowledge) {
+export function outage(route, knowledge) {
   const status = statusOf(knowledge);
-  if (status !== "down" && status !== "gone") {
+  if (status === "live") {
+    return null;
+  }
+  if (status === "starting") {
     return html("p", { class: "empty" }, texts.statuses.starting);
   }
   const reason = knowledge.failure ?? knowledge.sample?.locks.error;
   const downMs = knowledge.sample?.locks.down_ms ?? null;
   const { title, meaning } = texts.outages[status];
+  const leadsToFindings = status !== "gone" && route.view !== "servers";
   return html(
     "section",
-    { id: "outage", class: "card" },
+    { id: "outage", class: "card", "data-tone": status },
     // An alert is read aloud whenever it changes, so the running time is outside of it.
     html("div", { role: "alert" }, html("h2", {}, title), html("p", {}, meaning)),
     reason ? html("p", {}, name(reason)) : null,
@@ -78,6 +115,8 @@ export function outage(knowledge) {
       { class: "note" },
       downMs !== null && texts.downFor(duration(downMs)),
       texts.retrying,
+      leadsToFindings &&
+        html("a", { href: link(route, entrance(route, "servers")) }, texts.seeFindings),
     ),
   );
 }

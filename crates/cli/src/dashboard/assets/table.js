@@ -1,19 +1,23 @@
-// The table of locks, with its filter and its pages.
+// The table of locks or of jobs, with its filter and its pages.
 
 import { PAGE_SIZE } from "./api.js";
 import { html } from "./dom.js";
 import { NONE, badge, count, duration, holder, interval, kind, name, ttl } from "./format.js";
+import { jobCells, jobSummary } from "./jobs.js";
 import { texts } from "./preferences.js";
-import { COLUMNS, STATES, link } from "./route.js";
+import { COLUMNS, SORTS, STATES, link, tableOf } from "./route.js";
 
 /** @import { Lock, Locks } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
 
-/** @typedef {(typeof COLUMNS)[number]} Column */
+/** @typedef {(typeof COLUMNS)["locks" | "jobs"][number]} Column */
 
 /** Of these columns, the largest values are the interesting ones. */
 const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
+
+/** These states get a filter only while a lock is in them. */
+const RARE = ["unknown", "blocked"];
 
 /**
  * The filter by text and by state.
@@ -21,25 +25,29 @@ const LARGEST_FIRST = ["held", "waiting", "longest_wait"];
  * @param {Locks["counts"]} counts
  */
 export function filters(route, counts) {
-  /** @type {(state: string, word: Child, number: number) => Element} */
+  /** @type {(state: string, word: Child, number: number | null) => Element} */
   const chip = (state, word, number) =>
     html(
       "a",
       {
         id: `only-${state || "all"}`,
         href: link(route, { state, page: "1" }),
-        class: number === 0 && "unused",
+        class: !number && "unused",
         "aria-current": route.state === state && "true",
       },
       word,
       html("b", {}, count(number)),
     );
-  const chips = counts
-    ? [
-        chip("", texts.all, counts.total),
-        ...STATES.map((state) => chip(state, badge(state, texts.states[state]), counts[state])),
-      ]
-    : [];
+  const chips = [];
+  if (counts) {
+    chips.push(chip("", texts.all, route.view === "jobs" ? counts.jobs : counts.total));
+    for (const state of STATES[tableOf(route.view)]) {
+      const isNeedless = RARE.includes(state) && counts[state] === 0 && route.state !== state;
+      if (!isNeedless) {
+        chips.push(chip(state, badge(state, texts.states[state]), counts[state]));
+      }
+    }
+  }
   const input = html("input", {
     id: "filter",
     type: "search",
@@ -58,16 +66,17 @@ export function filters(route, counts) {
  * @param {Locks} answer
  */
 export function table(route, answer) {
-  const head = html("tr", {}, ...COLUMNS.map((column) => heading(route, column)));
+  const view = tableOf(route.view);
+  const head = html("tr", {}, ...COLUMNS[view].map((column) => heading(route, column)));
   const rows = answer.locks.map((lock, index) => row(route, lock, index === 0));
   return html(
     "section",
-    { id: "locks", class: "card" },
+    { id: "locks", class: "card", "data-view": view },
     answer.scanning && html("p", { class: "notice" }, texts.scanning),
     answer.truncated && html("p", { class: "notice" }, texts.truncated),
     html(
       "table",
-      { "aria-label": texts.views.locks },
+      { "aria-label": texts.views[view] },
       html("thead", {}, head),
       html("tbody", {}, ...rows),
     ),
@@ -104,6 +113,9 @@ export function footer(answer) {
  * @param {Column} column
  */
 function heading(route, column) {
+  if (!SORTS[tableOf(route.view)].some((sort) => sort === column)) {
+    return html("th", { scope: "col", "data-column": column }, texts.columns[column]);
+  }
   const isSorted = route.sort === column;
   const wasAscending = route.order === "asc";
   const descends = isSorted ? wasAscending : LARGEST_FIRST.includes(column);
@@ -126,34 +138,44 @@ function heading(route, column) {
  */
 function row(route, lock, isFirst) {
   const href = link(route, { lock: lock.id });
-  /** @type {Record<Column, Child>} */
+  /** @type {Partial<Record<Column, Child>>} */
   const cells = {
     key: html("a", { href, tabindex: isFirst ? 0 : -1 }, name(lock.shown)),
+    ...(route.view === "jobs" ? jobCells(lock) : lockCells(lock)),
+  };
+  return html(
+    "tr",
+    { id: `lock-${lock.id}`, "aria-current": lock.id === route.lock && "true" },
+    ...COLUMNS[tableOf(route.view)].map((column) => cell(column, cells[column] ?? NONE)),
+  );
+}
+
+/** @param {Lock} lock */
+function lockCells(lock) {
+  return {
     kind: kind(lock),
     state: badge(lock.state, texts.states[lock.state]),
-    holder: holder(lock) ?? lastRun(lock),
+    holder: holder(lock, lock.kind) ?? jobSummary(lock),
     held: duration(lock.held_ms),
     ttl: ttl(lock),
     waiting: lock.waiting ? html("b", {}, count(lock.waiting)) : count(lock.waiting),
     longest_wait: duration(lock.longest_wait_ms),
   };
-  return html(
-    "tr",
-    { id: `lock-${lock.id}`, "aria-current": lock.id === route.lock && "true" },
-    ...COLUMNS.map((column) => html("td", { "data-column": column }, cells[column])),
-  );
 }
 
 /**
- * A job that nobody holds has its last run in place of a holder.
- * @param {Lock} lock
+ * A phone has no room for columns. It shows each cell with its label, and leaves out idle ones.
+ * @param {Column} column
+ * @param {Child} content
  */
-function lastRun({ last_run: run }) {
-  if (run === null) {
-    return NONE;
-  }
-  const when = run.began_ms_ago === null ? "" : ` · ${texts.ago(duration(run.began_ms_ago))}`;
-  return html("span", { class: "run", "data-tone": run.state }, texts.runs[run.state], when);
+function cell(column, content) {
+  const isIdle = content === NONE || content === count(0) || content === texts.noneMissed;
+  const label = texts.columns[column];
+  return html(
+    "td",
+    { "data-column": column, "data-label": label, class: isIdle && "idle" },
+    content,
+  );
 }
 
 /**
@@ -184,14 +206,16 @@ function pages(route, { matched, locks }) {
  * @param {Locks} answer
  */
 function empty(route, answer) {
-  if (answer.counts?.total) {
+  const view = tableOf(route.view);
+  if (view === "jobs" ? answer.counts?.jobs : answer.counts?.total) {
     const everything = link(route, { filter: "", state: "", page: "1" });
     return html(
       "p",
       { class: "empty" },
-      texts.noMatch,
+      texts.noMatch[view],
       html("a", { href: everything }, texts.showAll),
     );
   }
-  return answer.scanning ? null : html("p", { class: "empty" }, texts.noLocks);
+  const isComplete = answer.status === "live" && !answer.scanning;
+  return isComplete && html("p", { class: "empty" }, texts.none[view]);
 }

@@ -84,7 +84,7 @@ function chart(spans, wholeMs, colour) {
     "div",
     // The list below says the same in words.
     { class: "chart note", "aria-hidden": "true" },
-    ...lane(texts.columns.holder, [...holds, ...borders]),
+    ...lane(texts.holder, [...holds, ...borders]),
     ...lane(texts.columns.waiting, queues),
   );
 }

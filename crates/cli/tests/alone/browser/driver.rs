@@ -71,6 +71,14 @@ impl Browser {
         self.post("/refresh", &json!({}));
     }
 
+    /// Makes the page as narrow as on a phone, which a window cannot be.
+    pub(super) fn become_a_phone(&self) {
+        let screen =
+            json!({ "width": 360, "height": 740, "deviceScaleFactor": 1, "mobile": false });
+        let command = json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": screen });
+        self.post("/goog/cdp/execute", &command);
+    }
+
     /// The value of an expression of JavaScript.
     pub(super) fn evaluate(&self, expression: &str) -> Value {
         self.post("/execute/sync", &json!({ "script": format!("return {expression}"), "args": [] }))

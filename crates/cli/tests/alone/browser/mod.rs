@@ -6,7 +6,7 @@ mod driver;
 use std::{env, path::Path, process::Command};
 
 use serde_json::{Value, json};
-use tenure_testkit::{Need, Server, ServerKind, needs};
+use tenure_testkit::{Cluster, Need, Server, ServerKind, needs};
 
 use self::driver::{Browser, CONTROL, DOWN, ENTER, ESCAPE};
 use crate::{
@@ -160,6 +160,54 @@ fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
     browser.press(['/']);
     browser.press_with(CONTROL, 'v');
     assert_eq!(browser.evaluate("document.getElementById('filter').value"), command.as_str());
+    assert_eq!(browser.errors(), json!([]));
+}
+
+#[test]
+fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
+    // The hash tags put the three jobs on three shards.
+    const FAILED: &str = "{a}:backup:postgres:eu-west:nightly:full-with-verification";
+    const OUTCOMES: &str = "#locks td[data-column=job]";
+    if !needs(Need::Browser) {
+        return;
+    }
+    let _alone = alone();
+    let cluster = Cluster::builder(ServerKind::Redis70).replicas(0);
+    let cluster = cluster.args(["--cluster-require-full-coverage", "no"]).start();
+    let once = |key| Tenure::to("once").url(&cluster.url()).args(["--every", "1d", key]);
+    once(FAILED).sh("exit 3").run().code(3);
+    once("{b}:report").sh("true").run().code(0);
+    once("{c}:cleanup").sh("true").run().code(0);
+    Tenure::to("acquire").url(&cluster.url()).args(["--ttl", "10m", "{b}:stock"]).run().code(0);
+    let dashboard = Dashboard::with(&cluster.url(), &["--name", "prod-eu"]);
+    let browser = Browser::start();
+    browser.become_a_phone();
+    browser.open(&dashboard.url);
+    browser.shows(KEYS, &[FAILED, "{b}:report", "{b}:stock", "{c}:cleanup"]);
+    browser.shows("#deployment", &["prod-eu"]);
+    assert_eq!(browser.evaluate("document.title"), "prod-eu · Locks · tenure");
+    for part in ["[data-column=key] .name", "[data-tone=free]", "[data-tone=failed]"] {
+        let place =
+            format!("document.querySelector('#locks tbody {part}').getBoundingClientRect()");
+        let is_whole = format!("{place}.width > 0 && {place}.right <= innerWidth");
+        assert_eq!(browser.evaluate(&is_whole), true, "{part}");
+    }
+
+    browser.click("#to-jobs");
+    browser.shows(OUTCOMES, &["Failed", "Succeeded", "Succeeded"]);
+    browser.click("#only-failed_jobs");
+    browser.shows(KEYS, &[FAILED]);
+    browser.click("#only-missed_jobs");
+    browser.mentions(".empty", "No job matches");
+    browser.click("#only-all");
+
+    let dead = cluster.primary_of("c");
+    dead.kill();
+    browser.shows("#outage h2", &["Some locks and jobs are unknown"]);
+    browser.mentions("#outage .name", dead.url().trim_start_matches("redis://"));
+    browser.shows(OUTCOMES, &["Failed", "Unknown", "Succeeded"]);
+    browser.click("#outage a");
+    browser.mentions("#findings li", "appendfsync always");
     assert_eq!(browser.errors(), json!([]));
 }
 

@@ -68,7 +68,8 @@ fn a_request_for_another_host_is_refused() {
 fn with_a_token_file_each_request_needs_the_token() {
     let dir = TempDir::new();
     let file = dir.path().join("token");
-    fs::write(&file, "0123456789:abcdef\r\nsecond line\n").unwrap();
+    // As an editor on Windows writes it.
+    fs::write(&file, "\u{feff}0123456789:abcdef\r\nsecond line\n").unwrap();
     let dashboard = empty(&["--token-file", file.to_str().unwrap()]);
     for path in PATHS {
         let response = dashboard.request("GET", path, &[]);

@@ -1,7 +1,7 @@
 //! What the dashboard says when servers are gone.
 
 use serde_json::json;
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::{Cluster, Server, ServerKind};
 
 use super::{Dashboard, acquire, column, details};
 use crate::tool::{Tenure, opened};
@@ -12,7 +12,8 @@ fn expect_down(dashboard: &Dashboard) {
     assert!(table["error"].is_string() && table["counts"].is_null(), "{table}");
     assert_eq!(table["locks"], json!([]));
     assert!(dashboard.json(&details("k"))["lock"].is_null());
-    assert!(dashboard.json("api/servers")["doctor"].is_null());
+    let verdict = &dashboard.json("api/servers")["doctor"]["verdict"];
+    assert!(verdict.is_null() || verdict == "unavailable", "{verdict}");
     let metrics = dashboard.text("metrics");
     let values: Vec<_> = metrics.lines().filter(|line| !line.starts_with('#')).collect();
     assert_eq!(values, ["tenure_dashboard_up 0"]);
@@ -28,6 +29,9 @@ fn nothing_old_is_served_while_the_server_is_gone() {
 
     server.kill();
     expect_down(&dashboard);
+    dashboard.until("api/servers", "doctor says why", |servers| {
+        servers["doctor"]["findings"][0]["id"] == "unreachable"
+    });
 
     server.start_again();
     let lock = dashboard.until(&details("k"), "it is live again", |lock| lock["status"] == "live");
@@ -75,4 +79,36 @@ fn a_quorum_is_shown_as_long_as_a_majority_answers() {
     assert!(metrics.contains("\ntenure_voting_servers 2\n"), "{metrics}");
     servers[1].kill();
     expect_down(&dashboard);
+}
+
+#[test]
+fn a_dead_shard_leaves_the_locks_and_findings_of_the_others() {
+    let cluster = Cluster::builder(ServerKind::Redis70).replicas(0);
+    let cluster = cluster.args(["--cluster-require-full-coverage", "no"]).start();
+    let url = cluster.url();
+    // The three keys belong to three shards.
+    let tokens = ["a", "b", "c"].map(|key| {
+        Tenure::to("acquire").url(&url).args(["--ttl", "10m", key]).run().code(0).stdout
+    });
+    let dashboard = Dashboard::with(&url, &[]);
+    dashboard.until_complete();
+    let dead = cluster.primary_of("a");
+    let address = dead.url().replace("redis://", "");
+    dead.kill();
+    Tenure::to("release").url(&url).args(["--token", tokens[2].trim(), "c"]).run().code(0);
+
+    let table = dashboard.until("api/locks", "each lock has its state", |table| {
+        column(&table["locks"], "state") == json!(["unknown", "undecided", "free"])
+    });
+    assert_eq!(table["status"], "partial");
+    assert!(table["error"].as_str().unwrap().contains(&address), "{table}");
+    assert!(dashboard.text("metrics").contains("\ntenure_dashboard_up 0\n"));
+    let servers = dashboard.until("api/servers", "doctor has run", |it| it["doctor"].is_object());
+    let examined = column(&servers["doctor"]["findings"], "node");
+    for node in [address, cluster.primary_of("b").url().replace("redis://", "")] {
+        assert!(examined.as_array().unwrap().contains(&json!(node)), "{node}: {servers}");
+    }
+
+    dead.start_again();
+    dashboard.until("api/locks", "all is known again", |table| table["status"] == "live");
 }
