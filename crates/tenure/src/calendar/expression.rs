@@ -78,9 +78,12 @@ impl Expression {
     pub(super) fn times_of_day(&self) -> [u64; 24] {
         let pattern = &self.cron.pattern;
         let minutes = pattern.minutes.values().into_iter().map(|minute| 1_u64 << minute).sum();
+        let hours = pattern.hours.values();
         let mut times = [0; 24];
-        for hour in pattern.hours.values() {
-            times[usize::from(hour)] = minutes;
+        for (hour, of_hour) in (0..).zip(&mut times) {
+            if hours.contains(&hour) {
+                *of_hour = minutes;
+            }
         }
         times
     }
@@ -140,10 +143,14 @@ fn parse_nickname(nickname: &str) -> Result<Cron, ConfigError> {
 
 /// Also returns the fields in the spelling of a crontab.
 fn parse_fields(given: [&str; 5]) -> Result<(String, Cron), ConfigError> {
-    let fields: [String; 5] = std::array::from_fn(|place| respelled(given[place], RANGES[place]));
-    for (place, (setting, bound)) in FIELDS.into_iter().enumerate() {
-        if !is_valid(&fields[place], place) {
-            return Err(refused(setting, given[place], bound));
+    let mut fields: [String; 5] = Default::default();
+    for (field, (given, range)) in fields.iter_mut().zip(given.into_iter().zip(RANGES)) {
+        *field = respelled(given, range);
+    }
+    let both = fields.iter().zip(given);
+    for (place, ((field, given), (setting, bound))) in both.zip(FIELDS).enumerate() {
+        if !is_valid(field, place) {
+            return Err(refused(setting, given, bound));
         }
     }
     let [_, _, day, _, weekday] = &fields;

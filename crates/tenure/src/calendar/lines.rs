@@ -56,10 +56,13 @@ impl Lines {
     fn times(&self) -> impl Iterator<Item = [u64; 24]> {
         let of_lines: Vec<_> = self.iter().map(|line| (line, line.times_of_day())).collect();
         all_days().map(move |day| {
-            let matching = of_lines.iter().filter(|(line, _)| line.matches(day));
-            matching.fold([0; 24], |all, (_, times)| {
-                std::array::from_fn(|hour| all[hour] | times[hour])
-            })
+            let mut all = [0; 24];
+            for (_, times) in of_lines.iter().filter(|(line, _)| line.matches(day)) {
+                for (minutes, more) in all.iter_mut().zip(times) {
+                    *minutes |= more;
+                }
+            }
+            all
         })
     }
 

@@ -2,7 +2,8 @@
 
 mod attempt;
 mod call;
-#[cfg(all(test, feature = "cron"))]
+#[cfg(test)]
+#[cfg(feature = "cron")]
 mod change_tests;
 mod next_run;
 mod past_run;
