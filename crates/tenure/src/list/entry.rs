@@ -26,7 +26,8 @@ pub struct ListedLock {
     /// What it is used as.
     pub kind: LockKind,
     /// Its state, like that from [`Lock::inspect`](crate::Lock::inspect). The value of a
-    /// [`Holder::Foreign`] is empty here, since it is the other library's token.
+    /// [`Holder::Foreign`] is empty here, since it is the other library's token. Waiters
+    /// whose connection has closed are left out.
     pub inspection: Inspection,
     /// The last run of its job, like that from [`Lock::last_run`](crate::Lock::last_run).
     pub last_run: Option<PastRun>,

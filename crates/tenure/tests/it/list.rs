@@ -216,9 +216,13 @@ fn more_shares_and_waiters_than_are_listed_are_counted_as_by_an_inspection() {
         let guards: Vec<_> = (0..120).map(|_| permits.acquire().unwrap()).collect();
         let queue = wire::queue_key(guards[0].key());
         let mut raw = server.raw();
+        // A waiter is alive while its channel has a subscriber.
+        let channel = unique_key("channel");
+        let mut listener = server.raw();
+        listener.cmd(&["SUBSCRIBE", &channel]);
         for n in 0..150_u64 {
             let entry =
-                if n == 7 { wire::OTHERS.into() } else { format!("{n:032}@w{n} channel 1") };
+                if n == 7 { wire::OTHERS.into() } else { format!("{n:032}@w{n} {channel} 1") };
             let ticket = (1_700_000_000_000_000 + n).to_string();
             raw.cmd(&[b"ZADD", &queue[..], ticket.as_bytes(), entry.as_bytes()]);
         }

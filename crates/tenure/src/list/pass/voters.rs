@@ -11,6 +11,7 @@ use crate::{
 };
 
 /// What the readers together know about a lock.
+#[expect(clippy::large_enum_variant, reason = "nearly every look is certain")]
 pub(super) enum Look {
     Certain(Sighting),
     /// It depends on servers that have failed, or may have forgotten the lock. These are the
