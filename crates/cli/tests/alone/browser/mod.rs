@@ -211,6 +211,39 @@ fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
     assert_eq!(browser.errors(), json!([]));
 }
 
+#[cfg(feature = "cron")]
+#[test]
+fn a_job_that_stops_running_is_marked_and_found_by_its_filter() {
+    const DAY_MS: i64 = 86_400_000;
+    /// 2027-03-01T07:30Z.
+    const SCHEDULED_MS: i64 = 1_803_886_200_000;
+    if !needs(Need::Browser) {
+        return;
+    }
+    let _alone = alone();
+    let clock = tenure_testkit::Clock::new();
+    clock.step_ms(SCHEDULED_MS - clock.now_us() / 1_000);
+    let server = Server::builder(ServerKind::Redis70).clock(clock).start();
+    for (key, cron) in [("daily", "30 8 * * *"), ("monthly", "30 8 1 * *")] {
+        let once = Tenure::to("once").server(&server);
+        once.args(["--cron", cron, "--tz", "Europe/Berlin", key, "true"]).run().code(0);
+    }
+    let dashboard = Dashboard::start(&server);
+    let browser = Browser::start();
+    browser.open(&format!("{}#view=jobs", dashboard.url));
+    browser.shows("td[data-column=next_run] .note", &["2027-03-02 08:30", "2027-04-01 08:30"]);
+    browser.shows("td[data-column=missed]", &["None", "None"]);
+
+    server.clock().step_ms(DAY_MS + DAY_MS / 2);
+    browser.shows("#to-jobs .badge", &["1"]);
+    browser.click("#only-missed_jobs");
+    browser.shows(KEYS, &["daily"]);
+    browser.shows("td[data-column=missed] .note", &["2027-03-02 08:30"]);
+    browser.click("#language");
+    browser.shows("#locks .badge", &["成功", "已错过"]);
+    assert_eq!(browser.errors(), json!([]));
+}
+
 /// Gives a shell the command `tenure status` of the page, with `--json`.
 fn json_of(command: &str, server: &Server) -> Value {
     let programs = Path::new(TENURE).parent().unwrap();
