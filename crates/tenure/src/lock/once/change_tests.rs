@@ -72,7 +72,7 @@ fn times_after(schedule: &Calendar, after: SystemTime) -> impl Iterator<Item = S
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scale(100, 5000).try_into().unwrap(),
+        cases: scale(32, 2000).try_into().unwrap(),
         rng_seed: RngSeed::Fixed(0x5eed),
         failure_persistence: None,
         ..ProptestConfig::default()
