@@ -118,13 +118,15 @@ fn status_names_the_holder_as_text_and_as_json() {
     let free = format!(
         "{{\"key\":\"{key}\",\"held\":false,\"holder\":null,\"foreign\":false,\"ttl_ms\":null,\
          \"held_ms\":null,\"last_fence\":null,\"fault\":null,\"source\":\"primary\",\
-         \"waiting\":0,\"waiters\":[],\"last_run\":null}}\n"
+         \"waiting\":0,\"waiters\":[],\"state\":\"free\",\"reason\":null,\"job\":null,\
+         \"last_run\":null}}\n"
     );
     assert_eq!(json.stdout, free);
     let dead = Server::start(ServerKind::any());
     dead.kill();
     let gone = Tenure::to("status").server(&dead).args(["--json", "k"]).run();
-    gone.code(69).stdout("{\"key\":\"k\",\"held\":null}\n").mentions(&["cannot be reached"]);
+    let gone = gone.code(69).mentions(&["cannot be reached"]).stdout;
+    assert!(gone.starts_with("{\"key\":\"k\",\"held\":null,\"state\":\"unknown\","), "{gone}");
     let acquire = to("acquire").args(["--json", "--ttl", "60", "--label", "web \"1\"", &key]);
     let acquired = acquire.run().code(0).stdout;
     assert!(acquired.starts_with(&format!("{{\"key\":\"{key}\",\"token\":\"")), "{acquired}");
@@ -135,7 +137,8 @@ fn status_names_the_holder_as_text_and_as_json() {
         assert!(json.contains(member), "{json}");
     }
     // The next grant is possible, and everything else is known.
-    let known = json.replace("\"fault\":null", "").replace("\"last_run\":null", "");
+    let known = json.replace("\"fault\":null", "");
+    let known = known.replace("\"reason\":null,\"job\":null,\"last_run\":null", "");
     assert!(!known.contains("null"), "{json}");
     shared().cmd(&["SET", &key, "go-zero"]);
     let ran = to("status").args([&key]).run().code(0).silent();

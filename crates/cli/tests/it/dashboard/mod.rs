@@ -6,5 +6,7 @@ mod outage;
 mod process;
 #[path = "../../support/dashboard.rs"]
 mod support;
+#[cfg(feature = "cron")]
+mod views;
 
 use self::support::{Dashboard, acquire, column, details, release};

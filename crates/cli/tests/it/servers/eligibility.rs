@@ -93,8 +93,9 @@ fn without_a_majority_status_still_lists_each_server() {
     assert!(lines[1].starts_with(&format!("{two} cannot be reached")), "{ran:?}");
     assert!(lines[2].starts_with(&format!("{three} cannot be reached")), "{ran:?}");
     let json = status(&urls, &["--json", &key]).run().code(69).stdout;
-    let unknown = format!("{{\"key\":\"{key}\",\"held\":null,\"nodes\":[{{\"node\":\"{one}\",");
+    let unknown = format!("{{\"key\":\"{key}\",\"held\":null,\"state\":\"unknown\",");
     assert!(json.starts_with(&unknown), "{json}");
+    assert!(json.contains(&format!("\"nodes\":[{{\"node\":\"{one}\",")), "{json}");
 }
 
 /// Each run is a client that has never seen the servers before.
