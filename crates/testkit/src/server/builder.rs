@@ -33,6 +33,8 @@ pub struct Builder {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Mode {
     Standalone,
+    /// A single server that starts from a configuration file with this text.
+    Configured(String),
     /// A cluster of one shard.
     WholeCluster,
     /// A node of a cluster, without slots so far.
@@ -85,6 +87,13 @@ impl Builder {
     pub(crate) fn sentinel(mut self, configuration: &str) -> Self {
         self.mode = Mode::Sentinel(configuration.to_owned());
         self.tcp()
+    }
+
+    /// Starts it from a configuration file with this text, so that `CONFIG REWRITE` works. The file
+    /// alone decides about snapshots and the append-only file.
+    pub fn configuration(mut self, text: &str) -> Self {
+        self.mode = Mode::Configured(text.to_owned());
+        self
     }
 
     /// Writes every change to disk before the reply (`appendfsync always`).
@@ -144,9 +153,9 @@ impl Builder {
                 ServerEndpoint::Unix(dir.path().join("s"))
             };
             let tls_port = self.certificate.is_some().then(free_port);
-            if let Mode::Sentinel(configuration) = &self.mode {
-                let file = dir.path().join(SENTINEL_FILE);
-                fs::write(file, configuration).expect("write the sentinel's configuration");
+            if let Mode::Sentinel(configuration) | Mode::Configured(configuration) = &self.mode {
+                let file = dir.path().join(CONFIGURATION_FILE);
+                fs::write(file, configuration).expect("write the configuration");
             }
             let program = Program {
                 binary: binary.clone(),
@@ -192,7 +201,11 @@ impl Builder {
     ) -> Vec<OsString> {
         let mut line: Vec<OsString> = Vec::new();
         if matches!(self.mode, Mode::Sentinel(_)) {
-            line.extend([dir.join(SENTINEL_FILE).into(), "--sentinel".into()]);
+            line.extend([dir.join(CONFIGURATION_FILE).into(), "--sentinel".into()]);
+        }
+        let is_configured = matches!(self.mode, Mode::Configured(_));
+        if is_configured {
+            line.push(dir.join(CONFIGURATION_FILE).into());
         }
         let mut set = |name: &str, value: OsString| line.extend([name.into(), value]);
         match address {
@@ -209,11 +222,13 @@ impl Builder {
         set("--dir", dir.into());
         set("--logfile", dir.join(LOG).into());
         set("--daemonize", "no".into());
-        set("--save", "".into());
         if !self.kind.is_redis_6() {
             set("--enable-debug-command", "yes".into());
         }
-        set("--appendonly", if self.durable { "yes" } else { "no" }.into());
+        if !is_configured {
+            set("--save", "".into());
+            set("--appendonly", if self.durable { "yes" } else { "no" }.into());
+        }
         if self.durable {
             set("--appendfsync", "always".into());
         }
@@ -301,8 +316,8 @@ fn serve_all_slots(server: &Server) {
     });
 }
 
-/// A sentinel keeps its state in this file of its directory.
-const SENTINEL_FILE: &str = "sentinel.conf";
+/// This file of a server's directory also keeps the state of a sentinel.
+const CONFIGURATION_FILE: &str = "server.conf";
 /// Generous, since the machine may be compiling on all cores.
 const START_LIMIT: Duration = Duration::from_secs(20);
 /// Another process takes the port about once in a thousand starts, but never five times in a row.
