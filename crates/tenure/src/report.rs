@@ -4,13 +4,13 @@ use std::fmt;
 
 use crate::error::NodeError;
 
-/// Whether one server of a client would vote on locks now. Returned by
+/// Whether one server of a client would grant locks now. Returned by
 /// [`Client::nodes`](crate::Client::nodes) and [`Lock::nodes`](crate::Lock::nodes).
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;
 /// for report in client.nodes()? {
-///     println!("{} votes: {}", report.node, report.trouble.is_none());
+///     println!("{} grants locks: {}", report.node, report.trouble.is_none());
 /// }
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
@@ -21,9 +21,12 @@ pub struct NodeReport {
     pub node: String,
     /// Whether it is an embedded store, not a server.
     pub is_store: bool,
+    /// Whether it is one shard of a cluster, for whose locks no other server stands in. Only
+    /// [`Lock::try_primaries`](crate::Lock::try_primaries) tells shards apart.
+    pub is_shard: bool,
     /// Whether this call opened the server: see [`Client::open_new`](crate::Client::open_new).
     pub is_opened: bool,
-    /// Why the server would not vote; `None` if it would.
+    /// Why the server would grant no locks; `None` if it would.
     pub trouble: Option<NodeError>,
     /// What the server offers; `None` if that could not be tried, or for a store in a file or in
     /// memory.
@@ -32,6 +35,24 @@ pub struct NodeReport {
     /// tenure but the marker have a TTL, so any such policy may remove a held lock or the record of
     /// a run. `None` if the server evicts nothing, or hides its policy.
     pub eviction_policy: Option<String>,
+    /// Whether replicas had no trial to acknowledge, since another client held the lock.
+    pub(crate) is_inconclusive: bool,
+}
+
+impl NodeReport {
+    /// The report about a server that could not be tried.
+    pub(crate) fn of_failure(error: NodeError) -> Self {
+        Self {
+            node: error.node().to_owned(),
+            is_store: false,
+            is_shard: false,
+            is_opened: false,
+            trouble: Some(error),
+            level: None,
+            eviction_policy: None,
+            is_inconclusive: false,
+        }
+    }
 }
 
 /// What a server offers to the locks of this user. The client finds it by trying, whatever the

@@ -112,8 +112,10 @@ const OUTCOMES: [Outcome; 5] = [
 
 fn of_servers(gauges: &mut Gauges, report: &Report) {
     gauges.one("tenure_servers", "Primaries, or servers of a quorum.", report.servers.len());
-    let voting = report.servers.iter().filter(|server| server.votes).count();
-    gauges.one("tenure_voting_servers", "Servers that grant locks.", voting);
+    if report.servers.iter().all(|server| server.grants_locks.is_some()) {
+        let voting = report.servers.iter().filter(|server| server.votes).count();
+        gauges.one("tenure_voting_servers", "Servers that grant locks.", voting);
+    }
     let by_severity = [Severity::Critical, Severity::Warning, Severity::Unknown].map(|severity| {
         let findings = report.findings.iter().chain(&report.unknowns);
         (severity.id(), findings.filter(|finding| finding.severity == severity).count())

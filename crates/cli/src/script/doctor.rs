@@ -3,7 +3,7 @@
 use tenure::{
     InspectError, LockOptions, NodeError, NodeErrorKind,
     blocking::Client,
-    doctor::{Figure, Finding, Report, Server, Verdict},
+    doctor::{Figure, Finding, Member, Report, Server, Verdict},
 };
 
 use super::ping::trial_lock;
@@ -60,6 +60,8 @@ pub(crate) fn json(report: &Report) -> Object {
         .number("ttl_ms", u64::try_from(report.ttl.as_millis()).ok())
         .object("guarantee", Some(guarantee))
         .objects("servers", report.servers.iter().map(server))
+        .objects("replicas", report.replicas.iter().map(member))
+        .objects("sentinels", report.sentinels.iter().map(member))
         .objects("findings", report.findings.iter().map(finding))
         .objects("unknowns", report.unknowns.iter().map(finding))
 }
@@ -68,12 +70,21 @@ fn server(server: &Server) -> Object {
     Object::new()
         .text("node", Some(&server.name))
         .flag("votes", server.votes)
+        .flag_or_null("grants_locks", server.grants_locks)
         .text("version", server.version.as_deref())
         .text("level", server.level.map(|level| level.to_string()).as_deref())
         .number("replicas", server.replicas)
         .signed("clock_offset_ms", server.clock_offset_ms)
         .number("used_memory", server.used_memory)
         .number("fence_keys", server.fence_keys)
+}
+
+fn member(member: &Member) -> Object {
+    Object::new()
+        .text("node", Some(&member.name))
+        .text("primary", member.primary.as_deref())
+        .flag("answers", member.answers)
+        .signed("clock_offset_ms", member.clock_offset_ms)
 }
 
 fn finding(finding: &Finding) -> Object {

@@ -20,7 +20,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// A [`Failure`] if too few servers vote, or if the given key cannot be tried because it is held.
+/// A [`Failure`] if some locks cannot be acquired, or if the given key cannot be tried because it is held.
 pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     let client = Client::from(connect(&wanted.server)?);
     let lock = trial_lock(&client, wanted, OWN_KEY);
@@ -32,12 +32,16 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
             format!("cannot try the lock {}: it is held by {holder}", wanted.prefix.shown(key));
         return Err(Failure::new(exit::BUSY, what).hint("name a key that nobody locks"));
     }
-    let reports = lock.try_nodes().map_err(|error| match error {
+    let reports = lock.try_primaries().map_err(|error| match error {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot check the servers", &error),
     })?;
-    let vote = reports.iter().filter(|report| report.trouble.is_none()).count();
-    let are_enough = vote > reports.len() / 2;
+    let of = reports.len();
+    let granting = reports.iter().filter(|report| report.trouble.is_none()).count();
+    // Each shard of a cluster has locks of its own.
+    let is_quorum = !reports.iter().any(|report| report.is_shard);
+    let needed = if is_quorum { of / 2 + 1 } else { of };
+    let are_enough = granting >= needed;
     show(&if wanted.json {
         let nodes = reports.iter().map(node::json);
         Object::new().flag("available", are_enough).objects("nodes", nodes).line()
@@ -47,10 +51,12 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     if are_enough {
         return Ok(0);
     }
-    let of = reports.len();
     let what = match of {
         1 => "the server grants no locks".to_owned(),
-        _ => format!("{vote} of {of} servers grant locks, but {} are needed", of / 2 + 1),
+        _ if is_quorum => {
+            format!("{granting} of {of} servers grant locks, but {needed} are needed")
+        }
+        _ => format!("the locks of {} of {of} shards cannot be acquired", of - granting),
     };
     let mut troubles = reports.iter().filter_map(|report| report.trouble.as_ref());
     let code = if troubles.any(NodeError::is_bad_input) { exit::USAGE } else { exit::UNKNOWN };

@@ -10,8 +10,9 @@ impl Client {
     /// Reports what this setup guarantees, and what threatens that. See [`doctor`](crate::doctor).
     ///
     /// It acquires the lock `tenure:{doctor}`, without the client's prefix, for a moment at each
-    /// server. Over a connection of its own it reads `INFO`, `TIME`, a few settings, and about
-    /// 4 000 key names. It assumes the TTL of [`Client::options`], 10 s unless set;
+    /// primary. Over connections of its own it reads `INFO`, `TIME` and a few settings there and at
+    /// each replica, about 4 000 key names at each primary, and the view of each sentinel.
+    /// It assumes the TTL of [`Client::options`], 10 s unless set;
     /// [`Lock::doctor`](crate::Lock::doctor) takes another key and TTL.
     ///
     /// # Errors

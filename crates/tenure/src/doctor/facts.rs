@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use tenure_core::topology::SlotMap;
+use tenure_core::topology::{HostPort, Monitored};
 
 use super::Setup;
 use crate::{
-    error::NodeError,
+    error::{NodeError, NodeErrorKind},
     report::{Level, NodeReport},
 };
 
@@ -21,27 +21,80 @@ pub(crate) struct Facts {
     pub(super) acknowledged: u64,
     /// The warnings about the addresses, each with the name of its address.
     pub(super) warnings: Vec<(String, String)>,
-    pub(crate) servers: Vec<ServerFacts>,
+    pub(super) servers: Vec<ServerFacts>,
     pub(super) sentinels: Vec<SentinelFacts>,
-    /// The slots of a cluster with several primaries, each of which needs a trial of its own.
-    pub(crate) slots: Option<SlotMap>,
+    /// The name under which sentinels know the primary.
+    pub(super) master_name: String,
 }
 
-/// One voter or primary.
+/// One server of a quorum, or one primary.
 #[derive(Debug)]
-pub(crate) struct ServerFacts {
-    pub(crate) name: String,
-    /// The trial of a lock; `None` if no key leads there.
-    pub(crate) trial: Option<Trial>,
+pub(super) struct ServerFacts {
+    pub(super) name: String,
+    pub(super) trial: Result<Trial, Untried>,
     /// Whether its address says `durable=yes`.
     pub(super) is_declared_durable: bool,
     /// `None` for a store or a table in memory.
     pub(super) readings: Option<Readings>,
+    /// `None` outside a cluster.
+    pub(super) shard: Option<Known<Shard>>,
+    /// How many replicas its cluster or its sentinels know, connected or not.
+    pub(super) known_replicas: Known<u64>,
+    pub(super) replicas: Vec<ReplicaFacts>,
+}
+
+/// One replica of a primary.
+#[derive(Debug)]
+pub(super) struct ReplicaFacts {
+    pub(super) name: String,
+    /// Whether it has `cluster-replica-no-failover`.
+    pub(super) refuses_promotion: bool,
+    /// Or else why it accepted no connection.
+    pub(super) readings: Known<Readings>,
+}
+
+/// How a primary sees itself and its cluster.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Shard {
+    pub(super) replicas: Vec<ClusterReplica>,
+    /// The slots that it is giving away or receiving.
+    pub(super) open_slots: Vec<u16>,
+    /// The primaries with slots, which elect successors.
+    pub(super) primaries: u64,
+    /// Those among them that have not failed, without itself.
+    pub(super) other_live_primaries: u64,
+}
+
+/// A replica, as its cluster describes it.
+#[derive(Clone, Debug)]
+pub(super) struct ClusterReplica {
+    pub(super) id: String,
+    /// `None` if the cluster has lost it.
+    pub(super) address: Option<HostPort>,
+    pub(super) refuses_promotion: bool,
+}
+
+/// The trials of a setup.
+#[derive(Debug)]
+pub(crate) enum Trials {
+    /// One for each address.
+    OfNodes(Vec<NodeReport>),
+    /// One for each shard that a key leads to, under the name of its primary.
+    OfShards(Vec<NodeReport>),
+}
+
+/// Why a server was not tried.
+#[derive(Debug)]
+pub(super) enum Untried {
+    /// No key leads there.
+    NoKey,
+    /// The monitor's user may not lock.
+    Denied,
 }
 
 /// The result of acquiring and releasing a lock.
 #[derive(Debug)]
-pub(crate) struct Trial {
+pub(super) struct Trial {
     pub(super) trouble: Option<NodeError>,
     pub(super) level: Option<Level>,
 }
@@ -54,11 +107,14 @@ pub(super) struct Readings {
     pub(super) version: Known<String>,
     pub(super) memory: Known<Memory>,
     pub(super) persistence: Known<Persistence>,
+    /// The number of its connected replicas.
     pub(super) replicas: Known<u64>,
     /// Whether it would accept writes as a replica.
     pub(super) is_writable_replica: Known<bool>,
-    /// Its refusal of `WAIT`, if grants need that command.
-    pub(super) wait_refusal: Option<String>,
+    /// Whether it is a replica that receives its primary's writes.
+    pub(super) is_linked: Known<bool>,
+    /// Whether its `replica-priority` is 0, so that sentinels never promote it.
+    pub(super) has_no_priority: bool,
     /// After how long the other nodes of its cluster give it up.
     pub(super) node_timeout: Known<Duration>,
     pub(super) clock: Known<ClockOffset>,
@@ -111,25 +167,137 @@ pub(super) struct Fences {
     pub(super) bytes: u64,
 }
 
-/// One sentinel of the address.
+/// One sentinel, of the address or known to those.
 #[derive(Clone, Debug)]
-pub(super) enum SentinelFacts {
-    /// It accepted no connection.
-    Silent {
-        name: String,
-        reason: String,
-    },
-    Connected(Known<Monitoring>),
+pub(super) struct SentinelFacts {
+    pub(super) name: String,
+    pub(super) view: SentinelView,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum SentinelView {
+    /// It accepted no connection, for this reason.
+    Silent(String),
+    /// It knows no primary of this name.
+    Unaware,
+    /// It does not show its view, for this reason.
+    Hidden(String),
+    Monitors(Monitoring),
 }
 
 /// How a sentinel watches the primary.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Monitoring {
+    pub(super) primary: HostPort,
+    /// The run id, which is the same under each name of the primary.
+    pub(super) primary_id: Option<String>,
     pub(super) down_after: Duration,
     /// The sentinels that it knows, with itself.
     pub(super) sentinels: u64,
     /// How many must agree that the primary is down.
     pub(super) quorum: u64,
+    pub(super) peers: Known<Vec<Monitored>>,
+    /// How many replicas it knows, connected or not.
+    pub(super) replica_count: u64,
+    pub(super) replicas: Known<Vec<Monitored>>,
+}
+
+impl Facts {
+    pub(crate) fn add_trials(&mut self, trials: Trials) {
+        match trials {
+            Trials::OfNodes(reports) => {
+                // A server beyond these stays untried: its cluster showed its map only once.
+                for (server, report) in self.servers.iter_mut().zip(reports) {
+                    server.trial = Ok(report.into());
+                }
+            }
+            Trials::OfShards(reports) => {
+                for report in reports {
+                    let is_tried = |it: &&mut ServerFacts| host_and_port(&it.name) == report.node;
+                    let count = self.servers.len();
+                    // The only shard may go by the name in the address.
+                    if let Some(server) =
+                        self.servers.iter_mut().find(|it| count == 1 || is_tried(it))
+                    {
+                        server.trial = Ok(report.into());
+                    }
+                }
+            }
+        }
+    }
+
+    /// What a monitor's user may not do says nothing about the users of locks.
+    pub(crate) fn forget_denied_trials(&mut self) {
+        for server in &mut self.servers {
+            if server.trouble().is_some_and(|error| error.kind() == NodeErrorKind::NoPermission) {
+                server.trial = Err(Untried::Denied);
+            }
+        }
+    }
+
+    /// Whether a replica may become the primary without anybody's order.
+    pub(super) const fn fails_over(&self) -> bool {
+        matches!(self.setup, Setup::Cluster | Setup::Sentinel)
+    }
+}
+
+/// A server's name without its database.
+pub(super) fn host_and_port(name: &str) -> &str {
+    name.split_once('/').map_or(name, |(server, _)| server)
+}
+
+impl ServerFacts {
+    /// A server about which nothing is known yet.
+    pub(super) fn named(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            trial: Err(Untried::NoKey),
+            is_declared_durable: false,
+            readings: None,
+            shard: None,
+            known_replicas: Err("a server shows only the replicas that are connected".into()),
+            replicas: Vec::new(),
+        }
+    }
+
+    pub(super) fn trouble(&self) -> Option<&NodeError> {
+        self.trial.as_ref().ok()?.trouble.as_ref()
+    }
+
+    pub(super) fn connected_replicas(&self) -> Option<u64> {
+        self.readings.as_ref()?.replicas.clone().ok()
+    }
+
+    /// How many replicas it has at least, connected or not. Sentinels learn of a new one late.
+    pub(super) fn replica_count(&self) -> u64 {
+        let known = self.known_replicas.clone().unwrap_or_default();
+        let connected = self.connected_replicas().unwrap_or_default();
+        known.max(connected).max(self.replicas.len() as u64)
+    }
+
+    /// Whether nothing shows a replica that could replace it.
+    pub(super) fn is_alone(&self) -> bool {
+        let is_shown = self.known_replicas.is_ok() || self.connected_replicas().is_some();
+        is_shown && self.replica_count() == 0
+    }
+}
+
+impl SentinelFacts {
+    pub(super) const fn monitoring(&self) -> Option<&Monitoring> {
+        match &self.view {
+            SentinelView::Monitors(monitoring) => Some(monitoring),
+            _ => None,
+        }
+    }
+}
+
+/// The views of the sentinels that name this primary, by its address or by its run id.
+pub(super) fn supporters<'a>(sentinels: &'a [SentinelFacts], primary: &str) -> Vec<&'a Monitoring> {
+    let views = || sentinels.iter().filter_map(SentinelFacts::monitoring);
+    let has_address = |view: &Monitoring| view.primary.to_string() == host_and_port(primary);
+    let id = views().filter(|view| has_address(view)).find_map(|view| view.primary_id.as_ref());
+    let has_id = |view: &Monitoring| id.is_some() && view.primary_id.as_ref() == id;
+    views().filter(|view| has_address(view) || has_id(view)).collect()
 }
 
 impl From<NodeReport> for Trial {
@@ -148,7 +316,8 @@ impl Readings {
             persistence: Err(reason.into()),
             replicas: Err(reason.into()),
             is_writable_replica: Err(reason.into()),
-            wait_refusal: None,
+            is_linked: Err(reason.into()),
+            has_no_priority: false,
             node_timeout: Err(reason.into()),
             clock: Err(reason.into()),
             certificates: Vec::new(),

@@ -101,7 +101,7 @@ impl Finding {
 
     /// `question` is what stays open, such as "whether it evicts keys".
     pub(super) fn unknown(id: &'static str, question: &str, reason: &str, remedy: &str) -> Self {
-        let meaning = format!("it is not known {question}: {reason}");
+        let meaning = format!("it is not known {question}, because {reason}");
         let unknown = Self { severity: Severity::Unknown, ..Self::warning(id, meaning, remedy) };
         unknown.text("reason", reason)
     }

@@ -2,39 +2,32 @@
 
 use std::{rc::Rc, sync::Arc};
 
-use tenure_core::topology::SlotMap;
-
 use super::{
     Setup,
-    facts::{Facts, Readings, SentinelFacts, ServerFacts, Trial},
+    facts::{Facts, Readings, SentinelFacts, ServerFacts, Trial, supporters},
+    members,
     questions::Questions,
 };
 use crate::{
-    address::{ServerAddress, Topology},
+    address::Topology,
     engine::ProtocolKind,
     error::NodeError,
-    node::{Backend, Inquiry, Survey},
-    report::NodeReport,
+    node::{Backend, Inquiry, OpenedNode, Survey},
     runtime::task,
 };
 
-/// `trials` has one trial for each node.
-pub(crate) async fn gather(
-    survey: Survey,
-    protocol: ProtocolKind,
-    trials: Vec<NodeReport>,
-) -> Facts {
-    let nodes = survey.nodes.into_iter().zip(trials);
-    let mut each = task::all(nodes.map(|(opened, trial)| of_node(opened.backend, trial))).await;
+/// Collects everything but the trials.
+pub(crate) async fn gather(survey: Survey, protocol: ProtocolKind) -> Facts {
+    let mut each = task::all(survey.nodes.into_iter().map(|node| of_node(node, protocol))).await;
     if protocol == ProtocolKind::Primary
         && let Some(only) = each.pop()
     {
         return only;
     }
     let mut quorum = empty(Setup::Quorum);
-    for voter in each {
-        quorum.warnings.extend(voter.warnings);
-        quorum.servers.extend(voter.servers);
+    for node in each {
+        quorum.warnings.extend(node.warnings);
+        quorum.servers.extend(node.servers);
     }
     quorum
 }
@@ -46,81 +39,88 @@ fn empty(setup: Setup) -> Facts {
         warnings: Vec::new(),
         servers: Vec::new(),
         sentinels: Vec::new(),
-        slots: None,
+        master_name: String::new(),
     }
 }
 
-async fn of_node(backend: Rc<dyn Backend>, trial: NodeReport) -> Facts {
+async fn of_node(OpenedNode { node, backend }: OpenedNode, protocol: ProtocolKind) -> Facts {
     let Some(address) = backend.address().map(Arc::clone) else {
-        let setup = if trial.is_store { Setup::Store } else { Setup::Memory };
-        let name = trial.node.clone();
-        let trial = Some(trial.into());
-        let table = ServerFacts { name, trial, is_declared_durable: false, readings: None };
-        return Facts { servers: vec![table], ..empty(setup) };
+        let setup = if node.is_store() { Setup::Store } else { Setup::Memory };
+        return Facts { servers: vec![ServerFacts::named(node.name())], ..empty(setup) };
     };
-    let (mut primaries, sentinels) =
-        tokio::join!(Rc::clone(&backend).primaries(), of_sentinels(backend, &address));
+    let master_name = match &address.topology {
+        Topology::Sentinel(group) => group.master_name.to_string(),
+        Topology::Single | Topology::Cluster(_) => String::new(),
+    };
+    let (primaries, sentinels) =
+        tokio::join!(Rc::clone(&backend).primaries(), members::sentinels(&backend, &master_name));
     let setup = match address.topology {
+        _ if protocol != ProtocolKind::Primary => Setup::Quorum,
         Topology::Sentinel(_) => Setup::Sentinel,
         Topology::Cluster(_) => Setup::Cluster,
         Topology::Single if primaries.iter().flatten().any(Inquiry::is_cluster) => Setup::Cluster,
         Topology::Single => Setup::Server,
     };
-    let slots = slots_of(&mut primaries).await;
-    if slots.is_none() {
-        // The trial stands for all, as behind a proxy that hides the nodes of a cluster.
-        primaries.sort_by_key(Result::is_err);
-        primaries.truncate(1);
-    }
-    let mut servers = task::all(primaries.into_iter().map(|it| of_primary(it, &address))).await;
-    if let (None, Some(only)) = (&slots, servers.first_mut()) {
-        only.trial = Some(trial.into());
+    let ask = async |opened| match opened {
+        Ok(inquiry) => of_primary(inquiry, &backend, setup, &sentinels).await,
+        Err(error) => of_silent_primary(error),
+    };
+    let mut servers = task::all(primaries.into_iter().map(ask)).await;
+    for server in &mut servers {
+        server.is_declared_durable = address.durable;
     }
     let named = |warning: &String| (address.to_string(), warning.clone());
     let warnings = address.warnings.iter().map(named).collect();
-    Facts { setup, acknowledged: address.replicas.into(), warnings, servers, sentinels, slots }
-}
-
-/// `None` unless there are several primaries, and one of them says which slots they have.
-async fn slots_of(primaries: &mut [Result<Inquiry, NodeError>]) -> Option<SlotMap> {
-    if primaries.len() < 2 {
-        return None;
-    }
-    for inquiry in primaries.iter_mut().flatten() {
-        if let Ok(reply) = inquiry.ask(&[b"CLUSTER", b"SLOTS"]).await {
-            return SlotMap::read(&reply, inquiry.address().host());
-        }
-    }
-    None
-}
-
-async fn of_primary(opened: Result<Inquiry, NodeError>, address: &ServerAddress) -> ServerFacts {
-    let is_declared_durable = address.durable;
-    match opened {
-        Ok(inquiry) => {
-            let name = inquiry.name().to_string();
-            let readings = Some(Questions::new(inquiry).readings().await);
-            ServerFacts { name, trial: None, is_declared_durable, readings }
-        }
-        Err(error) => ServerFacts {
-            name: error.node().to_owned(),
-            readings: Some(Readings::hidden(&error.with_causes())),
-            // Counts unless a real trial reaches this server.
-            trial: Some(Trial { trouble: Some(error), level: None }),
-            is_declared_durable,
-        },
+    Facts {
+        setup,
+        acknowledged: address.replicas.into(),
+        warnings,
+        servers,
+        sentinels,
+        master_name,
     }
 }
 
-async fn of_sentinels(backend: Rc<dyn Backend>, address: &ServerAddress) -> Vec<SentinelFacts> {
-    let Topology::Sentinel(group) = &address.topology else { return Vec::new() };
-    let ask = async |opened: Result<Inquiry, NodeError>| match opened {
-        Ok(inquiry) => {
-            SentinelFacts::Connected(Questions::new(inquiry).monitoring(&group.master_name).await)
+async fn of_primary(
+    inquiry: Inquiry,
+    backend: &Rc<dyn Backend>,
+    setup: Setup,
+    sentinels: &[SentinelFacts],
+) -> ServerFacts {
+    let mut server = ServerFacts::named(inquiry.name());
+    let mut questions = Questions::new(inquiry);
+    let (readings, connected) = questions.of_primary().await;
+    server.readings = Some(readings);
+    match setup {
+        Setup::Cluster => {
+            let mut replicas = questions.mapped_replicas().await;
+            let shard = questions.shard().await;
+            if let Ok(shard) = &shard {
+                replicas = members::with_mapped_addresses(&shard.replicas, &replicas);
+            }
+            server.known_replicas = shard.clone().map(|shard| shard.replicas.len() as u64);
+            server.shard = Some(shard);
+            server.replicas = members::cluster_replicas(backend, replicas).await;
         }
-        Err(error) => {
-            SentinelFacts::Silent { name: error.node().to_owned(), reason: error.with_causes() }
+        Setup::Sentinel => {
+            let views = supporters(sentinels, &server.name);
+            let count = views.iter().map(|view| view.replica_count).max();
+            server.known_replicas = count.ok_or_else(|| "no sentinel shows its view".into());
+            let monitored = members::monitored_replicas(&views);
+            let replicas = if monitored.len() < connected.len() { connected } else { monitored };
+            server.replicas = members::replicas(backend, replicas).await;
         }
-    };
-    task::all(backend.sentinels().await.into_iter().map(ask)).await
+        Setup::Server => server.replicas = members::replicas(backend, connected).await,
+        // A quorum does not trust a promoted replica.
+        Setup::Quorum | Setup::Store | Setup::Memory => {}
+    }
+    server
+}
+
+fn of_silent_primary(error: NodeError) -> ServerFacts {
+    let mut server = ServerFacts::named(error.node());
+    server.readings = Some(Readings::hidden(&error.with_causes()));
+    // Counts unless a real trial reaches this server.
+    server.trial = Ok(Trial { trouble: Some(error), level: None });
+    server
 }

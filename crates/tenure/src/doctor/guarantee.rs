@@ -12,7 +12,7 @@
 pub enum Setup {
     /// One server, or a proxy that passes for one.
     Server,
-    /// Several servers that vote.
+    /// Independent servers, of which a majority grants each lock.
     Quorum,
     /// A cluster.
     Cluster,
@@ -47,9 +47,9 @@ pub enum Guarantee {
     Memory,
     /// The embedded store.
     Store,
-    /// Several servers with `?durable=yes`, which sync every write and evict nothing.
+    /// A quorum with `?durable=yes`, whose servers sync every write and evict nothing.
     DurableQuorum,
-    /// Any other servers that vote.
+    /// Any other quorum.
     Quorum,
 }
 

@@ -1,7 +1,7 @@
 //! What a setup guarantees, and what threatens that.
 //!
-//! [`Client::doctor`](crate::Client::doctor) tries a lock at each server, reads the server's
-//! settings, and returns a [`Report`]. A service can refuse to start because of it:
+//! [`Client::doctor`](crate::Client::doctor) tries a lock at each primary, questions all primaries,
+//! replicas and sentinels, and returns a [`Report`]. A service can refuse to start because of it:
 //!
 //! ```
 //! use tenure::doctor::Severity;
@@ -21,16 +21,23 @@ mod facts;
 mod finding;
 mod gather;
 mod guarantee;
+mod members;
 mod questions;
+mod replies;
 mod report;
 mod rules;
 mod text;
 mod trial_key;
 
+pub(crate) use self::{
+    facts::{Facts, Trials},
+    gather::gather,
+    rules::judge,
+    trial_key::trial_keys,
+};
 pub use self::{
     finding::{Figure, Finding, Severity},
     guarantee::{Guarantee, Setup},
-    report::{Report, Server, Verdict},
+    report::{Member, Report, Server, Verdict},
     trial_key::KEY,
 };
-pub(crate) use self::{gather::gather, rules::judge, trial_key::trial_key};

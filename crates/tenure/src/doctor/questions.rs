@@ -1,16 +1,23 @@
 //! Asks one server about itself. No command writes, and none takes the server long.
 
-use std::{error::Error as _, str::FromStr, time::Duration};
+use std::{error::Error as _, time::Duration};
 
-use tenure_core::{Shown, script::Answer};
+use tenure_core::{
+    script::Answer,
+    topology::{HostPort, Monitored, Opinion},
+};
 
-use super::facts::{
-    Certificate, ClockOffset, Fences, Known, Memory, Monitoring, Persistence, Readings,
+use super::{
+    facts::{
+        Certificate, ClockOffset, ClusterReplica, Fences, Known, Monitoring, Persistence, Readings,
+        SentinelView, Shard,
+    },
+    replies::{self, Info, UNEXPECTED, elements, lines, member, parsed, text},
 };
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::{Inquiry, info_field},
+    node::Inquiry,
 };
 
 pub(super) struct Questions {
@@ -22,32 +29,83 @@ impl Questions {
         Self { inquiry }
     }
 
-    pub(super) async fn readings(mut self) -> Readings {
-        let info = Info(self.ask(&["INFO"]).await.and_then(|reply| lines(&reply)));
+    /// Asks a primary. Also returns the addresses of its connected replicas.
+    pub(super) async fn of_primary(&mut self) -> (Readings, Vec<HostPort>) {
+        let info = self.info().await;
+        let mut readings = self.readings(&info).await;
+        readings.fences = self.fences(&info).await;
+        (readings, info.replicas())
+    }
+
+    /// Asks a replica, whose keys are those of its primary.
+    pub(super) async fn of_replica(mut self) -> Readings {
+        let info = self.info().await;
+        self.readings(&info).await
+    }
+
+    /// Asks a primary of a cluster.
+    pub(super) async fn shard(&mut self) -> Known<Shard> {
+        replies::shard(&lines(&self.ask(&["CLUSTER", "NODES"]).await?)?)
+    }
+
+    /// The replicas that a primary of a cluster shows to clients.
+    pub(super) async fn mapped_replicas(&mut self) -> Vec<ClusterReplica> {
+        let Ok(reply) = self.ask(&["CLUSTER", "SLOTS"]).await else { return Vec::new() };
+        replies::mapped_replicas(&reply, self.inquiry.shard_name(), self.inquiry.address().host())
+    }
+
+    /// Asks a sentinel.
+    pub(super) async fn of_sentinel(mut self, master_name: &str) -> SentinelView {
+        match self.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", master_name]).await {
+            Ok(Answer::Other) => SentinelView::Unaware,
+            Ok(address) => match self.monitoring(master_name, &address).await {
+                Ok(monitoring) => SentinelView::Monitors(monitoring),
+                Err(reason) => SentinelView::Hidden(reason),
+            },
+            Err(reason) => SentinelView::Hidden(reason),
+        }
+    }
+
+    async fn monitoring(&mut self, master_name: &str, address: &Answer) -> Known<Monitoring> {
+        let reply = self.ask(&["SENTINEL", "MASTER", master_name]).await?;
+        let number = |name| parsed::<u64>(&member(&reply, name)?);
+        let primary = Opinion::read(&reply, address).ok_or(UNEXPECTED)?.primary;
+        let monitored = Monitored::read(&reply).filter(|it| it.address == primary);
+        Ok(Monitoring {
+            primary,
+            primary_id: monitored.and_then(|it| it.id),
+            down_after: Duration::from_millis(number("down-after-milliseconds")?),
+            sentinels: number("num-other-sentinels")?.saturating_add(1),
+            quorum: number("quorum")?,
+            peers: self.monitored("SENTINELS", master_name).await,
+            replica_count: number("num-slaves")?,
+            replicas: self.monitored("REPLICAS", master_name).await,
+        })
+    }
+
+    async fn monitored(&mut self, kind: &str, master_name: &str) -> Known<Vec<Monitored>> {
+        Ok(Monitored::read_all(&self.ask(&["SENTINEL", kind, master_name]).await?))
+    }
+
+    async fn info(&mut self) -> Info {
+        Info(self.ask(&["INFO"]).await.and_then(|reply| lines(&reply)))
+    }
+
+    async fn readings(&mut self, info: &Info) -> Readings {
         Readings {
             is_connected: true,
             version: info.version(),
             memory: info.memory(),
             replicas: info.number("connected_slaves"),
+            is_linked: info.is_linked(),
+            has_no_priority: info.number("slave_priority") == Ok(0),
             certificates: self.certificates(),
             clock: self.clock_offset().await,
-            wait_refusal: self.wait_refusal().await,
-            fences: self.fences(&info).await,
-            persistence: self.persistence(&info).await,
+            fences: Ok(Fences::default()),
+            persistence: self.persistence(info).await,
             is_writable_replica: self.setting("replica-read-only").await.map(|it| it == "no"),
             node_timeout: self.node_timeout().await,
         }
-    }
-
-    /// Asks a sentinel.
-    pub(super) async fn monitoring(mut self, master_name: &str) -> Known<Monitoring> {
-        let reply = self.ask(&["SENTINEL", "MASTER", master_name]).await?;
-        let number = |name| parsed::<u64>(&member(&reply, name)?);
-        Ok(Monitoring {
-            down_after: Duration::from_millis(number("down-after-milliseconds")?),
-            sentinels: number("num-other-sentinels")?.saturating_add(1),
-            quorum: number("quorum")?,
-        })
     }
 
     async fn persistence(&mut self, info: &Info) -> Known<Persistence> {
@@ -70,15 +128,6 @@ impl Questions {
         parsed(&self.setting("cluster-node-timeout").await?).map(Duration::from_millis)
     }
 
-    /// A trial needs no acknowledgement, so it does not show this refusal.
-    async fn wait_refusal(&mut self) -> Option<String> {
-        if self.inquiry.address().replicas == 0 {
-            return None;
-        }
-        let error = self.inquiry.ask(&[b"WAIT", b"0", b"1"]).await.err()?;
-        if is_silence(&error) { None } else { Some(reason("WAIT", &error)) }
-    }
-
     async fn clock_offset(&mut self) -> Known<ClockOffset> {
         let sent_us = clock::node_time().wall_us;
         let reply = self.ask(&["TIME"]).await?;
@@ -86,6 +135,10 @@ impl Questions {
         let [seconds, micros] = elements(&reply) else { return Err(UNEXPECTED.into()) };
         let seconds: i64 = parsed(&text(seconds)?)?;
         let micros: i64 = parsed(&text(micros)?)?;
+        // Envoy answers by itself, and gives all microseconds since 1970 here.
+        if micros >= 1_000_000 {
+            return Err("a proxy answers TIME in its place".into());
+        }
         let server_us = i128::from(seconds) * 1_000_000 + i128::from(micros);
         let offset_us = server_us - i128::from(sent_us.midpoint(answered_us));
         Ok(ClockOffset {
@@ -141,8 +194,11 @@ impl Questions {
 
     async fn ask(&mut self, command: &[&str]) -> Known<Answer> {
         let words: Vec<_> = command.iter().map(|word| word.as_bytes()).collect();
-        let name = command.first().copied().unwrap_or_default();
-        self.inquiry.ask(&words).await.map_err(|error| reason(name, &error))
+        let name = match command {
+            [group @ ("CLUSTER" | "SENTINEL"), name, ..] => format!("{group} {name}"),
+            _ => command.first().copied().unwrap_or_default().to_owned(),
+        };
+        self.inquiry.ask(&words).await.map_err(|error| reason(&name, &error))
     }
 }
 
@@ -163,80 +219,6 @@ fn is_silence(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(error.kind(), Kind::TimedOut | Kind::Disconnected | Kind::Protocol)
 }
-
-/// The reply to `INFO`.
-struct Info(Known<String>);
-
-impl Info {
-    fn text(&self, name: &str) -> Known<String> {
-        let value = info_field(self.0.as_ref()?, name);
-        let value = value.ok_or_else(|| format!("the server's INFO has no {name}"))?;
-        Ok(Shown::new(value).to_string())
-    }
-
-    fn number(&self, name: &str) -> Known<u64> {
-        parsed(&self.text(name)?)
-    }
-
-    /// Valkey also has a `redis_version`, for old clients.
-    fn version(&self) -> Known<String> {
-        match self.text("valkey_version") {
-            Ok(version) => Ok(format!("Valkey {version}")),
-            Err(_) => Ok(format!("Redis {}", self.text("redis_version")?)),
-        }
-    }
-
-    fn memory(&self) -> Known<Memory> {
-        Ok(Memory {
-            used: self.number("used_memory")?,
-            max: Some(self.number("maxmemory")?).filter(|max| *max > 0),
-            policy: self.text("maxmemory_policy")?,
-        })
-    }
-
-    /// Reads a line such as `db0:keys=7,expires=2`.
-    fn keys_in(&self, database: u32) -> Known<u64> {
-        let counts = self.text(&format!("db{database}"))?;
-        parsed(counts.split(',').find_map(|count| count.strip_prefix("keys=")).ok_or(UNEXPECTED)?)
-    }
-}
-
-fn elements(reply: &Answer) -> &[Answer] {
-    match reply {
-        Answer::Array(elements) => elements,
-        _ => &[],
-    }
-}
-
-/// The value of a name, in a list of names and values.
-fn member(reply: &Answer, name: &str) -> Known<String> {
-    let value = elements(reply).chunks(2).find_map(|pair| match pair {
-        [Answer::Bytes(given), value] if given == name.as_bytes() => Some(value),
-        _ => None,
-    });
-    text(value.ok_or_else(|| format!("the server does not show {name}"))?)
-}
-
-/// A string, as one plain line.
-fn text(reply: &Answer) -> Known<String> {
-    match reply {
-        Answer::Bytes(bytes) => Ok(Shown::new(bytes).to_string()),
-        _ => Err(UNEXPECTED.into()),
-    }
-}
-
-/// The lines of a string that are text. A path in `INFO` need not be.
-fn lines(reply: &Answer) -> Known<String> {
-    let Answer::Bytes(bytes) = reply else { return Err(UNEXPECTED.into()) };
-    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-    Ok(lines.filter_map(|line| std::str::from_utf8(line).ok()).collect())
-}
-
-fn parsed<T: FromStr>(text: &str) -> Known<T> {
-    text.parse().map_err(|_| UNEXPECTED.into())
-}
-
-const UNEXPECTED: &str = "the server sent an unexpected reply";
 
 /// A sample of 4 000 keys shows a share of a tenth to within about 5 % of it.
 const SAMPLE_PAGES: usize = 16;

@@ -22,8 +22,12 @@ pub struct Report {
     pub guarantee: Guarantee,
     /// The TTL that failover times were compared with.
     pub ttl: Duration,
-    /// Each voter of a quorum, each primary of a cluster, or else the one server or store.
+    /// Each server of a quorum, each primary of a cluster, or else the one server or store.
     pub servers: Vec<Server>,
+    /// The replicas of those primaries. A quorum has none that matter.
+    pub replicas: Vec<Member>,
+    /// The sentinels of the address, and those that they know.
+    pub sentinels: Vec<Member>,
     /// The threats, the gravest first.
     pub findings: Vec<Finding>,
     /// The checks that could not be made.
@@ -46,6 +50,8 @@ pub struct Server {
     pub name: String,
     /// Whether it is known to grant locks now.
     pub votes: bool,
+    /// Whether it grants locks now; `None` if that could not be tried.
+    pub grants_locks: Option<bool>,
     /// Why the trial of a lock failed there.
     pub trouble: Option<NodeError>,
     /// Its product and version, such as `Redis 7.0.15`.
@@ -60,6 +66,28 @@ pub struct Server {
     pub used_memory: Option<u64>,
     /// The number of its fence keys, estimated from a sample if it has many keys.
     pub fence_keys: Option<u64>,
+}
+
+/// One replica or sentinel in a [`Report`].
+///
+/// ```
+/// # let client = tenure::blocking::Client::connect("memory://")?;
+/// for replica in client.doctor()?.replicas {
+///     println!("{} follows {:?}", replica.name, replica.primary);
+/// }
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Member {
+    /// Its address, without user and password.
+    pub name: String,
+    /// The primary that a replica belongs to, or that a sentinel names.
+    pub primary: Option<String>,
+    /// Whether it accepted a connection.
+    pub answers: bool,
+    /// How far a replica's clock is ahead of this host's; negative if it is behind.
+    pub clock_offset_ms: Option<i64>,
 }
 
 /// The sum of a [`Report`].
@@ -78,7 +106,7 @@ pub enum Verdict {
     Sound,
     /// No check found a threat, but some could not be made.
     Incomplete,
-    /// Locks can be acquired, and there are findings.
+    /// There are findings, such as a shard that grants no locks, but not all locks have stopped.
     Threatened,
     /// No lock can be acquired now. The findings say why.
     Unavailable,
@@ -88,7 +116,7 @@ impl Report {
     /// Sums up the report.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        if !grants_locks(self.setup, &self.servers) {
+        if !may_grant_locks(self.setup, &self.servers) {
             Verdict::Unavailable
         } else if !self.findings.is_empty() {
             Verdict::Threatened
@@ -100,10 +128,10 @@ impl Report {
     }
 }
 
-/// A quorum needs a majority. Each primary of a cluster serves its own locks.
-pub(super) fn grants_locks(setup: Setup, servers: &[Server]) -> bool {
-    let votes = servers.iter().filter(|server| server.votes).count();
-    if setup == Setup::Quorum { votes > servers.len() / 2 } else { votes > 0 }
+/// A quorum needs a majority. Each primary of a cluster serves its own locks. Unknown is not "no".
+pub(super) fn may_grant_locks(setup: Setup, servers: &[Server]) -> bool {
+    let count = servers.iter().filter(|server| server.grants_locks != Some(false)).count();
+    if setup == Setup::Quorum { count > servers.len() / 2 } else { count > 0 }
 }
 
 impl Verdict {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Finding, Report, Server, Setup, Verdict};
+use super::{Finding, Member, Report, Server, Setup, Verdict};
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -17,6 +17,14 @@ impl fmt::Display for Report {
         writeln!(f, "setup:      {setup}")?;
         for server in &self.servers {
             writeln!(f, "            {}", described(server))?;
+            for replica in &self.replicas {
+                if replica.primary.as_ref() == Some(&server.name) {
+                    write_member(f, "  replica", replica)?;
+                }
+            }
+        }
+        for sentinel in &self.sentinels {
+            write_member(f, "sentinel", sentinel)?;
         }
         writeln!(f, "exclusion:  {}", self.guarantee.exclusion())?;
         writeln!(f, "fencing:    tokens are {}", self.guarantee.numbers())?;
@@ -25,19 +33,42 @@ impl fmt::Display for Report {
         let verdict = match self.verdict() {
             Verdict::Sound => "sound: no findings",
             Verdict::Incomplete => "no findings, but not everything could be checked",
-            Verdict::Threatened => "locks can be acquired, but see the findings above",
+            Verdict::Threatened => &format!("{}; see the findings above", availability(self)),
             Verdict::Unavailable => "no lock can be acquired now",
         };
         write!(f, "\nverdict:    {verdict}")
     }
 }
 
+/// Which locks can be acquired, if not none.
+fn availability(report: &Report) -> String {
+    let count = |grants| report.servers.iter().filter(|it| it.grants_locks == grants).count();
+    let all = report.servers.len();
+    let stopped = count(Some(false));
+    let needed = if report.setup == Setup::Quorum { all / 2 + 1 } else { all };
+    if count(Some(true)) >= needed {
+        let is_migrating = report.findings.iter().any(|finding| finding.id == "slot_migrating");
+        let exception = if is_migrating { ", except in slots that migrate" } else { "" };
+        format!("locks can be acquired{exception}")
+    } else if stopped > 0 && report.setup != Setup::Quorum {
+        format!("the locks of {stopped} of {all} shards cannot be acquired")
+    } else {
+        "it is not known whether all locks can be acquired".into()
+    }
+}
+
+fn write_member(f: &mut fmt::Formatter<'_>, role: &str, member: &Member) -> fmt::Result {
+    let remark = if member.answers { "" } else { " (not examined)" };
+    writeln!(f, "            {role} {}{remark}", member.name)
+}
+
 fn described(server: &Server) -> String {
     let replicas = server.replicas.filter(|count| *count > 0);
     let details = [
+        (server.grants_locks == Some(false)).then(|| "grants no locks".to_owned()),
         server.version.clone(),
         server.level.map(|level| format!("level {level}")),
-        replicas.map(|count| counted(count, "replica")),
+        replicas.map(|count| counted(count, "connected replica")),
     ];
     let details: Vec<_> = details.into_iter().flatten().collect();
     if details.is_empty() {
@@ -51,7 +82,8 @@ fn write_findings(f: &mut fmt::Formatter<'_>, findings: &[Finding]) -> fmt::Resu
     let mut entries: Vec<(&Finding, Vec<&str>)> = Vec::new();
     for finding in findings {
         let server = finding.server.as_deref();
-        match entries.iter_mut().find(|(first, _)| first.meaning == finding.meaning) {
+        let is_alike = |it: &Finding| it.meaning == finding.meaning && it.remedy == finding.remedy;
+        match entries.iter_mut().find(|(first, _)| is_alike(first)) {
             Some((_, servers)) => servers.extend(server),
             None => entries.push((finding, server.into_iter().collect())),
         }

@@ -1,28 +1,23 @@
 //! The keys at which locks are tried.
 
-use tenure_core::{
-    LockKey,
-    topology::{Slot, SlotMap},
-};
+use tenure_core::LockKey;
 
 /// The key that [`Client::doctor`](crate::Client::doctor) tries. With its derived keys, it matches
 /// the pattern `tenure:*`, which users of locks may access.
 pub const KEY: &[u8] = b"tenure:{doctor}";
 
-/// A key at this primary that the permissions for `key` are likely to cover: `key` itself, or one
-/// with a suffix. `None` if a hash tag ties all of them to another primary.
-pub(crate) fn trial_key(key: &LockKey, primary: &str, slots: &SlotMap) -> Option<LockKey> {
-    // A name may end with its database.
-    let primary = primary.split('/').next()?;
-    let primary = slots.nodes().iter().find(|node| node.to_string() == primary)?;
-    let key = key.as_bytes();
-    let variants = (0..MAX_VARIANTS).map(|number| match key {
-        KEY => format!("tenure:{{doctor-{number}}}").into_bytes(),
-        _ => [key, format!(":doctor-{number}").as_bytes()].concat(),
-    });
-    let mut keys = std::iter::once(key.to_vec()).chain(variants);
-    let found = keys.find(|key| slots.owner(Slot::of(key)) == Some(primary))?;
-    LockKey::new(found).ok()
+/// `key`, and then others that its permissions are likely to cover. They lie in many slots, unless
+/// the user has given the key a hash tag.
+pub(crate) fn trial_keys(key: &LockKey) -> impl Iterator<Item = LockKey> {
+    let bytes = key.as_bytes();
+    let variant = move |number| match bytes.strip_suffix(b"}") {
+        Some(own) if own.starts_with(b"tenure:{") => {
+            [own, format!("-{number}}}").as_bytes()].concat()
+        }
+        _ => [bytes, format!(":doctor-{number}").as_bytes()].concat(),
+    };
+    let variants = (0..MAX_VARIANTS).map(variant).filter_map(|key| LockKey::new(key).ok());
+    std::iter::once(key.clone()).chain(variants)
 }
 
 /// Enough to meet each of several hundred primaries.

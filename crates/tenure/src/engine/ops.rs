@@ -449,10 +449,10 @@ impl Probe {
         }
     }
 
-    /// Acquires, for the shortest TTL, the lock that `release` gives back.
-    pub(super) fn trial(release: &Release, proposal: Option<FencingToken>) -> Self {
+    /// Acquires the lock that `release` gives back.
+    pub(super) fn trial(release: &Release, ttl: Ttl, proposal: Option<FencingToken>) -> Self {
         let Release { key, token, policy, .. } = release.clone();
-        Self(Op::Acquire { key, token, policy, ttl: Ttl::MIN_TTL, proposal, place: None })
+        Self(Op::Acquire { key, token, policy, ttl, proposal, place: None })
     }
 }
 

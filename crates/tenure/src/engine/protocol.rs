@@ -123,9 +123,11 @@ pub(super) async fn blank_report(
     NodeReport {
         node: node.name().to_string(),
         is_store: node.is_store(),
+        is_shard: false,
         is_opened: false,
         trouble: None,
         level,
         eviction_policy: link().eviction_policy(),
+        is_inconclusive: false,
     }
 }

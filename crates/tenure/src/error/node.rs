@@ -64,6 +64,11 @@ impl NodeError {
         Self::new(node, kind).with_source(format!("{fault}: {}", Shown::quoted(&key)))
     }
 
+    /// Creates the error for a cluster whose map has a gap.
+    pub(crate) fn of_unserved_slots(cluster: &Arc<str>) -> Self {
+        Self::new(cluster, NodeErrorKind::Down).with_source("some slots have no primary")
+    }
+
     /// Adds the cause. Text that is not safe to show, for example from a hostile server, is escaped
     /// and cut.
     pub(crate) fn with_source(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {

@@ -1,11 +1,18 @@
 //! Examines the setup with the key and the TTL of a lock.
 
-use tenure_core::{LockKey, topology::SlotMap};
+use std::sync::Arc;
+
+use tenure_core::{
+    LockKey,
+    topology::{HostPort, Slot, SlotMap},
+};
 
 use super::{Lock, stopped};
 use crate::{
-    doctor::{self, Report},
-    error::InspectError,
+    doctor::{self, Facts, Report, Trials},
+    engine::ProtocolKind,
+    error::{InspectError, NodeError, NodeErrorKind},
+    node::{Layout, Survey},
     report::NodeReport,
     runtime::task,
 };
@@ -37,34 +44,127 @@ impl Lock {
     /// # }
     /// ```
     pub async fn doctor(&self) -> Result<Report, InspectError> {
-        let request = self.inspected_request()?;
-        let key = &request.key;
-        let trials = self.try_nodes().await?;
-        let protocol = self.engine.protocol();
-        let facts =
-            self.engine.survey(move |survey| doctor::gather(survey, protocol, trials)).await;
-        let mut facts = facts.ok_or_else(|| stopped(key))?;
-        if let Some(slots) = &facts.slots {
-            let trials = facts.servers.iter().map(|it| self.try_primary(key, &it.name, slots));
-            let trials = task::all(trials.collect::<Vec<_>>()).await;
-            for (server, trial) in facts.servers.iter_mut().zip(trials) {
-                if let Some(trial) = trial? {
-                    server.trial = Some(trial.into());
-                }
-            }
-        }
-        Ok(doctor::judge(&facts, request.settings.ttl.get()))
+        let ttl = self.inspected_request()?.settings.ttl;
+        Ok(doctor::judge(&self.facts().await?, ttl.get()))
     }
 
-    /// Tries a lock at one primary of a cluster; `None` if no key leads there.
+    /// Like [`Lock::doctor`], for a monitor that has a user of its own. If a server denies this user
+    /// the trial, it is unknown whether that server grants locks, and no finding.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Lock::nodes`]. A server's failure is in the report.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: a trial that has begun still ends with its release.
+    pub async fn doctor_for_monitoring(&self) -> Result<Report, InspectError> {
+        let ttl = self.inspected_request()?.settings.ttl;
+        let mut facts = self.facts().await?;
+        facts.forget_denied_trials();
+        Ok(doctor::judge(&facts, ttl.get()))
+    }
+
+    /// Like [`Lock::try_nodes`], but tries all shards of a cluster at once, and names each by its
+    /// primary, as it does the primary of sentinels.
+    ///
+    /// At the other shards, and where replicas must acknowledge a lock that another client holds,
+    /// it tries the key with a suffix such as `:doctor-1`. A key with a hash tag leads only to its
+    /// own shard, so the others are left out.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Lock::nodes`]. A server's failure is in its report.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: a trial that has begun still ends with its release.
+    pub async fn try_primaries(&self) -> Result<Vec<NodeReport>, InspectError> {
+        let (Trials::OfNodes(reports) | Trials::OfShards(reports)) = self.trials().await?;
+        Ok(reports)
+    }
+
+    /// Trials and questions run side by side, so a silent server costs its time limit only once.
+    async fn facts(&self) -> Result<Facts, InspectError> {
+        let key = self.inspected_key()?;
+        let protocol = self.engine.protocol();
+        let facts = self.engine.survey(move |survey| doctor::gather(survey, protocol));
+        let (trials, facts) = tokio::join!(self.trials(), facts);
+        let mut facts = facts.ok_or_else(|| stopped(&key))?;
+        facts.add_trials(trials?);
+        Ok(facts)
+    }
+
+    async fn trials(&self) -> Result<Trials, InspectError> {
+        let key = self.inspected_key()?;
+        if self.engine.protocol() != ProtocolKind::Primary {
+            return Ok(Trials::OfNodes(self.try_nodes().await?));
+        }
+        let (name, layout) =
+            self.engine.survey(layout).await.flatten().ok_or_else(|| stopped(&key))?;
+        let primary = match layout {
+            Ok(Layout::Shards(map)) => {
+                let mut reports = self.try_shards(&key, &map).await?;
+                if !map.is_complete() {
+                    reports.push(NodeReport::of_failure(NodeError::of_unserved_slots(&name)));
+                }
+                for report in &mut reports {
+                    report.is_shard = true;
+                }
+                return Ok(Trials::OfShards(reports));
+            }
+            Err(error) if error.kind() == NodeErrorKind::TimedOut => {
+                return Ok(Trials::OfNodes(vec![NodeReport::of_failure(error)]));
+            }
+            Ok(Layout::Primary(primary)) => Some(primary),
+            // Locks may work although the map is hidden.
+            Ok(Layout::Address) | Err(_) => None,
+        };
+        let report = self.try_primary(&key, primary.as_ref(), None).await?;
+        Ok(Trials::OfNodes(report.into_iter().collect()))
+    }
+
+    async fn try_shards(
+        &self,
+        key: &LockKey,
+        map: &SlotMap,
+    ) -> Result<Vec<NodeReport>, InspectError> {
+        let primaries = map.nodes().iter().filter(|node| map.is_primary(node));
+        let trials: Vec<_> =
+            primaries.map(|it| self.try_primary(key, Some(it), Some(map))).collect();
+        task::all(trials).await.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    /// Tries one key after another until a trial is conclusive; `None` if no key leads there.
     async fn try_primary(
         &self,
         key: &LockKey,
-        primary: &str,
-        slots: &SlotMap,
+        primary: Option<&HostPort>,
+        map: Option<&SlotMap>,
     ) -> Result<Option<NodeReport>, InspectError> {
-        let Some(key) = doctor::trial_key(key, primary, slots) else { return Ok(None) };
-        let lock = Self { key: Ok(key), ..self.clone() };
-        Ok(lock.try_nodes().await?.pop())
+        let mut last = None;
+        for key in doctor::trial_keys(key) {
+            if map.is_some_and(|map| map.owner(Slot::of(key.as_bytes())) != primary) {
+                continue;
+            }
+            let lock = Self { key: Ok(key), ..self.clone() };
+            let Some(mut report) = lock.try_nodes().await?.pop() else { break };
+            if let Some(primary) = primary {
+                report.node = primary.to_string();
+            }
+            if report.trouble.is_some() || !report.is_inconclusive {
+                return Ok(Some(report));
+            }
+            let error = NodeError::new(&report.node.as_str().into(), NodeErrorKind::Busy);
+            report.trouble = Some(error.with_source("other clients hold all keys for a trial"));
+            last = Some(report);
+        }
+        Ok(last)
     }
+}
+
+/// The name and the layout of the only node.
+async fn layout(mut survey: Survey) -> Option<(Arc<str>, Result<Layout, NodeError>)> {
+    let only = survey.nodes.pop()?;
+    Some((Arc::clone(only.node.name()), only.backend.layout().await))
 }

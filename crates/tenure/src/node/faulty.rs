@@ -2,11 +2,11 @@
 
 use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 
-use tenure_core::{LockKey, Op};
+use tenure_core::{LockKey, Op, topology::HostPort};
 
 use super::{
-    Backend, Link, Node, OnMove, OpenedNode, PendingInquiries, PendingReply, QueueWaiter,
-    RetryContext, Rows, Sharding,
+    Backend, Link, Node, OnMove, OpenedNode, PendingInquiries, PendingLayout, PendingReply,
+    QueueWaiter, RetryContext, Rows, Sharding,
 };
 use crate::{
     address::ServerAddress,
@@ -140,6 +140,18 @@ impl Backend for FaultyNode {
 
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
         Rc::clone(&self.backend).sentinels()
+    }
+
+    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingInquiries {
+        Rc::clone(&self.backend).replicas_at(replicas)
+    }
+
+    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingInquiries {
+        Rc::clone(&self.backend).sentinels_at(sentinels)
+    }
+
+    fn layout(self: Rc<Self>) -> PendingLayout {
+        Rc::clone(&self.backend).layout()
     }
 
     fn rows(self: Rc<Self>) -> Option<Rc<dyn Rows>> {

@@ -37,7 +37,10 @@ pub(crate) use watch::{Awaited, Watch, Watched};
 
 use std::{fmt, future::ready, pin::Pin, rc::Rc, sync::Arc, time::Duration};
 
-use tenure_core::{LockKey, Op, Reply};
+use tenure_core::{
+    LockKey, Op, Reply,
+    topology::{HostPort, SlotMap},
+};
 
 use crate::{
     address::{Address, ServerAddress},
@@ -122,6 +125,20 @@ pub(crate) trait Node: fmt::Debug {
 /// New connections to servers, or the reason why each is missing.
 pub(crate) type PendingInquiries = Pin<Box<dyn Future<Output = Vec<Result<Inquiry, NodeError>>>>>;
 
+/// Which primaries have the locks of a node.
+#[derive(Debug)]
+pub(crate) enum Layout {
+    /// What the address itself leads to.
+    Address,
+    /// The one that sentinels name.
+    Primary(HostPort),
+    /// Those of a cluster.
+    Shards(SlotMap),
+}
+
+/// The pending answer to [`Backend::layout`].
+pub(crate) type PendingLayout = Pin<Box<dyn Future<Output = Result<Layout, NodeError>>>>;
+
 /// What listings and `doctor` see behind a node: servers, or a table on this host.
 pub(crate) trait Backend: fmt::Debug {
     /// The address of the servers; `None` for a table.
@@ -137,6 +154,21 @@ pub(crate) trait Backend: fmt::Debug {
     /// The same for each sentinel in the address.
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
         Box::pin(ready(Vec::new()))
+    }
+
+    /// The same for these replicas.
+    fn replicas_at(self: Rc<Self>, _replicas: Vec<HostPort>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// The same for these sentinels, which other sentinels know.
+    fn sentinels_at(self: Rc<Self>, _sentinels: Vec<HostPort>) -> PendingInquiries {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// Asks where the locks are now, without connecting to each primary.
+    fn layout(self: Rc<Self>) -> PendingLayout {
+        Box::pin(ready(Ok(Layout::Address)))
     }
 
     /// The rows of a table; `None` for servers.

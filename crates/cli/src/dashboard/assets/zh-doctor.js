@@ -19,7 +19,13 @@ export function finding(english) {
   return { meaning, remedy };
 }
 
-const SYNC = "设置 appendonly yes、appendfsync always 和 no-appendfsync-on-rewrite no";
+const SYNC =
+  "执行 CONFIG SET appendonly yes、CONFIG SET appendfsync always 和 " +
+  "CONFIG SET no-appendfsync-on-rewrite no，等 INFO persistence 中的 aof_rewrite_in_progress 和 " +
+  "aof_rewrite_scheduled 都变为 0，再执行 CONFIG REWRITE。不要只改配置文件就重启，那样会清空所有 key";
+
+/** @type {(setting: string) => string} */
+const set = (setting) => `执行 CONFIG SET ${setting}，再执行 CONFIG REWRITE。`;
 
 const ALWAYS = "始终唯一且递增。";
 
@@ -66,13 +72,13 @@ const mebibytes = (bytes) => `${(Number(bytes) / 2 ** 20).toFixed(1)} MiB`;
 /** @type {Record<string, (figures: Finding["figures"]) => [meaning: string, remedy: string]>} */
 const FINDINGS = {
   unreachable: ({ reason }) => [`服务器没有响应：${reason}`, "启动服务器，或检查地址和网络。"],
-  no_vote: ({ reason }) => [`服务器有响应，但无法加锁：${reason}`, "根据上述原因排查。"],
+  no_vote: ({ reason }) => [`服务器有响应，但不授予锁：${reason}`, "根据上述原因排查。"],
   permissions: ({ reason }) => [
     `当前用户缺少加锁所需的权限：${reason}`,
     "按照 docs/zh-CN/acl.md 授予权限。",
   ],
   duplicate_server: ({ reason }) => [
-    `两个地址指向同一台服务器，只能算一票：${reason}`,
+    `两个地址指向同一台服务器，在多数派中只算一台：${reason}`,
     "改用相互独立的服务器。",
   ],
   quorum_size: ({ servers }) => [
@@ -81,36 +87,61 @@ const FINDINGS = {
   ],
   eviction: ({ policy }) => [
     `内存不足时，服务器会淘汰 key（${policy}）。锁可能出现第二个持有者，任务也可能重复执行。`,
-    "设置 maxmemory-policy noeviction。",
+    set("maxmemory-policy noeviction"),
   ],
   memory_full: ({ used_bytes: used, max_bytes: max }) => [
     `内存已用 ${mebibytes(used)}，上限为 ${mebibytes(max)}。内存用尽后将无法加锁。`,
-    "调高 maxmemory，或清理数据。",
+    `清理数据；如果主机内存充足，也可以${set(`maxmemory ${2 * Math.ceil(Number(used) / 2 ** 20)}mb`)}`,
   ],
   persistence: () => [
     "写入不会立即落盘。服务器崩溃重启后可能丢失仍被持有的锁，从而出现第二个持有者。",
-    `${SYNC}，或改用多台服务器组成多数派。`,
+    `改用多数派部署；或者${SYNC}。`,
   ],
   not_durable: () => [
     "地址中声明了 durable=yes，但服务器并不会把每次写入立即落盘。",
-    `${SYNC}，或从地址中去掉 durable=yes。`,
+    `从地址中去掉 durable=yes；或者${SYNC}。`,
   ],
   replica_loss: ({ replicas, acknowledged }) => [
     `共有 ${replicas} 个副本，加锁时只等待 ${acknowledged} 个确认。` +
       "故障转移可能提升一个还没有这把锁的副本，从而出现第二个持有者。",
     `在地址中设置 replicas=${replicas}（副本缺失期间将无法加锁），或让资源校验 fencing token。`,
   ],
-  replicas_missing: ({ replicas, acknowledged }) => [
-    `地址要求 ${acknowledged} 个副本确认，但只有 ${replicas} 个在线，因此无法加锁。`,
-    "恢复副本，或调低地址中的 replicas。",
+  replicas_missing: ({ known_replicas: known, acknowledged }) => [
+    `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,
+    Number(known) < Number(acknowledged)
+      ? `增加副本，或在地址中设置 replicas=${known}。`
+      : "恢复副本。replicas 应始终等于所有可能被提升的副本的数量。",
+  ],
+  replica_link: () => [
+    "这个副本收不到主节点的写入，但仍有可能被提升。",
+    "根据它的日志修复复制连接；如果不再需要它，请永久停用，再执行 SENTINEL RESET 或 CLUSTER FORGET。",
+  ],
+  replica_clock: ({ offset_ms: offset }) => [
+    `这个副本的时钟比主节点${Number(offset) > 0 ? "快" : "慢"} ${seconds(offset)}。` +
+      "故障转移到时钟较快的一方后，每把锁都会提前这么久过期，可能出现第二个持有者。",
+    "用 NTP 同步两边的时钟；只在服务器担任副本时才让它的时钟跳变。",
+  ],
+  slot_migrating: ({ slots, first_slot: first }) => [
+    `有 ${slots} 个槽正在迁移（第一个是 ${first}）。迁移结束前，无法获取其中空闲的锁。`,
+    "如果正在重新分片，请等它完成；否则对这个节点执行 redis-cli --cluster fix。",
+  ],
+  sentinels_disagree: ({ named, primary }) => [
+    named
+      ? `这个哨兵认为主节点是 ${named}，其他哨兵则认为是 ${primary}。只能连上它的客户端可能拿到别人持有的锁。`
+      : "这个哨兵没有监控该主节点，不会参与故障转移。",
+    `如果正在故障转移，请等它完成；否则在这个哨兵上${named ? "先执行 SENTINEL REMOVE，再" : ""}` +
+      `用 SENTINEL MONITOR 监控 ${primary}，并让它的配置与其他哨兵一致。`,
   ],
   writable_replica: () => [
     "replica-read-only 为 no：这台服务器降级为副本后，仍然可以加锁。",
-    "设置 replica-read-only yes。",
+    set("replica-read-only yes"),
   ],
-  no_failover: ({ replicas, sentinels }) => [
-    `只有 ${replicas} 个副本和 ${sentinels} 个哨兵，主节点故障时可能无法完成故障转移。`,
-    "至少部署 1 个副本和 3 个哨兵。",
+  no_failover: ({ replicas, sentinels, primaries }) => [
+    `只有 ${replicas} 个可提升的副本和 ${sentinels ?? primaries} 个` +
+      `${sentinels === undefined ? "能参与选举的主节点" : "正常的哨兵"}，主节点故障时可能无法完成故障转移。`,
+    sentinels === undefined
+      ? "至少部署 3 个主节点，每个都带有 cluster-replica-no-failover 为 no 的副本。"
+      : "至少部署 1 个 replica-priority 大于 0 的副本和 3 个哨兵。",
   ],
   failover_time: ({ failover_ms: failover, ttl_ms: ttl, needed_ttl_ms: needed }) => [
     `主节点宕机 ${seconds(failover)}后才会开始故障转移，TTL 为 ${seconds(ttl)}的持有者可能失去锁。`,
@@ -146,7 +177,7 @@ const UNKNOWNS = {
     "崩溃后锁是否还在",
     "允许 CONFIG GET，或自行确认 appendonly 为 yes、appendfsync 为 always。",
   ],
-  replica_loss: ["故障转移是否会丢失锁", "允许 INFO，或自行确认 ?replicas=N 等于副本总数。"],
+  replica_loss: ["故障转移是否会丢失锁", "自行确认 ?replicas=N 等于副本总数，包括已断开的副本。"],
   writable_replica: [
     "降级为副本后是否仍能加锁",
     "允许 CONFIG GET，或自行确认 replica-read-only 为 yes。",
@@ -159,5 +190,19 @@ const UNKNOWNS = {
   level: ["服务器是否会通知持有者和等待者", "稍后重试。"],
   certificate_expiry: ["证书何时过期", "自行确认证书的有效期。"],
   fence_memory: [" fence key 占用了多少内存", "允许 SCAN 和 INFO。"],
-  permissions: ["当前用户能否在这台服务器上加锁", "换一个不含 hash tag 的 key 再试。"],
+  permissions: [
+    "这台服务器是否可授予锁",
+    "以有加锁权限的用户运行 tenure doctor，并使用不含 hash tag 的 key。",
+  ],
+  replica_link: [
+    "副本能否保住锁",
+    "按照 docs/zh-CN/acl.md 授予权限，或自行确认各副本都在跟随主节点。",
+  ],
+  replica_clock: ["副本的时钟是否与主节点一致", "允许 TIME，或自行确认两边都已用 NTP 平滑校时。"],
+  no_failover: ["副本能否接替主节点", "允许 CLUSTER NODES 或 SENTINEL SENTINELS。"],
+  slot_migrating: [
+    "是否有锁被迁移阻塞",
+    "允许 CLUSTER NODES，或自行执行 redis-cli --cluster check。",
+  ],
+  sentinels_disagree: ["这个哨兵认定的主节点", "按照 docs/zh-CN/sentinel.md 授予权限。"],
 };

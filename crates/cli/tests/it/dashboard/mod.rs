@@ -4,6 +4,7 @@ mod access;
 mod locks;
 mod outage;
 mod process;
+mod read_only;
 #[path = "../../support/dashboard.rs"]
 mod support;
 #[cfg(feature = "cron")]

@@ -1,6 +1,6 @@
 //! `ping` tries what an acquisition needs.
 
-use tenure_testkit::{Server, ServerKind, Value};
+use tenure_testkit::{Cluster, Server, ServerKind, Value};
 
 use crate::tool::{Tenure, is_free, key, opened};
 
@@ -79,4 +79,22 @@ fn ping_and_status_name_a_policy_that_evicts_locks() {
     }
     let json = Tenure::to("ping").server(&server).args(["--json"]).run().code(0).stdout;
     assert!(json.contains("\"eviction_policy\":\"volatile-lru\""), "{json}");
+}
+
+#[test]
+fn ping_names_each_shard_and_fails_if_one_is_dead() {
+    let cluster = Cluster::builder(ServerKind::Redis70).replicas(0).start();
+    let name = |server: &Server| format!("127.0.0.1:{}", server.port().unwrap());
+    let lines = cluster.servers().iter().map(|server| name(server) + " grants locks\n");
+    ping(&cluster.url()).run().code(0).stdout(&lines.collect::<String>());
+
+    // Not the shard of the key that `ping` tries first.
+    let first = cluster.primary_of("tenure:{ping}");
+    let dead = cluster.servers().iter().find(|it| it.port() != first.port()).unwrap();
+    dead.kill();
+    for url in [cluster.url(), first.url()] {
+        let ran = ping(&url).run().code(69).mentions(&["1 of 3 shards"]);
+        assert!(ran.stdout.contains(&(name(dead) + " cannot be reached")), "{ran:?}");
+        assert_eq!(ran.stdout.matches("grants locks").count(), 2, "{ran:?}");
+    }
 }

@@ -3,7 +3,8 @@
 use crate::{
     doctor::{
         Finding, Setup,
-        facts::{Facts, Readings, ServerFacts},
+        facts::{Facts, ServerFacts, Untried, host_and_port},
+        text::counted,
     },
     error::NodeErrorKind,
     report::Level,
@@ -12,14 +13,13 @@ use crate::{
 /// `can_spare_one`: locks work without this server.
 pub(super) fn trial(server: &ServerFacts, can_spare_one: bool) -> Option<Finding> {
     use NodeErrorKind as Kind;
-    let Some(trial) = &server.trial else {
-        let question = "whether it grants locks to this user";
-        let reason = "the key's hash tag leads to another primary";
-        let remedy = "try a key without a hash tag";
-        return Some(Finding::unknown("permissions", question, reason, remedy));
-    };
-    let error = trial.trouble.as_ref()?;
+    if let Err(untried) = &server.trial {
+        return Some(not_tried(untried));
+    }
+    let error = server.trouble()?;
     let id = match error.kind() {
+        // The rule about replicas reports it.
+        Kind::NotAcknowledged => return None,
         Kind::Unreachable | Kind::TimedOut | Kind::Disconnected => "unreachable",
         Kind::NoPermission => "permissions",
         Kind::SameServer => "duplicate_server",
@@ -28,36 +28,63 @@ pub(super) fn trial(server: &ServerFacts, can_spare_one: bool) -> Option<Finding
     let reason = error.with_causes();
     let remedy = error.hint().unwrap_or("check the address, and the server's log");
     let finding = if can_spare_one {
-        Finding::warning(id, format!("the quorum survives one failure fewer: {reason}"), remedy)
+        let meaning = format!("the quorum survives one failure fewer, because {reason}");
+        Finding::warning(id, meaning, remedy)
     } else {
-        Finding::critical(id, format!("it grants no locks: {reason}"), remedy)
+        Finding::critical(id, format!("it grants no locks, because {reason}"), remedy)
     };
     Some(finding.text("reason", &reason))
 }
 
-pub(super) fn wait(readings: &Readings) -> Option<Finding> {
-    let reason = readings.wait_refusal.as_ref()?;
-    let meaning = format!("it grants no locks with ?replicas=N: {reason}");
-    let remedy = "permit WAIT (+wait), or remove ?replicas=N from the address";
-    Some(Finding::critical("permissions", meaning, remedy).text("reason", reason))
+fn not_tried(untried: &Untried) -> Finding {
+    let (reason, remedy) = match untried {
+        Untried::NoKey => ("no key of the trial leads there", "try a key without a hash tag"),
+        Untried::Denied => {
+            ("this user may not try a lock", "run `tenure doctor` as a user that takes locks")
+        }
+    };
+    Finding::unknown("permissions", "whether it grants locks", reason, remedy)
+}
+
+pub(super) fn migration(server: &ServerFacts) -> Option<Finding> {
+    let slots = match server.shard.as_ref()? {
+        Ok(shard) => &shard.open_slots,
+        Err(reason) => {
+            let question = "whether a migration blocks some of its locks";
+            let remedy = "permit CLUSTER NODES, or run `redis-cli --cluster check` yourself";
+            return Some(Finding::unknown("slot_migrating", question, reason, remedy));
+        }
+    };
+    let first = *slots.first()?;
+    let meaning = format!(
+        "it has {} in migration, beginning with {first}, and no free lock there can be acquired \
+         until that ends",
+        counted(slots.len() as u64, "slot")
+    );
+    let remedy = format!(
+        "wait if a resharding is running; otherwise run `redis-cli --cluster fix {}`",
+        host_and_port(&server.name)
+    );
+    let finding = Finding::warning("slot_migrating", meaning, remedy);
+    Some(finding.number("slots", slots.len()).number("first_slot", first))
 }
 
 pub(super) fn level(server: &ServerFacts) -> Option<Finding> {
-    let trial = server.trial.as_ref().filter(|trial| trial.trouble.is_none())?;
+    let trial = server.trial.as_ref().ok().filter(|trial| trial.trouble.is_none())?;
     let Some(level) = trial.level else {
         let question = "whether it notifies holders and waiters";
         return Some(Finding::unknown("level", question, "it did not answer in time", "try again"));
     };
-    let meaning = format!("it is at level {level}: {}", level.lost()?);
-    let remedy = match level {
-        Level::C => {
-            "permit the channels tenure:* with SUBSCRIBE and PUBLISH (docs/acl.md), or connect \
-             without the proxy"
+    let meaning = format!("it is at level {level}; {}", level.lost()?);
+    let rules = match level {
+        Level::C if server.shard.is_some() => {
+            format!("{CHANNELS} +ssubscribe +sunsubscribe +spublish {TRACKING}")
         }
-        Level::A | Level::B => {
-            "permit CLIENT TRACKING and CLIENT CACHING (docs/acl.md), or connect without the proxy"
-        }
+        Level::C => format!("{CHANNELS} {TRACKING}"),
+        Level::A | Level::B => TRACKING.to_owned(),
     };
+    let remedy =
+        format!("run `ACL SETUSER NAME {rules}` for this user, or connect without the proxy");
     Some(Finding::warning("level", meaning, remedy).text("level", &level.to_string()))
 }
 
@@ -67,7 +94,7 @@ pub(super) fn quorum_size(facts: &Facts) -> Option<Finding> {
         return None;
     }
     let meaning = format!(
-        "{count} servers survive no more failures than {}, since {} of them must vote",
+        "{count} servers survive no more failures than {}, since {} of them must grant each lock",
         count.saturating_sub(1),
         count / 2 + 1
     );
@@ -79,3 +106,6 @@ pub(super) fn address(warning: &str) -> Finding {
     let remedy = "change the address, or the file that it names";
     Finding::warning("address", warning, remedy).text("reason", warning)
 }
+
+const CHANNELS: &str = "&tenure:* +subscribe +unsubscribe +publish +pubsub";
+const TRACKING: &str = "+client|tracking +client|caching";

@@ -21,7 +21,7 @@ pub(super) fn eviction(readings: &Readings) -> Option<Finding> {
          may run twice",
         memory.policy
     );
-    let finding = Finding::critical("eviction", meaning, "set maxmemory-policy to noeviction");
+    let finding = Finding::critical("eviction", meaning, set("maxmemory-policy noeviction"));
     Some(finding.text("policy", &memory.policy))
 }
 
@@ -37,8 +37,9 @@ pub(super) fn memory_full(readings: &Readings) -> Option<Finding> {
         size(memory.used),
         size(max)
     );
-    let finding =
-        Finding::warning("memory_full", meaning, "raise maxmemory, or delete unused keys");
+    let more = set(&format!("maxmemory {}mb", memory.used.div_ceil(MIB).saturating_mul(2)));
+    let remedy = format!("delete unused keys; or, if its host has the room, {more}");
+    let finding = Finding::warning("memory_full", meaning, remedy);
     Some(finding.number("used_bytes", memory.used).number("max_bytes", max))
 }
 
@@ -61,7 +62,8 @@ pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
         return None;
     }
     let meaning = format!(
-        "about {} fence keys take about {}: each name that was locked leaves one for its retention",
+        "about {} fence keys take about {}, since each name that was locked leaves one for its \
+         retention",
         fences.keys,
         size(fences.bytes)
     );
@@ -79,18 +81,18 @@ pub(super) fn fence_memory(readings: &Readings) -> Option<Finding> {
 pub(super) fn persistence(readings: &Readings) -> Option<Finding> {
     unsynced(readings, |lack| {
         let meaning = format!("{lack}, so after a crash it may grant a lock that is still held");
-        Finding::warning("persistence", meaning, format!("{SYNC}, or use a quorum of servers"))
+        Finding::warning("persistence", meaning, format!("use a quorum; or {SYNC}"))
     })
 }
 
-/// For a voter whose address says `durable=yes`.
+/// For a server of a quorum whose address says `durable=yes`.
 pub(super) fn not_durable(readings: &Readings) -> Option<Finding> {
     unsynced(readings, |lack| {
         let meaning = format!(
-            "its address says durable=yes, but {lack}, so after a crash it may vote for a second \
-             holder"
+            "its address says durable=yes, but {lack}, so after a crash it may grant a lock that \
+             is still held"
         );
-        Finding::critical("not_durable", meaning, format!("{SYNC}, or remove durable=yes"))
+        Finding::critical("not_durable", meaning, format!("remove durable=yes; or {SYNC}"))
     })
 }
 
@@ -117,11 +119,20 @@ fn unsynced(readings: &Readings, finding: impl FnOnce(&str) -> Finding) -> Optio
     })
 }
 
+/// The advice to change a setting, also beyond the next restart.
+pub(super) fn set(setting: &str) -> String {
+    format!("run `CONFIG SET {setting}`, then `CONFIG REWRITE`")
+}
+
 fn size(bytes: u64) -> String {
     if bytes < 10 * MIB { format!("{} KiB", bytes / 1_024) } else { format!("{} MiB", bytes / MIB) }
 }
 
-const SYNC: &str = "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no";
+/// A server that starts with `appendonly yes` ignores its snapshot, so it must write the file first.
+const SYNC: &str = "run `CONFIG SET appendonly yes`, `CONFIG SET appendfsync always` and \
+    `CONFIG SET no-appendfsync-on-rewrite no`, wait until `INFO persistence` shows \
+    aof_rewrite_in_progress and aof_rewrite_scheduled at 0, then run `CONFIG REWRITE`. Do not just \
+    edit its configuration and restart it, which deletes all its keys";
 
 const MIB: u64 = 1_024 * 1_024;
 

@@ -2,7 +2,10 @@
 
 mod access;
 mod data;
+mod failover;
+mod replicas;
 mod replication;
+mod sentinels;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -10,33 +13,47 @@ mod time;
 use std::{cmp::Reverse, time::Duration};
 
 use super::{
-    Finding, Guarantee, Report, Server, Setup, Severity,
-    facts::{Facts, Memory, Persistence, Readings, ServerFacts},
-    report::grants_locks,
+    Finding, Guarantee, Member, Report, Server, Setup, Severity,
+    facts::{Facts, Memory, Persistence, Readings, SentinelFacts, SentinelView, ServerFacts},
+    report::may_grant_locks,
 };
 
 /// `ttl` is that of the locks.
 pub(crate) fn judge(facts: &Facts, ttl: Duration) -> Report {
     let servers: Vec<_> = facts.servers.iter().map(|server| summary(server, facts)).collect();
-    let can_spare_one = facts.setup == Setup::Quorum && grants_locks(facts.setup, &servers);
+    let can_spare_one = facts.setup == Setup::Quorum && may_grant_locks(facts.setup, &servers);
     let mut all = Vec::new();
     for server in &facts.servers {
-        let trial = access::trial(server, can_spare_one);
-        let found = trial.into_iter().chain(of_readings(server, facts, ttl));
+        let trial = [access::trial(server, can_spare_one), replication::missing(server, facts)];
+        let found = trial.into_iter().flatten().chain(of_readings(server, facts, ttl));
         all.extend(found.map(|finding| finding.at(&server.name)));
+        for replica in &server.replicas {
+            let found = replicas::judge(replica, server, facts, ttl).into_iter();
+            all.extend(found.map(|finding| finding.at(&replica.name)));
+        }
     }
     all.extend(access::quorum_size(facts));
-    all.extend(facts.sentinels.iter().filter_map(replication::silent_sentinel));
+    for sentinel in &facts.sentinels {
+        all.extend(sentinels::judge(sentinel, facts).map(|finding| finding.at(&sentinel.name)));
+    }
     all.extend(facts.warnings.iter().map(|(name, warning)| access::address(warning).at(name)));
     all.sort_by_key(|finding| Reverse(finding.severity));
     let (unknowns, findings) = all.into_iter().partition(|it| it.severity == Severity::Unknown);
-    Report { setup: facts.setup, guarantee: guarantee(facts), ttl, servers, findings, unknowns }
+    Report {
+        setup: facts.setup,
+        guarantee: guarantee(facts),
+        ttl,
+        servers,
+        replicas: facts.servers.iter().flat_map(replica_summaries).collect(),
+        sentinels: facts.sentinels.iter().map(sentinel_summary).collect(),
+        findings,
+        unknowns,
+    }
 }
 
 fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Finding> {
     let Some(readings) = &server.readings else { return Vec::new() };
-    let has_failed = server.trial.as_ref().is_some_and(|trial| trial.trouble.is_some());
-    if has_failed && !readings.is_connected {
+    if server.trouble().is_some() && !readings.is_connected {
         // The finding about its trial says why nothing is known.
         return Vec::new();
     }
@@ -45,40 +62,67 @@ fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Findin
         data::memory_full(readings),
         data::fence_memory(readings),
         access::level(server),
-        access::wait(readings),
+        access::migration(server),
         time::clock_offset(readings),
     ];
     found.extend(readings.certificates.iter().map(time::certificate_expiry));
     if facts.setup != Setup::Quorum {
         found.push(data::persistence(readings));
-        found.push(replication::acknowledgements(readings, facts.acknowledged));
-        found.push(replication::writable_replica(readings));
-        found.push(replication::no_failover(readings, &facts.sentinels));
-        found.push(replication::failover_time(readings, facts, ttl));
+        found.push(replication::loss(server, readings, facts));
+        found.push(replicas::unlisted(server, facts));
+        found.push(failover::no_failover(server, facts));
+        if !server.is_alone() {
+            found.push(replication::writable_replica(readings));
+            found.push(failover::failover_time(readings, facts, ttl));
+        }
     } else if server.is_declared_durable {
-        // Any other voter stays out after it has lost data, by a restart or by a failover.
+        // Any other server stays out after it has lost data, by a restart or by a failover.
         found.push(data::not_durable(readings));
     }
     found.into_iter().flatten().collect()
 }
 
 fn summary(server: &ServerFacts, facts: &Facts) -> Server {
-    let trial = server.trial.as_ref();
+    let trial = server.trial.as_ref().ok();
     let readings = server.readings.as_ref();
-    let replicas = readings.and_then(|it| it.replicas.clone().ok());
-    let is_unacknowledged = replicas.is_some_and(|count| count < facts.acknowledged)
-        || readings.is_some_and(|it| it.wait_refusal.is_some());
+    let grants_locks = match replication::missing(server, facts) {
+        Some(_) => Some(false),
+        None => trial.map(|trial| trial.trouble.is_none()),
+    };
     Server {
         name: server.name.clone(),
-        votes: trial.is_some_and(|trial| trial.trouble.is_none()) && !is_unacknowledged,
-        trouble: trial.and_then(|trial| trial.trouble.clone()),
+        votes: grants_locks == Some(true),
+        grants_locks,
+        trouble: server.trouble().cloned(),
         version: readings.and_then(|it| it.version.clone().ok()),
         level: trial.and_then(|trial| trial.level),
-        replicas,
-        clock_offset_ms: readings.and_then(|it| Some(it.clock.as_ref().ok()?.ms)),
+        replicas: server.connected_replicas(),
+        clock_offset_ms: readings.and_then(clock_offset_ms),
         used_memory: readings.and_then(|it| Some(it.memory.as_ref().ok()?.used)),
         fence_keys: readings.and_then(|it| Some(it.fences.as_ref().ok()?.keys)),
     }
+}
+
+fn replica_summaries(primary: &ServerFacts) -> impl Iterator<Item = Member> {
+    primary.replicas.iter().map(|replica| Member {
+        name: replica.name.clone(),
+        primary: Some(primary.name.clone()),
+        answers: replica.readings.is_ok(),
+        clock_offset_ms: replica.readings.as_ref().ok().and_then(clock_offset_ms),
+    })
+}
+
+fn sentinel_summary(sentinel: &SentinelFacts) -> Member {
+    Member {
+        name: sentinel.name.clone(),
+        primary: sentinel.monitoring().map(|view| view.primary.to_string()),
+        answers: !matches!(sentinel.view, SentinelView::Silent(_)),
+        clock_offset_ms: None,
+    }
+}
+
+fn clock_offset_ms(readings: &Readings) -> Option<i64> {
+    Some(readings.clock.as_ref().ok()?.ms)
 }
 
 fn guarantee(facts: &Facts) -> Guarantee {

@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     doctor::{
         Verdict,
-        facts::{Certificate, ClockOffset, Fences, Trial},
+        facts::{Certificate, ClockOffset, Fences, ReplicaFacts, Trial},
     },
     report::Level,
 };
@@ -19,7 +19,8 @@ fn sound() -> Readings {
         persistence: Ok(Persistence::Always),
         replicas: Ok(0),
         is_writable_replica: Ok(false),
-        wait_refusal: None,
+        is_linked: Ok(true),
+        has_no_priority: false,
         node_timeout: Ok(Duration::from_secs(5)),
         clock: Ok(ClockOffset { ms: 0, error_ms: 1 }),
         certificates: Vec::new(),
@@ -27,15 +28,20 @@ fn sound() -> Readings {
     }
 }
 
+fn replica(readings: Readings) -> ReplicaFacts {
+    ReplicaFacts { name: "b".into(), refuses_promotion: false, readings: Ok(readings) }
+}
+
 /// The report about one server that grants locks, with a TTL of 30 s.
 fn report(setup: Setup, readings: Readings) -> Report {
     let trial = Trial { trouble: None, level: Some(Level::A) };
     let acknowledged = readings.replicas.clone().unwrap_or_default();
     let server = ServerFacts {
-        name: "a".into(),
-        trial: Some(trial),
-        is_declared_durable: false,
+        trial: Ok(trial),
+        known_replicas: readings.replicas.clone(),
+        replicas: (0..acknowledged).map(|_| replica(sound())).collect(),
         readings: Some(readings),
+        ..ServerFacts::named("a")
     };
     let facts = Facts {
         setup,
@@ -43,7 +49,7 @@ fn report(setup: Setup, readings: Readings) -> Report {
         warnings: Vec::new(),
         servers: vec![server],
         sentinels: Vec::new(),
-        slots: None,
+        master_name: String::new(),
     };
     judge(&facts, Duration::from_secs(30))
 }
@@ -99,4 +105,15 @@ fn what_is_hidden_is_neither_sound_nor_a_finding_nor_a_stronger_guarantee() {
 fn a_policy_without_a_limit_evicts_nothing() {
     let memory = Ok(Memory { used: 1, max: None, policy: "allkeys-lru".into() });
     assert_eq!(report(Setup::Server, Readings { memory, ..sound() }).verdict(), Verdict::Sound);
+}
+
+#[test]
+fn a_replica_may_differ_from_its_primary_by_what_a_lease_allows_for() {
+    for (ms, expected) in
+        [(302, &[][..]), (303, &["replica_clock"]), (-302, &[]), (-303, &["replica_clock"])]
+    {
+        let readings = Readings { clock: Ok(ClockOffset { ms, error_ms: 1 }), ..sound() };
+        let report = report(Setup::Cluster, Readings { replicas: Ok(1), ..readings });
+        assert_eq!(ids(&report.findings), expected, "{ms}");
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use tenure_core::{Inspection, LockKey, Policy, Recorded, Token, Ttl};
+use tenure_core::{Inspection, LockKey, Policy, Recorded, RenewRequest, RenewalAnswer, Token, Ttl};
 
 use super::PrimaryProtocol;
 use crate::{
@@ -51,19 +51,25 @@ impl Inspecting for PrimaryProtocol {
     ) -> Answering<Vec<NodeReport>> {
         let policy = self.adapt(Policy::default());
         let trial = key.clone().zip(trial).map(|(key, it)| ops::Release::new(key, it, policy));
-        let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, None));
+        let ttl = self.trial_ttl();
+        let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, ttl, None));
         let answer = self.node.ask(probe, MAX_LIMIT);
         let inspect = key.clone().map(|key| ops::Inspect { key, allow_stale: false });
         let inspection = inspect.map(|inspect| self.node.ask(inspect, MAX_LIMIT));
         let primary = Rc::clone(self);
         Box::pin(async move {
             let mut answer = answer.await;
+            let mut acknowledgement = Ok(true);
             if let Some(release) = trial {
+                if answer.is_ok() {
+                    acknowledgement = primary.acknowledge_trial(&release).await;
+                }
                 answer = primary.end_trial(release, answer).await;
             }
             let node = &primary.node;
             let mut report = blank_report(node, key.as_ref(), answer.is_ok(), MAX_LIMIT).await;
-            report.trouble = answer.err();
+            report.is_inconclusive = matches!(acknowledgement, Ok(false));
+            report.trouble = answer.and(acknowledgement).err();
             if let Some((key, inspection)) = key.zip(inspection)
                 && let Ok(Inspection { fault: Some(fault), .. }) = inspection.await
             {
@@ -80,13 +86,36 @@ impl Inspecting for PrimaryProtocol {
 }
 
 impl PrimaryProtocol {
+    /// The shortest TTL, unless the lock must last until its renewal for the replicas.
+    fn trial_ttl(&self) -> Ttl {
+        if self.node.needs_acknowledgement() {
+            return Ttl::new(MAX_LIMIT).unwrap_or(Ttl::MIN_TTL);
+        }
+        Ttl::MIN_TTL
+    }
+
+    /// Has replicas acknowledge a trial as they would a grant. `false` if it did not get the lock.
+    async fn acknowledge_trial(&self, trial: &ops::Release) -> Result<bool, NodeError> {
+        if !self.node.needs_acknowledgement() {
+            return Ok(true);
+        }
+        let renewal = RenewRequest {
+            key: trial.key.clone(),
+            token: trial.token.clone(),
+            ttl: self.trial_ttl(),
+            retention: None,
+        };
+        let answer = self.node.ask(ops::RenewOne(renewal), MAX_LIMIT).await?;
+        Ok(answer == RenewalAnswer::Renewed)
+    }
+
     /// Releases the lock after a trial. Returns the error of the trial, or that of the release.
     async fn end_trial(
         self: &Rc<Self>,
         release: ops::Release,
         mut answer: Result<(), NodeError>,
     ) -> Result<(), NodeError> {
-        let expiry = clock::now() + Ttl::MIN;
+        let expiry = clock::now() + self.trial_ttl().get();
         if answer.is_ok() {
             answer = self.node.ask(release.clone(), MAX_LIMIT).await.map(drop);
         }

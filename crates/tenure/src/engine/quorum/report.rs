@@ -48,8 +48,12 @@ pub(super) fn examine(
     let trial = key.clone().zip(trial).map(|(key, token)| ops::Release::new(key, token, policy));
     let proposal = Some(tenure_core::proposal(None, voters.wall_us()));
     let examine = |id| {
-        let probe = trial.as_ref().map_or(ops::Probe::CLOCK, |it| ops::Probe::trial(it, proposal));
-        let marker = voters.ask_with_marker(id, probe, max_ttl, MarkerMode::Peek.into(), MAX_LIMIT);
+        // Like an acquisition, a trial writes a missing marker, which starts the server's wait.
+        let (probe, mode) = match &trial {
+            Some(trial) => (ops::Probe::trial(trial, Ttl::MIN_TTL, proposal), MarkerMode::Check),
+            None => (ops::Probe::CLOCK, MarkerMode::Peek),
+        };
+        let marker = voters.ask_with_marker(id, probe, max_ttl, mode.into(), MAX_LIMIT);
         let inspect = key.clone().map(|key| ops::Inspect { key, allow_stale: false });
         let inspection = inspect.map(|inspect| voters.ask(id, inspect, MAX_LIMIT));
         let protocol = Rc::clone(protocol);

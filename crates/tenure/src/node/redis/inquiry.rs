@@ -146,6 +146,11 @@ impl Inquiry {
         self.is_replica == Some(false)
     }
 
+    /// Its name in the cluster's map, if it is one of several shards.
+    pub(crate) fn shard_name(&self) -> Option<&HostPort> {
+        self.shard.as_ref().map(|(name, _)| name)
+    }
+
     /// Whether the key belonged on this server when the inquiry was opened.
     pub(crate) fn has_slot_of(&self, key: &LockKey) -> bool {
         let Some((shard, map)) = &self.shard else { return true };

@@ -31,3 +31,22 @@ fn a_service_without_config_shows_a_missing_log_but_not_its_syncs() {
     super::set(&server, "appendonly", "no");
     only(&examine(&service.url()), "persistence", Severity::Warning);
 }
+
+#[test]
+fn a_monitor_that_may_only_read_does_not_know_whether_a_server_grants_locks() {
+    let server = sound().tcp().start();
+    let page = include_str!("../../../../../docs/acl.md");
+    for user in ["viewer", "lister"] {
+        let block = page.split("```").find(|it| it.contains(&format!("SETUSER {user}"))).unwrap();
+        let words: Vec<_> = block.split_whitespace().skip(1).collect();
+        assert!(server.cmd(&words).is_ok());
+        let url = server.url().replacen("://", &format!("://{user}:password@"), 1);
+        let lock = crate::servers::connect(&url).lock(tenure::doctor::KEY);
+
+        let report = lock.doctor_for_monitoring().unwrap();
+        assert_eq!(report.verdict(), Verdict::Incomplete, "{report}");
+        assert_eq!(report.servers[0].grants_locks, None);
+        assert_eq!(report.unknowns[0].id, "permissions");
+        only(&lock.doctor().unwrap(), "permissions", Severity::Critical);
+    }
+}

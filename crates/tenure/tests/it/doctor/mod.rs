@@ -2,15 +2,19 @@
 //!
 //! Each broken setup is a sound one with one flaw.
 
+mod advice;
 mod hidden;
 mod one_server;
 mod replicated;
 mod voters;
 
-use tenure::doctor::{Figure, Finding, Report, Severity, Verdict};
+use tenure::{
+    LockOptions,
+    doctor::{Figure, Finding, Report, Severity, Verdict},
+};
 use tenure_testkit::{Builder, Server};
 
-use crate::servers;
+use crate::{secs, servers};
 
 #[test]
 fn an_examination_can_be_spawned_on_any_thread() {
@@ -62,6 +66,14 @@ fn text(finding: &Finding, name: &str) -> String {
 
 fn set(server: &Server, name: &str, value: &str) {
     assert!(server.cmd(&["CONFIG", "SET", name, value]).is_ok());
+}
+
+const DURABLE: [&str; 4] = ["--appendonly", "yes", "--appendfsync", "always"];
+
+/// With a TTL that outlasts a failover by the default time-outs.
+fn with_long_ttl(address: &str) -> Report {
+    let lock = servers::connect(address).lock("order:doctor");
+    lock.with_options(LockOptions::new().ttl(secs(70))).doctor().unwrap()
 }
 
 /// Takes these permissions from the default user.

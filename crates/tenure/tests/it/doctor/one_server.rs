@@ -13,7 +13,7 @@ fn a_sound_server_has_no_finding_and_nothing_unknown() {
         let report = examine(&server.url());
         assert_sound(&report);
         assert_eq!(report.guarantee, Guarantee::DurableServer);
-        assert_eq!(report.servers[0].fence_keys, Some(1), "that of the trial");
+        assert_eq!(examine(&server.url()).servers[0].fence_keys, Some(1), "that of the trial");
         assert_eq!(server.cmd(&["EXISTS", "tenure:{doctor}"]).int(), 0);
     });
 }

@@ -2,20 +2,12 @@
 
 use tenure::{
     LockOptions,
-    doctor::{Guarantee, Report, Severity, Verdict},
+    doctor::{Guarantee, Severity, Verdict},
 };
 use tenure_testkit::{Cluster, SentinelGroup, ServerKind, eventually};
 
-use super::{assert_sound, deny, examine, ids, number, only, set};
+use super::{DURABLE, assert_sound, deny, examine, ids, number, only, set, text, with_long_ttl};
 use crate::{LIMIT, nodes::name, secs, servers};
-
-const DURABLE: [&str; 4] = ["--appendonly", "yes", "--appendfsync", "always"];
-
-/// With a TTL that outlasts a failover by the default time-outs.
-fn with_long_ttl(address: &str) -> Report {
-    let lock = servers::connect(address).lock("order:doctor");
-    lock.with_options(LockOptions::new().ttl(secs(70))).doctor().unwrap()
-}
 
 #[test]
 fn each_flaw_of_a_primary_with_sentinels_is_found() {
@@ -25,6 +17,7 @@ fn each_flaw_of_a_primary_with_sentinels_is_found() {
     let report = with_long_ttl(&acknowledged);
     assert_sound(&report);
     assert_eq!(report.guarantee, Guarantee::Acknowledged);
+    assert_eq!((report.replicas.len(), report.sentinels.len()), (1, 3), "{report}");
 
     let lock = servers::connect(&acknowledged).lock("order:doctor");
     let report = lock.with_options(LockOptions::new().ttl(secs(69))).doctor().unwrap();
@@ -38,15 +31,93 @@ fn each_flaw_of_a_primary_with_sentinels_is_found() {
     set(primary, "replica-read-only", "no");
     only(&with_long_ttl(&acknowledged), "writable_replica", Severity::Warning);
     set(primary, "replica-read-only", "yes");
+    let replica = group.replicas()[0];
+    set(replica, "replica-priority", "0");
+    only(&with_long_ttl(&acknowledged), "no_failover", Severity::Warning);
+    set(replica, "replica-priority", "100");
+    set(replica, "appendfsync", "no");
+    let report = with_long_ttl(&acknowledged);
+    assert_eq!(only(&report, "persistence", Severity::Warning).server, Some(name(replica)));
     deny(primary, &["-wait"]);
-    only(&with_long_ttl(&acknowledged), "permissions", Severity::Critical);
+    assert_eq!(ids(&with_long_ttl(&acknowledged).findings), ["permissions", "persistence"]);
 
     group.replicas()[0].kill();
     let is_alone = || with_long_ttl(&group.url()).servers[0].replicas == Some(0);
     eventually(LIMIT, "the primary has lost its replica", is_alone);
-    only(&with_long_ttl(&group.url()), "no_failover", Severity::Warning);
-    group.sentinels()[0].kill();
-    assert_eq!(ids(&with_long_ttl(&group.url()).findings), ["no_failover", "unreachable"]);
+    let report = with_long_ttl(&group.url());
+    assert_eq!(ids(&report.findings), ["replica_loss", "no_failover", "unreachable"]);
+    assert_eq!(report.findings[2].server, Some(name(replica)));
+}
+
+#[test]
+fn a_disconnected_replica_counts_as_long_as_the_sentinels_know_it() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).args(DURABLE).start();
+    let far = group.replicas()[0];
+    set(far, "masterauth", "wrong");
+    set(far, "masteruser", "nobody");
+    far.cmd(&["CLIENT", "KILL", "TYPE", "master"]);
+    let one = group.url() + "&replicas=1";
+    eventually(LIMIT, "it is disconnected", || with_long_ttl(&one).servers[0].replicas == Some(1));
+
+    let report = with_long_ttl(&one);
+    assert_eq!(ids(&report.findings), ["replica_loss", "replica_link"], "{report}");
+    assert_eq!(number(&report.findings[0], "replicas"), 2);
+    assert_eq!(report.findings[1].server, Some(name(far)));
+    let report = with_long_ttl(&(group.url() + "&replicas=2"));
+    assert_eq!(ids(&report.findings), ["replicas_missing", "replica_link"], "{report}");
+    assert!(!report.findings[0].remedy.contains("replicas=1"), "{report}");
+
+    // The documented user of a sentinel learns only how many there are.
+    group.sentinels().iter().for_each(|sentinel| deny(sentinel, &["-sentinel|replicas"]));
+    let report = with_long_ttl(&one);
+    assert_eq!(number(only(&report, "replica_loss", Severity::Warning), "replicas"), 2);
+    assert_eq!(ids(&report.unknowns), ["replica_link"], "{report}");
+}
+
+#[test]
+fn sentinels_that_the_address_omits_are_examined_and_counted() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1).args(DURABLE).start();
+    let [listed, second, third] = group.sentinels() else { panic!("three sentinels") };
+    let url =
+        format!("redis-sentinel://{}?master_name={}&replicas=1", name(listed), SentinelGroup::NAME);
+    assert_sound(&with_long_ttl(&url));
+    second.kill();
+    let report = with_long_ttl(&url);
+    assert_eq!(only(&report, "unreachable", Severity::Warning).server, Some(name(second)));
+    third.kill();
+    eventually(LIMIT, "one sentinel cannot elect a leader", || {
+        ids(&with_long_ttl(&url).findings) == ["no_failover", "unreachable", "unreachable"]
+    });
+}
+
+#[test]
+fn the_replicas_of_a_cluster_are_examined_also_after_they_have_failed() {
+    let cluster = Cluster::builder(ServerKind::Redis70).args(DURABLE).start();
+    let acknowledged = cluster.url() + "?replicas=1";
+    let report = with_long_ttl(&acknowledged);
+    assert_sound(&report);
+    assert_eq!(report.replicas.len(), 3, "{report}");
+
+    let replica = &cluster.servers()[3];
+    set(replica, "cluster-replica-no-failover", "yes");
+    eventually(LIMIT, "its primary knows that it refuses", || {
+        ids(&with_long_ttl(&acknowledged).findings) == ["no_failover"]
+    });
+    replica.kill();
+    let report = with_long_ttl(&acknowledged);
+    assert_eq!(ids(&report.findings), ["replicas_missing", "no_failover", "unreachable"]);
+    assert_eq!(report.findings[2].server, Some(name(replica)));
+    assert!(report.to_string().contains("1 of 3 shards cannot be acquired"), "{report}");
+}
+
+#[test]
+fn without_the_list_of_nodes_a_cluster_is_not_called_sound() {
+    let cluster = Cluster::builder(ServerKind::Redis70).args(DURABLE).start();
+    cluster.servers().iter().for_each(|server| deny(server, &["-cluster|nodes"]));
+    let report = with_long_ttl(&(cluster.url() + "?replicas=1"));
+    assert_eq!(report.verdict(), Verdict::Incomplete, "{report}");
+    let unknown = report.unknowns.iter().find(|it| it.id == "replica_loss").unwrap();
+    assert_eq!(text(unknown, "reason"), "this user may not run CLUSTER NODES");
 }
 
 #[test]

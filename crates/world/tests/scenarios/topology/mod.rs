@@ -1,6 +1,7 @@
 //! Clusters, sentinels, replicas and proxies.
 
 mod conditions;
+mod doctor;
 mod healthy;
 mod idle;
 mod proxies;

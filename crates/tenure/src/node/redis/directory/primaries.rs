@@ -1,4 +1,4 @@
-//! Opens an inquiry at each primary of a node, or at each of its sentinels.
+//! Opens an inquiry at each primary, replica or sentinel of a node.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -9,7 +9,10 @@ use crate::{
     address::Topology,
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{handshake::Mode, inquiry::Inquiry, socket::CONNECT_LIMIT},
+    node::{
+        Layout,
+        redis::{handshake::Mode, inquiry::Inquiry, socket::CONNECT_LIMIT},
+    },
     runtime::task,
 };
 
@@ -31,15 +34,55 @@ impl Directory {
         inquiries.unwrap_or_else(|error| vec![Err(error)])
     }
 
-    pub(in crate::node::redis) async fn inquire_at_sentinels(self: Rc<Self>) -> Inquiries {
+    pub(in crate::node::redis) async fn inquire_at_listed_sentinels(self: Rc<Self>) -> Inquiries {
         let Topology::Sentinel(sentinels) = &self.address.topology else { return Vec::new() };
+        Rc::clone(&self).inquire_at_sentinels(sentinels.listed.to_vec()).await
+    }
+
+    pub(in crate::node::redis) async fn inquire_at_sentinels(
+        self: Rc<Self>,
+        sentinels: Vec<HostPort>,
+    ) -> Inquiries {
+        let Topology::Sentinel(group) = &self.address.topology else { return Vec::new() };
         let asker = self.asker();
-        let connect = |sentinel| asker.connect_to_sentinel(sentinel, sentinels.login.as_ref());
-        task::all(sentinels.listed.iter().map(connect)).await
+        let connect = |sentinel| asker.connect_to_sentinel(sentinel, group.login.as_ref());
+        task::all(sentinels.iter().map(connect)).await
+    }
+
+    pub(in crate::node::redis) async fn inquire_at_servers(
+        self: Rc<Self>,
+        servers: Vec<HostPort>,
+    ) -> Inquiries {
+        task::all(servers.iter().map(|server| self.inquire_at(server))).await
+    }
+
+    pub(in crate::node::redis) async fn layout(self: Rc<Self>) -> Result<Layout, NodeError> {
+        match self.address.topology {
+            Topology::Sentinel(_) => Ok(Layout::Primary(self.named_primary().await?)),
+            Topology::Cluster(_) => Ok(Layout::Shards(self.fresh_map().await?)),
+            Topology::Single => {
+                self.greet_address().await?;
+                if !self.context.is_cluster() {
+                    return Ok(Layout::Address);
+                }
+                let map = self.fresh_map().await?;
+                let primaries = map.nodes().iter().filter(|node| map.is_primary(node)).count();
+                let is_whole = primaries == 1 && map.is_complete();
+                Ok(if is_whole { Layout::Address } else { Layout::Shards(map) })
+            }
+        }
+    }
+
+    async fn inquire_at_address(&self) -> Result<Inquiries, NodeError> {
+        let inquiry = self.greet_address().await?;
+        if self.context.is_cluster() {
+            return self.inquire_in_cluster(Some(inquiry)).await;
+        }
+        Ok(vec![Ok(inquiry)])
     }
 
     /// The user's address may be that of one node of a cluster.
-    async fn inquire_at_address(&self) -> Result<Inquiries, NodeError> {
+    async fn greet_address(&self) -> Result<Inquiry, NodeError> {
         let inquiry = Inquiry::at_server(Arc::clone(&self.address), &self.context).await?;
         match inquiry.mode {
             Mode::Sentinel => return Err(inquiry.wrong_address()),
@@ -47,10 +90,7 @@ impl Directory {
             Mode::Cluster => self.context.learn_cluster(),
             Mode::Standalone | Mode::Other => {}
         }
-        if self.context.is_cluster() {
-            return self.inquire_in_cluster(Some(inquiry)).await;
-        }
-        Ok(vec![Ok(inquiry)])
+        Ok(inquiry)
     }
 
     /// Reads the map anew, since the known one may lack a shard that this client has never used.
@@ -71,8 +111,7 @@ impl Directory {
             _ => task::all(primaries.into_iter().map(at_shard)).await,
         };
         if !map.is_complete() {
-            let error = NodeError::new(&self.name(), NodeErrorKind::Down);
-            inquiries.push(Err(error.with_source("some slots have no primary")));
+            inquiries.push(Err(NodeError::of_unserved_slots(&self.name())));
         }
         Ok(inquiries)
     }

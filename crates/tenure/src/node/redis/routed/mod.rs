@@ -34,7 +34,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Channel, LockKey, MARKER_KEY, Op, topology::Slot};
+use tenure_core::{Channel, LockKey, MARKER_KEY, Op, topology::HostPort, topology::Slot};
 use tokio::sync::Notify;
 
 use self::{
@@ -56,8 +56,8 @@ use crate::{
     error::{NodeError, NodeErrorKind},
     event,
     node::{
-        Backend, InUse, Link, Node, OnMove, PendingInquiries, PendingReply, QueueWaiter,
-        RetryContext, Sharding,
+        Backend, InUse, Link, Node, OnMove, PendingInquiries, PendingLayout, PendingReply,
+        QueueWaiter, RetryContext, Sharding,
     },
     runtime::task,
 };
@@ -329,7 +329,19 @@ impl Backend for RedisNode {
     }
 
     fn sentinels(self: Rc<Self>) -> PendingInquiries {
-        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels())
+        Box::pin(Rc::clone(&self.directory).inquire_at_listed_sentinels())
+    }
+
+    fn replicas_at(self: Rc<Self>, replicas: Vec<HostPort>) -> PendingInquiries {
+        Box::pin(Rc::clone(&self.directory).inquire_at_servers(replicas))
+    }
+
+    fn sentinels_at(self: Rc<Self>, sentinels: Vec<HostPort>) -> PendingInquiries {
+        Box::pin(Rc::clone(&self.directory).inquire_at_sentinels(sentinels))
+    }
+
+    fn layout(self: Rc<Self>) -> PendingLayout {
+        Box::pin(Rc::clone(&self.directory).layout())
     }
 }
 

@@ -144,6 +144,7 @@ dropped!(withdraw_with_a_minimum_hold, everywhere, |stage| [
 ] run.withdraw());
 
 dropped!(try_nodes, everywhere, |stage| [lock = stage.lock()] lock.try_nodes());
+dropped!(try_primaries, everywhere, |stage| [lock = stage.lock()] lock.try_primaries());
 dropped!(doctor, at_one_server, |stage| [lock = stage.lock()] lock.doctor());
 dropped!(list, at_one_server, |stage| [
     mut listing = stage.client.list(ListOptions::new())

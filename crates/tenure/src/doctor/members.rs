@@ -1,0 +1,101 @@
+//! Finds and questions the replicas and the sentinels of a setup.
+
+use std::rc::Rc;
+
+use tenure_core::topology::{HostPort, Monitored};
+
+use super::{
+    facts::{ClusterReplica, Monitoring, ReplicaFacts, SentinelFacts, SentinelView},
+    questions::Questions,
+};
+use crate::{
+    error::NodeError,
+    node::{Backend, Inquiry},
+    runtime::task,
+};
+
+/// The listed sentinels, and then the others that those know.
+pub(super) async fn sentinels(backend: &Rc<dyn Backend>, master_name: &str) -> Vec<SentinelFacts> {
+    let ask = async |opened: Result<Inquiry, NodeError>| match opened {
+        Ok(inquiry) => SentinelFacts {
+            name: inquiry.name().to_string(),
+            view: Questions::new(inquiry).of_sentinel(master_name).await,
+        },
+        Err(error) => SentinelFacts {
+            name: error.node().to_owned(),
+            view: SentinelView::Silent(error.with_causes()),
+        },
+    };
+    let mut all = task::all(Rc::clone(backend).sentinels().await.into_iter().map(&ask)).await;
+    let others = Rc::clone(backend).sentinels_at(unlisted(&all)).await;
+    all.extend(task::all(others.into_iter().map(&ask)).await);
+    all
+}
+
+/// A listed sentinel may be known under another name, but it is no peer of itself. So only those
+/// count that all listed ones know.
+fn unlisted(listed: &[SentinelFacts]) -> Vec<HostPort> {
+    let views = listed.iter().filter_map(SentinelFacts::monitoring);
+    let lists: Vec<_> = views.filter_map(|view| view.peers.as_ref().ok()).collect();
+    let Some(first) = lists.first() else { return Vec::new() };
+    let is_known_to_all =
+        |peer: &&Monitored| lists.iter().all(|list| list.iter().any(|it| it.id == peer.id));
+    let addresses = first.iter().filter(is_known_to_all).map(|peer| peer.address.clone());
+    addresses.filter(|peer| listed.iter().all(|it| it.name != peer.to_string())).collect()
+}
+
+/// The replicas of the sentinel that knows the most.
+pub(super) fn monitored_replicas(views: &[&Monitoring]) -> Vec<HostPort> {
+    let lists = views.iter().filter_map(|view| view.replicas.as_ref().ok());
+    let longest = lists.max_by_key(|list| list.len());
+    longest.into_iter().flatten().map(|replica| replica.address.clone()).collect()
+}
+
+/// All `known` replicas of a shard. The map has the addresses that clients can use.
+pub(super) fn with_mapped_addresses(
+    known: &[ClusterReplica],
+    mapped: &[ClusterReplica],
+) -> Vec<ClusterReplica> {
+    let mut replicas = known.to_vec();
+    for replica in &mut replicas {
+        if let Some(mapped) = mapped.iter().find(|it| it.id == replica.id) {
+            replica.address.clone_from(&mapped.address);
+        }
+    }
+    replicas
+}
+
+pub(super) async fn cluster_replicas(
+    backend: &Rc<dyn Backend>,
+    listed: Vec<ClusterReplica>,
+) -> Vec<ReplicaFacts> {
+    let ask = async |listed: ClusterReplica| {
+        let asked = replicas(backend, listed.address.into_iter().collect()).await.pop();
+        let facts = asked.unwrap_or_else(|| ReplicaFacts {
+            name: listed.id,
+            refuses_promotion: false,
+            readings: Err("its cluster knows no address for it".into()),
+        });
+        ReplicaFacts { refuses_promotion: listed.refuses_promotion, ..facts }
+    };
+    task::all(listed.into_iter().map(ask)).await
+}
+
+pub(super) async fn replicas(
+    backend: &Rc<dyn Backend>,
+    addresses: Vec<HostPort>,
+) -> Vec<ReplicaFacts> {
+    let ask = async |opened: Result<Inquiry, NodeError>| match opened {
+        Ok(inquiry) => ReplicaFacts {
+            name: inquiry.name().to_string(),
+            refuses_promotion: false,
+            readings: Ok(Questions::new(inquiry).of_replica().await),
+        },
+        Err(error) => ReplicaFacts {
+            name: error.node().to_owned(),
+            refuses_promotion: false,
+            readings: Err(error.with_causes()),
+        },
+    };
+    task::all(Rc::clone(backend).replicas_at(addresses).await.into_iter().map(ask)).await
+}

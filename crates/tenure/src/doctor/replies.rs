@@ -1,0 +1,183 @@
+//! Parses what servers say about themselves.
+
+use std::str::FromStr;
+
+use tenure_core::{Shown, script::Answer, topology::HostPort};
+
+use super::facts::{ClusterReplica, Known, Memory, Shard};
+use crate::node::info_field;
+
+/// Reads the reply of a primary to `CLUSTER NODES`.
+pub(super) fn shard(nodes: &str) -> Known<Shard> {
+    let nodes: Vec<_> = nodes.lines().filter_map(NodeLine::read).collect();
+    let own = nodes.iter().find(|node| node.has("myself")).ok_or(UNEXPECTED)?;
+    let mut shard = Shard { open_slots: own.open_slots(), ..Shard::default() };
+    for node in &nodes {
+        if node.primary == own.id {
+            shard.replicas.push(ClusterReplica {
+                id: Shown::new(node.id).to_string(),
+                address: node.address(),
+                refuses_promotion: node.has("nofailover"),
+            });
+        }
+        if node.has("master") && node.slots.iter().any(|range| !range.starts_with('[')) {
+            shard.primaries += 1;
+            if node.id != own.id && !node.has("fail") && !node.has("fail?") {
+                shard.other_live_primaries += 1;
+            }
+        }
+    }
+    Ok(shard)
+}
+
+/// A line of `CLUSTER NODES`.
+struct NodeLine<'a> {
+    id: &'a str,
+    /// Such as `10.0.0.2:6379@16379,name`.
+    endpoint: &'a str,
+    flags: &'a str,
+    /// The id of its primary, or `-`.
+    primary: &'a str,
+    slots: Vec<&'a str>,
+}
+
+impl<'a> NodeLine<'a> {
+    fn read(line: &'a str) -> Option<Self> {
+        let words: Vec<_> = line.split(' ').collect();
+        let [id, endpoint, flags, primary, _ping, _pong, _epoch, _link, slots @ ..] = &words[..]
+        else {
+            return None;
+        };
+        Some(Self { id, endpoint, flags, primary, slots: slots.to_vec() })
+    }
+
+    fn has(&self, flag: &str) -> bool {
+        self.flags.split(',').any(|own| own == flag)
+    }
+
+    fn address(&self) -> Option<HostPort> {
+        let (host, port) = self.endpoint.split('@').next()?.rsplit_once(':')?;
+        HostPort::new(host, port.parse().ok()?)
+    }
+
+    /// Reads `[3300->-ID]` and `[3300-<-ID]`.
+    fn open_slots(&self) -> Vec<u16> {
+        let slot = |word: &&str| word.strip_prefix('[')?.split('-').next()?.parse().ok();
+        self.slots.iter().filter_map(slot).collect()
+    }
+}
+
+/// The replicas of a primary in its reply to `CLUSTER SLOTS`, which leaves out failed ones.
+/// `primary` is its name there, unless it is the only one.
+pub(super) fn mapped_replicas(
+    reply: &Answer,
+    primary: Option<&HostPort>,
+    answering_host: &str,
+) -> Vec<ClusterReplica> {
+    let address = |node: &Answer| {
+        let [host, Answer::Int(port), ..] = elements(node) else { return None };
+        let host = text(host).ok().filter(|host| !host.is_empty());
+        HostPort::new(host.as_deref().unwrap_or(answering_host), u16::try_from(*port).ok()?)
+    };
+    let replica = |node: &Answer| ClusterReplica {
+        id: elements(node).get(2).and_then(|id| text(id).ok()).unwrap_or_default(),
+        address: address(node),
+        refuses_promotion: false,
+    };
+    for range in elements(reply) {
+        if let [_first, _last, owner, replicas @ ..] = elements(range)
+            && (primary.is_none() || address(owner).as_ref() == primary)
+        {
+            return replicas.iter().map(replica).collect();
+        }
+    }
+    Vec::new()
+}
+
+/// The reply to `INFO`.
+pub(super) struct Info(pub(super) Known<String>);
+
+impl Info {
+    pub(super) fn text(&self, name: &str) -> Known<String> {
+        let value = info_field(self.0.as_ref()?, name);
+        let value = value.ok_or_else(|| format!("the server's INFO has no {name}"))?;
+        Ok(Shown::new(value).to_string())
+    }
+
+    pub(super) fn number(&self, name: &str) -> Known<u64> {
+        parsed(&self.text(name)?)
+    }
+
+    /// Valkey also has a `redis_version`, for old clients.
+    pub(super) fn version(&self) -> Known<String> {
+        match self.text("valkey_version") {
+            Ok(version) => Ok(format!("Valkey {version}")),
+            Err(_) => Ok(format!("Redis {}", self.text("redis_version")?)),
+        }
+    }
+
+    pub(super) fn memory(&self) -> Known<Memory> {
+        Ok(Memory {
+            used: self.number("used_memory")?,
+            max: Some(self.number("maxmemory")?).filter(|max| *max > 0),
+            policy: self.text("maxmemory_policy")?,
+        })
+    }
+
+    pub(super) fn is_linked(&self) -> Known<bool> {
+        Ok(self.text("role")? == "slave" && self.text("master_link_status")? == "up")
+    }
+
+    /// Reads lines such as `slave0:ip=10.0.0.2,port=6379,state=online`.
+    pub(super) fn replicas(&self) -> Vec<HostPort> {
+        let lines = (0..).map_while(|index| self.text(&format!("slave{index}")).ok());
+        let address = |line: String| {
+            let part = |name| line.split(',').find_map(|part| part.strip_prefix(name));
+            HostPort::new(part("ip=")?, part("port=")?.parse().ok()?)
+        };
+        lines.filter_map(address).collect()
+    }
+
+    /// Reads a line such as `db0:keys=7,expires=2`.
+    pub(super) fn keys_in(&self, database: u32) -> Known<u64> {
+        let counts = self.text(&format!("db{database}"))?;
+        parsed(counts.split(',').find_map(|count| count.strip_prefix("keys=")).ok_or(UNEXPECTED)?)
+    }
+}
+
+pub(super) fn elements(reply: &Answer) -> &[Answer] {
+    match reply {
+        Answer::Array(elements) => elements,
+        _ => &[],
+    }
+}
+
+/// The value of a name, in a list of names and values.
+pub(super) fn member(reply: &Answer, name: &str) -> Known<String> {
+    let value = elements(reply).chunks(2).find_map(|pair| match pair {
+        [Answer::Bytes(given), value] if given == name.as_bytes() => Some(value),
+        _ => None,
+    });
+    text(value.ok_or_else(|| format!("the server does not show {name}"))?)
+}
+
+/// A string, as one plain line.
+pub(super) fn text(reply: &Answer) -> Known<String> {
+    match reply {
+        Answer::Bytes(bytes) => Ok(Shown::new(bytes).to_string()),
+        _ => Err(UNEXPECTED.into()),
+    }
+}
+
+/// The lines of a string that are text. A path in `INFO` need not be.
+pub(super) fn lines(reply: &Answer) -> Known<String> {
+    let Answer::Bytes(bytes) = reply else { return Err(UNEXPECTED.into()) };
+    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    Ok(lines.filter_map(|line| std::str::from_utf8(line).ok()).collect())
+}
+
+pub(super) fn parsed<T: FromStr>(text: &str) -> Known<T> {
+    text.parse().map_err(|_| UNEXPECTED.into())
+}
+
+pub(super) const UNEXPECTED: &str = "the server sent an unexpected reply";

@@ -1,0 +1,148 @@
+//! Whether a failover can happen, and whether leases outlast it.
+
+use std::time::Duration;
+
+use tenure_core::topology::Health;
+
+use crate::doctor::{
+    Finding, Setup,
+    facts::{
+        Facts, Known, Readings, ReplicaFacts, SentinelFacts, SentinelView, ServerFacts, supporters,
+    },
+    text::counted,
+};
+
+pub(super) fn no_failover(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
+    match facts.setup {
+        Setup::Sentinel => by_sentinels(server, facts),
+        // A shard without replicas was not meant to fail over.
+        Setup::Cluster if !server.is_alone() => in_cluster(server),
+        _ => None,
+    }
+}
+
+/// Counts as `SENTINEL CKQUORUM` does, which would need one more permission. The sentinel that
+/// knows the most others decides, since a new one meets them only gradually.
+fn by_sentinels(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
+    let views = supporters(&facts.sentinels, &server.name);
+    let best = views.into_iter().max_by_key(|view| view.sentinels)?;
+    let working = match &best.peers {
+        Ok(peers) => 1 + peers.iter().filter(|peer| peer.health == Health::Up).count() as u64,
+        Err(reason) => return Some(unknown(reason, "SENTINEL SENTINELS")),
+    };
+    let needed = best.quorum.max(best.sentinels / 2 + 1);
+    let replicas = candidates(server, Setup::Sentinel);
+    if replicas > 0 && working >= needed && best.sentinels >= MIN_SENTINELS {
+        return None;
+    }
+    let meaning = format!(
+        "with {} and {} of {}, nothing may replace it when its host fails",
+        counted(replicas, "promotable replica"),
+        counted(working, "working sentinel"),
+        best.sentinels
+    );
+    let remedy = format!(
+        "run at least one replica with a replica-priority above 0 and {} sentinels, on different \
+         hosts",
+        needed.max(MIN_SENTINELS)
+    );
+    let finding = Finding::warning("no_failover", meaning, remedy);
+    Some(finding.number("replicas", replicas).number("sentinels", working))
+}
+
+/// A majority of all primaries must elect the successor.
+fn in_cluster(server: &ServerFacts) -> Option<Finding> {
+    let shard = match server.shard.as_ref()? {
+        Ok(shard) => shard,
+        Err(reason) => return Some(unknown(reason, "CLUSTER NODES")),
+    };
+    let replicas = candidates(server, Setup::Cluster);
+    let electors = shard.other_live_primaries;
+    if replicas > 0 && electors > shard.primaries / 2 {
+        return None;
+    }
+    let meaning = format!(
+        "with {}, and {electors} of {} primaries left to elect one, nothing may replace it when \
+         its host fails",
+        counted(replicas, "promotable replica"),
+        shard.primaries
+    );
+    let remedy = "run at least three primaries, each with a replica whose \
+                  cluster-replica-no-failover is no";
+    let finding = Finding::warning("no_failover", meaning, remedy);
+    Some(finding.number("replicas", replicas).number("primaries", electors))
+}
+
+fn unknown(reason: &str, command: &str) -> Finding {
+    let question = "whether a replica can replace it";
+    Finding::unknown("no_failover", question, reason, &format!("permit {command}"))
+}
+
+/// How many replicas could be promoted, as far as is known.
+fn candidates(server: &ServerFacts, setup: Setup) -> u64 {
+    let is_candidate = |replica: &&ReplicaFacts| {
+        let Ok(readings) = &replica.readings else { return false };
+        let is_excluded = setup == Setup::Sentinel && readings.has_no_priority;
+        readings.is_linked != Ok(false) && !is_excluded && !replica.refuses_promotion
+    };
+    if server.replicas.is_empty() {
+        return server.connected_replicas().unwrap_or_else(|| server.replica_count());
+    }
+    server.replicas.iter().filter(is_candidate).count() as u64
+}
+
+/// A lease survives an outage of 64 % of its TTL, and a failover ends a few seconds after the
+/// failure is detected.
+pub(super) fn failover_time(readings: &Readings, facts: &Facts, ttl: Duration) -> Option<Finding> {
+    // A cluster may take twice its time-out to agree on a failure: half of it until the next ping,
+    // all of it for the answer, and half for the gossip.
+    let (setting, timeout, factor) = match facts.setup {
+        Setup::Cluster => ("cluster-node-timeout", readings.node_timeout.clone(), 4),
+        Setup::Sentinel => ("down-after-milliseconds", down_after(&facts.sentinels)?, 2),
+        _ => return None,
+    };
+    let timeout = match timeout {
+        Ok(timeout) => timeout,
+        Err(reason) => {
+            let question = "whether leases outlast a failover";
+            let remedy =
+                format!("check yourself that the TTL is {factor} times {setting} plus {MARGIN:?}");
+            return Some(Finding::unknown("failover_time", question, &reason, &remedy));
+        }
+    };
+    let needed = timeout.saturating_mul(factor).saturating_add(MARGIN);
+    if ttl >= needed {
+        return None;
+    }
+    let meaning = format!(
+        "a failover begins only after {timeout:?}, so holders with a TTL of {ttl:?} may lose their \
+         locks when it crashes"
+    );
+    let remedy = format!(
+        "use a TTL of at least {needed:?}, or lower {setting}; `tenure run` needs twice its \
+         --kill-after more"
+    );
+    let finding = Finding::warning("failover_time", meaning, remedy)
+        .number("failover_ms", timeout.as_millis())
+        .number("ttl_ms", ttl.as_millis())
+        .number("needed_ttl_ms", needed.as_millis());
+    Some(finding)
+}
+
+/// The longest time-out that a sentinel shows, or else why one hides it; `None` if all are silent.
+fn down_after(sentinels: &[SentinelFacts]) -> Option<Known<Duration>> {
+    let views = sentinels.iter().filter_map(SentinelFacts::monitoring);
+    if let Some(longest) = views.map(|view| view.down_after).max() {
+        return Some(Ok(longest));
+    }
+    sentinels.iter().find_map(|sentinel| match &sentinel.view {
+        SentinelView::Hidden(reason) => Some(Err(reason.clone())),
+        _ => None,
+    })
+}
+
+/// With fewer, no majority of them is left after one has failed.
+const MIN_SENTINELS: u64 = 3;
+
+/// What a TTL needs beyond twice the time to detect a failure, for the election and the promotion.
+const MARGIN: Duration = Duration::from_secs(10);

@@ -1,0 +1,131 @@
+//! Whether a replica would keep the locks if it were promoted.
+
+use std::time::Duration;
+
+use super::{data, replication, time};
+use crate::doctor::{
+    Finding, Setup, Severity,
+    facts::{Facts, Readings, ReplicaFacts, ServerFacts},
+};
+
+pub(super) fn judge(
+    replica: &ReplicaFacts,
+    primary: &ServerFacts,
+    facts: &Facts,
+    ttl: Duration,
+) -> Vec<Finding> {
+    let readings = match &replica.readings {
+        // Behind a plain address, the one that a replica announces need not work from here.
+        Err(reason) if !facts.fails_over() => return vec![not_examined(reason)],
+        Ok(it) if !facts.fails_over() && it.is_linked == Ok(false) => {
+            return vec![not_examined("its address leads to no server that follows the primary")];
+        }
+        Err(reason) => return vec![silent(reason, facts)],
+        Ok(readings) => readings,
+    };
+    let mut found = vec![
+        link(readings, facts),
+        primary.readings.as_ref().and_then(|primary| clock(readings, primary, ttl)),
+        replication::writable_replica(readings),
+        data::eviction(readings),
+    ];
+    if facts.fails_over() {
+        // It could restart empty, and be promoted before it has the data again.
+        found.push(data::persistence(readings));
+    }
+    found.extend(readings.certificates.iter().map(time::certificate_expiry));
+    // No lock depends on it until it is promoted.
+    let at_most_a_warning =
+        |it: Finding| Finding { severity: it.severity.min(Severity::Warning), ..it };
+    found.into_iter().flatten().map(at_most_a_warning).collect()
+}
+
+/// A primary has more replicas than addresses are known.
+pub(super) fn unlisted(primary: &ServerFacts, facts: &Facts) -> Option<Finding> {
+    if primary.replica_count() <= primary.replicas.len() as u64 {
+        return None;
+    }
+    let remedy = match facts.setup {
+        _ if matches!(primary.shard, Some(Ok(_))) => {
+            "try again when the cluster knows each replica"
+        }
+        Setup::Cluster => "permit CLUSTER NODES",
+        Setup::Sentinel => "permit SENTINEL REPLICAS at the sentinels",
+        _ => CHECK_YOURSELF,
+    };
+    let question = "whether all its replicas would keep the locks";
+    Some(Finding::unknown("replica_link", question, "not all have a known address", remedy))
+}
+
+fn not_examined(reason: &str) -> Finding {
+    let question = "whether this replica would keep the locks";
+    Finding::unknown("replica_link", question, reason, CHECK_YOURSELF)
+}
+
+fn silent(reason: &str, facts: &Facts) -> Finding {
+    let meaning = format!("this replica could not serve locks after a failover, because {reason}");
+    let remedy = format!("check that it is running, and accepts this login; {}", removal(facts));
+    Finding::warning("unreachable", meaning, remedy).text("reason", reason)
+}
+
+fn link(readings: &Readings, facts: &Facts) -> Option<Finding> {
+    match &readings.is_linked {
+        Ok(true) => None,
+        Ok(false) => Some(Finding::warning(
+            "replica_link",
+            "this replica does not receive its primary's writes, but may still be promoted",
+            format!("repair its link to the primary, as its log says; {}", removal(facts)),
+        )),
+        Err(reason) => {
+            let question = "whether this replica receives its primary's writes";
+            Some(Finding::unknown("replica_link", question, reason, "permit INFO"))
+        }
+    }
+}
+
+/// How to make a cluster or sentinels stop counting a replica.
+fn removal(facts: &Facts) -> String {
+    let command = match facts.setup {
+        Setup::Sentinel => {
+            format!("`SENTINEL RESET {}` at one sentinel after another", facts.master_name)
+        }
+        _ => "`CLUSTER FORGET` with its id at each node".to_owned(),
+    };
+    format!("to give it up, stop it for good and run {command}")
+}
+
+/// A replica receives the end of each key as a time of day, by its primary's clock.
+fn clock(replica: &Readings, primary: &Readings, ttl: Duration) -> Option<Finding> {
+    let (replica, primary) = match (&replica.clock, &primary.clock) {
+        (Ok(replica), Ok(primary)) => (replica, primary),
+        (Err(reason), _) | (_, Err(reason)) => {
+            let question = "whether this replica's clock agrees with its primary's";
+            let remedy = "permit TIME, or check yourself that NTP slews both clocks";
+            return Some(Finding::unknown("replica_clock", question, reason, remedy));
+        }
+    };
+    let lead_ms = replica.ms.saturating_sub(primary.ms);
+    let distance = Duration::from_millis(lead_ms.unsigned_abs());
+    let error = Duration::from_millis(replica.error_ms + primary.error_ms);
+    // A lease allows for 1 % of its TTL.
+    if distance.saturating_sub(error) <= (ttl / 100).clamp(MIN_NOTICED, MAX_ALLOWED) {
+        return None;
+    }
+    let direction = if lead_ms > 0 { "ahead of" } else { "behind" };
+    let meaning = format!(
+        "this replica's clock is {distance:?} {direction} its primary's, so a failover to the \
+         server that is ahead ends each lock that much early, and may make a second holder"
+    );
+    let remedy =
+        "synchronise both clocks with NTP, and step one only while its server is a replica";
+    Some(Finding::warning("replica_clock", meaning, remedy).number("offset_ms", lead_ms))
+}
+
+const CHECK_YOURSELF: &str =
+    "check yourself that each replica follows the primary, and has its time";
+
+/// Clocks under NTP are closer than this.
+const MIN_NOTICED: Duration = Duration::from_millis(50);
+
+/// Other locks may have shorter TTLs than the given one.
+const MAX_ALLOWED: Duration = Duration::from_secs(1);
