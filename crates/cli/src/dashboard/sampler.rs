@@ -141,7 +141,8 @@ impl Sampler {
             let last = self.board.lock().checkup().map(|checkup| checkup.began);
             if last.is_none_or(|began| began.elapsed() >= CHECKUP_INTERVAL) {
                 let began = Instant::now();
-                let report = self.trial.doctor().await.map_err(|error| chain(&error));
+                let report =
+                    self.trial.doctor_for_monitoring().await.map_err(|error| chain(&error));
                 self.board.lock().record_checkup(Checkup { began, report });
             }
             sleep(ROUND_PAUSE).await;
