@@ -128,9 +128,7 @@ pub(super) fn are_the_same(versions: &Versions) {
         printed += &old.stdout;
     }
     // The scripts must reach everything that the release documents.
-    let help = versions.old.run("", "--help").code(0).stdout;
-    let listed = help.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok());
-    for code in listed.filter(|code| !codes.contains(code)) {
+    for code in documented_codes(versions).difference(&codes) {
         faults.push(format!("no script makes the release exit with {code}"));
     }
     for member in documented_members(release) {
@@ -157,6 +155,20 @@ fn run(versions: &Versions, tool: &Tool, script: &str) -> Ran {
     let guarded = script.contains("$GUARDED").then(guarded);
     shell.envs(guarded.iter().map(|server| ("GUARDED", server.url())));
     Ran::of(&mut shell)
+}
+
+/// The exit codes in the release's help, or in its manual page if the help leaves them to that.
+fn documented_codes(versions: &Versions) -> BTreeSet<i32> {
+    let first_numbers = |text: &str| -> BTreeSet<i32> {
+        text.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect()
+    };
+    let mut codes = first_numbers(&versions.old.run("", "--help").code(0).stdout);
+    if codes.is_empty() {
+        let page = versions.release.source().join("docs/man/tenure.1");
+        codes = first_numbers(&fs::read_to_string(page).expect("read the manual page"));
+    }
+    assert!(!codes.is_empty(), "the release documents no exit code");
+    codes
 }
 
 /// The first column of the tables in the release's page on JSON, if it has one.
