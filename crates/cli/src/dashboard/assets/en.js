@@ -38,7 +38,7 @@ export const en = {
     },
   },
   downFor: (/** @type {string} */ time) => `This began ${time} ago. `,
-  retrying: "This page keeps trying. ",
+  retrying: "This page keeps trying.",
   seeFindings: "See the findings",
 
   filter: "Filter by key or holder",

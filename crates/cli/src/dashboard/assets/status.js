@@ -109,14 +109,19 @@ export function outage(route, knowledge) {
     { id: "outage", class: "card", "data-tone": status },
     // An alert is read aloud whenever it changes, so the running time is outside of it.
     html("div", { role: "alert" }, html("h2", {}, title), html("p", {}, meaning)),
+    // Below the texts that change, the link would move away from a finger.
+    leadsToFindings &&
+      html(
+        "p",
+        {},
+        html("a", { href: link(route, entrance(route, "servers")) }, texts.seeFindings),
+      ),
     reason ? html("p", {}, name(reason)) : null,
     html(
       "p",
       { class: "note" },
       downMs !== null && texts.downFor(duration(downMs)),
       texts.retrying,
-      leadsToFindings &&
-        html("a", { href: link(route, entrance(route, "servers")) }, texts.seeFindings),
     ),
   );
 }
