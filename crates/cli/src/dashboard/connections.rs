@@ -67,3 +67,105 @@ const MAX_AGE: Duration = Duration::from_secs(20);
 
 /// The time for an answer that is under way at [`MAX_AGE`]: Prometheus's default `scrape_timeout`.
 const LAST_ANSWER: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use std::{future::pending, io};
+
+    use axum::routing::get;
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex},
+        sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+        time::{Instant, sleep},
+    };
+
+    use super::*;
+
+    /// Connections in memory, so that the paused clock waits for no socket.
+    struct Backlog(UnboundedReceiver<DuplexStream>);
+
+    impl Listener for Backlog {
+        type Io = DuplexStream;
+        type Addr = ();
+
+        async fn accept(&mut self) -> (DuplexStream, ()) {
+            match self.0.recv().await {
+                Some(stream) => (stream, ()),
+                None => pending().await,
+            }
+        }
+
+        fn local_addr(&self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    struct Site(UnboundedSender<DuplexStream>);
+
+    impl Site {
+        fn start(capacity: usize) -> Self {
+            let (sender, receiver) = unbounded_channel();
+            let router = Router::new().route("/", get("up"));
+            let router = router.route("/large", get("x".repeat(100 * BUFFER)));
+            tokio::spawn(serve(Backlog(receiver), router, capacity));
+            Self(sender)
+        }
+
+        async fn send(&self, bytes: &str) -> DuplexStream {
+            let (mut client, server) = duplex(BUFFER);
+            self.0.send(server).unwrap();
+            client.write_all(bytes.as_bytes()).await.unwrap();
+            client
+        }
+
+        /// The seconds that a new client waits for its answer.
+        async fn seconds_to_answer(&self) -> u64 {
+            let began = Instant::now();
+            expect_answer(&mut self.send(REQUEST).await).await;
+            began.elapsed().as_secs()
+        }
+    }
+
+    const BUFFER: usize = 1024;
+
+    const REQUEST: &str = "GET / HTTP/1.1\r\n\r\n";
+
+    async fn expect_answer(client: &mut DuplexStream) {
+        let mut answer = [0; BUFFER];
+        let read = timeout(Duration::from_secs(3_600), client.read(&mut answer)).await;
+        let length = read.expect("no answer within an hour").unwrap();
+        assert!(answer[..length].starts_with(b"HTTP/1.1 200 OK"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_thousand_silent_connections_delay_a_request_by_15_seconds() {
+        let site = Site::start(MAX_CONNECTIONS);
+        let mut silent = Vec::new();
+        for _ in 0..1_000 {
+            silent.push(site.send("").await);
+        }
+        assert_eq!(site.seconds_to_answer().await, 15);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_stalls_loses_its_place() {
+        for (sent, seconds) in
+            [(REQUEST, 5), ("GET / HTTP/1.1\r\nHo", 5), ("GET /large HTTP/1.1\r\n\r\n", 30)]
+        {
+            let site = Site::start(1);
+            let _stalled = site.send(sent).await;
+            assert_eq!(site.seconds_to_answer().await, seconds, "{sent:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_keeps_asking_keeps_its_connection() {
+        let site = Site::start(1);
+        let mut client = site.send("").await;
+        for _ in 0..4 {
+            sleep(Duration::from_secs(4)).await;
+            client.write_all(REQUEST.as_bytes()).await.unwrap();
+            expect_answer(&mut client).await;
+        }
+    }
+}
