@@ -93,7 +93,9 @@ impl Lock {
     }
 
     /// Like [`Lock::nodes`], but also acquires the lock for a moment at each server by itself. So
-    /// the report includes a server that is full, or refuses this user a command.
+    /// the report includes a server that is full, or refuses this user a command. As with any
+    /// grant, replicas must acknowledge it under `?replicas=N`, and in a quorum it starts the wait
+    /// of a restarted server. In a cluster it reaches one shard: see [`Lock::try_primaries`].
     ///
     /// Use a key that protects nothing: other clients find the lock held in the meantime. A server
     /// where another client holds it is only asked. As after every lease, the server remembers the
