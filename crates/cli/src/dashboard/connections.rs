@@ -65,7 +65,7 @@ const MAX_SILENCE: Duration = Duration::from_secs(5);
 /// hyper has no time limit for a client that does not read, so each connection ends at this age.
 const MAX_AGE: Duration = Duration::from_secs(20);
 
-/// The time for an answer that is under way at [`MAX_AGE`]: Prometheus's default `scrape_timeout`.
+/// The time for an answer that is under way at [`MAX_AGE`]: the default time limit of Prometheus.
 const LAST_ANSWER: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

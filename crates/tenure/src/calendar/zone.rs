@@ -19,7 +19,7 @@ const COMPARED_UNTIL: Timestamp = Timestamp::constant(2_840_140_800, 0);
 
 const LOCALTIME: &str = "/etc/localtime";
 
-/// How the names of places begin. Other names, such as `Zulu`, may be links to a replaced file.
+/// How the names of places begin. Other names, such as "Zulu", may be links to a replaced file.
 const AREAS: [&str; 7] =
     ["Africa/", "America/", "Asia/", "Atlantic/", "Australia/", "Europe/", "Pacific/"];
 
