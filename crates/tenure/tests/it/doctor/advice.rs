@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use tenure::doctor::{Finding, Report, Severity};
-use tenure_testkit::{Builder, Cluster, SentinelGroup, Server, ServerKind, eventually};
+use tenure_testkit::{Builder, Cluster, Proxy, SentinelGroup, Server, ServerKind, eventually};
 
 use super::{DURABLE, assert_sound, deny, examine, ids, number, only, set, sound, with_long_ttl};
 use crate::{
@@ -245,4 +245,53 @@ fn the_named_command_ends_a_stuck_migration() {
     assert!(output.status.success(), "{output:?}");
     assert_sound(&examine(&cluster.url()));
     assert_kept(cluster.primary_of(KEYS[0]));
+}
+
+#[test]
+fn a_server_that_is_listed_twice_is_listed_once() {
+    let nodes = Nodes::start_with(3, Builder::durable);
+    nodes.0.iter().for_each(fill);
+    let second = Proxy::to(&nodes.0[0]);
+    let twice = format!("{},{}", nodes.urls(), servers::behind([&second]));
+    assert_eq!(find(&examine(&twice), "duplicate_server").remedy, "list each server once");
+    assert_sound(&examine(&nodes.urls()));
+    nodes.0.iter().for_each(assert_kept);
+}
+
+#[test]
+fn a_clock_that_is_ahead_is_set_right() {
+    let server = sound().shim().start();
+    server.clock().step_ms(60_000);
+    fill(&server);
+    let report = examine(&server.url());
+    let offset_ms = number(only(&report, "clock_offset", Severity::Warning), "offset_ms");
+    assert!(offset_ms > 0, "{report}");
+    server.clock().step_ms(-60_000);
+    assert_sound(&examine(&server.url()));
+    assert_kept(&server);
+}
+
+#[test]
+fn a_replica_gets_a_priority_and_its_link_back() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1).args(DURABLE).start();
+    let replica = group.replicas()[0];
+    fill(group.primary());
+    let url = group.url() + "&replicas=1";
+
+    set(replica, "replica-priority", "0");
+    let report = with_long_ttl(&url);
+    assert!(find(&report, "no_failover").remedy.contains("replica-priority above 0"), "{report}");
+    set(replica, "replica-priority", "100");
+    assert_sound(&with_long_ttl(&url));
+
+    set(replica, "masterauth", "wrong");
+    set(replica, "masteruser", "nobody");
+    replica.cmd(&["CLIENT", "KILL", "TYPE", "master"]);
+    let has_finding = || ids(&with_long_ttl(&url).findings).contains(&"replica_link");
+    eventually(LIMIT, "the link is down", has_finding);
+    set(replica, "masteruser", "");
+    set(replica, "masterauth", "");
+    let is_sound = || with_long_ttl(&url).verdict() == tenure::doctor::Verdict::Sound;
+    eventually(LIMIT, "the replica follows again", is_sound);
+    assert_kept(replica);
 }

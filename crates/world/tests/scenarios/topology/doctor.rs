@@ -108,8 +108,15 @@ fn the_time_of_a_proxy_is_not_taken_for_that_of_its_server() {
     let reply = Value::Array(parts.map(|part| Value::Bulk(part.into())).into());
     server.intercept(move |it| (it.command == "time").then(|| Instead::Reply(reply.clone())));
 
-    let report = world.finish(world.client("alice", &server.url()).doctor()).unwrap();
+    let alice = world.client("alice", &server.url());
+    let _guard = world.finish(alice.lock("k").acquire()).unwrap();
+
+    let report = world.finish(alice.doctor()).unwrap();
+    let listed =
+        world.finish(alice.list(tenure::list::ListOptions::new()).next()).unwrap().unwrap();
 
     assert!(report.findings.is_empty(), "{report}");
     assert!(report.unknowns.iter().any(|unknown| unknown.id == "clock_offset"), "{report}");
+    let held_for = listed.inspection.held_for();
+    assert!(held_for.is_some_and(|held_for| held_for.as_secs() < 10), "{held_for:?}");
 }
