@@ -60,9 +60,9 @@ fn new_forms_repeat_no_run(release: &Tool, today: &Tool) {
     once(release, yearly, "still its schedule").code(0);
     let two = "--cron @yearly --cron @annually --tz UTC";
     once(today, two, "the same schedule").code(0);
-    once(today, &format!("{two} --force"), "two lines").code(0);
+    once(today, &format!("{two} --force"), "two-lines").code(0);
     once(release, yearly, "cannot read it").code(78);
-    assert_eq!(jobs.labels(), ["first", "forced", "two lines"]);
+    assert_eq!(jobs.labels(), ["first", "forced", "two-lines"]);
 }
 
 /// The places that both versions share.

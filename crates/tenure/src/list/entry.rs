@@ -40,6 +40,10 @@ pub struct ListedLock {
     pub unknown: Option<NodeErrors>,
 }
 
+// Released programs rely on these. The errors inside are only read, so a panic cannot damage them.
+impl std::panic::UnwindSafe for ListedLock {}
+impl std::panic::RefUnwindSafe for ListedLock {}
+
 /// What a lock is used as, judged by its holders and its records.
 ///
 /// ```
