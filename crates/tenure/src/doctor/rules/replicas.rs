@@ -91,7 +91,7 @@ fn removal(facts: &Facts) -> String {
         }
         _ => "`CLUSTER FORGET` with its id at each node".to_owned(),
     };
-    format!("to give it up, stop it for good and run {command}")
+    format!("to remove the replica, shut it down permanently and run {command}")
 }
 
 /// A replica receives the end of each key as a time of day, by its primary's clock.

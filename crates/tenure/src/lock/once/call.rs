@@ -166,7 +166,7 @@ impl<'a> Call<'a> {
                 ends_in: Duration::from_micros(theirs.ends_us.saturating_sub(wall_us)),
             });
         }
-        // Whoever forces a run from a laptop must not lock out the hosts that schedule the job.
+        // A run that is forced from a laptop must not lock out the hosts that schedule the job.
         if is_forced && other == OtherSchedule::InOtherZone {
             let periods = self.period.by_schedule_of(last);
             let number =

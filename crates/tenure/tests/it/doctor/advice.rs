@@ -1,4 +1,4 @@
-//! Whoever follows the advice of a finding as it is written cures the flaw, and loses no key.
+//! Following the advice of a finding as it is written fixes the problem, and loses no key.
 
 use std::process::Command;
 
