@@ -37,8 +37,17 @@ if not proves_rights and redis.call('EXISTS', KEYS[LOCK], KEYS[QUEUE]) == 0 then
   end
 end
 
+-- The usual case at a busy lock: a caller that waits asks for the first time.
+require 'lib/held_lock'
+local waits = ARGV[5] and ARGV[5] ~= ''
+local is_plain = #ARGV <= 7 and not proposal
+if waits and is_plain and string.find(ttl, '^[1-9]%d*$') then
+  local queued = join_as_newcomer(request, token, ARGV[5])
+  if queued then return queued end
+end
+
 -- All other cases. Lua creates functions each time that it reaches them, and clears a slot for each
--- local name. So the usual case pays nothing for the libraries in here.
+-- local name. So the usual cases pay nothing for the libraries in here.
 local function in_general()
   require 'lib/arguments'
   require 'lib/rights'

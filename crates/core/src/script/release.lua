@@ -36,9 +36,21 @@ if is_alone and redis.pcall('GETRANGE', KEYS[FENCE], '0', '255') == number then
   return request
 end
 
--- All other cases. As in acquire.lua, the usual ones pay nothing for these libraries.
+-- All other cases. As in acquire.lua, a case pays only for the libraries above it.
 local function in_general()
   require 'lib/arguments'
+  local retention = given(ARGV[4]) or DEFAULT_RETENTION_MS
+  local others = given(ARGV[5])
+  local leaves_tombstone = ARGV[6] == '1'
+  local cooling = given(ARGV[7])
+
+  -- The usual case at a busy lock: the caller has waited with one entry, and wants nothing special.
+  require 'lib/first_waiter'
+  local is_plain = #ARGV == 9 and not number and not leaves_tombstone and not cooling
+  if is_plain and hand_to_first_waiter(token, ARGV[9], retention, others) then
+    return {request, 'released', token, 'waiter'}
+  end
+
   require 'lib/release'
   local entries = {}
   for i = 9, #ARGV do entries[#entries + 1] = ARGV[i] end
@@ -46,10 +58,10 @@ local function in_general()
     request = request,
     token = token,
     number = number,
-    retention = given(ARGV[4]) or DEFAULT_RETENTION_MS,
-    others = given(ARGV[5]),
-    leaves_tombstone = ARGV[6] == '1',
-    cooling = given(ARGV[7]),
+    retention = retention,
+    others = others,
+    leaves_tombstone = leaves_tombstone,
+    cooling = cooling,
     cooling_ms = ARGV[8],
     entries = entries,
     entry = entries[#entries],

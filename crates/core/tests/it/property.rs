@@ -14,7 +14,7 @@ use crate::forms::{FORMS, FORMS_OF_SHARES, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
 use crate::node::{self, Command, Node};
-use crate::steps::{Listen, MarkerStep, Part, Step, locks, sequences, shares};
+use crate::steps::{Listen, MarkerStep, Part, Step, busy, locks, sequences, shares};
 
 /// Few enough for an unoptimized build. The long runs below also reach every rare form of reply.
 #[test]
@@ -28,6 +28,13 @@ fn any_server_matches_the_model() {
 fn shares_match_the_model_on_any_server() {
     if needs(Need::ClockShim) {
         compare(ServerKind::any(), &shares::sequences(), 60);
+    }
+}
+
+#[test]
+fn a_busy_lock_matches_the_model_on_any_server() {
+    if needs(Need::ClockShim) {
+        compare(ServerKind::any(), &busy::sequences(), 40);
     }
 }
 
@@ -54,6 +61,16 @@ fn shares_match_the_model() {
     for kind in Node::kinds() {
         compare(kind, &shares::sequences(), scale(700, 30_000))
             .assert_often(&FORMS_OF_SHARES, kind);
+    }
+}
+
+#[test]
+fn a_busy_lock_matches_the_model() {
+    if !needs(Need::LongRun) {
+        return;
+    }
+    for kind in Node::kinds() {
+        compare(kind, &busy::sequences(), scale(400, 30_000));
     }
 }
 

@@ -2,7 +2,7 @@
 require 'lib/clock'
 
 -- Whether a grant can have this number, which is the proposal or else the clock. If not, lib/acquire
--- decides. `last` is the reply to a GET of the fence key.
+-- decides. `last` is the reply to a GET of the fence key. Only a proposal needs the `ttl`.
 --
 -- Numbers stay text here, since a conversion takes as long as a command. From the year 2001 to 2223
 -- they have 16 digits, of which the first is below 8.

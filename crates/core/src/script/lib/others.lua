@@ -17,10 +17,10 @@ end
 
 -- Plans a turn after a hand-over, unless one is planned. It is forgotten when the queue ends, so
 -- only a lock that stays busy until then is left free.
-local function plan_first_turn(others)
+local function plan_first_turn(others, now_us)
   if others == 'no' then return end
   local rest_us = others == 'yes' and MIN_REST_US or UNSEEN_REST_US
-  if redis.call('ZADD', KEYS[QUEUE], 'NX', as_ticket(wall_us() + rest_us), OTHERS) == 1 then
+  if redis.call('ZADD', KEYS[QUEUE], 'NX', as_ticket(now_us + rest_us), OTHERS) == 1 then
     redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
   end
 end

@@ -7,8 +7,6 @@ require 'lib/votes'
 require 'lib/serve'
 require 'lib/leave'
 
-local DEFAULT_RETENTION_MS = 600000
-
 -- Raises the last number to that of the lease, so that all servers of a quorum grant the same
 -- number next. pcall: no error here may prevent the release.
 local function agree_on(number, retention)

@@ -1,21 +1,20 @@
 -- Handing a lock to the next waiter.
 require 'lib/numbers'
+require 'lib/announce'
 require 'lib/watch'
 require 'lib/others'
 
 local MAX_SERVED = 64 -- entries that one call examines: about 0.5 ms if all are dead
-local FORMAT_1_CHANNEL = 23 -- the length of a channel that may belong to a client of wire format 1
 
 -- Gives a waiter the lock with a short TTL, which it must renew. Returns false if it is dead.
 local function hand_over(token, channel, grant_ttl, retention, number)
   if not is_heard(channel) then return false end
   -- The waiter relies on the message, so that follows the SET, which the server may refuse.
   grant(token, grant_ttl, retention, number)
-  if not publish(channel, 'g ' .. token .. ' ' .. number) then
+  if not announce_grant(token, channel, number) then
     redis.call('DEL', KEYS[LOCK])
     return false
   end
-  if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
   return true
 end
 
@@ -56,7 +55,7 @@ local function serve(caller, me, was_held)
       end
       if hand_over(token, channel, grant_ttl, caller.retention, number) then
         watch_hand_over(me, caller.entry, channel, grant_ttl)
-        plan_first_turn(caller.others)
+        plan_first_turn(caller.others, wall_us())
         return 'waiter'
       end
     end

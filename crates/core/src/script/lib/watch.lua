@@ -8,7 +8,7 @@ require 'lib/messages'
 -- connection, which may have thousands of waiters and is known to run; else many.
 local NEAR_WATCH_CANDIDATES = 16
 local FAR_WATCH_CANDIDATES = 4096
-local PAGE = 64
+local MAX_PAGE = 64
 local NOBODY = '-' -- in place of the channel that the lock was granted to
 
 local function notify_watch(token, channel, granted, grant_ttl)
@@ -31,6 +31,7 @@ end
 local function name_successor_watch(me, granted, grant_ttl, most)
   local left, skipped = most or FAR_WATCH_CANDIDATES, 0
   local from, to = '0', '0' -- as text, which the server need not format
+  local size = 1
   while left > 0 do
     local page = redis.pcall('ZRANGE', KEYS[QUEUE], from, to, 'WITHSCORES')
     if page.err or #page == 0 then return false end
@@ -41,7 +42,9 @@ local function name_successor_watch(me, granted, grant_ttl, most)
       if named == false then redis.call('ZREM', KEYS[QUEUE], page[i]) else skipped = skipped + 1 end
     end
     left = left - #page / 2
-    from, to = skipped, skipped + math.min(left, PAGE) - 1
+    -- The server formats the score of each entry that it returns, and a watch is usually near.
+    size = math.min(3 * size, MAX_PAGE, left)
+    from, to = skipped, skipped + size - 1
   end
   local last = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'LIMIT', '0', '2')
   last = last[last[1] == OTHERS and 2 or 1]

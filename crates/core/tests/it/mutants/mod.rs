@@ -2,6 +2,7 @@
 
 mod batches;
 mod bodies;
+mod busy;
 mod common_case;
 mod force;
 mod library;
@@ -34,6 +35,11 @@ fn every_broken_script_is_caught() {
 #[test]
 fn every_broken_script_of_shares_is_caught() {
     assert_caught(shares::MUTANTS.iter(), &steps::shares::sequences());
+}
+
+#[test]
+fn every_broken_short_cut_at_a_busy_lock_is_caught() {
+    assert_caught(busy::MUTANTS.iter(), &steps::busy::sequences());
 }
 
 #[expect(clippy::print_stdout, reason = "prints the lines that `witnesses.txt` lacks")]
@@ -133,7 +139,7 @@ fn every_script_has_mutants() {
 }
 
 fn mutants() -> impl Iterator<Item = &'static Mutant> {
-    without_shares().chain(shares::MUTANTS)
+    without_shares().chain(shares::MUTANTS).chain(busy::MUTANTS)
 }
 
 fn without_shares() -> impl Iterator<Item = &'static Mutant> {

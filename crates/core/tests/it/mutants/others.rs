@@ -202,7 +202,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "UNSEEN_REST_US = 20000000",
         "UNSEEN_REST_US = 10000000",
     ),
-    Mutant("no hand-over plans a turn", HANDING, "plan_first_turn(caller.others)", ""),
+    Mutant("no hand-over plans a turn", HANDING, "plan_first_turn(caller.others, wall_us())", ""),
     // They are no waiters.
     Mutant("they are listed as a waiter", &["inspect"], "found[i] ~= OTHERS and", ""),
     Mutant("they are counted as a waiter", &["inspect"], "waiting = waiting - 1", ""),

@@ -182,8 +182,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a value that is no queue cannot be left",
         RELEASE,
-        "redis.pcall('ZREM'",
-        "redis.call('ZREM'",
+        "do redis.pcall('ZREM'",
+        "do redis.call('ZREM'",
     ),
     Mutant(
         "no tombstone is left",

@@ -1,6 +1,7 @@
 //! Events at a few locks on one node, and random sequences of them.
 
 mod batch;
+pub(crate) mod busy;
 mod marker;
 mod queue;
 pub(crate) mod shares;

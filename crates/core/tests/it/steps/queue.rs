@@ -144,7 +144,7 @@ fn channel() -> impl Strategy<Value = Channel> {
 
 /// Tickets as they arise while the clock stands still, and some that only other clients would
 /// write.
-fn ticket() -> impl Strategy<Value = u64> {
+pub(super) fn ticket() -> impl Strategy<Value = u64> {
     prop_oneof![
         8 => START_US - 3..START_US + 8,
         1 => select(vec![0, 1, 5_000_000_000_000_000, 7_000_000_000_000_000]),

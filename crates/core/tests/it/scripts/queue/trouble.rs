@@ -120,6 +120,50 @@ fn a_user_without_a_queue_command_can_still_release() {
     }
 }
 
+/// The release of a holder that has waited, for which the script has a short cut.
+fn release_after_waiting() -> Op {
+    let mut op = release();
+    if let Op::Release { entries, .. } = &mut op {
+        entries.push(entry(live(0)));
+    }
+    op
+}
+
+#[test]
+fn a_holder_that_has_waited_releases_in_spite_of_refusals() {
+    let usual = |[lock_, _, waiting]: [Seen; 3]| [lock_, fence(NOW - 1, 5_000), waiting];
+    let [lock_, number] = served(&carol());
+    let handed = (Next::Waiter, [lock_, number.clone(), nothing()]);
+    let untold = (Next::Nobody, [nothing(), number, nothing()]);
+    let unheard = (Next::Nobody, [nothing(), fence(NOW - 1, 5_000), nothing()]);
+    let deny = |rule| vec!["ACL", "SETUSER", "poor", rule];
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        let _listeners = Listeners::start(&node.server);
+        for (trouble, (next, after)) in [
+            (deny("-zrangebyscore"), &handed),
+            (deny("-zrem"), &handed),
+            (deny("-get"), &handed),
+            (deny("-pubsub"), &unheard),
+            (deny("-publish"), &untold),
+            (deny("resetchannels"), &untold),
+            (vec!["CONFIG", "SET", "maxmemory", "1"], &handed),
+        ] {
+            node.reset();
+            put(&mut node, &usual(before()));
+            let user = ["ACL", "SETUSER", "poor", "reset", "on", "nopass", "~*", "&*", "+@all"];
+            assert!(node.cmd(&user).is_ok());
+            assert!(node.cmd(&trouble).is_ok(), "{kind}: {trouble:?}");
+            assert!(node.cmd(&["AUTH", "poor", "x"]).is_ok());
+            let actual = node.ask(&release_after_waiting());
+            assert!(node.cmd(&["AUTH", "default", "x"]).is_ok());
+            let expected = Reply::Released { release: Release::Released(alice()), next: *next };
+            assert_eq!(actual, Ok(expected), "{kind}: {trouble:?}");
+            assert_eq!(node.read_all_keys(&[lock()]).0, after, "{kind}: {trouble:?}");
+        }
+    }
+}
+
 /// A waiter relies on the message that it has the lock.
 #[test]
 fn a_waiter_is_not_notified_of_a_grant_that_the_server_refuses() {

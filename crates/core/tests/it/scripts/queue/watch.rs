@@ -23,8 +23,8 @@ fn cases() -> Vec<LongQueue> {
         cases.push(case(limit, true, Some(dave())));
         cases.push(case(limit, false, None));
     }
-    // A script reads 64 entries at a time.
-    for before in [1, 16, 64, 65, 66, 129] {
+    // The short cut sees 4 entries. Then a script reads 1, 3, 9, 27 and at most 64 at a time.
+    for before in [1, 3, 4, 12, 13, 39, 40, 103, 104, 168] {
         cases.push(LongQueue { before, has_dave: true, is_own: false, watch: Some(carol()) });
     }
     cases
@@ -65,15 +65,20 @@ impl LongQueue {
 
 /// The first case in which the scripts of this node notify other waiters than they should.
 fn first_difference(node: &mut Node, listeners: &mut Listeners) -> Option<usize> {
+    // The short cut of a release is not taken after a number with so few digits.
+    let fences = [nothing(), fence(7, 5_000)];
     cases().iter().position(|case| {
-        node.reset();
-        put(node, &[token(&ours(), 1_000), nothing(), queue(&case.members(), EXTRA)]);
-        node.ask(&case.release()).unwrap();
-        let mark = listeners.mark();
-        node.cmd(&mark);
-        let published: Vec<_> = listeners.published().into_iter().map(|(_, text)| text).collect();
-        listeners.received();
-        published != case.expected()
+        fences.iter().any(|fence| {
+            node.reset();
+            put(node, &[token(&ours(), 1_000), fence.clone(), queue(&case.members(), EXTRA)]);
+            node.ask(&case.release()).unwrap();
+            let mark = listeners.mark();
+            node.cmd(&mark);
+            let published = listeners.published().into_iter().map(|(_, text)| text);
+            let published: Vec<_> = published.collect();
+            listeners.received();
+            published != case.expected()
+        })
     })
 }
 
@@ -118,6 +123,7 @@ fn every_broken_limit_is_caught() {
         ("FAR_WATCH_CANDIDATES = 4096", "FAR_WATCH_CANDIDATES = 4097"),
         ("if own == granted then", "if own then"),
         ("entry = entries[#entries]", "entry = nil"),
+        ("watch_hand_over(nil, own_entry,", "watch_hand_over(nil, nil,"),
         ("from, to = skipped,", "from, to = skipped + 1,"),
         ("return last and ask_to_watch(", "return false and ask_to_watch("),
         ("last[1] == OTHERS and 2 or 1", "1"),

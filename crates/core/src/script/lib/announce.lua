@@ -1,0 +1,11 @@
+-- Telling a waiter that it has the lock.
+require 'lib/messages'
+
+local FORMAT_1_CHANNEL = 23 -- the length of a channel that may belong to a client of wire format 1
+
+-- Returns whether the waiter received the message.
+local function announce_grant(token, channel, number)
+  if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
+  if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
+  return true
+end

@@ -1,0 +1,50 @@
+-- The usual hand-over: the first member of the queue is a live waiter, and the last number is in the
+-- past.
+require 'lib/free_lock'
+require 'lib/announce'
+require 'lib/watch'
+require 'lib/others'
+
+local FRONT = '5' -- entries that are read at once: the first waiter, and likely successor watches
+
+-- Names the successor watch among the entries behind the first. Returns whether it did. It leaves
+-- dead entries to lib/watch.
+local function watch_from_front(front, granted, grant_ttl)
+  for i = 2, #front do
+    local watch = ask_to_watch(front[i], nil, granted, grant_ttl)
+    if watch ~= nil then return watch end
+  end
+  return false
+end
+
+-- Hands the token's lock to that waiter, and removes `own_entry`, with which the token has waited.
+-- Returns whether it did. If not, lib/release decides. pcall: that also deals with refusals.
+local function hand_to_first_waiter(token, own_entry, retention, others)
+  if redis.pcall('GETRANGE', KEYS[LOCK], '0', '255') ~= token then return false end
+  -- Without scores, which the server would have to format.
+  local front = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', FRONT)
+  if #front == 0 then return false end
+  for i = 1, #front do
+    if front[i] == own_entry then return false end
+  end
+  local waiter, channel, grant_ttl = parse_entry(front[1])
+  if not waiter or not is_heard(channel) then return false end
+  local now = clock_digits()
+  if not is_usual(now, redis.pcall('GET', KEYS[FENCE]), now) then return false end
+
+  -- ZREM comes before SET, so that a server that is out of memory still hands locks over.
+  local removed = redis.pcall('ZREM', KEYS[QUEUE], front[1], own_entry)
+  if type(removed) == 'table' then return false end
+  redis.call('SET', KEYS[FENCE], now, 'PX', digits(grant_ttl + retention))
+  redis.call('SET', KEYS[LOCK], waiter, 'PX', grant_ttl)
+  if not announce_grant(waiter, channel, now) then
+    -- The waiter counts as dead. The token gets its lock back, for lib/release to pass it on.
+    redis.call('SET', KEYS[LOCK], token, 'PX', grant_ttl)
+    return false
+  end
+  if not watch_from_front(front, channel, grant_ttl) then
+    watch_hand_over(nil, own_entry, channel, grant_ttl)
+  end
+  plan_first_turn(others, now)
+  return true
+end

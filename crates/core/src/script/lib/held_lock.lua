@@ -1,0 +1,27 @@
+-- The usual way into the queue: one of our tokens holds the lock, and the caller is a new waiter.
+require 'lib/free_lock'
+require 'lib/queue'
+
+-- Adds the caller's entry with the clock as its ticket, and returns the reply. In any other case it
+-- changes nothing and returns nil, and lib/acquire decides. pcall: that also deals with refusals.
+local function join_as_newcomer(request, token, entry)
+  local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
+  local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
+  if not is_ours or holder == token or holder == OTHERS then return end
+  local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
+  if tombstone then return end
+  local now = clock_digits()
+  local fence = redis.pcall('GET', KEYS[FENCE])
+  if not is_usual(now, fence, now) then return end
+
+  -- Only the next turn of other libraries may have a place at this time or later.
+  local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, now, 'LIMIT', '0', '2')
+  if later[later[1] == OTHERS and 2 or 1] then return end
+  local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
+  if has_place then return end
+
+  local ms_left = redis.call('PTTL', KEYS[LOCK])
+  redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
+  local position = redis.call('ZRANK', KEYS[QUEUE], entry)
+  return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}
+end
