@@ -38,7 +38,7 @@ func library(name string, servers []string, ttl time.Duration) (func(key string)
 			return goZero{l}
 		}, err
 	case "go-redis":
-		return func(key string) lock { return &byHand{clients[0], key, rand.Text(), ttl} }, nil
+		return func(key string) lock { return &byHand{client: clients[0], key: key, ttl: ttl} }, nil
 	case "redsync":
 		var pools []driver.Pool
 		for _, client := range clients {
@@ -98,8 +98,16 @@ var (
 		`return redis.call("GET", KEYS[1]) == ARGV[1] and redis.call("PEXPIRE", KEYS[1], ARGV[2]) or 0`)
 )
 
-func (l *byHand) try() (bool, error) { return l.client.SetNX(ctx, l.key, l.token, l.ttl).Result() }
-func (l *byHand) acquire() error     { return poll(l.try) }
+// Each attempt draws a token, as the plain lock in Rust does.
+func (l *byHand) try() (bool, error) {
+	token := rand.Text()
+	held, err := l.client.SetNX(ctx, l.key, token, l.ttl).Result()
+	if held {
+		l.token = token
+	}
+	return held, err
+}
+func (l *byHand) acquire() error { return poll(l.try) }
 func (l *byHand) extend() (bool, error) {
 	return compareAndExpire.Run(ctx, l.client, []string{l.key}, l.token, l.ttl.Milliseconds()).Bool()
 }

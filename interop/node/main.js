@@ -79,7 +79,7 @@ async function count(counter, hold) {
 
 // Returns three times for each hold. The last acquisition ended after the time.
 async function work(key, use, start, end) {
-  const nanoseconds = (from, to) => Math.round((to - from) * 1e6);
+  const written = (hold) => hold.map((time) => Math.round(time * 1e6)).join(":");
   const times = [];
   for (let asked = start; ; asked = performance.now()) {
     const lock = await acquire(key);
@@ -87,9 +87,8 @@ async function work(key, use, start, end) {
     await use();
     const used = performance.now();
     await once.release(lock);
-    const figures = [[asked, acquired], [acquired, used], [used, performance.now()]];
-    times.push(figures.map(([from, to]) => nanoseconds(from, to)).join(":"));
-    if (acquired >= end) return times;
+    times.push([acquired - asked, used - acquired, performance.now() - used]);
+    if (acquired >= end) return times.map(written);
   }
 }
 

@@ -62,10 +62,10 @@ def loop(keys, counter, workers, hold, length):
     hold = int(hold) / 1000
 
     def use():
-        if counter == "-":
-            time.sleep(hold)
-        else:
+        if counter != "-":
             count(counter, hold)
+        elif hold:  # Even a sleep of zero is a system call.
+            time.sleep(hold)
 
     with ThreadPoolExecutor(int(workers)) as pool:
         locks = [Lock(keys.replace("#", str(worker))) for worker in range(int(workers))]
@@ -90,9 +90,9 @@ def work(lock, use, start, end):
         used = time.monotonic_ns()
         if not lock.release():
             raise RuntimeError("lost the lock")
-        times.append(f"{acquired - asked}:{used - acquired}:{time.monotonic_ns() - used}")
+        times.append((acquired - asked, used - acquired, time.monotonic_ns() - used))
         if acquired >= end:
-            return ",".join(times)
+            return ",".join("%d:%d:%d" % hold for hold in times)
         asked = time.monotonic_ns()
 
 

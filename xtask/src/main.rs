@@ -90,7 +90,8 @@ usage: cargo xtask TASK
                                  what happens in its world
   tidy                           check what compilers and lints do not
   dist                           build the packages that users install, in target/dist
-  bench [--install] NAME [ARGS]  run a benchmark: cluster, list, peers, startup, store or waiters
+  bench [--install] NAME [ARGS]  run a benchmark: cluster, instructions, list, peers, startup,
+                                 store or waiters
   interop [--install] [--quick] [PEER...]
                                  run other lock libraries beside tenure, on the same keys
   services [--install]           emulate the services of docs/servers.md, and print what works

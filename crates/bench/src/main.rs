@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cargo xtask bench cluster [--anywhere] [--quick] [--part NAME]
+//! cargo xtask bench instructions [--quick] [--release PATH]
 //! cargo xtask bench list [--keys N] [--locks N]
 //! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [PEER…]
 //! cargo xtask bench peers --rows NAME,NAME,… --merge
@@ -19,13 +20,18 @@
 //! Its parts are `free`, `contended`, `leases`, `throughput` and `footprint`. `--quick` only shows
 //! that it works.
 //!
+//! `instructions` counts those of client and server under callgrind, for tenure and the plain lock.
+//! Without `--quick` it writes `docs/figures/instructions.json`, and the table that is made from it.
+//! `--release` names this program as built from the release dde96b7d, to compare a contended hold.
+//!
 //! `list` lists locks among many other keys and among none, on its own server and its own cluster.
 //!
-//! `peers` compares tenure with the lock libraries of `interop/`, for up to 14 minutes. A run of
-//! all of them writes `docs/figures/peers.json`, with the documents and charts that are made from
-//! it; `--documents` writes only these. A run with `--quick`, `--rows` or the names of some peers
-//! writes nothing, and compares ratios with that file. Rows have the names of their charts. With
-//! `--merge`, the figures of the rows replace those in the file, if it is of the same machine.
+//! `peers` compares tenure with the lock libraries of `interop/`, on the newest Valkey, for about ten
+//! minutes. A run of all of them writes `docs/figures/peers.json` row by row, and then the documents
+//! and charts that are made from it; `--documents` writes only these. A run with `--quick`, `--rows`
+//! or the names of some peers writes `target/peers.json`, and compares ratios with the first file,
+//! which also has the names of the rows. With `--merge`, the figures of the rows replace those in
+//! that file, if it is of the same machine. So it also completes a run that was interrupted.
 //!
 //! The exit code is 0 if all targets are met, 1 if one is missed, 2 for an error, and 3 if the
 //! machine was too busy for a result.
@@ -79,6 +85,7 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let mut options = options::BenchOptions::read(words)?;
     match name.as_str() {
         "cluster" => cluster::run(&mut options),
+        "instructions" => peers::instructions::run(&mut options),
         "list" => list::run(&mut options),
         "startup" => startup::run(&mut options),
         "store" => store::run(&mut options),
@@ -96,4 +103,4 @@ fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     }
 }
 
-const NAMES: &str = "cluster, list, peers, startup, store and waiters";
+const NAMES: &str = "cluster, instructions, list, peers, startup, store and waiters";

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::env;
+use std::fmt::Write;
 use std::io;
 use std::process::Command;
 use std::thread;
@@ -13,18 +14,15 @@ use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
 
 use crate::Trouble;
-use crate::program::Program;
+use crate::program::{Program, ports};
 
 /// The name of the library in the arguments. A program that starts ours calls [`obey_orders`] when
 /// this is its first argument.
 pub const OURS: &str = "tenure";
 
 /// Starts this program again, as ours.
-///
-/// # Errors
-/// Those of the operating system.
-pub fn start(servers: &[Server], ttl: Duration) -> Result<Program, Trouble> {
-    Program::start(OURS, Command::new(env::current_exe()?), servers, ttl)
+pub(crate) fn start(servers: &[Server], ttl: Duration) -> Result<Program, Trouble> {
+    Program::start(OURS, Command::new(env::current_exe()?), &ports(servers), ttl)
 }
 
 /// Obeys orders from the standard input until it ends. The arguments are servers and TTL.
@@ -148,11 +146,25 @@ async fn take_turns(
         let counter = (*counter != "-").then(|| (Raw::tcp(port), (*counter).to_owned()));
         all.spawn(work(locks, counter, hold, start, end));
     }
-    let mut figures = "figures".to_owned();
-    while let Some(one) = all.join_next().await {
-        figures = format!("{figures} {}", one??);
+    let mut workers = Vec::new();
+    while let Some(times) = all.join_next().await {
+        workers.push(times??);
     }
-    Ok(figures)
+    figures(&workers)
+}
+
+/// The answer to a `loop`. It is written when all workers have ended, so that it delays none.
+fn figures(workers: &[Vec<[Duration; 3]>]) -> Result<String, Trouble> {
+    let mut text = "figures".to_owned();
+    for holds in workers {
+        let mut separator = ' ';
+        for hold in holds {
+            let [acquire, held, release] = hold.map(|time| time.as_nanos());
+            write!(text, "{separator}{acquire}:{held}:{release}")?;
+            separator = ',';
+        }
+    }
+    Ok(text)
 }
 
 /// The first server has the counters.
@@ -167,7 +179,7 @@ async fn work(
     hold: Duration,
     start: Instant,
     end: Instant,
-) -> Result<String, Trouble> {
+) -> Result<Vec<[Duration; 3]>, Trouble> {
     let mut times = Vec::new();
     let mut asked = start;
     for lock in locks.iter().cycle() {
@@ -187,8 +199,7 @@ async fn work(
         }
         asked = Instant::now();
     }
-    let hold = |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
-    Ok(times.iter().map(hold).collect::<Vec<_>>().join(","))
+    Ok(times)
 }
 
 /// Adds one to a number in three steps, which would lose updates of another holder.

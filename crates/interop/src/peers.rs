@@ -1,13 +1,14 @@
 //! The libraries beside tenure.
 
 use std::env;
+use std::process::Command;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
 use tenure_testkit::Server;
 
 use crate::Trouble;
-use crate::program::Program;
+use crate::program::{Program, ports};
 use crate::toolchains::Toolchain;
 
 /// A library, with a program in `interop/` that uses it.
@@ -33,7 +34,19 @@ impl Peer {
     /// # Errors
     /// Those of the operating system.
     pub fn start(&self, servers: &[Server], ttl: Duration) -> Result<Program, Trouble> {
-        Program::start(self.name, self.toolchain.program(), servers, ttl)
+        Program::start(self.name, self.command(), &ports(servers), ttl)
+    }
+
+    /// The command that starts its program, without the arguments.
+    #[must_use]
+    pub fn command(&self) -> Command {
+        self.toolchain.program()
+    }
+
+    /// Whether it is a library for Rust.
+    #[must_use]
+    pub fn is_rust(&self) -> bool {
+        self.toolchain == Toolchain::Rust
     }
 
     /// The version of the library, or of the client of a lock that is written by hand.

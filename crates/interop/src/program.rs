@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -15,23 +15,26 @@ use crate::Trouble;
 pub struct Program {
     name: &'static str,
     child: Child,
-    orders: ChildStdin,
+    orders: Option<ChildStdin>,
     answers: Receiver<(Instant, String)>,
 }
 
 impl Program {
-    /// Starts a program that knows the library by this name.
-    pub(crate) fn start(
+    /// Starts a program that knows the library by this name, for servers at these ports of
+    /// 127.0.0.1.
+    ///
+    /// # Errors
+    /// Those of the operating system.
+    pub fn start(
         name: &'static str,
         mut command: Command,
-        servers: &[Server],
+        ports: &[u16],
         ttl: Duration,
     ) -> Result<Self, Trouble> {
-        let ports = servers.iter().filter_map(Server::port);
-        let addresses: Vec<String> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
+        let addresses: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         command.args([name, &addresses.join(","), &ttl.as_millis().to_string()]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let orders = child.stdin.take().ok_or("no pipe")?;
+        let orders = child.stdin.take();
         let output = BufReader::new(child.stdout.take().ok_or("no pipe")?);
         let (sender, answers) = channel();
         thread::spawn(move || {
@@ -48,7 +51,8 @@ impl Program {
     /// # Errors
     /// If the program has ended.
     pub fn order(&mut self, order: &str) -> Result<(), Trouble> {
-        writeln!(self.orders, "{order}").map_err(|e| format!("{}: {order}: {e}", self.name).into())
+        let orders = self.orders.as_mut().ok_or("no pipe")?;
+        writeln!(orders, "{order}").map_err(|e| format!("{}: {order}: {e}", self.name).into())
     }
 
     /// Waits for the next answer; `None` if there is none within `limit`.
@@ -92,12 +96,33 @@ impl Program {
         Err(format!("{}: {order}: {answer}, not {wanted}", self.name).into())
     }
 
+    /// Ends its input, and waits until it has ended by itself.
+    ///
+    /// # Errors
+    /// If it does not end in time, or fails.
+    pub fn finish(mut self) -> Result<(), Trouble> {
+        self.orders = None;
+        if self.answers.recv_timeout(PATIENCE) != Err(RecvTimeoutError::Disconnected) {
+            return Err(format!("{} does not end with its input", self.name).into());
+        }
+        let status = self.child.wait()?;
+        if !status.success() {
+            return Err(format!("{} ended with {status}", self.name).into());
+        }
+        Ok(())
+    }
+
     /// Kills the process, as a crash would.
     pub(crate) fn kill(&mut self) {
         // Fails if the process has already ended.
         _ = self.child.kill();
         _ = self.child.wait();
     }
+}
+
+/// The ports at which the servers listen.
+pub fn ports(servers: &[Server]) -> Vec<u16> {
+    servers.iter().filter_map(Server::port).collect()
 }
 
 /// How long a worker waited for the lock, had it, and released it.

@@ -1,10 +1,11 @@
 //! The libraries, each used as its documentation says.
 
 use std::error::Error;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
-use redis::{ExistenceCheck, Script, SetExpiry, SetOptions};
+use redis::{AsyncConnectionConfig, ExistenceCheck, Script, SetExpiry, SetOptions};
 use rlock::LeaseState;
 use rlock::async_lock::RLockGuard;
 
@@ -23,10 +24,7 @@ impl Library {
     pub async fn connect(name: &str, urls: &[String], ttl: Duration) -> Result<Self, Failure> {
         let first = urls[0].as_str();
         Ok(match name {
-            "redis-rs" => {
-                let client = redis::Client::open(first)?;
-                Self::RedisRs(client.get_multiplexed_async_connection().await?, ttl)
-            }
+            "redis-rs" => Self::RedisRs(connect(first).await?, ttl),
             "rslock" => Self::Rslock(rslock::LockManager::new(urls.to_vec()), ttl),
             "rlock" => {
                 let options = rlock::AcquireOptions::builder().ttl(ttl);
@@ -40,6 +38,15 @@ impl Library {
     pub fn lock(&self, key: &str) -> Lock {
         Lock { library: self.clone(), key: key.to_owned(), held: None }
     }
+}
+
+/// Opens a connection of redis-rs. Its default time limits are too short under callgrind.
+pub async fn connect(url: &str) -> Result<MultiplexedConnection, Failure> {
+    let limit = Some(Duration::from_secs(60));
+    let config = AsyncConnectionConfig::new();
+    let config = config.set_connection_timeout(limit).set_response_timeout(limit);
+    let client = redis::Client::open(url)?;
+    Ok(client.get_multiplexed_async_connection_with_config(&config).await?)
 }
 
 /// A lock at one key. An answer is false if another client holds it.
@@ -57,14 +64,14 @@ enum Held {
 
 impl Lock {
     pub async fn try_acquire(&mut self) -> Result<bool, Failure> {
-        self.held = match &self.library {
+        self.held = match &mut self.library {
             Library::RedisRs(connection, ttl) => {
                 let token = format!("{:032x}", rand::random::<u128>());
                 let options = SetOptions::default()
                     .conditional_set(ExistenceCheck::NX)
                     .with_expiration(SetExpiry::PX(ttl.as_millis() as u64));
                 let set = redis::Cmd::set_options(&self.key, &token, options);
-                let set: Option<String> = set.query_async(&mut connection.clone()).await?;
+                let set: Option<String> = set.query_async(connection).await?;
                 set.map(|_| Held::RedisRs(token))
             }
             Library::Rslock(manager, ttl) => {
@@ -101,12 +108,11 @@ impl Lock {
     }
 
     pub async fn extend(&mut self) -> Result<bool, Failure> {
-        match (&self.library, &self.held) {
+        match (&mut self.library, &self.held) {
             (Library::RedisRs(connection, ttl), Some(Held::RedisRs(token))) => {
-                let extend = Script::new(COMPARE_AND_EXPIRE);
-                let mut extend = extend.key(&self.key);
+                let mut extend = COMPARE_AND_EXPIRE.key(&self.key);
                 extend.arg(token).arg(ttl.as_millis() as u64);
-                Ok(extend.invoke_async(&mut connection.clone()).await?)
+                Ok(extend.invoke_async(connection).await?)
             }
             (Library::Rslock(manager, ttl), Some(Held::Rslock(lock))) => {
                 let mut once = manager.clone();
@@ -120,11 +126,10 @@ impl Lock {
     }
 
     pub async fn release(&mut self) -> Result<bool, Failure> {
-        match (&self.library, self.held.take()) {
+        match (&mut self.library, self.held.take()) {
             (Library::RedisRs(connection, _), Some(Held::RedisRs(token))) => {
-                let release = Script::new(COMPARE_AND_DELETE);
-                let mut release = release.key(&self.key);
-                Ok(release.arg(token).invoke_async(&mut connection.clone()).await?)
+                let mut release = COMPARE_AND_DELETE.key(&self.key);
+                Ok(release.arg(token).invoke_async(connection).await?)
             }
             // Neither library says whether it still had the lock.
             (_, Some(Held::Rslock(lock))) => {
@@ -148,7 +153,13 @@ fn unless_unavailable<T>(result: Result<T, rslock::LockError>) -> Result<Option<
     }
 }
 
-const COMPARE_AND_DELETE: &str =
-    "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0";
-const COMPARE_AND_EXPIRE: &str =
-    "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('PEXPIRE', KEYS[1], ARGV[2]) or 0";
+// `Script::new` hashes the text, which a careful user does once.
+static COMPARE_AND_DELETE: LazyLock<Script> = LazyLock::new(|| {
+    Script::new("return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0")
+});
+static COMPARE_AND_EXPIRE: LazyLock<Script> = LazyLock::new(|| {
+    Script::new(
+        "return redis.call('GET', KEYS[1]) == ARGV[1] \
+         and redis.call('PEXPIRE', KEYS[1], ARGV[2]) or 0",
+    )
+});

@@ -8,7 +8,7 @@ use std::env;
 use std::io::stdin;
 use std::time::Duration;
 
-use self::libraries::{Failure, Library, Lock};
+use self::libraries::{Failure, Library, Lock, connect};
 use self::turns::take_turns;
 
 #[tokio::main]
@@ -17,8 +17,7 @@ async fn main() -> Result<(), Failure> {
     let [_, name, servers, ttl] = args.as_slice() else { return Err("NAME SERVERS TTL".into()) };
     let servers: Vec<String> = servers.split(',').map(|one| format!("redis://{one}")).collect();
     let library = Library::connect(name, &servers, Duration::from_millis(ttl.parse()?)).await?;
-    let counters = redis::Client::open(servers[0].as_str())?;
-    let counters = counters.get_multiplexed_async_connection().await?;
+    let counters = connect(&servers[0]).await?;
     let mut locks = HashMap::new();
     for line in stdin().lines() {
         let line = line?;

@@ -1,5 +1,6 @@
 //! Workers that acquire and release locks.
 
+use std::fmt::Write;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -26,11 +27,25 @@ pub async fn take_turns(
         let lock = lock(&keys.replace('#', &worker.to_string()));
         all.spawn(work(lock, counter.clone(), hold, start, end));
     }
-    let mut figures = "figures".to_owned();
-    while let Some(one) = all.join_next().await {
-        figures = format!("{figures} {}", one??);
+    let mut workers = Vec::new();
+    while let Some(times) = all.join_next().await {
+        workers.push(times??);
     }
-    Ok(figures)
+    figures(&workers)
+}
+
+/// The answer to a `loop`. It is written when all workers have ended, so that it delays none.
+fn figures(workers: &[Vec<[Duration; 3]>]) -> Result<String, Failure> {
+    let mut text = "figures".to_owned();
+    for holds in workers {
+        let mut separator = ' ';
+        for hold in holds {
+            let [acquire, held, release] = hold.map(|time| time.as_nanos());
+            write!(text, "{separator}{acquire}:{held}:{release}")?;
+            separator = ',';
+        }
+    }
+    Ok(text)
 }
 
 /// Returns three times for each hold. The last acquisition ended after the time.
@@ -40,7 +55,7 @@ async fn work(
     hold: Duration,
     start: Instant,
     end: Instant,
-) -> Result<String, Failure> {
+) -> Result<Vec<[Duration; 3]>, Failure> {
     let mut times = Vec::new();
     let mut asked = start;
     loop {
@@ -57,9 +72,7 @@ async fn work(
         }
         times.push([acquired - asked, used - acquired, used.elapsed()]);
         if acquired >= end {
-            let hold =
-                |times: &[Duration; 3]| times.map(|time| time.as_nanos().to_string()).join(":");
-            return Ok(times.iter().map(hold).collect::<Vec<_>>().join(","));
+            return Ok(times);
         }
         asked = Instant::now();
     }

@@ -5,17 +5,25 @@ use std::fs;
 use tenure_testkit::workspace_dir;
 
 use super::chart::chart;
+use super::counts::Counts;
 use super::language::{Bilingual, Language};
 use super::record::Record;
 use super::row::BenchRow;
 use super::side::TENURE;
-use super::summary::summary;
+use super::summary::{price, summary};
 use super::table::table;
 use crate::Trouble;
 
-/// Writes the file of figures, and everything that is made from it.
-pub(super) fn write(record: &Record) -> Result<(), Trouble> {
-    fs::write(workspace_dir().join(FIGURES), record.to_json()?)?;
+/// Writes a record to a file in the workspace.
+pub(super) fn save(record: &Record, path: &str) -> Result<(), Trouble> {
+    let path = workspace_dir().join(path);
+    fs::create_dir_all(path.parent().ok_or("no directory")?)?;
+    Ok(fs::write(path, record.to_json()?)?)
+}
+
+/// Writes the file of instruction counts, and everything that is made from it.
+pub(super) fn write_counts(counts: &Counts) -> Result<(), Trouble> {
+    fs::write(workspace_dir().join(COUNTS), serde_json::to_string_pretty(counts)? + "\n")?;
     write_generated()
 }
 
@@ -32,6 +40,11 @@ pub(super) fn recorded() -> Result<Record, Trouble> {
     let text = fs::read_to_string(workspace_dir().join(FIGURES));
     let text = text.map_err(|e| format!("{FIGURES}: {e}; a full run writes it"))?;
     Ok(serde_json::from_str(&text)?)
+}
+
+fn recorded_counts() -> Result<Counts, Trouble> {
+    let text = fs::read_to_string(workspace_dir().join(COUNTS));
+    Ok(serde_json::from_str(&text.map_err(|e| format!("{COUNTS}: {e}"))?)?)
 }
 
 /// The documents that have generated parts.
@@ -78,10 +91,14 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
     match name {
         "machine" => return Ok(machine(record, language)),
         "summary" => return Ok(summary(record, language)),
+        "price" => return Ok(price(record, language)),
+        "instructions" => return Ok(recorded_counts()?.table(language)),
         _ => {}
     }
     let row = BenchRow::named(name)?;
-    let figures = record.row(row).ok_or_else(|| format!("no figures of {name}"))?;
+    let Some(figures) = record.row(row) else {
+        return Ok(language.of(Bilingual("Not measured.", "未测量。")).to_owned());
+    };
     if !row.has_chart() {
         return Ok(table(row, figures, language));
     }
@@ -114,6 +131,7 @@ fn machine(record: &Record, language: Language) -> String {
 
 /// Where the figures are.
 pub(super) const FIGURES: &str = "docs/figures/peers.json";
+pub(super) const COUNTS: &str = "docs/figures/instructions.json";
 
 const BEGIN: &str = "<!-- figures: ";
 const END: &str = "<!-- end of figures -->";
@@ -121,6 +139,24 @@ const END: &str = "<!-- end of figures -->";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::counts::Count;
+    use crate::peers::side::BASELINE;
+
+    #[test]
+    fn the_files_have_all_rows_and_counts() {
+        let record = recorded().unwrap();
+        for row in BenchRow::ALL {
+            let name = row.name();
+            let has_ours = record.row(row).is_some_and(|row| !row.failures.contains_key(TENURE));
+            assert!(has_ours, "run `cargo xtask bench peers --rows {name} --merge`");
+        }
+        let counts = recorded_counts().unwrap();
+        for count in Count::ALL {
+            for side in [TENURE, BASELINE] {
+                assert!(counts.get(count, side).is_some(), "run `cargo xtask bench instructions`");
+            }
+        }
+    }
 
     #[test]
     fn documents_and_charts_show_the_recorded_figures() {

@@ -20,19 +20,23 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take up to 14 minutes. The speed of a machine changes within seconds, so
+    /// All rows together take about ten minutes. The speed of a machine changes within seconds, so
     /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
-            BenchRow::Pairs | BenchRow::FiveServersPairs => (7, 400),
-            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (11, 100),
-            BenchRow::HotKey | BenchRow::Crowd => (3, 1_500),
+            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => (11, 300),
+            BenchRow::PairsFar => (5, 400),
+            BenchRow::FiveServersPairs => (7, 400),
+            BenchRow::CycleFar => (9, 100),
+            BenchRow::CycleApart | BenchRow::FiveServers => (11, 100),
+            BenchRow::HotKeyFar => (3, 1_500),
+            BenchRow::HotKey => (3, 1_000),
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (1, 6_000),
             BenchRow::Burst | BenchRow::Crash => (3, 0),
-            BenchRow::Semaphore | BenchRow::ReadWrite => (7, 1_500),
+            BenchRow::Semaphore | BenchRow::ReadWrite => (5, 1_500),
             // Every reader is renewed once in that time.
-            BenchRow::Readers => (5, 4_000),
+            BenchRow::Readers => (3, 4_000),
         };
         let time = Duration::from_millis(millis);
         Self {
@@ -48,9 +52,10 @@ impl Extent {
     /// All rows together take a few minutes.
     pub(super) fn quick(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
-            BenchRow::Pairs | BenchRow::FiveServersPairs => (7, 300),
-            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => (9, 100),
-            BenchRow::HotKey | BenchRow::Crowd => (1, 1_000),
+            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => (5, 300),
+            BenchRow::PairsFar | BenchRow::FiveServersPairs => (5, 300),
+            BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
+            BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),

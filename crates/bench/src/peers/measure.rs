@@ -4,39 +4,35 @@ use std::thread;
 use std::time::Duration;
 
 use tenure_interop::{End, Hold, Program, hand_over, longest_gap, new_key};
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::Server;
 
 use super::extent::Extent;
-use super::load::{Load, order_to_share};
+use super::load::{HOT_PROCESSES, Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
 use super::row::BenchRow;
 use super::side::Side;
+use super::stage::{Stage, server_name};
 use crate::Trouble;
 use crate::figures::{median, quantile};
-use crate::placement::start_apart;
 use crate::process::scheduled_time;
 use crate::server::script_stat;
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally. A side
 /// that fails leaves the row.
 pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
-    let count = row.servers();
-    let start = || (0..count).map(|_| Server::builder(ServerKind::Redis70).tcp().start()).collect();
-    // The slow log would count the time in which a client has the server's processor.
-    let is_apart = matches!(row, BenchRow::CycleApart | BenchRow::Readers);
-    let servers: Vec<Server> = start_apart(!is_apart, start)?;
-    let mut record = RowRecord::default();
+    let stage = Stage::start(row)?;
+    let mut record = RowRecord::on(server_name(stage.servers.first().ok_or("no server")?));
     let mut entrants = Vec::new();
     for side in sides.iter().filter(|side| side.takes_part_in(row)) {
-        match Entrant::start(row, *side, &servers, extent) {
+        match Entrant::start(row, *side, &stage, extent) {
             Ok(entrant) => entrants.push(entrant),
             Err(trouble) => record.fail(side.name(), &trouble),
         }
     }
     for _ in 0..extent.rounds {
         entrants.retain_mut(|entrant| {
-            let figures = entrant.go(row, &servers, extent);
+            let figures = entrant.go(row, &stage, extent);
             entrant.settle();
             match &figures {
                 Ok(figures) => record.add(row, entrant.side.name(), figures),
@@ -44,6 +40,9 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
             }
             figures.is_ok()
         });
+        if let Some(network) = &stage.network {
+            record.round_trip_us.push(micros(network.round_trip()).round());
+        }
         // Each round starts with another side, so that each has different neighbours.
         let all = entrants.len().max(1);
         entrants.rotate_left(1 % all);
@@ -59,14 +58,9 @@ struct Entrant {
 
 impl Entrant {
     /// Starts the programs and warms them up.
-    fn start(
-        row: BenchRow,
-        side: Side,
-        servers: &[Server],
-        extent: Extent,
-    ) -> Result<Self, Trouble> {
+    fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
         let count = match row {
-            BenchRow::HotKey | BenchRow::Crowd => HOT_PROCESSES,
+            BenchRow::HotKeyFar | BenchRow::HotKey => HOT_PROCESSES,
             BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
             // Its client is in this process.
             BenchRow::Readers => 0,
@@ -74,7 +68,8 @@ impl Entrant {
             BenchRow::Leases | BenchRow::Crash => 0,
             _ => 1,
         };
-        let programs = (0..count).map(|_| side.start(servers, TTL)).collect::<Result<_, _>>()?;
+        let programs =
+            (0..count).map(|_| side.start(&stage.ports(), TTL)).collect::<Result<_, _>>()?;
         let mut entrant = Self { side, programs };
         if let Some(order) = order_to_share(row) {
             entrant.programs.iter_mut().try_for_each(|program| program.expect(order, "set"))?;
@@ -98,28 +93,29 @@ impl Entrant {
     }
 
     /// Returns the figures of one round, in the order of the row's measures.
-    fn go(
-        &mut self,
-        row: BenchRow,
-        servers: &[Server],
-        extent: Extent,
-    ) -> Result<Vec<f64>, Trouble> {
+    fn go(&mut self, row: BenchRow, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
         match row {
-            BenchRow::Pairs | BenchRow::FiveServersPairs => self.pairs(row, servers, extent),
-            BenchRow::CycleApart | BenchRow::CycleAnywhere | BenchRow::FiveServers => {
+            BenchRow::PairsFar
+            | BenchRow::Pairs
+            | BenchRow::PairsRedis88
+            | BenchRow::PairsRedis70
+            | BenchRow::FiveServersPairs => self.pairs(row, stage, extent),
+            BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => {
                 let workers = self.turn(Load::of(row), extent.time)?;
                 let cycles = workers.iter().flatten().map(|hold| hold.acquire + hold.release);
                 Ok(vec![median(cycles.map(micros))])
             }
             BenchRow::Burst => self.burst(),
-            BenchRow::HotKey | BenchRow::Crowd => self.hot_key(row, servers, extent),
-            BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, servers, extent),
-            BenchRow::Readers => readers::measure(only(servers)?, extent),
-            BenchRow::Leases => self.leases(servers, extent),
+            BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
+            BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
+            BenchRow::Readers => readers::measure(stage.only()?, extent),
+            BenchRow::Leases => self.leases(stage, extent),
             BenchRow::Crash => {
-                let [mut holder, mut waiter] =
-                    [self.side.start(servers, CRASH_TTL)?, self.side.start(servers, CRASH_TTL)?];
-                let after = hand_over((&mut holder, &mut waiter, servers), End::Crash)?;
+                let [mut holder, mut waiter] = [
+                    self.side.start(&stage.ports(), CRASH_TTL)?,
+                    self.side.start(&stage.ports(), CRASH_TTL)?,
+                ];
+                let after = hand_over((&mut holder, &mut waiter, &stage.servers), End::Crash)?;
                 Ok(vec![millis(after)])
             }
         }
@@ -127,41 +123,24 @@ impl Entrant {
 
     /// Lets the workers acquire and release. Returns the holds of each.
     fn turn(&mut self, load: Load, time: Duration) -> Result<Vec<Vec<Hold>>, Trouble> {
-        let Load { workers, is_shared, hold_ms } = load;
-        let key = new_key();
-        let programs = self.programs.len();
-        for (index, program) in self.programs.iter_mut().enumerate() {
-            let keys = if is_shared { key.clone() } else { format!("{key}-{index}-#") };
-            let share = (index..workers).step_by(programs).len();
-            program.order(&format!("loop {keys} - {share} {hold_ms} {}", time.as_millis()))?;
-        }
-        let mut all = Vec::new();
-        for program in &self.programs {
-            all.extend(program.holds(time + PATIENCE)?);
-        }
-        Ok(all)
+        load.run(&mut self.programs, time)
     }
 
     /// The holds of each worker, and the time for which the servers worked meanwhile.
     fn timed_turn(
         &mut self,
         row: BenchRow,
-        servers: &[Server],
+        stage: &Stage,
         extent: Extent,
     ) -> Result<(Vec<Vec<Hold>>, Duration), Trouble> {
-        let before = server_time(servers)?;
+        let before = server_time(&stage.servers)?;
         let workers = self.turn(Load::of(row), extent.time)?;
-        let used = server_time(servers)? - before;
+        let used = server_time(&stage.servers)? - before;
         Ok((workers, used))
     }
 
-    fn pairs(
-        &mut self,
-        row: BenchRow,
-        servers: &[Server],
-        extent: Extent,
-    ) -> Result<Vec<f64>, Trouble> {
-        let (workers, used) = self.timed_turn(row, servers, extent)?;
+    fn pairs(&mut self, row: BenchRow, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
+        let (workers, used) = self.timed_turn(row, stage, extent)?;
         let per_second = counts(&workers)?.iter().sum::<f64>() / extent.time.as_secs_f64();
         // The server has also worked for the holds that began after the time.
         let locks = number(workers.iter().map(Vec::len).sum())?;
@@ -171,10 +150,10 @@ impl Entrant {
     fn hot_key(
         &mut self,
         row: BenchRow,
-        servers: &[Server],
+        stage: &Stage,
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
-        let (workers, used) = self.timed_turn(row, servers, extent)?;
+        let (workers, used) = self.timed_turn(row, stage, extent)?;
         // A wait that ended after the time counts, too: others may have starved the worker.
         let mut waits: Vec<f64> =
             workers.iter().flatten().map(|hold| millis(hold.acquire)).collect();
@@ -190,12 +169,12 @@ impl Entrant {
     fn shares(
         &mut self,
         row: BenchRow,
-        servers: &[Server],
+        stage: &Stage,
         extent: Extent,
     ) -> Result<Vec<f64>, Trouble> {
-        let server = only(servers)?;
+        let server = stage.only()?;
         server.cmd(&["CONFIG", "RESETSTAT"]);
-        let (workers, used) = self.timed_turn(row, servers, extent)?;
+        let (workers, used) = self.timed_turn(row, stage, extent)?;
         let stats = server.cmd(&["INFO", "commandstats"]);
         let scripts = script_stat(stats.text().ok_or("no statistics")?, "calls");
         let mut waits: Vec<f64> =
@@ -216,9 +195,9 @@ impl Entrant {
     }
 
     /// Holds many locks, and looks at what their renewals cost the server.
-    fn leases(&self, servers: &[Server], extent: Extent) -> Result<Vec<f64>, Trouble> {
-        let server = only(servers)?;
-        let mut program = self.side.start(servers, LEASE_TTL)?;
+    fn leases(&self, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
+        let server = stage.only()?;
+        let mut program = self.side.start(&stage.ports(), LEASE_TTL)?;
         let key = new_key();
         let keys: Vec<String> = (0..extent.leases).map(|nth| format!("{key}-{nth}")).collect();
         keys.iter().try_for_each(|key| program.order(&format!("acquire {key}")))?;
@@ -228,9 +207,9 @@ impl Entrant {
                 return Err(answer.into());
             }
         }
-        let before = server_time(servers)?;
+        let before = server_time(&stage.servers)?;
         thread::sleep(extent.time);
-        let used = server_time(servers)? - before;
+        let used = server_time(&stage.servers)? - before;
         let monitor = server.monitor();
         thread::sleep(LEASE_TTL);
         let commands = monitor.stop();
@@ -246,11 +225,6 @@ impl Entrant {
         let percent = used.as_secs_f64() / extent.time.as_secs_f64() * 100.0;
         Ok(vec![percent, number(sent)? / LEASE_TTL.as_secs_f64()])
     }
-}
-
-fn only(servers: &[Server]) -> Result<&Server, Trouble> {
-    let [server] = servers else { return Err("one server expected".into()) };
-    Ok(server)
 }
 
 /// The holds of each worker, without the last: it began after the time.
@@ -283,11 +257,6 @@ const SLOW_START: Duration = Duration::from_millis(50);
 
 const SETTLE: Duration = Duration::from_millis(20);
 const JIT_SETTLE: Duration = Duration::from_millis(100);
-
-/// Longer than any worker waits for the lock after the time is over.
-const PATIENCE: Duration = Duration::from_secs(30);
-
-const HOT_PROCESSES: u32 = 4;
 
 /// The library's default.
 const TTL: Duration = Duration::from_secs(10);

@@ -2,15 +2,19 @@
 
 mod chart;
 mod choice;
+mod counts;
 mod documents;
 mod extent;
+pub(crate) mod instructions;
 mod language;
 mod load;
 mod measure;
+mod network;
 mod readers;
 mod record;
 mod row;
 mod side;
+mod stage;
 mod summary;
 mod table;
 mod targets;
@@ -25,14 +29,14 @@ use self::choice::Choice;
 use self::extent::Extent;
 use self::language::Language;
 use self::measure::measure;
-use self::record::Record;
+use self::record::{Record, RowRecord};
 use self::row::BenchRow;
-use self::side::{BASELINE, Side};
+use self::side::{BASELINE, Side, TENURE};
 use crate::{BenchResult, Trouble};
 
 /// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
 /// documents and charts that are made from it, and `--merge` does so for some rows. Other runs are
-/// compared with that file.
+/// compared with that file. Each row is saved at once, and one that fails does not end the run.
 pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     if words == ["--documents"] {
         return documents::write_generated().map(|()| BenchResult::Pass);
@@ -58,42 +62,70 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let theirs = peers.iter().map(|peer| Side::Peer(*peer));
     let sides: Vec<Side> = [Side::Tenure].into_iter().chain(theirs).chain(control).collect();
 
+    let is_whole = !is_quick && rows.is_none() && peers.len() == named(&[])?.len();
+    let is_published = is_whole || is_merged;
+    let path = if is_published { documents::FIGURES } else { LAST_RUN };
     let mut record = Record::begin(&peers)?;
-    if is_merged {
-        documents::recorded()?.ensure_comparable(&record)?;
-    }
+    let mut file = if is_merged { documents::recorded()? } else { Record::begin(&peers)? };
+    file.ensure_comparable(&record)?;
+    println!("the figures go to {path}");
+    let mut failed = Vec::new();
     for &row in chosen {
-        let began = Instant::now();
         let extent = if is_quick { Extent::quick(row) } else { Extent::full(row) };
-        // A thread for each row, since the processors of the last one remain those of its thread.
-        let figures = thread::scope(|scope| {
-            let row = scope.spawn(|| measure(row, &sides, extent));
-            row.join().map_err(|_| "the benchmark panicked")?
-        })?;
-        println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
-        println!("{}", table::table(row, &figures, Language::English));
-        record.rows.insert(row.name().to_owned(), figures);
+        match measure_and_print(row, &sides, extent) {
+            Ok(figures) => {
+                record.rows.insert(row.name().to_owned(), figures);
+                file.merge(&record);
+                documents::save(&file, path)?;
+            }
+            Err(trouble) => {
+                println!("\n{} failed: {trouble}", row.name());
+                failed.push(row.name());
+            }
+        }
     }
     println!();
     // A quick run is too short and too small for them.
     let are_targets_met = is_quick || targets::are_met(&record);
-    let verdict = if is_merged {
-        let mut file = documents::recorded()?;
-        file.merge(&record);
-        documents::write(&file)?;
-        println!("merged into {}, and what is made from it", documents::FIGURES);
-        BenchResult::Pass
-    } else if !is_quick && rows.is_none() && peers.len() == named(&[])?.len() {
-        documents::write(&record)?;
-        println!("written: {}, and what is made from it", documents::FIGURES);
-        BenchResult::Pass
+    let mut verdict = BenchResult::Pass;
+    if is_published {
+        documents::write_generated()?;
+        println!("written: {path}, and what is made from it");
     } else {
-        match verdict::compare(&record, &documents::recorded()?) {
-            // The margin of the comparison is much wider than that of the control.
-            BenchResult::Pass if are_targets_met => return Ok(BenchResult::Pass),
-            verdict => verdict,
-        }
-    };
-    let verdict = if are_targets_met { verdict } else { BenchResult::Fail };
+        verdict = verdict::compare(&record, &documents::recorded()?);
+    }
+    if !failed.is_empty() {
+        let merge = if is_published { " --merge" } else { "" };
+        let rows = failed.join(",");
+        return Err(format!("some rows failed; repeat them with --rows {rows}{merge}").into());
+    }
+    if !are_targets_met {
+        verdict = BenchResult::Fail;
+    }
+    // The margin of the comparison is much wider than that of the control.
+    if !is_published && verdict == BenchResult::Pass {
+        return Ok(verdict);
+    }
     Ok(if verdict::is_reliable(&record) { verdict } else { BenchResult::NoResult })
 }
+
+/// Fails if the row lacks tenure or the baseline, since it then compares nothing.
+fn measure_and_print(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
+    let began = Instant::now();
+    // A thread for each row, since the processors of the last one remain those of its thread.
+    let figures = thread::scope(|scope| {
+        let row = scope.spawn(|| measure(row, sides, extent));
+        row.join().map_err(|_| "the benchmark panicked")?
+    })?;
+    println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
+    println!("{}", table::table(row, &figures, Language::English));
+    for side in [TENURE, BASELINE] {
+        if let Some(why) = figures.failures.get(side) {
+            return Err(format!("{side}: {why}").into());
+        }
+    }
+    Ok(figures)
+}
+
+/// Where the figures of a run go that the documents do not show.
+const LAST_RUN: &str = "target/peers.json";

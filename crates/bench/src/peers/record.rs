@@ -8,10 +8,11 @@ use std::{fs, thread};
 use serde::{Deserialize, Serialize};
 use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 use tenure_interop::Peer;
-use tenure_testkit::{Server, ServerKind};
+use tenure_testkit::Server;
 
-use super::row::{BenchRow, Better, Measure};
+use super::row::{BenchRow, Better, Measure, NEWEST_VALKEY};
 use super::side::{BASELINE, CONTROL, TENURE};
+use super::stage::server_name;
 use crate::Trouble;
 use crate::figures::median;
 
@@ -33,9 +34,6 @@ impl Record {
     pub(super) fn begin(peers: &[Peer]) -> Result<Self, Trouble> {
         let processors = fs::read_to_string("/proc/cpuinfo")?;
         let model = processors.lines().find_map(|line| line.strip_prefix("model name"));
-        let info = Server::start(ServerKind::Redis70).cmd(&["INFO", "server"]);
-        let version = info.text().unwrap_or_default().lines();
-        let version = version.filter_map(|line| line.strip_prefix("redis_version:")).next();
         let kernel = output("uname", "-r")?;
         let ours = (TENURE.to_owned(), env!("CARGO_PKG_VERSION").to_owned());
         let theirs = peers.iter().map(|peer| Ok((peer.name.to_owned(), peer.version()?)));
@@ -44,7 +42,7 @@ impl Record {
             processor: model.unwrap_or("?").trim_start_matches([' ', '\t', ':']).to_owned(),
             processors: thread::available_parallelism()?.get(),
             system: format!("Linux {}", kernel.split('-').next().unwrap_or_default()),
-            server: format!("Redis {}", version.unwrap_or("?")),
+            server: server_name(&Server::start(NEWEST_VALKEY)),
             versions: theirs.chain([Ok(ours)]).collect::<Result<_, Trouble>>()?,
             rows: BTreeMap::new(),
         })
@@ -54,9 +52,11 @@ impl Record {
     pub(super) fn ensure_comparable(&self, run: &Self) -> Result<(), Trouble> {
         let setting = |of: &Self| {
             let Self { processors, processor, system, server, .. } = of;
-            let versions = run.versions.keys().map(|name| {
-                format!(", {name} {}", of.versions.get(name).map_or("missing", String::as_str))
-            });
+            // A library that only one of them has cannot differ.
+            let mut versions = of.versions.clone();
+            versions.retain(|name, _| self.versions.contains_key(name));
+            versions.retain(|name, _| run.versions.contains_key(name));
+            let versions = versions.iter().map(|(name, version)| format!(", {name} {version}"));
             let versions: String = versions.collect();
             format!("{processors} processors ({processor}), {system}, {server}{versions}")
         };
@@ -73,6 +73,7 @@ impl Record {
         if !self.date.contains(&run.date) {
             self.date = format!("{}, {}", self.date, run.date);
         }
+        self.versions.extend(run.versions.clone());
         self.rows.extend(run.rows.clone());
     }
 
@@ -97,7 +98,13 @@ fn output(program: &str, argument: &str) -> Result<String, Trouble> {
 
 /// The figures of one row.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct RowRecord {
+    /// The product and its version.
+    pub(super) server: String,
+    /// The time of a `PING` through the delaying proxy, after each round.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) round_trip_us: Vec<f64>,
     /// By the names of measure and side: the figure of each round.
     samples: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
     /// By the name of the side: why it has no figures.
@@ -105,6 +112,11 @@ pub(super) struct RowRecord {
 }
 
 impl RowRecord {
+    /// A row on this server, without figures.
+    pub(super) fn on(server: String) -> Self {
+        Self { server, ..Self::default() }
+    }
+
     /// Adds the figures of a round, in the order of the measures.
     pub(super) fn add(&mut self, row: BenchRow, side: &str, figures: &[f64]) {
         for (measure, figure) in row.measures().iter().zip(figures) {
@@ -221,6 +233,16 @@ mod tests {
         assert_eq!(file.date, "Monday, Friday");
         assert!(file.ensure_comparable(&record(BenchRow::Readers, "Friday", "2")).is_err());
         assert!(file.ensure_comparable(&Record { processors: 64, ..run }).is_err());
+    }
+
+    #[test]
+    fn a_merge_may_add_a_library() {
+        let mut file = Record::default();
+        let versions = [("new".to_owned(), "1".to_owned())].into();
+        let run = Record { versions, ..Record::default() };
+        file.ensure_comparable(&run).unwrap();
+        file.merge(&run);
+        assert_eq!(file.versions, run.versions);
     }
 
     #[test]

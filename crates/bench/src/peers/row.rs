@@ -1,23 +1,31 @@
 //! The rows: what is measured.
 
+use tenure_testkit::ServerKind;
+
 use super::language::Bilingual;
 use crate::Trouble;
 
 /// One kind of work, for every library that can do it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BenchRow {
-    /// 256 tasks of one client, each with a lock of its own.
-    Pairs,
-    /// One task at a free lock. The server has its own processor.
-    CycleApart,
-    /// The same, with server and client anywhere.
-    CycleAnywhere,
-    /// Sixteen workers in four processes at one lock.
-    HotKey,
-    /// The same with fifty workers.
-    Crowd,
-    /// A hundred callers arrive at one lock together, and hold it once.
+    /// Sixteen workers in four processes at one lock, with the round trip of a network.
+    HotKeyFar,
+    /// One task at a free lock, with that round trip. Server and network have their own processor.
+    CycleFar,
+    /// 256 tasks of one client, each with a lock of its own, with that round trip.
+    PairsFar,
+    /// A hundred callers arrive at one lock together and hold it once, with that round trip.
     Burst,
+    /// [`Self::HotKeyFar`] over loopback, like all rows below.
+    HotKey,
+    /// [`Self::CycleFar`] over loopback.
+    CycleApart,
+    /// [`Self::PairsFar`] over loopback.
+    Pairs,
+    /// The same on Redis 8.8.
+    PairsRedis88,
+    /// The same on Redis 7.0.
+    PairsRedis70,
     /// Many leases that are held and renewed.
     Leases,
     /// One task at a free lock on five servers.
@@ -35,13 +43,16 @@ pub(super) enum BenchRow {
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 13] = [
-        Self::Pairs,
-        Self::CycleApart,
-        Self::CycleAnywhere,
-        Self::HotKey,
-        Self::Crowd,
+    pub(super) const ALL: [Self; 16] = [
+        Self::HotKeyFar,
+        Self::CycleFar,
+        Self::PairsFar,
         Self::Burst,
+        Self::HotKey,
+        Self::CycleApart,
+        Self::Pairs,
+        Self::PairsRedis88,
+        Self::PairsRedis70,
         Self::Leases,
         Self::FiveServers,
         Self::FiveServersPairs,
@@ -60,12 +71,15 @@ impl BenchRow {
     /// Its name in the file of figures, in documents, and of its charts.
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Pairs => "pairs",
-            Self::CycleApart => "cycle-apart",
-            Self::CycleAnywhere => "cycle-anywhere",
-            Self::HotKey => "hot-key",
-            Self::Crowd => "crowd",
+            Self::HotKeyFar => "hot-key-far",
+            Self::CycleFar => "cycle-far",
+            Self::PairsFar => "pairs-far",
             Self::Burst => "burst",
+            Self::HotKey => "hot-key",
+            Self::CycleApart => "cycle-apart",
+            Self::Pairs => "pairs",
+            Self::PairsRedis88 => "pairs-redis-8.8",
+            Self::PairsRedis70 => "pairs-redis-7.0",
             Self::Leases => "leases",
             Self::FiveServers => "five-servers",
             Self::FiveServersPairs => "five-servers-pairs",
@@ -79,10 +93,12 @@ impl BenchRow {
     /// What each round yields, the most important first.
     pub(super) fn measures(self) -> &'static [Measure] {
         match self {
-            Self::Pairs => &[PAIRS, SERVER_PER_PAIR],
+            Self::PairsFar | Self::Pairs | Self::PairsRedis88 | Self::PairsRedis70 => {
+                &[PAIRS, SERVER_PER_PAIR]
+            }
             Self::FiveServersPairs => &[PAIRS],
-            Self::CycleApart | Self::CycleAnywhere | Self::FiveServers => &[CYCLE],
-            Self::HotKey | Self::Crowd => &HOT_KEY,
+            Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
+            Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
             Self::Leases => &LEASES,
             Self::Crash => &[CRASH],
@@ -97,15 +113,39 @@ impl BenchRow {
         if matches!(self, Self::FiveServers | Self::FiveServersPairs) { 5 } else { 1 }
     }
 
+    pub(super) fn server(self) -> ServerKind {
+        match self {
+            Self::PairsRedis88 => ServerKind::Redis88,
+            Self::PairsRedis70 => ServerKind::Redis70,
+            _ => NEWEST_VALKEY,
+        }
+    }
+
+    /// Whether the sides reach the server through the delaying proxy.
+    pub(super) fn is_far(self) -> bool {
+        matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar | Self::Burst)
+    }
+
     pub(super) fn has_chart(self) -> bool {
-        self.measures().iter().any(|measure| measure.is_in_chart)
+        matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar)
     }
 
     /// Whether two equal sides must have equal figures. Where libraries poll, luck decides, too.
     pub(super) fn has_control(self) -> bool {
-        matches!(self, Self::Pairs | Self::CycleApart | Self::CycleAnywhere)
+        matches!(
+            self,
+            Self::CycleFar
+                | Self::PairsFar
+                | Self::CycleApart
+                | Self::Pairs
+                | Self::PairsRedis88
+                | Self::PairsRedis70
+        )
     }
 }
+
+/// The server of all rows that name no other.
+pub(super) const NEWEST_VALKEY: ServerKind = ServerKind::Valkey91;
 
 /// A figure of each round.
 #[derive(Clone, Copy, Debug)]
@@ -132,16 +172,16 @@ const fn only_in_table(name: &'static str, better: Better, title: Bilingual) -> 
     Measure { name, title, better, is_in_chart: false }
 }
 
-const PAIRS: Measure =
+pub(super) const PAIRS: Measure =
     measure("pairs_per_s", Better::High, Bilingual("locks per second", "每秒加锁释放次数"));
 
-const SERVER_PER_PAIR: Measure = measure(
+pub(super) const SERVER_PER_PAIR: Measure = measure(
     "server_us",
     Better::Low,
     Bilingual("server CPU per lock, µs", "每把锁的服务器 CPU，µs"),
 );
 
-const CYCLE: Measure =
+pub(super) const CYCLE: Measure =
     measure("p50_us", Better::Low, Bilingual("acquire and release, µs", "加锁并释放，µs"));
 
 pub(super) const HOLDS: Measure =
@@ -153,7 +193,7 @@ const WAIT_P50: Measure =
 pub(super) const WAIT_P99: Measure =
     measure("wait_p99_ms", Better::Low, Bilingual("wait p99, ms", "等待 p99，ms"));
 
-const SERVER_PER_HOLD: Measure = measure(
+pub(super) const SERVER_PER_HOLD: Measure = measure(
     "server_ms",
     Better::Low,
     Bilingual("server CPU per hold, ms", "每次持锁的服务器 CPU，ms"),
@@ -187,8 +227,11 @@ const READERS: [Measure; 6] = [
     BYTES_PER_READER,
 ];
 
+pub(super) const SERVED: Measure =
+    measure("served_ms", Better::Low, Bilingual("time to serve all, ms", "全部完成用时，ms"));
+
 const BURST: [Measure; 2] = [
-    measure("served_ms", Better::Low, Bilingual("time to serve all, ms", "全部完成用时，ms")),
+    SERVED,
     measure("idle_max_ms", Better::Low, Bilingual("longest idle time, ms", "最长空闲时间，ms")),
 ];
 

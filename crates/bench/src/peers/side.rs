@@ -1,9 +1,10 @@
 //! The sides: tenure, the other libraries, and one of them twice.
 
+use std::env;
+use std::process::Command;
 use std::time::Duration;
 
-use tenure_interop::{Peer, PeerKind, Program, new_key, start_ours};
-use tenure_testkit::Server;
+use tenure_interop::{OURS, Peer, PeerKind, Program, new_key};
 
 use super::row::BenchRow;
 use crate::Trouble;
@@ -25,15 +26,30 @@ impl Side {
         }
     }
 
+    /// The name by which its program knows the library.
+    pub(super) fn library(self) -> &'static str {
+        match self {
+            Self::Tenure => OURS,
+            Self::Peer(peer) | Self::Control(peer) => peer.name,
+        }
+    }
+
     pub(super) fn takes_part_in(self, row: BenchRow) -> bool {
-        match (self, row) {
-            (Self::Tenure, _) => true,
-            (Self::Peer(peer), _) if row.servers() > 1 => peer.kind == PeerKind::Quorum,
-            (Self::Peer(peer), BenchRow::Leases) => peer.renews,
-            (Self::Peer(peer), BenchRow::Semaphore | BenchRow::ReadWrite) => peer.has_shares,
-            (Self::Peer(_), BenchRow::Readers) => false,
-            (Self::Peer(_), _) => true,
-            (Self::Control(_), row) => row.has_control(),
+        let peer = match self {
+            Self::Tenure => return true,
+            Self::Control(_) => return row.has_control(),
+            Self::Peer(peer) => peer,
+        };
+        match row {
+            BenchRow::HotKeyFar | BenchRow::CycleFar | BenchRow::PairsFar => true,
+            BenchRow::Burst => !SLOW_IN_A_BURST.contains(&peer.name),
+            // These rows compare designs, which other runtimes would only blur.
+            BenchRow::HotKey | BenchRow::CycleApart | BenchRow::Crash => peer.is_rust(),
+            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
+            BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
+            BenchRow::Leases => peer.renews,
+            BenchRow::Semaphore | BenchRow::ReadWrite => peer.has_shares,
+            BenchRow::Readers => false,
         }
     }
 
@@ -45,18 +61,26 @@ impl Side {
         }
     }
 
+    /// The command that starts its program, without the arguments.
+    pub(super) fn command(self) -> Result<Command, Trouble> {
+        match self {
+            Self::Tenure => Ok(Command::new(env::current_exe()?)),
+            Self::Peer(peer) | Self::Control(peer) => Ok(peer.command()),
+        }
+    }
+
     /// Starts a program, and waits until it has acquired and released a lock.
-    pub(super) fn start(self, servers: &[Server], ttl: Duration) -> Result<Program, Trouble> {
-        let mut program = match self {
-            Self::Tenure => start_ours(servers, ttl)?,
-            Self::Peer(peer) | Self::Control(peer) => peer.start(servers, ttl)?,
-        };
+    pub(super) fn start(self, ports: &[u16], ttl: Duration) -> Result<Program, Trouble> {
+        let mut program = Program::start(self.library(), self.command()?, ports, ttl)?;
         let key = new_key();
         program.expect(&format!("acquire {key}"), "held")?;
         program.expect(&format!("release {key}"), "released")?;
         Ok(program)
     }
 }
+
+/// They retry every 100 ms like [`BASELINE`], which stands for them. Each would take many seconds.
+const SLOW_IN_A_BURST: [&str; 4] = ["go-redis", "go-zero", "redislock", "rlock"];
 
 pub(super) const TENURE: &str = "tenure";
 pub(super) const CONTROL: &str = "control";

@@ -4,6 +4,7 @@ use super::language::{Bilingual, Language};
 use super::record::RowRecord;
 use super::row::{BenchRow, Measure};
 use super::side::{BASELINE, CONTROL, TENURE};
+use crate::figures::median;
 
 /// The table of a row, with the sides that are ahead of tenure.
 pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> String {
@@ -28,6 +29,7 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
         lines.push(line(&[vec![side.clone()], vec!["–".to_owned(); heads.len() - 1]].concat()));
     }
     lines.push(String::new());
+    lines.extend(round_trip(record, language));
     lines.extend(failures(record, language));
     lines.extend(control(record, first, language));
     if row != BenchRow::Readers {
@@ -40,6 +42,17 @@ const RATIO_TO: Bilingual = Bilingual("ratio to ", "相对 ");
 
 fn line(cells: &[String]) -> String {
     format!("| {} |", cells.join(" | "))
+}
+
+fn round_trip(record: &RowRecord, language: Language) -> Option<String> {
+    if record.round_trip_us.is_empty() {
+        return None;
+    }
+    let time = shown(median(record.round_trip_us.iter().copied()));
+    Some(match language {
+        Language::English => format!("* Measured round trip: {time} µs."),
+        Language::Chinese => format!("* 实测往返时间：{time} µs。"),
+    })
 }
 
 fn failures(record: &RowRecord, language: Language) -> Vec<String> {

@@ -23,10 +23,9 @@ pub(super) fn compare(run: &Record, recorded: &Record) -> BenchResult {
     let mut result = BenchResult::Pass;
     for (row, before) in ratios(recorded, TENURE).filter(|(row, _)| row.has_control()) {
         let Some((_, ratio)) = ratios(run, TENURE).find(|(of, _)| *of == row) else { continue };
-        let is_cycle = matches!(row, BenchRow::CycleApart | BenchRow::CycleAnywhere);
         let slower = match row.measures().first().map(|first| first.better) {
             Some(Better::High) => before / ratio,
-            _ if is_cycle => ratio / before.max(CYCLE_ON_A_FAST_HOST),
+            _ if row == BenchRow::CycleApart => ratio / before.max(CYCLE_ON_A_FAST_HOST),
             _ => ratio / before,
         };
         let is_met = slower <= MAX_SLOWER;

@@ -1,0 +1,89 @@
+//! The file of instruction counts, and its table.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tenure_testkit::ServerKind;
+
+use super::language::{Bilingual, Language};
+use super::row::NEWEST_VALKEY;
+use super::side::{BASELINE, TENURE};
+use super::table::shown;
+
+/// Whose instructions are counted, and under which load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Count {
+    /// Per lock, while 256 tasks have a lock each.
+    Client,
+    /// The same for the server.
+    Server(ServerKind),
+    /// Of the server per hold, while 16 workers contend for one lock.
+    Contended(ServerKind),
+}
+
+impl Count {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Client,
+        Self::Server(NEWEST_VALKEY),
+        Self::Server(ServerKind::Redis88),
+        Self::Server(ServerKind::Redis70),
+        Self::Contended(NEWEST_VALKEY),
+        Self::Contended(ServerKind::Redis70),
+    ];
+
+    /// Its name in the file.
+    pub(super) fn name(self) -> String {
+        match self {
+            Self::Client => "pairs-client".to_owned(),
+            Self::Server(kind) => format!("pairs-{kind}"),
+            Self::Contended(kind) => format!("hot-key-{kind}"),
+        }
+    }
+
+    fn title(self, language: Language) -> String {
+        let per_lock = language.of(Bilingual("per lock, 256 tasks", "每把锁，256 个任务"));
+        let per_hold = language.of(Bilingual("per hold, 16 workers", "每次持锁，16 个 worker"));
+        match self {
+            Self::Client => format!("{per_lock} | {}", language.of(Bilingual("client", "客户端"))),
+            Self::Server(kind) => format!("{per_lock} | {}", product(kind)),
+            Self::Contended(kind) => format!("{per_hold} | {}", product(kind)),
+        }
+    }
+}
+
+fn product(kind: ServerKind) -> &'static str {
+    match kind {
+        ServerKind::Redis70 => "Redis 7.0",
+        ServerKind::Redis88 => "Redis 8.8",
+        ServerKind::Valkey91 => "Valkey 9.1",
+    }
+}
+
+/// Instructions, by the names of count and side.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Counts(BTreeMap<String, BTreeMap<String, f64>>);
+
+impl Counts {
+    pub(super) fn add(&mut self, count: Count, side: &str, instructions: f64) {
+        self.0.entry(count.name()).or_default().insert(side.to_owned(), instructions.round());
+    }
+
+    pub(super) fn get(&self, count: Count, side: &str) -> Option<f64> {
+        self.0.get(&count.name())?.get(side).copied()
+    }
+
+    pub(super) fn table(&self, language: Language) -> String {
+        let head = language.of(Bilingual(
+            "| instructions | of | tenure | plain lock | ratio |",
+            "| 指令数 | 进程 | tenure | 简单锁 | 比值 |",
+        ));
+        let mut lines = vec![head.to_owned(), "|---|---|---:|---:|---:|".to_owned()];
+        for count in Count::ALL {
+            let Some(ours) = self.get(count, TENURE) else { continue };
+            let Some(plain) = self.get(count, BASELINE) else { continue };
+            let figures = [ours, plain, ours / plain].map(shown).join(" | ");
+            lines.push(format!("| {} | {figures} |", count.title(language)));
+        }
+        lines.join("\n")
+    }
+}

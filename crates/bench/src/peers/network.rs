@@ -1,0 +1,247 @@
+//! A proxy on loopback that gives a server the round trip of a network.
+//!
+//! One thread serves all connections, and waits on a kernel timer. The timers of tokio count whole
+//! milliseconds, and a thread for each connection would take processor time from the sides.
+
+use std::collections::{HashMap, VecDeque};
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::buffer::spare_capacity;
+use rustix::event::epoll;
+use rustix::io::Errno;
+use rustix::process::{Resource, getrlimit, setrlimit};
+use rustix::time::{
+    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
+    timerfd_settime,
+};
+use tenure_testkit::Raw;
+
+use crate::Trouble;
+
+/// A running proxy, which ends on drop.
+#[derive(Debug)]
+pub(super) struct Network {
+    port: u16,
+    /// In each direction.
+    delay_ns: Arc<AtomicU64>,
+    /// The thread ends when this is closed.
+    _lifeline: UnixStream,
+}
+
+impl Network {
+    /// Starts a proxy, as yet without a delay, for the server at this port.
+    pub(super) fn start(server: u16) -> Result<Self, Trouble> {
+        // Some libraries open a connection for each worker, and each takes two descriptors here.
+        let mut descriptors = getrlimit(Resource::Nofile);
+        descriptors.current = descriptors.maximum;
+        setrlimit(Resource::Nofile, descriptors)?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let port = listener.local_addr()?.port();
+        let delay_ns = Arc::new(AtomicU64::new(0));
+        let (ours, theirs) = UnixStream::pair()?;
+        let shared = Arc::clone(&delay_ns);
+        thread::spawn(move || {
+            let relay = Relay::new(server, shared);
+            if let Err(trouble) = relay.and_then(|relay| relay.run(&listener, &theirs)) {
+                eprintln!("bench: the delaying proxy failed: {trouble}");
+            }
+        });
+        Ok(Self { port, delay_ns, _lifeline: ours })
+    }
+
+    /// Finds the delay with which a `PING` takes `round_trip`. Loopback and the waking of
+    /// processors take their part of it.
+    pub(super) fn adjust_to(&self, round_trip: Duration) -> Result<(), Trouble> {
+        let mut delay = Duration::ZERO;
+        for _ in 0..CORRECTIONS {
+            delay = (delay + round_trip / 2).saturating_sub(self.round_trip() / 2);
+            self.set_delay(delay)?;
+        }
+        Ok(())
+    }
+
+    fn set_delay(&self, delay: Duration) -> Result<(), Trouble> {
+        self.delay_ns.store(delay.as_nanos().try_into()?, Ordering::Relaxed);
+        Ok(())
+    }
+
+    pub(super) fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// The median time of a `PING`.
+    pub(super) fn round_trip(&self) -> Duration {
+        let mut connection = Raw::tcp(self.port);
+        let mut times = [Duration::ZERO; PINGS];
+        for time in &mut times {
+            let began = Instant::now();
+            connection.cmd(&["PING"]);
+            *time = began.elapsed();
+        }
+        times.sort();
+        times[PINGS / 2]
+    }
+}
+
+/// The state of the proxy's thread.
+struct Relay {
+    server: u16,
+    delay_ns: Arc<AtomicU64>,
+    epoll: OwnedFd,
+    timer: OwnedFd,
+    /// By the numbers of their events.
+    directions: HashMap<u64, Direction>,
+    next_number: u64,
+    /// The earliest first, since all have the same delay.
+    under_way: VecDeque<Packet>,
+}
+
+/// Half of a connection.
+struct Direction {
+    from: Rc<TcpStream>,
+    to: Rc<TcpStream>,
+}
+
+struct Packet {
+    due: Instant,
+    to: Rc<TcpStream>,
+    /// None at the end of the stream.
+    bytes: Vec<u8>,
+}
+
+impl Relay {
+    fn new(server: u16, delay_ns: Arc<AtomicU64>) -> Result<Self, Trouble> {
+        Ok(Self {
+            server,
+            delay_ns,
+            epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
+            timer: timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?,
+            directions: HashMap::new(),
+            next_number: FIRST_DIRECTION,
+            under_way: VecDeque::new(),
+        })
+    }
+
+    fn run(mut self, listener: &TcpListener, lifeline: &UnixStream) -> Result<(), Trouble> {
+        self.watch(lifeline, LIFELINE)?;
+        self.watch(listener, LISTENER)?;
+        self.watch(&self.timer, TIMER)?;
+        let mut events = Vec::with_capacity(256);
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            match epoll::wait(&self.epoll, spare_capacity(&mut events), None) {
+                Ok(_) | Err(Errno::INTR) => {}
+                Err(e) => return Err(e.into()),
+            }
+            for event in events.drain(..) {
+                match event.data.u64() {
+                    LIFELINE => return Ok(()),
+                    LISTENER => self.connect(listener.accept()?.0)?,
+                    TIMER => {}
+                    number => self.receive(number, &mut buffer)?,
+                }
+            }
+            self.deliver()?;
+        }
+    }
+
+    fn watch(&self, source: impl AsFd, number: u64) -> io::Result<()> {
+        let number = epoll::EventData::new_u64(number);
+        Ok(epoll::add(&self.epoll, source, number, epoll::EventFlags::IN)?)
+    }
+
+    fn connect(&mut self, client: TcpStream) -> io::Result<()> {
+        let client = Rc::new(client);
+        let server = Rc::new(TcpStream::connect((Ipv4Addr::LOCALHOST, self.server))?);
+        self.add(Direction { from: Rc::clone(&client), to: Rc::clone(&server) })?;
+        self.add(Direction { from: server, to: client })
+    }
+
+    fn add(&mut self, direction: Direction) -> io::Result<()> {
+        direction.from.set_nodelay(true)?;
+        self.watch(&direction.from, self.next_number)?;
+        self.directions.insert(self.next_number, direction);
+        self.next_number += 1;
+        Ok(())
+    }
+
+    fn receive(&mut self, number: u64, buffer: &mut [u8]) -> Result<(), Trouble> {
+        let direction = self.directions.get(&number).ok_or("an event of no connection")?;
+        // A connection that was reset has ended, too.
+        let length = direction.from.as_ref().read(buffer).unwrap_or(0);
+        self.under_way.push_back(Packet {
+            due: Instant::now() + Duration::from_nanos(self.delay_ns.load(Ordering::Relaxed)),
+            to: Rc::clone(&direction.to),
+            bytes: buffer.get(..length).unwrap_or_default().to_vec(),
+        });
+        if length == 0 {
+            epoll::delete(&self.epoll, &direction.from)?;
+            self.directions.remove(&number);
+        }
+        Ok(())
+    }
+
+    /// Sends the packets that are due, and sets the timer for the next one.
+    fn deliver(&mut self) -> Result<(), Trouble> {
+        // Zero stops the timer. Any setting also clears its last event.
+        let mut wait = Duration::ZERO;
+        while let Some(packet) = self.under_way.front() {
+            wait = packet.due.saturating_duration_since(Instant::now());
+            if !wait.is_zero() {
+                break;
+            }
+            // Both fail if the receiver is gone, which ends the other direction.
+            if packet.bytes.is_empty() {
+                _ = packet.to.shutdown(Shutdown::Write);
+            } else {
+                _ = packet.to.as_ref().write_all(&packet.bytes);
+            }
+            self.under_way.pop_front();
+        }
+        let once = Itimerspec { it_interval: Timespec::default(), it_value: wait.try_into()? };
+        timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
+        Ok(())
+    }
+}
+
+const CORRECTIONS: usize = 5;
+const PINGS: usize = 101;
+
+// The numbers of events.
+const LIFELINE: u64 = 0;
+const LISTENER: u64 = 1;
+const TIMER: u64 = 2;
+const FIRST_DIRECTION: u64 = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_and_the_end_of_a_stream_arrive_in_order_and_never_early() {
+        let delay = Duration::from_millis(20);
+        let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let network = Network::start(server.local_addr().unwrap().port()).unwrap();
+        network.set_delay(delay).unwrap();
+        let mut client = TcpStream::connect((Ipv4Addr::LOCALHOST, network.port())).unwrap();
+        let began = Instant::now();
+        client.write_all(b"one, ").unwrap();
+        client.write_all(b"two").unwrap();
+        client.shutdown(Shutdown::Write).unwrap();
+
+        let (mut served, _) = server.accept().unwrap();
+        let request = io::read_to_string(&served).unwrap();
+        served.write_all(request.to_uppercase().as_bytes()).unwrap();
+        drop(served);
+        assert_eq!(io::read_to_string(client).unwrap(), "ONE, TWO");
+        assert!(began.elapsed() >= 2 * delay);
+    }
+}
