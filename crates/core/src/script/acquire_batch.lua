@@ -3,41 +3,81 @@
 -- KEYS    all locks, all queues, all fence keys
 -- ARGV    1 request number, 2 number of callers, 3 TTL (ms), 4 TTL of the fence keys (ms), 5 what
 --         follows the token in the entry of callers that wait or '', 6 others: 'yes', 'no' or '',
---         then all tokens, then all proposals if several servers vote
+--         7 '1' if a lock occurs twice, then all tokens, then all proposals if several servers vote
 -- Replies {request, clock (us), reply, reply, ...}. Each is a reply of acquire.lua with the caller's
 --         position in place of the request number, or {position, 'error', the server's words}. A
 --         caller without a reply has the lock, and its number is its proposal or else the clock.
 -- Atomic  for each lock, as acquire.lua is.
 local request, count, ttl, fence_ttl = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
-local TOKENS = 6
+local TOKENS = 7
 local PROPOSALS = TOKENS + count
+local FENCES = 2 * count
+-- A local is quicker to read than a global.
+local KEYS, ARGV = KEYS, ARGV
 
 require 'lib/free_lock'
 require 'lib/batch'
 local clock = clock_digits()
 local replies = {request, clock}
 
--- Usually one command shows that all locks are free. Then this grants them until a lock occurs a
--- second time, or has an unusual number.
-local granted = 0
-if redis.call('EXISTS', unpack(KEYS, 1, 2 * count)) == 0 then
-  local last_numbers = get_all(2 * count + 1, 3 * count)
-  local is_taken = {}
-  for lock = 1, count do
-    local fence = 2 * count + lock
-    local number = ARGV[PROPOSALS + lock] or clock
-    if is_taken[KEYS[lock]] or not is_usual(number, last_numbers[lock], clock, ttl) then break end
-    redis.call('SET', KEYS[fence], number, 'PX', fence_ttl)
-    redis.call('SET', KEYS[lock], ARGV[TOKENS + lock], 'PX', ttl)
-    is_taken[KEYS[lock]] = true
-    granted = lock
+-- Whether all locks are the usual case: each is free, has no queue, and gets a usual number.
+local function are_usual()
+  if ARGV[7] == '1' or redis.call('EXISTS', unpack(KEYS, 1, 2 * count)) > 0 then return false end
+  local last_numbers = get_all(FENCES + 1, FENCES + count)
+  -- Locks of one earlier batch have the same last number, so one check serves them all.
+  local usual_after = {}
+  local strings = count
+  for i = 1, count do
+    local number = ARGV[PROPOSALS + i] or clock
+    local last = last_numbers[i]
+    if usual_after[last] ~= number then
+      if not is_usual(number, last, clock, ttl) then return false end
+      usual_after[last] = number
+    end
+    if not last then strings = strings - 1 end
+  end
+  -- MGET does not tell another type from a missing key.
+  return strings == count
+    or strings == redis.call('EXISTS', unpack(KEYS, FENCES + 1, FENCES + count))
+end
+
+-- Both ways to grant write a fence key before its lock, so that a refusal leaves no lock behind.
+local function grant_together()
+  -- A list that begins at its full size never has to grow.
+  local words = {unpack(KEYS, 1, 2 * count + 2)}
+  local function set_all(px)
+    words[2 * count + 1] = 'PX'
+    words[2 * count + 2] = px
+    redis.call('MSETEX', ARGV[2], unpack(words))
+  end
+  for i = 1, count do
+    words[2 * i - 1] = KEYS[FENCES + i]
+    words[2 * i] = ARGV[PROPOSALS + i] or clock
+  end
+  set_all(fence_ttl)
+  for i = 1, count do
+    words[2 * i - 1] = KEYS[i]
+    words[2 * i] = ARGV[TOKENS + i]
+  end
+  set_all(ttl)
+end
+
+local function grant_each()
+  for i = 1, count do
+    redis.call('SET', KEYS[FENCES + i], ARGV[PROPOSALS + i] or clock, 'PX', fence_ttl)
+    redis.call('SET', KEYS[i], ARGV[TOKENS + i], 'PX', ttl)
   end
 end
-if granted == count then return replies end
+
+if are_usual() then
+  -- Redis 8.4 and Valkey 9.1 have this command.
+  if may_call('MSETEX', '1', KEYS[1], '') then grant_together() else grant_each() end
+  return replies
+end
 
 require 'lib/arguments'
 require 'lib/acquire'
-return for_each_lock(granted + 1, count, replies, function(i)
+return for_each_lock(count, replies, function(i)
   local token = ARGV[TOKENS + i]
   return acquire({
     request = tostring(i),

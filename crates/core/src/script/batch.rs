@@ -8,7 +8,7 @@ use super::{
     arguments::{self, WordSink},
     reply::{self, MemberReply},
     texts::{ACQUIRE_BATCH, CHECKED_ACQUIRE_BATCH, RELEASE_BATCH},
-    word::CallWord::{Bytes, EntryEnd, Fence, Number, Queue},
+    word::CallWord::{Bytes, EntryEnd, Fence, Number, OfBatch, Queue},
 };
 use crate::{Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token, Ttl};
 
@@ -111,12 +111,46 @@ impl<'a> Batch<'a> {
             None => add(&[policy.retention.into()]),
         }
         add(&[entry.map_or(Bytes(b""), EntryEnd), policy.other_libraries.into()]);
-        members().for_each(|member| add(&[member.token.into()]));
-        members().filter_map(|member| member.number).for_each(|number| add(&[(&number).into()]));
+        if ttl.is_some() {
+            add(&[OfBatch(self, repeats_a_lock)]);
+            members().for_each(|member| add(&[member.token.into()]));
+            self.numbers().for_each(|number| add(&[(&number).into()]));
+        } else {
+            add(&[OfBatch(self, joined_tokens), OfBatch(self, joined_numbers)]);
+        }
         if let Some(check) = check {
             add(&arguments::of_check(check));
         }
     }
+
+    fn numbers(&self) -> impl Iterator<Item = FencingToken> {
+        self.members.iter().filter_map(|member| member.number)
+    }
+}
+
+/// `1` or `0`. The client finds this out, since it takes longer in Lua.
+fn repeats_a_lock(batch: &Batch<'_>) -> String {
+    let mut keys: Vec<_> = batch.members.iter().map(|member| member.key.as_bytes()).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    u8::from(keys.len() < batch.members.len()).to_string()
+}
+
+/// The script compares them as one string, which costs the server less than a word for each.
+fn joined_tokens(batch: &Batch<'_>) -> String {
+    let tokens: Vec<_> = batch.members.iter().map(|member| member.token.as_str()).collect();
+    tokens.join(" ")
+}
+
+fn joined_numbers(batch: &Batch<'_>) -> String {
+    let mut joined = String::new();
+    for number in batch.numbers() {
+        if !joined.is_empty() {
+            joined.push(' ');
+        }
+        joined.push_str(itoa::Buffer::new().format(number.get()));
+    }
+    joined
 }
 
 /// What an op would share with others, and its own part; `None` if it needs a script of its own.

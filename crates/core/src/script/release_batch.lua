@@ -4,47 +4,68 @@
 -- KEYS    all locks, all queues, all fence keys
 -- ARGV    1 request number, 2 number of callers, 3 retention of the fence keys (ms), 4 what follows
 --         the token in the entry of callers that have waited or '', 5 others: 'yes', 'no' or '',
---         then all tokens, then all numbers of the leases if several servers vote
+--         6 all tokens, 7 all numbers of the leases if several servers vote or ''. Both lists are
+--         joined by spaces, which no token contains.
 -- Replies {request, reply, reply, ...}. Each is a reply of release.lua with the caller's position in
 --         place of the request number, or {position, 'error', the server's words}. A caller without
 --         a reply has released its lock, and nobody is next.
 -- Atomic  for each lock, as release.lua is.
 local request, count = ARGV[1], tonumber(ARGV[2])
-local TOKENS = 5
-local NUMBERS = TOKENS + count
+local has_numbers = ARGV[7] ~= ''
 
 require 'lib/batch'
 require 'lib/messages'
 
--- Whether each caller holds a lock of its own, for which nobody waits, and which has its number.
-local function are_alone()
-  if redis.pcall('EXISTS', unpack(KEYS, count + 1, 2 * count)) ~= 0 then return false end
-  local values = get_all(1, count)
-  local numbers = ARGV[NUMBERS + 1] and get_all(2 * count + 1, 3 * count) or {}
-  local is_checked = {}
-  for i = 1, count do
-    if values[i] ~= ARGV[TOKENS + i] or numbers[i] ~= ARGV[NUMBERS + i] then return false end
-    if is_checked[KEYS[i]] then return false end
-    is_checked[KEYS[i]] = true
-  end
-  return true
+-- Whether the keys from `first` on have the values of a list, one for each caller.
+local function have_values(first, list)
+  -- This fails unless all are strings.
+  local are_strings, joined = pcall(table.concat, get_all(first, first + count - 1), ' ')
+  return are_strings and joined == list
 end
 
-if are_alone() then
-  redis.call('DEL', unpack(KEYS, 1, count))
-  if ARGV[NUMBERS + 1] then return for_each_lock(1, count, {request}, notify_all) end
+-- Whether each caller holds a lock for which nobody waits, and which has its number.
+local function are_alone()
+  return redis.pcall('EXISTS', unpack(KEYS, count + 1, 2 * count)) == 0
+    and have_values(1, ARGV[6])
+    and (not has_numbers or have_values(2 * count + 1, ARGV[7]))
+end
+
+-- Does what notify_all does for each lock, with one command that finds the channels with waiters.
+local function notify_all_locks()
+  local channels = {}
+  for i = 1, count do channels[i] = 'tenure:free:' .. KEYS[i] end
+  -- pcall: a refusal lists no channel.
+  local subscribers = redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
+  for i = 1, #subscribers / 2 do
+    if subscribers[2 * i] > 0 then publish(channels[i], 'f') end
+  end
+end
+
+local is_deleted = are_alone()
+if is_deleted and redis.call('DEL', unpack(KEYS, 1, count)) == count then
+  if has_numbers then notify_all_locks() end
   return {request}
 end
 
 require 'lib/arguments'
 require 'lib/release'
-return for_each_lock(1, count, {request}, function(i)
-  local token = ARGV[TOKENS + i]
+local read_token = string.gmatch(ARGV[6], '[^ ]+')
+local read_number = string.gmatch(ARGV[7], '[^ ]+')
+local is_seen = {}
+return for_each_lock(count, {request}, function(i)
+  local token = read_token()
+  local number = read_number()
+  -- If DEL has run, it counted too few keys, so a release occurs twice. The first one is done.
+  if is_deleted and not is_seen[KEYS[i]] then
+    is_seen[KEYS[i]] = true
+    if number then notify_all() end
+    return
+  end
   local entry = given(ARGV[4]) and token .. ARGV[4]
   return release({
     request = tostring(i),
     token = token,
-    number = ARGV[NUMBERS + i],
+    number = number,
     retention = ARGV[3],
     others = given(ARGV[5]),
     entries = {entry},

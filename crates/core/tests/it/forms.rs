@@ -118,6 +118,17 @@ impl Forms {
         *self.0.entry(form).or_default() += 1;
     }
 
+    /// Counts the way in which a batch was granted, from the `INFO commandstats` of its script.
+    pub(crate) fn count_batch(&mut self, statistics: &str) {
+        let has_called = |command: &str| statistics.contains(&format!("cmdstat_{command}:"));
+        if has_called("msetex") {
+            self.add(BATCH_BY_MSETEX);
+        } else if has_called("set") && !has_called("getrange") {
+            // A batch that takes its locks one by one reads each with GETRANGE.
+            self.add(BATCH_BY_SET);
+        }
+    }
+
     /// Proof that the sequences reach the important states: every form occurred, and occurred
     /// often.
     pub(crate) fn assert_often(&self, forms: &[&str], kind: ServerKind) {
@@ -146,6 +157,9 @@ fn released(release: &Release, next: Next) -> &'static str {
         (Release::AlreadyReleased, Next::More) => "already released: more",
     }
 }
+
+pub(crate) const BATCH_BY_MSETEX: &str = "a batch of free locks: MSETEX";
+pub(crate) const BATCH_BY_SET: &str = "a batch of free locks: SET";
 
 /// The forms that the sequences with shares must reach.
 pub(crate) const FORMS_OF_SHARES: [&str; 16] = [

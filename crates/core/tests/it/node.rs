@@ -55,7 +55,12 @@ impl Node {
 
     /// A server with the original scripts.
     pub(crate) fn start(kind: ServerKind) -> Self {
-        let server = Server::builder(kind).shim().start();
+        Self::start_with(kind, &[])
+    }
+
+    /// The same with more arguments for the server.
+    pub(crate) fn start_with(kind: ServerKind, arguments: &[&str]) -> Self {
+        let server = Server::builder(kind).shim().args(arguments).start();
         let mut node = Self { raw: server.raw(), server, shas: BTreeMap::new(), request: 0 };
         node.load(|script| script.text.to_owned());
         for script in script::ALL {
@@ -81,6 +86,19 @@ impl Node {
     pub(crate) fn reset(&mut self) {
         self.set_clock(START_US);
         assert!(self.cmd(&["FLUSHALL"]).is_ok());
+    }
+
+    /// Whether the server knows the command under this name.
+    pub(crate) fn knows(&mut self, command: &str) -> bool {
+        self.cmd(&["COMMAND", "INFO", command]).array()[0] != Value::Nil
+    }
+
+    /// Grants or revokes the permission for `MSETEX`, if the server has that command.
+    pub(crate) fn permit_msetex(&mut self, is_permitted: bool) {
+        if self.knows("MSETEX") {
+            let rule = if is_permitted { "+msetex" } else { "-msetex" };
+            assert!(self.cmd(&["ACL", "SETUSER", "default", rule]).is_ok());
+        }
     }
 
     /// The identity of the server.

@@ -10,7 +10,7 @@ use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
 use tenure_testkit::{Need, ServerKind, Value, needs, scale};
 
-use crate::forms::{FORMS, FORMS_OF_SHARES, Forms};
+use crate::forms::{BATCH_BY_MSETEX, BATCH_BY_SET, FORMS, FORMS_OF_SHARES, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
 use crate::node::{self, Command, Node};
@@ -79,7 +79,12 @@ fn does_as_the_model(kind: ServerKind) {
     if !needs(Need::LongRun) || !needs(Need::ClockShim) {
         return;
     }
-    compare(kind, &sequences(), scale(3_334, 100_000)).assert_often(&FORMS, kind);
+    let forms = compare(kind, &sequences(), scale(3_334, 100_000));
+    forms.assert_often(&FORMS, kind);
+    forms.assert_often(&[BATCH_BY_SET], kind);
+    if kind != ServerKind::Redis70 {
+        forms.assert_often(&[BATCH_BY_MSETEX], kind);
+    }
 }
 
 /// The sequences are the same on every run, except in a soak.
@@ -171,6 +176,8 @@ impl<'a> Pair<'a> {
     /// Runs the steps on a new node and on a new model.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<(), String> {
         self.node.reset();
+        // A server with the command runs both ways to grant a batch.
+        self.node.permit_msetex(steps.len().is_multiple_of(2));
         self.model = Model::new(&self.locks, self.identity.clone());
         self.listeners.restore();
         for (number, step) in (1..).zip(steps) {
@@ -247,9 +254,14 @@ impl<'a> Pair<'a> {
         let batch = Batch::new(ops).unwrap();
         let command = self.node.command(&Call::of_batch(&batch, 7));
         let mark = self.listeners.mark();
-        let (mut replies, looked) = self.send(vec![command, mark]);
+        let reset = vec![b"CONFIG".to_vec(), b"RESETSTAT".to_vec()];
+        let statistics = vec![b"INFO".to_vec(), b"commandstats".to_vec()];
+        let (mut replies, looked) = self.send(vec![reset, command, statistics, mark]);
         let published = self.listeners.published();
-        let replies = node::read_batch(&batch, 7, replies.remove(0))?;
+        if ops.len() > 1 {
+            self.forms.count_batch(replies[2].text().unwrap());
+        }
+        let replies = node::read_batch(&batch, 7, replies.remove(1))?;
         let expected: Vec<_> = expected.into_iter().map(Ok).collect();
         if replies != expected {
             return Err(differ("replies", &replies, &expected));

@@ -38,7 +38,7 @@ impl Arrivals {
             self.add(&command.keys[0], token, argument(7), ticket_in(&command.reply));
         }
         if let (true, Value::Array(replies)) = (command.runs("acquire_batch"), &command.reply) {
-            for (index, token) in command.arguments[6..].iter().enumerate() {
+            for (index, token) in command.arguments[7..].iter().enumerate() {
                 let position = Value::bulk((index + 1).to_string());
                 let is_own =
                     |reply: &&Value| matches!(reply, Value::Array(it) if it[0] == position);

@@ -7,30 +7,25 @@ local function select_lock(i, count)
   LOCK, QUEUE, FENCE = i, count + i, 2 * count + i
 end
 
--- The strings at a range of KEYS: false for a missing key, and an error for another type. One command
--- reads them all if the user may use MGET, which the documented permissions do not require.
+-- Whether the server has this optional command, and the user may call it. Unlike a refused call, the
+-- question leaves no entry in ACL LOG. A server before Redis 7 cannot answer it.
+local function may_call(...)
+  local is_known, is_permitted = pcall(redis.acl_check_cmd, ...)
+  return is_known and is_permitted
+end
+
+-- The strings at a range of KEYS. A key that is missing or has another type gives no string.
 local function get_all(from, to)
-  local is_known, is_permitted = pcall(redis.acl_check_cmd, 'MGET', KEYS[from])
-  if is_known and is_permitted then
-    local values = redis.call('MGET', unpack(KEYS, from, to))
-    local strings = 0
-    for i = 1, #values do
-      if values[i] then strings = strings + 1 end
-    end
-    -- MGET does not tell another type from a missing key.
-    if strings == #values or strings == redis.call('EXISTS', unpack(KEYS, from, to)) then
-      return values
-    end
-  end
+  if may_call('MGET', KEYS[from]) then return redis.call('MGET', unpack(KEYS, from, to)) end
   local values = {}
-  for key = from, to do values[#values + 1] = redis.pcall('GET', KEYS[key]) end
+  for key = from, to do values[key - from + 1] = redis.pcall('GET', KEYS[key]) end
   return values
 end
 
--- Calls `one` for each lock from `first` on, and adds what it returns to the replies. An error at
+-- Calls `one` for each lock, and adds what it returns to the replies. An error at
 -- one lock becomes that lock's reply, and does not affect the others.
-local function for_each_lock(first, count, replies, one)
-  for i = first, count do
+local function for_each_lock(count, replies, one)
+  for i = 1, count do
     select_lock(i, count)
     local has_run, reply = pcall(one, i)
     if not has_run or reply and reply.err then

@@ -3,7 +3,6 @@
 use super::Mutant;
 
 pub(super) const MUTANTS: &[Mutant] = &[
-    Mutant("a batch takes a lock twice", ACQUIRE, "is_taken[KEYS[lock]] or not", "not"),
     Mutant(
         "a batch overlooks queues",
         ACQUIRE,
@@ -15,30 +14,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         ACQUIRE,
         "unpack(KEYS, 1, 2 * count)",
         "unpack(KEYS, 2, 2 * count)",
-    ),
-    Mutant(
-        "a batch skips a lock with an unusual number",
-        ACQUIRE,
-        "ttl) then break end",
-        "ttl) then granted = lock break end",
-    ),
-    Mutant(
-        "a batch gives all free locks to its first caller",
-        ACQUIRE,
-        "ARGV[TOKENS + lock]",
-        "ARGV[TOKENS + 1]",
-    ),
-    Mutant(
-        "a batch knows its first proposal alone",
-        ACQUIRE,
-        "ARGV[PROPOSALS + lock]",
-        "ARGV[PROPOSALS + 1]",
-    ),
-    Mutant(
-        "a batch forgets the proposal for a held lock",
-        ACQUIRE,
-        "proposal = ARGV[PROPOSALS + i],",
-        "",
     ),
     Mutant("nobody in a batch waits", ACQUIRE, "entry = given(ARGV[5]) and token .. ARGV[5],", ""),
     Mutant(
@@ -54,36 +29,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "i, 2 * count + i, count + i",
     ),
     Mutant(
-        "a batch releases a lock twice",
-        RELEASE,
-        "if is_checked[KEYS[i]] then return false end",
-        "",
-    ),
-    Mutant(
-        "a batch releases locks without a look at their queues",
-        RELEASE,
-        "~= 0 then return false end",
-        "~= 0 then end",
-    ),
-    Mutant(
-        "a batch releases another's lock",
-        RELEASE,
-        "values[i] ~= ARGV[TOKENS + i]",
-        "not values[i]",
-    ),
-    Mutant("a batch stores no number", RELEASE, "or numbers[i] ~= ARGV[NUMBERS + i]", ""),
-    Mutant(
         "a batch leaves its last lock",
         RELEASE,
         "unpack(KEYS, 1, count)",
         "unpack(KEYS, 1, math.max(count - 1, 1))",
-    ),
-    Mutant("a batch notifies no waiter", RELEASE, "if ARGV[NUMBERS + 1] then", "if false then"),
-    Mutant(
-        "a batch of undone attempts notifies all",
-        RELEASE,
-        "if ARGV[NUMBERS + 1] then",
-        "if true then",
     ),
     Mutant("nobody in a batch leaves its queue", RELEASE, "entries = {entry},", "entries = {},"),
     Mutant(
@@ -92,24 +41,125 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "retention = ARGV[3],",
         "retention = 600000,",
     ),
+    Mutant("a batch takes a lock twice", ACQUIRE, "ARGV[7] == '1' or", ""),
+    Mutant(
+        "a batch grants a lock with an unusual number",
+        ACQUIRE,
+        "ttl) then return false end",
+        "ttl) then end",
+    ),
+    Mutant(
+        "a batch checks one proposal for each last number",
+        ACQUIRE,
+        "usual_after[last] ~= number",
+        "not usual_after[last]",
+    ),
+    Mutant(
+        "a batch checks its first last number alone",
+        ACQUIRE,
+        "last = last_numbers[i]",
+        "last = last_numbers[1]",
+    ),
     Mutant(
         "a batch overwrites a fence key of another type",
         ACQUIRE,
-        "strings == #values or",
-        "true or",
+        "return strings == count",
+        "return true",
     ),
     Mutant(
-        "a batch writes no number",
+        "a batch forgets the proposal for a held lock",
         ACQUIRE,
-        "redis.call('SET', KEYS[fence], number, 'PX', fence_ttl)",
+        "proposal = ARGV[PROPOSALS + i],",
         "",
     ),
     Mutant(
-        "a batch gives its locks the TTL of their numbers",
+        "SET gives all free locks to the first caller",
         ACQUIRE,
-        "lock], 'PX', ttl)",
-        "lock], 'PX', fence_ttl)",
+        "KEYS[i], ARGV[TOKENS + i]",
+        "KEYS[i], ARGV[TOKENS + 1]",
     ),
+    Mutant(
+        "SET knows the first proposal alone",
+        ACQUIRE,
+        "ARGV[PROPOSALS + i] or clock, 'PX'",
+        "ARGV[PROPOSALS + 1] or clock, 'PX'",
+    ),
+    Mutant(
+        "SET gives numbers the TTL of their locks",
+        ACQUIRE,
+        "or clock, 'PX', fence_ttl)",
+        "or clock, 'PX', ttl)",
+    ),
+    Mutant(
+        "SET gives locks the TTL of their numbers",
+        ACQUIRE,
+        "+ i], 'PX', ttl)",
+        "+ i], 'PX', fence_ttl)",
+    ),
+    Mutant(
+        "MSETEX gives all free locks to the first caller",
+        ACQUIRE,
+        "words[2 * i] = ARGV[TOKENS + i]",
+        "words[2 * i] = ARGV[TOKENS + 1]",
+    ),
+    Mutant(
+        "MSETEX knows the first proposal alone",
+        ACQUIRE,
+        "words[2 * i] = ARGV[PROPOSALS + i]",
+        "words[2 * i] = ARGV[PROPOSALS + 1]",
+    ),
+    Mutant("MSETEX writes no number", ACQUIRE, "set_all(fence_ttl)", ""),
+    Mutant(
+        "MSETEX gives locks the TTL of their numbers",
+        ACQUIRE,
+        "set_all(ttl)",
+        "set_all(fence_ttl)",
+    ),
+    Mutant(
+        "a batch calls MSETEX without permission",
+        ACQUIRE,
+        "return is_known and is_permitted",
+        "return is_known",
+    ),
+    Mutant(
+        "a batch releases a lock twice",
+        RELEASE,
+        "1, count)) == count then",
+        "1, count)) > 0 then",
+    ),
+    Mutant(
+        "a release that occurs twice is never done",
+        RELEASE,
+        "if is_deleted and not is_seen[KEYS[i]] then",
+        "if false then",
+    ),
+    Mutant(
+        "a release that occurs twice notifies no waiter",
+        RELEASE,
+        "if number then notify_all() end return end",
+        "return end",
+    ),
+    Mutant(
+        "a batch releases locks without a look at their queues",
+        RELEASE,
+        "2 * count)) == 0",
+        "2 * count))",
+    ),
+    Mutant(
+        "a batch releases another's lock",
+        RELEASE,
+        "are_strings and joined == list",
+        "are_strings",
+    ),
+    Mutant("a batch stores no number", RELEASE, "not has_numbers or", "true or"),
+    Mutant("a batch notifies no waiter", RELEASE, "if has_numbers then", "if false then"),
+    Mutant(
+        "a batch of undone attempts notifies all",
+        RELEASE,
+        "if has_numbers then",
+        "if true then",
+    ),
+    Mutant("a batch notifies channels without waiters", RELEASE, "subscribers[2 * i] > 0", "true"),
 ];
 
 const ACQUIRE: &[&str] = &["acquire_batch", "checked acquire_batch"];

@@ -1,4 +1,4 @@
-//! Batches where the server refuses a command. The property test covers all other cases.
+//! Batches where the server lacks or refuses a command. The property test covers all other cases.
 
 use tenure_core::script::{Batch, Call, MemberReply};
 
@@ -46,5 +46,94 @@ fn a_replica_reports_no_lock_of_a_batch_as_free() {
         let is_refused =
             |reply: &MemberReply| reply.as_ref().is_err_and(|it| it.contains("READONLY"));
         assert!(replies.len() == 2 && replies.iter().all(is_refused), "{kind}: {replies:?}");
+    }
+}
+
+const NAMES: [&str; 3] = ["one", "two", "three"];
+
+/// Acquires and releases three locks in two batches. Returns the server's `INFO commandstats`.
+fn cycle(node: &mut Node) -> String {
+    let replies = ask(node, &NAMES.map(|name| at(name, acquire(1_000))));
+    assert_eq!(replies, NAMES.map(|_| Ok(granted(NOW))));
+    for name in NAMES {
+        assert_eq!(node.cmd(&["PTTL", name]).int(), 1_000);
+    }
+    let replies = ask(node, &NAMES.map(|name| at(name, release())));
+    assert_eq!(replies, NAMES.map(|_| Ok(released(Release::Released(alice())))));
+    assert_eq!(node.cmd(&["DBSIZE"]).int(), 3, "the fence keys");
+    node.cmd(&["INFO", "commandstats"]).text().unwrap().to_owned()
+}
+
+#[test]
+fn two_commands_grant_a_batch_where_the_server_has_msetex() {
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        let expected = if node.knows("MSETEX") { "_msetex:calls=2," } else { "_set:calls=6," };
+        let statistics = cycle(&mut node);
+        assert!(statistics.contains(expected), "{kind}: {statistics}");
+    }
+}
+
+#[test]
+fn a_user_without_the_optional_commands_is_never_refused() {
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        node.permit_msetex(false);
+        assert!(node.cmd(&["ACL", "SETUSER", "default", "-mget"]).is_ok());
+        assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
+        assert_eq!(node.cmd(&["ACL", "LOG"]).array().len(), 0, "{kind}");
+    }
+}
+
+#[test]
+fn a_batch_does_without_renamed_commands() {
+    for kind in Node::kinds() {
+        let mut arguments = vec!["--rename-command", "MGET", "other-mget"];
+        if Node::start(kind).knows("MSETEX") {
+            arguments.extend(["--rename-command", "MSETEX", "other-msetex"]);
+        }
+        let mut node = Node::start_with(kind, &arguments);
+        assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
+    }
+}
+
+#[test]
+fn a_batch_calls_no_optional_command_where_scripts_cannot_check_permissions() {
+    const AS_BEFORE_REDIS_7: &str = "local redis = {call = redis.call, pcall = redis.pcall}\n";
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        node.load(|script| format!("{AS_BEFORE_REDIS_7}{}", script.text));
+        let statistics = cycle(&mut node);
+        assert!(!statistics.contains("_mget") && !statistics.contains("_msetex"), "{kind}");
+    }
+}
+
+#[test]
+fn a_server_without_memory_grants_no_lock_of_a_batch() {
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
+        let ops = NAMES.map(|name| at(name, acquire(1_000)));
+        let command = node.command(&Call::of_batch(&Batch::new(&ops).unwrap(), 7));
+        let reply = node.pipeline(&[command]).remove(0);
+        assert!(reply.error().is_some_and(|words| words.contains("OOM")), "{kind}: {reply:?}");
+        assert_eq!(node.cmd(&["DBSIZE"]).int(), 0, "{kind}");
+    }
+}
+
+#[test]
+fn the_releases_of_a_quorum_look_for_waiters_once() {
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        ask(&mut node, &NAMES.map(|name| at(name, acquire(1_000))));
+        let mut ops = NAMES.map(|name| at(name, release()));
+        for op in &mut ops {
+            if let Op::Release { number, .. } = op {
+                *number = FencingToken::new(START_US);
+            }
+        }
+        assert!(ask(&mut node, &ops).iter().all(Result::is_ok), "{kind}");
+        let statistics = node.cmd(&["INFO", "commandstats"]);
+        assert!(statistics.text().unwrap().contains("|numsub:calls=1,"), "{kind}: {statistics:?}");
     }
 }
