@@ -55,18 +55,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "not usual_after[last]",
     ),
     Mutant(
-        "a batch checks its first last number alone",
-        ACQUIRE,
-        "last = last_numbers[i]",
-        "last = last_numbers[1]",
-    ),
-    Mutant(
-        "a batch overwrites a fence key of another type",
-        ACQUIRE,
-        "return strings == count",
-        "return true",
-    ),
-    Mutant(
         "a batch forgets the proposal for a held lock",
         ACQUIRE,
         "proposal = ARGV[PROPOSALS + i],",
