@@ -8,7 +8,7 @@ use super::{
     arguments::{self, WordSink},
     reply::{self, MemberReply},
     texts::{ACQUIRE_BATCH, CHECKED_ACQUIRE_BATCH, RELEASE_BATCH},
-    word::CallWord::{Bytes, EntryEnd, Fence, Number, OfBatch, Queue},
+    word::CallWord::{Bytes, Computed, EntryEnd, Fence, Number, Queue},
 };
 use crate::{Entry, FencingToken, LockKey, MarkerCheck, MarkerMode, Op, Place, Policy, Token, Ttl};
 
@@ -112,11 +112,11 @@ impl<'a> Batch<'a> {
         }
         add(&[entry.map_or(Bytes(b""), EntryEnd), policy.other_libraries.into()]);
         if ttl.is_some() {
-            add(&[OfBatch(self, repeats_a_lock)]);
+            add(&[Computed(&|| repeats_a_lock(self))]);
             members().for_each(|member| add(&[member.token.into()]));
             self.numbers().for_each(|number| add(&[(&number).into()]));
         } else {
-            add(&[OfBatch(self, joined_tokens), OfBatch(self, joined_numbers)]);
+            add(&[Computed(&|| joined_tokens(self)), Computed(&|| joined_numbers(self))]);
         }
         if let Some(check) = check {
             add(&arguments::of_check(check));

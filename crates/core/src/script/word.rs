@@ -1,10 +1,9 @@
 //! One key or argument of a script.
 
-use super::Batch;
 use crate::{Entry, FencingToken, LockKey, OtherLibraries, Retention, Token, Ttl};
 
 /// A key or an argument. It borrows from its op, so only a batch allocates.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) enum CallWord<'a> {
     Bytes(&'a [u8]),
     Number(u64),
@@ -18,8 +17,8 @@ pub(super) enum CallWord<'a> {
     Member(&'a Entry, &'a Token),
     /// What follows the token in such a member.
     EntryEnd(&'a Entry),
-    /// What a function computes from a whole batch. To count the words does not call it.
-    OfBatch(&'a Batch<'a>, fn(&Batch<'_>) -> String),
+    /// A word that takes work, which counting the words must not repeat.
+    Computed(&'a dyn Fn() -> String),
 }
 
 impl CallWord<'_> {
@@ -34,7 +33,7 @@ impl CallWord<'_> {
             Self::Shares(key) => write(&key.derived(LockKey::SHARES)),
             Self::Member(entry, token) => write(&entry.slices(token.as_bytes(), &mut digits)),
             Self::EntryEnd(entry) => write(&entry.slices(b"", &mut digits)),
-            Self::OfBatch(batch, compute) => write(&[compute(batch).as_bytes()]),
+            Self::Computed(compute) => write(&[compute().as_bytes()]),
         }
     }
 }
