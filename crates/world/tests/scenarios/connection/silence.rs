@@ -103,3 +103,27 @@ fn one_late_reply_fails_no_single_try() {
     assert!(world.finish(trying).unwrap().is_some());
     assert_eq!(route.connects(), 1);
 }
+
+/// Reproduces: only the check of a waiter's connection is unanswered, so the client looks for a
+/// silence at once. It ends the connection although a try has joined since, which has time to wait.
+#[test]
+fn a_late_check_fails_no_try_that_follows_it() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    let bob = world.client("bob", &server.url());
+    let _held = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
+    let waiter = bob.lock("k").ttl(LONG);
+    let _waiting = bob.start(async move { waiter.acquire().await });
+    world.advance(secs(5));
+    let route = bob.route_to(&server);
+
+    route.delay_replies(ms(300));
+    let checks = server.calls("unsubscribe");
+    world.until("he checks his connection", || server.calls("unsubscribe") > checks);
+    route.delay_replies(ms(0));
+    world.until("he looks for a silence", || route.connects() > 1);
+    let tried = world.finish(bob.lock("free").try_acquire());
+
+    assert!(tried.unwrap().is_some());
+}

@@ -116,7 +116,12 @@ impl SilenceWatch {
                     }
                 }
                 WatchState::Trying(answer) => {
-                    return answer.as_mut().poll(cx).map(|()| Silence::Dead);
+                    ready!(answer.as_mut().poll(cx));
+                    if is_late(self.since, deadline()) {
+                        return Poll::Ready(Silence::Dead);
+                    }
+                    // A request has joined meanwhile, and has time to wait.
+                    WatchState::Waiting(timers.sleep_until(clock::now() + MIN_SILENCE))
                 }
             };
         }
