@@ -1,8 +1,14 @@
 //! The secret value of one attempt.
 
-use std::{borrow::Borrow, fmt, str::FromStr, sync::Arc};
+use std::{
+    borrow::Borrow,
+    fmt,
+    hash::{Hash, Hasher},
+    str::FromStr,
+    sync::Arc,
+};
 
-use crate::{HolderLabel, Share};
+use crate::{Holder, HolderLabel, Share};
 
 /// The value that an attempt writes to the lock's key. Its owner may extend and release the lock.
 ///
@@ -17,8 +23,12 @@ use crate::{HolderLabel, Share};
 /// assert!(!format!("{token:?}").contains("0011"));
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Token(Arc<str>);
+#[derive(Clone, PartialEq, Eq)]
+pub struct Token {
+    text: Arc<str>,
+    /// Whether the text ends with the terms of a share. Each request asks this several times.
+    has_terms: bool,
+}
 
 impl Token {
     /// Creates the token of a new attempt from 128 random bits.
@@ -26,44 +36,71 @@ impl Token {
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {
-        Self(format!("{random:032x}@{}", label.encoded()).into())
+        // Without `format!`, which takes three times as long.
+        let digits = random.to_be_bytes().map(|byte| [hex_digit(byte >> 4), hex_digit(byte & 0xf)]);
+        let secret = str::from_utf8(digits.as_flattened()).unwrap_or_default();
+        let text = [secret, "@", label.encoded()].concat();
+        // In an encoded label, two hex digits follow each `%`.
+        Self { text: text.into(), has_terms: false }
+    }
+
+    fn of_text(text: &str) -> Self {
+        Self { text: text.into(), has_terms: Share::split(text).1.is_some() }
+    }
+
+    /// The holder that others see while this token holds a lock.
+    pub(crate) fn holder(&self) -> Holder {
+        let bare = if self.has_terms { Share::split(&self.text).0 } else { &self.text };
+        Holder::Tenure(HolderLabel::from_encoded(bare.get(SECRET_DIGITS + 1..).unwrap_or_default()))
     }
 
     /// The token as stored at the key. A secret.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
     }
 
     /// The terms of the share, if this is the token of a reader or of a semaphore's permits.
     #[must_use]
     pub fn share(&self) -> Option<Share> {
-        // Each request asks this, and most labels have no `%`.
-        if self.0.contains('%') { Share::split(&self.0).1 } else { None }
+        if self.has_terms { Share::split(&self.text).1 } else { None }
     }
 
     /// The same token with these terms.
     pub(crate) fn with_share(&self, share: Share) -> Self {
-        Self(format!("{}{}", Share::split(&self.0).0, share.suffix()).into())
+        Self::of_text(&format!("{}{}", Share::split(&self.text).0, share.suffix()))
     }
 
     /// The token's bytes. A secret.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
-        self.0.as_bytes()
+        self.text.as_bytes()
+    }
+}
+
+const SECRET_DIGITS: usize = 32;
+
+const fn hex_digit(value: u8) -> u8 {
+    if value < 10 { b'0' + value } else { b'a' + value - 10 }
+}
+
+/// Only the text counts, as [`Borrow`] requires.
+impl Hash for Token {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
     }
 }
 
 /// Allows looking up a token in a map by the text in a message.
 impl Borrow<str> for Token {
     fn borrow(&self) -> &str {
-        &self.0
+        &self.text
     }
 }
 
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let label = self.0.split_once('@').map_or("", |(_, label)| label);
+        let label = self.text.split_once('@').map_or("", |(_, label)| label);
         write!(f, "Token(\u{2026}@{label})")
     }
 }
@@ -74,12 +111,12 @@ impl FromStr for Token {
 
     fn from_str(text: &str) -> Result<Self, TokenError> {
         let (random, label) = text.split_once('@').ok_or(TokenError)?;
-        let hex = random.len() == 32
+        let hex = random.len() == SECRET_DIGITS
             && random.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
         // A space would end the token inside a queue entry.
         let printable = label.bytes().all(|b| b.is_ascii_graphic());
         let short = Share::split(label).0.len() <= HolderLabel::MAX_ENCODED;
-        if hex && printable && short { Ok(Self(text.into())) } else { Err(TokenError) }
+        if hex && printable && short { Ok(Self::of_text(text)) } else { Err(TokenError) }
     }
 }
 
@@ -107,6 +144,19 @@ mod tests {
         assert_eq!(token.as_str(), "00000000000000000000000000000abc@h/1");
         assert!(!format!("{token:?}").contains("abc"), "{token:?}");
         assert_eq!(token.as_str().parse(), Ok(token));
+    }
+
+    #[test]
+    fn a_token_knows_what_others_read_in_its_text() {
+        for label in ["", "h/1", "%p1/2", "a b@c", "订单"] {
+            let bare = Token::new(u128::MAX / 7, &HolderLabel::new(label).unwrap());
+            assert!(bare.as_str().starts_with(&format!("{:032x}@", u128::MAX / 7)));
+            for token in [bare.with_share(Share::READER), bare] {
+                assert_eq!(token.holder(), Holder::from_value(token.as_bytes()));
+                assert_eq!(token.share(), Share::split(token.as_str()).1);
+                assert_eq!(token.as_str().parse(), Ok(token));
+            }
+        }
     }
 
     #[test]

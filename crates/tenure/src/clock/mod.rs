@@ -1,5 +1,6 @@
 //! The lease clock, which does not stop during suspend, and the wall clock for fencing numbers.
 
+mod agenda;
 mod pulse;
 mod timer;
 
@@ -7,6 +8,7 @@ use std::time::SystemTime;
 
 use tenure_core::{NodeTime, Timestamp};
 
+pub(crate) use agenda::Agenda;
 pub(crate) use pulse::Pulse;
 pub(crate) use timer::{Sleep, Timers};
 

@@ -2,7 +2,6 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
     future::Future,
     io,
     pin::Pin,
@@ -13,7 +12,7 @@ use std::{
 
 use tenure_core::Timestamp;
 
-use super::{Pulse, now};
+use super::{Agenda, Pulse, now};
 
 /// The engine's timers. A single alarm is set for the earliest of them.
 ///
@@ -24,7 +23,7 @@ pub(crate) struct Timers {
     alarm: Alarm,
     armed: Cell<Timestamp>,
     pulse: Arc<Pulse>,
-    sleepers: RefCell<BTreeMap<(Timestamp, u64), Waker>>,
+    sleepers: RefCell<Agenda<u64, Waker>>,
     next_id: Cell<u64>,
 }
 
@@ -35,7 +34,7 @@ impl Timers {
             alarm: Alarm::new()?,
             armed: Cell::new(Timestamp::MAX),
             pulse: Arc::clone(pulse),
-            sleepers: RefCell::new(BTreeMap::new()),
+            sleepers: RefCell::new(Agenda::new()),
             next_id: Cell::new(0),
         }))
     }
@@ -71,24 +70,16 @@ impl Timers {
             self.armed.set(Timestamp::MAX);
             let now = now();
             self.pulse.beat(now);
-            loop {
-                let mut sleepers = self.sleepers.borrow_mut();
-                match sleepers.first_entry() {
-                    Some(first) if first.key().0 <= now => {
-                        let waker = first.remove();
-                        drop(sleepers);
-                        waker.wake();
-                    }
-                    Some(first) => {
-                        let at = first.key().0;
-                        drop(sleepers);
-                        self.arm(at)?;
-                        break;
-                    }
-                    None => break,
-                }
+            while let Some(waker) = self.take_due(now) {
+                waker.wake();
             }
+            let next = self.sleepers.borrow_mut().first();
+            self.arm(next)?;
         }
+    }
+
+    fn take_due(&self, now: Timestamp) -> Option<Waker> {
+        self.sleepers.borrow_mut().pop_until(now).map(|(_, _, waker)| waker)
     }
 
     fn arm(&self, at: Timestamp) -> io::Result<()> {
@@ -127,8 +118,7 @@ impl Future for Sleep {
         if now() >= at {
             return Poll::Ready(());
         }
-        let key = (at, self.id);
-        self.timers.sleepers.borrow_mut().insert(key, cx.waker().clone());
+        self.timers.sleepers.borrow_mut().insert(at, self.id, cx.waker().clone());
         self.queued = true;
         match self.timers.arm(at) {
             Ok(()) => Poll::Pending,
@@ -141,7 +131,7 @@ impl Future for Sleep {
 impl Drop for Sleep {
     fn drop(&mut self) {
         if self.queued {
-            self.timers.sleepers.borrow_mut().remove(&(self.at, self.id));
+            self.timers.sleepers.borrow_mut().remove(self.at, self.id);
         }
     }
 }

@@ -22,7 +22,7 @@ use crate::{
     report::NodeReport,
 };
 
-/// One command.
+/// One command. Large requests are boxed, since each command is copied several times.
 #[derive(Debug)]
 pub(crate) enum Command {
     /// Acquire a lock.
@@ -40,16 +40,16 @@ pub(crate) enum Command {
     /// Stop renewing a lease, and leave its key for its TTL.
     Detach { lease: LeaseId, open: OpenRelease },
     /// Release a hold that is not in this client's table.
-    ReleaseByToken { release: ops::Release, reply: NodesReply<Release> },
+    ReleaseByToken { release: Box<ops::Release>, reply: NodesReply<Release> },
     /// Take a lock from any holder.
-    ForceRelease { force: ops::ForceRelease, reply: NodesReply<Release> },
+    ForceRelease { force: Box<ops::ForceRelease>, reply: NodesReply<Release> },
     /// Read the state of a lock. None of its clients uses a longer TTL than `max_ttl`.
     Inspect { inspect: ops::Inspect, max_ttl: Ttl, reply: NodesReply<Inspection> },
     /// Read the record of a job. With `since`, also find out whether a newer one may have been
     /// written within this time.
     ReadRecord { read: ops::ReadRecord, since: Option<Ttl>, reply: NodesReply<RecordRead> },
     /// Write the record of a job.
-    WriteRecord { write: ops::WriteRecord, reply: NodesReply<Recorded> },
+    WriteRecord { write: Box<ops::WriteRecord>, reply: NodesReply<Recorded> },
     /// Ask each node whether it would grant locks with at most this TTL, or this lock if one is
     /// named. With a token, also acquire and release the lock at each node.
     Report {

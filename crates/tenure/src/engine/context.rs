@@ -7,13 +7,15 @@ use tokio::sync::Notify;
 use super::{
     command::Command, contact::Contact, count::OpenCount, inbox::WeakInbox, release::Releases,
 };
-use crate::clock::Timers;
+use crate::{clock::Timers, runtime::calls::Calls};
 
 /// The state of an engine that does not depend on its protocol. Only the engine's thread uses it,
 /// so `Rc` and `Cell` are enough.
 #[derive(Debug)]
 pub(super) struct EngineContext {
     pub(super) timers: Rc<Timers>,
+    /// Runs acquisitions and releases.
+    pub(super) calls: Calls,
     pub(super) releases: Releases,
     pub(super) contact: Contact,
     /// Where a dropped guard sends its release.
@@ -31,6 +33,7 @@ impl EngineContext {
         let releases = Releases::new(&timers, &inbox.status);
         Ok(Self {
             timers,
+            calls: Calls::start(),
             releases,
             contact: Contact::default(),
             inbox,

@@ -2,33 +2,34 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeSet,
+    hash::Hash,
     rc::Rc,
 };
 
 use tenure_core::Timestamp;
 use tokio::sync::Notify;
 
-use crate::clock::Timers;
+use crate::clock::{Agenda, Timers};
 
 /// Due times, for a single task that sleeps until the earliest.
 #[derive(Debug)]
 pub(super) struct DueTimes<I> {
-    due: RefCell<BTreeSet<(Timestamp, I)>>,
+    due: RefCell<Agenda<I>>,
     /// The time until which the task sleeps.
     sleeping_until: Cell<Timestamp>,
     sooner: Notify,
 }
 
-impl<I: Copy + Ord> DueTimes<I> {
+impl<I: Copy + Ord + Hash> DueTimes<I> {
     pub(super) fn new() -> Self {
-        Self { due: RefCell::default(), sleeping_until: Cell::default(), sooner: Notify::new() }
+        let due = RefCell::new(Agenda::new());
+        Self { due, sleeping_until: Cell::default(), sooner: Notify::new() }
     }
 
     /// Adds a due time; [`Timestamp::MAX`] means never.
     pub(super) fn insert(&self, due: Timestamp, id: I) {
         if due != Timestamp::MAX {
-            self.due.borrow_mut().insert((due, id));
+            self.due.borrow_mut().insert(due, id, ());
         }
         self.wake_by(due);
     }
@@ -41,12 +42,12 @@ impl<I: Copy + Ord> DueTimes<I> {
     }
 
     pub(super) fn remove(&self, due: Timestamp, id: I) {
-        self.due.borrow_mut().remove(&(due, id));
+        self.due.borrow_mut().remove(due, id);
     }
 
     /// The earliest due time; [`Timestamp::MAX`] if there is none.
     pub(super) fn first(&self) -> Timestamp {
-        self.due.borrow().first().map_or(Timestamp::MAX, |(due, _)| *due)
+        self.due.borrow_mut().first()
     }
 
     /// Removes and returns, earliest first, up to `most` entries that are due by `end` and that
@@ -58,11 +59,19 @@ impl<I: Copy + Ord> DueTimes<I> {
         goes_along: impl Fn(Timestamp, I) -> bool,
     ) -> Vec<(Timestamp, I)> {
         let mut due = self.due.borrow_mut();
-        let all = due.iter().take_while(|(at, _)| *at <= end);
-        let taken = all.filter(|(at, id)| goes_along(*at, *id)).take(most);
-        let taken: Vec<_> = taken.copied().collect();
-        for one in &taken {
-            due.remove(one);
+        let mut taken = Vec::new();
+        let mut left = Vec::new();
+        while taken.len() < most
+            && let Some((at, id, ())) = due.pop_until(end)
+        {
+            if goes_along(at, id) {
+                taken.push((at, id));
+            } else {
+                left.push((at, id));
+            }
+        }
+        for (at, id) in left {
+            due.insert(at, id, ());
         }
         taken
     }

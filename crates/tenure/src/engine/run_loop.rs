@@ -86,10 +86,10 @@ impl<P: Protocol> RunLoop<P> {
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
             Command::Detach { lease, open: _open } => protocol.detach(lease),
             Command::ReleaseByToken { release, reply } => {
-                self.pass_on(reply, permit, protocol.release_by_token(release));
+                self.pass_on(reply, permit, protocol.release_by_token(*release));
             }
             Command::ForceRelease { force, reply } => {
-                self.pass_on(reply, permit, protocol.force_release(force));
+                self.pass_on(reply, permit, protocol.force_release(*force));
             }
             Command::Inspect { inspect, max_ttl, reply } => {
                 self.pass_on(reply, permit, protocol.inspect(inspect, max_ttl));
@@ -98,7 +98,7 @@ impl<P: Protocol> RunLoop<P> {
                 self.pass_on(reply, permit, protocol.read_record(read, since));
             }
             Command::WriteRecord { write, reply } => {
-                self.pass_on(reply, permit, Rc::clone(self).write_record(write));
+                self.pass_on(reply, permit, Rc::clone(self).write_record(*write));
             }
             Command::Report { key, max_ttl, trial, reply } => {
                 self.pass_on_reports(reply, permit, protocol.report(key, max_ttl, trial));

@@ -302,7 +302,7 @@ impl Lock {
         // Checked like a resumption, since the token may be that of a share.
         let request = self.request(AcquireKind::Resume(token.clone()), ONE_ATTEMPT);
         let request = request.map_err(|(key, error)| ReleaseError::Config { key, error })?;
-        let release = release_by_token(&request, token.clone());
+        let release = Box::new(release_by_token(&request, token.clone()));
         let of = request.key;
         let answer = self.ask_nodes(&of, |reply| Command::ReleaseByToken { release, reply }).await;
         let reason = match answer {
@@ -391,7 +391,7 @@ impl Lock {
         let AcquireRequest { key, policy, .. } = *self.inspected_request()?;
         let token = self.new_token(&key)?;
         let any = self.options.overwrite_data;
-        let force = ops::ForceRelease { key: key.clone(), token, policy, any };
+        let force = Box::new(ops::ForceRelease { key: key.clone(), token, policy, any });
         match self.ask_nodes(&key, |reply| Command::ForceRelease { force, reply }).await? {
             Release::Released(holder) => Ok(Some(holder)),
             Release::Other(found) => Err(InspectError::NotALock { key, found }),

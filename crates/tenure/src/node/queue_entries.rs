@@ -4,11 +4,12 @@
 //! failover. A request can remove only one earlier entry. If that is the wrong one, the waiter
 //! stands in the queue twice, and behind its own dead entry it does not know that it is the first.
 
+use smallvec::SmallVec;
 use tenure_core::{Entry, Place};
 
-/// The entries of the waiter's latest connections, the current one last.
+/// The entries of the waiter's latest connections, the current one last. There is usually one.
 #[derive(Debug, Default)]
-pub(super) struct QueueEntries(Vec<(Entry, Presence)>);
+pub(super) struct QueueEntries(SmallVec<[(Entry, Presence); 1]>);
 
 /// Whether an entry is in the queue, from the least likely to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,8 +53,6 @@ impl QueueEntries {
         if self.0.len() == MAX_ENTRIES {
             self.0.remove(0);
         }
-        // There is usually one entry, and there may be many waiters.
-        self.0.reserve_exact(1);
         self.0.push((entry, presence));
     }
 

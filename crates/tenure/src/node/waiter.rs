@@ -2,10 +2,11 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::{BTreeSet, HashMap},
+    collections::BTreeSet,
     rc::{Rc, Weak},
 };
 
+use foldhash::HashMap;
 use tenure_core::{
     Channel, Entry, FencingToken, GrantProof, Notification, Op, Place, Ticket, Timestamp, Token,
     Ttl,

@@ -54,7 +54,14 @@ pub(crate) fn reply_read() {
 
 /// Records that a caller has sent a command.
 pub(crate) fn command_received() {
-    update(|poll, now| poll.command.close(now));
+    // Most commands of a burst find no window, and need not read the clock.
+    BUSY_POLL.with_borrow_mut(|poll| {
+        if let Some(poll) = poll
+            && poll.command.end.is_some()
+        {
+            poll.command.close(clock::now());
+        }
+    });
 }
 
 /// Called when the runtime is idle. Keeps it from sleeping if an event is expected.

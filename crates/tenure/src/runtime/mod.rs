@@ -2,5 +2,6 @@
 //! tells callers when a table in memory has nothing left to do.
 
 pub(crate) mod busy_poll;
+pub(crate) mod calls;
 pub(crate) mod quiet;
 pub(crate) mod task;

@@ -12,7 +12,7 @@ mod tests;
 pub use self::batch::MemberReply;
 pub(super) use self::batch::read_batch;
 use self::fields::Fields;
-use crate::{FencingToken, Holder, Next, Op, Release, Reply, Token};
+use crate::{FencingToken, Next, Op, Release, Reply, Token};
 
 /// A reply of a server, independent of any protocol library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +107,6 @@ fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
 
 /// The token has released its lock, and nobody is next.
 fn released(token: &Token) -> Reply {
-    let release = Release::Released(Holder::from_value(token.as_bytes()));
+    let release = Release::Released(token.holder());
     Reply::Released { release, next: Next::Nobody }
 }

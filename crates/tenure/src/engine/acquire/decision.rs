@@ -8,6 +8,7 @@ use crate::{
     engine::{contact::Contact, limits::MAX_LIMIT, request::AcquireRequest},
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind, Remedy},
     event,
+    platform::random,
 };
 
 /// The next step of an acquisition.
@@ -50,8 +51,6 @@ pub(in crate::engine) struct Progress<'a> {
     contact: &'a Contact,
     pub(super) began: Timestamp,
     pub(in crate::engine) waiting: Waiting,
-    /// Spreads the pause after this attempt, so that waiters do not all try at once.
-    pub(in crate::engine) jitter: u64,
     has_logged_endless_hold: bool,
     /// An attempt may have set the key, although its answer was lost.
     may_hold: bool,
@@ -61,15 +60,7 @@ impl<'a> Progress<'a> {
     pub(super) fn begin(request: &'a AcquireRequest, contact: &'a Contact) -> Self {
         let began = clock::now();
         let waiting = Waiting::new(began, request.wait);
-        Self {
-            request,
-            contact,
-            began,
-            waiting,
-            jitter: 0,
-            has_logged_endless_hold: false,
-            may_hold: false,
-        }
+        Self { request, contact, began, waiting, has_logged_endless_hold: false, may_hold: false }
     }
 
     /// Records that another client holds the lock.
@@ -85,7 +76,7 @@ impl<'a> Progress<'a> {
 
     /// When a waiter that is in no queue tries again; `None` if its wait is over.
     pub(in crate::engine) fn next_poll(&mut self, held: &Held) -> Option<Timestamp> {
-        self.waiting.handle_held(clock::now(), held.ttl_left, self.jitter)
+        self.waiting.handle_held(clock::now(), held.ttl_left, random::jitter())
     }
 
     /// Records an attempt that leaves it unknown whether the lock is free.
@@ -111,9 +102,9 @@ impl<'a> Progress<'a> {
         let is_slow = failure.failed.iter().any(|error| error.kind() == NodeErrorKind::TimedOut);
         let may_be_connecting = is_slow && now < self.began + MAX_LIMIT;
         let next = if self.contact.was_made() || ends_by_itself || may_be_connecting {
-            self.waiting.handle_not_yet(now, self.jitter)
+            self.waiting.handle_not_yet(now, random::jitter())
         } else {
-            self.waiting.handle_unknown(now, self.jitter)
+            self.waiting.handle_unknown(now, random::jitter())
         };
         Some(Retry { connects_first: is_slow, ..Retry::anew_at(next?) })
     }

@@ -27,7 +27,6 @@ use crate::{
     },
     error::{AcquireError, NoQuorum},
     event,
-    runtime::task,
 };
 
 /// Starts an acquisition for a caller.
@@ -39,8 +38,8 @@ pub(super) fn begin<P: Acquiring>(
 ) {
     request.policy = protocol.adapt(request.policy);
     let acquiring = protocol.context().acquiring.begin();
-    // Boxed, since a task reserves room for its future twice, and there may be many waiters.
-    task::spawn(Box::pin(acquire(Rc::clone(protocol), request, reply, permit, acquiring)));
+    let call = acquire(Rc::clone(protocol), request, reply, permit, acquiring);
+    protocol.context().calls.spawn(call);
 }
 
 /// Acquires for a caller. Undoes everything if the caller stops waiting.

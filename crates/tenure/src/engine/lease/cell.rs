@@ -54,12 +54,18 @@ pub(crate) struct LeaseCell {
     min_hold_end: AtomicU64,
     /// Also learns of a loss, if the lease is one of a set.
     group: Mutex<Option<Arc<LeaseGroup>>>,
-    /// The reason of a final loss. Boxed, since a lease has none while it is held.
-    lost: OnceLock<Box<LossReason>>,
+    lost: OnceLock<FinalLoss>,
     changed: Notify,
     /// When the first failing renewal was sent, and the failure of the last one. `None` once a
     /// renewal succeeds. Boxed, since most leases never need it.
     failing: Mutex<Option<Box<(Timestamp, RenewalFailure)>>>,
+}
+
+/// Why a lease has ended. A held lease has no room for a reason, and a release allocates none.
+#[derive(Debug)]
+enum FinalLoss {
+    Released,
+    Other(Box<LossReason>),
 }
 
 impl LeaseCell {
@@ -145,7 +151,8 @@ impl LeaseCell {
     /// Why the lease was lost; `None` while it is valid.
     pub(crate) fn loss(&self) -> Option<LossReason> {
         match self.lost.get() {
-            Some(reason) => Some(LossReason::clone(reason)),
+            Some(FinalLoss::Released) => Some(LossReason::Released),
+            Some(FinalLoss::Other(reason)) => Some(LossReason::clone(reason)),
             None if !self.status.is_alive() => Some(LossReason::EngineStopped),
             // The engine's timer may be late, so the clock decides.
             None => self.left().is_zero().then(|| self.expiry_reason()),
@@ -243,6 +250,9 @@ impl LeaseCell {
 
     /// Reports a loss. The first reason stays, unless the lease expired and was restored.
     pub(crate) fn lose(&self, reason: LossReason) {
+        if self.lost.get().is_some() {
+            return;
+        }
         if reason.ran_out() {
             let paused = match reason {
                 LossReason::Paused { pause } => u64::try_from(pause.as_nanos()).unwrap_or(u64::MAX),
@@ -254,8 +264,11 @@ impl LeaseCell {
         } else {
             let has_run_out = self.deadline.load(Ordering::Acquire) == RAN_OUT;
             let first = if has_run_out { self.reported_reason() } else { reason };
-            // If the lease is lost already, the first reason is kept.
-            self.lost.get_or_init(|| Box::new(first));
+            // Another thread may have been first.
+            self.lost.get_or_init(|| match first {
+                LossReason::Released => FinalLoss::Released,
+                other => FinalLoss::Other(Box::new(other)),
+            });
         }
         self.changed.notify_waiters();
         let group = self.group().clone();

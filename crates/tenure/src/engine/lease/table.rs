@@ -3,12 +3,12 @@
 use std::{
     cell::{Cell, RefCell},
     collections::HashMap,
-    hash::{BuildHasherDefault, DefaultHasher},
     rc::Rc,
     sync::Arc,
     time::Duration,
 };
 
+use foldhash::fast::FixedState;
 use tenure_core::{
     FencingToken, LeaseState, LockKey, LossReason, Policy, RenewRequest, Timestamp, Token, Ttl,
 };
@@ -32,7 +32,7 @@ pub(in crate::engine) struct Leases<D: LeaseDetails> {
     next_id: Cell<u64>,
     /// Boxed, since up to half of a hash table is empty. The hasher has no random key, so that a
     /// simulation ends all leases in the same order each time. Callers cannot choose identifiers.
-    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry<D>>, BuildHasherDefault<DefaultHasher>>>,
+    entries: RefCell<HashMap<LeaseId, Box<LeaseEntry<D>>, FixedState>>,
     /// When to check which lease, earliest first.
     due: DueTimes<LeaseId>,
 }
@@ -152,10 +152,10 @@ impl<D: LeaseDetails> Leases<D> {
         (id, cell)
     }
 
-    pub(in crate::engine) fn remove(&self, id: LeaseId) -> Option<LeaseEntry<D>> {
+    pub(in crate::engine) fn remove(&self, id: LeaseId) -> Option<Box<LeaseEntry<D>>> {
         let entry = self.entries.borrow_mut().remove(&id)?;
         self.due.remove(entry.due, id);
-        Some(*entry)
+        Some(entry)
     }
 
     /// Ends all leases.

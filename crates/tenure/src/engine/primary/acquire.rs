@@ -122,7 +122,6 @@ impl Acquisition for PrimaryAcquisition<'_> {
         // The token of a resumed lease holds the lock already, so its requests are never undone.
         self.needs_undo = !self.request.is_resumption();
         let answer = self.send(&progress.waiting, limit.span).await;
-        progress.jitter = random::jitter();
         let fencing_token = match self.decide(answer, progress, limit) {
             Decision::Hold(it) if self.primary.node.needs_acknowledgement() => it,
             decision => return decision,
@@ -261,7 +260,7 @@ impl PrimaryAcquisition<'_> {
         progress.record_holder(&held);
         let is_notified = self.primary.link(key).notifies_waiters();
         let next = if is_notified {
-            progress.waiting.handle_queued(clock::now(), &held, ticket, position, progress.jitter)
+            progress.waiting.handle_queued(clock::now(), &held, ticket, position, random::jitter())
         } else {
             progress.next_poll(&held)
         };

@@ -20,7 +20,6 @@ use crate::{
     },
     error::{AcquireError, NodeError},
     platform::random,
-    runtime::task,
 };
 
 /// A hold between its two leases. Dropping it undoes the hold, unless the reader has it.
@@ -62,7 +61,7 @@ impl PrimaryProtocol {
             _acquiring: self.context.acquiring.begin(),
         };
         entry.settle();
-        task::spawn(Box::pin(downgrade.run(reply)));
+        self.context.calls.spawn(downgrade.run(reply));
     }
 }
 

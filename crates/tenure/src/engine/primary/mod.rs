@@ -18,11 +18,12 @@ use std::{cell::Cell, rc::Rc};
 
 use tenure_core::LockKey;
 
-use self::{lease::PrimaryLease, queue_poller::QueuePoller, recent_releases::RecentReleases};
+use self::{
+    lease::PrimaryLease, queue_poller::QueuePoller, recent_releases::RecentReleases, watch::ToWatch,
+};
 use super::{
     context::EngineContext,
-    due_times::DueTimes,
-    lease::{LeaseId, Leases, RenewalPace},
+    lease::{Leases, RenewalPace},
     protocol::Protocol,
 };
 use crate::{
@@ -37,8 +38,7 @@ pub(super) struct PrimaryProtocol {
     address: Address,
     leases: Leases<PrimaryLease>,
     pace: RenewalPace,
-    /// Leases whose keys will be watched once they have been held for a while.
-    to_watch: DueTimes<LeaseId>,
+    to_watch: ToWatch,
     poller: Rc<QueuePoller>,
     recent: RecentReleases,
     /// How often locks have come to another server. A request during which this changes may have
@@ -56,7 +56,7 @@ impl Protocol for PrimaryProtocol {
             address: Address::clone(address),
             leases: Leases::new(&context.inbox.status),
             pace: RenewalPace::default(),
-            to_watch: DueTimes::new(),
+            to_watch: ToWatch::default(),
             poller: Rc::new(QueuePoller::new(node, &context.timers, &context.acquiring)),
             recent: RecentReleases::default(),
             moves: Cell::default(),

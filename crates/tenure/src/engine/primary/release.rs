@@ -23,7 +23,6 @@ use crate::{
     event::{self, Class},
     node::{LATEST_ARRIVAL, Node},
     platform::random,
-    runtime::task,
 };
 
 type Pending = PendingRelease<Rc<dyn Node>>;
@@ -47,8 +46,8 @@ impl Releasing for PrimaryProtocol {
         let in_progress = self.context.releases.begin();
 
         let primary = Rc::clone(self);
-        // The rare steps are boxed, since a large task takes much longer to create.
-        task::spawn(async move {
+        // The rare steps are boxed, since a large future takes much longer to create.
+        self.context.calls.spawn(async move {
             let first = first.await;
             let next = first.as_ref().ok().map(|answer| answer.next);
             if next == Some(Next::More) {
@@ -145,7 +144,7 @@ impl PrimaryProtocol {
         let in_progress = self.context.releases.begin();
         let in_backlog = self.context.releases.backlog.add(pending.link());
         let primary = Rc::clone(self);
-        task::spawn(async move {
+        self.context.calls.spawn(async move {
             let _in_progress = in_progress;
             let releases = &primary.context.releases;
             let first = first.await;
@@ -210,7 +209,7 @@ impl PrimaryProtocol {
         let retrying = self.context.releases.begin_retrying();
         let mut answer = self.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
         let primary = Rc::clone(self);
-        task::spawn(async move {
+        self.context.calls.spawn(async move {
             while let Err(error) = answer.await {
                 event::renewal_failed(&renewal.key, &class, &error);
                 if !error.is_retryable() || clock::now() >= deadline {

@@ -1,6 +1,9 @@
 //! Watches the keys of long-held leases, so that changes by others are reported at once.
 
-use std::{rc::Rc, time::Duration};
+use std::{cell::RefCell, collections::VecDeque, rc::Rc, time::Duration};
+
+use tenure_core::Timestamp;
+use tokio::sync::Notify;
 
 use super::PrimaryProtocol;
 use crate::{
@@ -9,6 +12,41 @@ use crate::{
     node::{Awaited, Watch, Watched},
     runtime::task,
 };
+
+/// Leases whose keys will be watched once they have been held for a while. All wait equally long,
+/// so the oldest is due first.
+#[derive(Debug, Default)]
+pub(super) struct ToWatch {
+    leases: RefCell<VecDeque<(Timestamp, LeaseId)>>,
+    filled: Notify,
+}
+
+impl ToWatch {
+    fn push(&self, id: LeaseId) {
+        let mut leases = self.leases.borrow_mut();
+        if leases.is_empty() {
+            self.filled.notify_one();
+        }
+        leases.push_back((clock::now() + WATCH_AFTER, id));
+    }
+
+    /// When the oldest lease is due. Waits until there is one.
+    async fn first(&self) -> Timestamp {
+        loop {
+            if let Some(&(due, _)) = self.leases.borrow().front() {
+                return due;
+            }
+            self.leases.take();
+            self.filled.notified().await;
+        }
+    }
+
+    fn take_due(&self, now: Timestamp) -> Vec<LeaseId> {
+        let mut leases = self.leases.borrow_mut();
+        let count = leases.partition_point(|(due, _)| *due <= now);
+        leases.drain(..count).map(|(_, id)| id).collect()
+    }
+}
 
 impl PrimaryProtocol {
     /// Plans to watch the key of a lease that was just granted, restored or moved, and ends its
@@ -19,7 +57,7 @@ impl PrimaryProtocol {
             entry.details.watch = None;
             let is_exclusive = entry.cell.slots().is_empty();
             if is_exclusive && entry.lease.ttl().get() >= MIN_WATCHED_TTL {
-                self.to_watch.insert(clock::now() + WATCH_AFTER, id);
+                self.to_watch.push(id);
             }
         });
     }
@@ -28,11 +66,9 @@ impl PrimaryProtocol {
     pub(super) async fn watch_keys(self: Rc<Self>) {
         loop {
             // Waking up for many at once is cheaper, and most leases are released long before.
-            let next = self.to_watch.first().max(clock::now() + MIN_PAUSE);
-            if !self.to_watch.sleep_until(&self.context.timers, next).await {
-                continue;
-            }
-            for (_, id) in self.to_watch.take_until(clock::now(), usize::MAX, |_, _| true) {
+            let next = self.to_watch.first().await.max(clock::now() + MIN_PAUSE);
+            self.context.timers.sleep_until(next).await;
+            for id in self.to_watch.take_due(clock::now()) {
                 self.watch(id);
             }
         }

@@ -118,7 +118,6 @@ impl Acquisition for QuorumAcquisition<'_> {
         } else {
             self.vote(&mut progress.waiting).await
         };
-        progress.jitter = random::jitter();
         match result {
             AttemptResult::Acquired(fencing_token) => Decision::Hold(fencing_token),
             AttemptResult::Free => Decision::Free,
@@ -173,9 +172,8 @@ impl QuorumAcquisition<'_> {
         let QuorumProtocol { voters, context, .. } = &**self.protocol;
         let limit = Limit::of(self.request, waiting, LimitRule::Vote, voters.round_trips());
         let proposal = tenure_core::proposal(self.largest_seen, voters.wall_us());
-        let backlog = &context.releases.backlog;
         let round =
-            Round::begin(voters, backlog, self.request, self.token.clone(), proposal, limit);
+            Round::begin(voters, context, self.request, self.token.clone(), proposal, limit);
         let round = self.round.insert(round);
         self.sent = round.attempt.sent();
         let result = round.settle(&context.timers).await;
@@ -203,7 +201,7 @@ impl QuorumAcquisition<'_> {
     fn next_try(&self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
         // This token has some of the votes, and so have others: possibly nobody holds the lock.
         if self.round.as_ref().is_some_and(|round| round.attempt.is_split()) {
-            return progress.waiting.handle_split(clock::now(), held.ttl_left, progress.jitter);
+            return progress.waiting.handle_split(clock::now(), held.ttl_left, random::jitter());
         }
         progress.next_poll(held)
     }

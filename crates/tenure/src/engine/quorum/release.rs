@@ -25,7 +25,6 @@ use crate::{
     },
     error::{AcquireError, NodeError, NodeErrors},
     node::LATEST_ARRIVAL,
-    runtime::task,
 };
 
 /// The first answers of the nodes to the release of a lease.
@@ -132,7 +131,7 @@ impl QuorumProtocol {
         let in_progress = self.context.releases.begin();
         let in_backlog = self.context.releases.backlog.add(pending.link());
         let protocol = Rc::clone(self);
-        task::spawn(async move {
+        self.context.calls.spawn(async move {
             protocol.finish_undo(&mut pending, first.await).await;
             drop(in_backlog);
             drop(in_progress);
@@ -162,7 +161,7 @@ impl QuorumProtocol {
         let in_progress = if is_vacant { releases.begin_needless() } else { releases.begin() };
         let protocol = Rc::clone(self);
         // The rare steps are boxed, since a large task takes much longer to create.
-        task::spawn(async move {
+        self.context.calls.spawn(async move {
             let _in_progress = in_progress;
             let first = first.await;
             votes.borrow_mut().add(&first);

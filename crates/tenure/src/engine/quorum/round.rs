@@ -18,6 +18,7 @@ use super::{
 use crate::{
     clock::{self, Timers},
     engine::{
+        context::EngineContext,
         lease::LeaseId,
         limits::{Limit, MIN_LIMIT},
         ops::{self, AcquireAnswer, Ballot, Request},
@@ -26,7 +27,7 @@ use crate::{
     },
     error::{NoQuorum, NodeError, NodeErrorKind},
     node::Residue,
-    runtime::task,
+    runtime::calls::Calls,
 };
 
 /// One attempt. It passes the nodes' answers to core's [`Attempt`], and sends the requests that the
@@ -38,6 +39,7 @@ use crate::{
 /// lease.
 pub(super) struct Round<'a> {
     voters: &'a Rc<Voters>,
+    calls: &'a Calls,
     request: &'a AcquireRequest,
     token: Token,
     vote: ops::Vote,
@@ -53,7 +55,7 @@ impl<'a> Round<'a> {
     /// returns.
     pub(super) fn begin(
         voters: &'a Rc<Voters>,
-        backlog: &Backlog,
+        context: &'a EngineContext,
         request: &'a AcquireRequest,
         token: Token,
         proposal: FencingToken,
@@ -65,13 +67,24 @@ impl<'a> Round<'a> {
         let (sender, responses) = mpsc::unbounded_channel();
         let vote = ops::Vote(request.op(token.clone(), Some(proposal)));
         let requests = Vec::new();
-        let mut round =
-            Self { voters, request, token, vote, limit, attempt, requests, sender, responses };
+        let calls = &context.calls;
+        let mut round = Self {
+            voters,
+            calls,
+            request,
+            token,
+            vote,
+            limit,
+            attempt,
+            requests,
+            sender,
+            responses,
+        };
         while let Some(id) = round.attempt.poll_ask() {
             let ineligible = voters.judge(id, request.max_ttl).err();
             let unreachable = voters.link(id).last_error();
             round.requests.push(NodeRequest { unreachable, ineligible, ..NodeRequest::default() });
-            if backlog.is_full(|| voters.link(id)) {
+            if context.releases.backlog.is_full(|| voters.link(id)) {
                 round.handle_vote(id, Err(Backlog::refusal(voters.get(id).name())));
             } else {
                 round.send(id, round.vote.clone(), NodeResponse::Vote);
@@ -92,7 +105,7 @@ impl<'a> Round<'a> {
         let answer = self.voters.ask_checked(node, request, self.request.max_ttl, self.limit.span);
         let responses = self.sender.clone();
         // Sending fails if the attempt is over.
-        task::spawn(async move { _ = responses.send(response(node, answer.await)) });
+        self.calls.spawn(async move { _ = responses.send(response(node, answer.await)) });
     }
 
     /// Waits until no further answer can change the outcome.
@@ -340,7 +353,7 @@ impl<'a> Round<'a> {
             }
         }
         let protocol = Rc::clone(protocol);
-        task::spawn(async move {
+        self.calls.spawn(async move {
             while let Some(response) = responses.recv().await {
                 if let NodeResponse::Vote(node, checked) = response {
                     let ballot = checked.map(|checked| checked.answer);

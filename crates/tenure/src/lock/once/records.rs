@@ -71,6 +71,7 @@ impl Lock {
             keep,
             keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
         };
+        let write = Box::new(write);
         self.ask_nodes(guard.key(), |reply| Command::WriteRecord { write, reply }).await
     }
 

@@ -1,9 +1,14 @@
 //! A request for one op.
 
-use std::{cell::Cell, rc::Rc};
+use std::{
+    cell::Cell,
+    fmt,
+    ops::{Deref, DerefMut},
+    rc::Rc,
+    task::{Context, Poll, Waker},
+};
 
 use tenure_core::{LockKey, Op, Place, Reply, Timestamp, script::Batch};
-use tokio::sync::oneshot;
 
 use crate::{
     error::{NodeError, NodeErrorKind},
@@ -14,9 +19,13 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LinkId(pub(super) u64);
 
-/// An op with its caller.
+/// An op with its caller. Boxed, since it passes through many queues.
 #[derive(Debug)]
-pub(super) struct Request {
+pub(super) struct Request(Box<RequestFields>);
+
+/// See [`Request`].
+#[derive(Debug)]
+pub(super) struct RequestFields {
     pub(super) op: Op,
     /// The script returns it first, so that no reply is taken for that of another request.
     pub(super) id: u64,
@@ -27,26 +36,71 @@ pub(super) struct Request {
     /// When the caller stops waiting.
     pub(super) deadline: Timestamp,
     pub(super) route: Route,
-    answer: oneshot::Sender<Result<Reply, NodeError>>,
-    sent_by: Rc<Cell<Option<LinkId>>>,
+    outcome: Rc<Outcome>,
+}
+
+impl Deref for Request {
+    type Target = RequestFields;
+
+    fn deref(&self) -> &RequestFields {
+        &self.0
+    }
+}
+
+impl DerefMut for Request {
+    fn deref_mut(&mut self) -> &mut RequestFields {
+        &mut self.0
+    }
+}
+
+/// Wakes the caller, with or without an answer.
+impl Drop for Request {
+    fn drop(&mut self) {
+        if let Some(caller) = self.outcome.caller.take() {
+            caller.wake();
+        }
+    }
+}
+
+/// What a request shares with its receipt. Each knows by the count of owners whether the other
+/// still exists.
+#[derive(Default)]
+struct Outcome {
+    answer: Cell<Option<Result<Reply, NodeError>>>,
+    sent_by: Cell<Option<LinkId>>,
+    caller: Cell<Option<Waker>>,
+}
+
+impl fmt::Debug for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Outcome").field("sent_by", &self.sent_by).finish_non_exhaustive()
+    }
 }
 
 /// What the caller keeps of its request.
 #[derive(Debug)]
-pub(super) struct Receipt {
-    answer: oneshot::Receiver<Result<Reply, NodeError>>,
-    sent_by: Rc<Cell<Option<LinkId>>>,
-}
+pub(super) struct Receipt(Rc<Outcome>);
 
 impl Receipt {
-    /// `None` if the request was dropped.
-    pub(super) async fn answer(&mut self) -> Option<Result<Reply, NodeError>> {
-        (&mut self.answer).await.ok()
+    /// `None` if the request was dropped without an answer.
+    pub(super) fn poll_answer(&self, cx: &Context<'_>) -> Poll<Option<Result<Reply, NodeError>>> {
+        if Rc::strong_count(&self.0) == 1 {
+            return Poll::Ready(self.0.answer.take());
+        }
+        self.0.caller.set(Some(cx.waker().clone()));
+        Poll::Pending
     }
 
     /// The link that has written the request, unless that was certainly without effect.
     pub(super) fn sent_by(&self) -> Option<LinkId> {
-        self.sent_by.get()
+        self.0.sent_by.get()
+    }
+}
+
+/// A waker would keep the memory of a caller that has gone.
+impl Drop for Receipt {
+    fn drop(&mut self) {
+        self.0.caller.take();
     }
 }
 
@@ -86,20 +140,21 @@ impl Request {
         waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
         deadline: Timestamp,
     ) -> (Self, Receipt) {
-        let (answer, answered) = oneshot::channel();
-        let sent_by = Rc::new(Cell::new(None));
-        let receipt = Receipt { answer: answered, sent_by: Rc::clone(&sent_by) };
+        let outcome = Rc::default();
+        let receipt = Receipt(Rc::clone(&outcome));
         let route = Route::default();
-        (Self { op, id, waiter, watched: Vec::new(), deadline, route, answer, sent_by }, receipt)
+        let watched = Vec::new();
+        let fields = RequestFields { op, id, waiter, watched, deadline, route, outcome };
+        (Self(Box::new(fields)), receipt)
     }
 
     pub(super) fn mark_sent(&self, link: LinkId) {
-        self.sent_by.set(Some(link));
+        self.outcome.sent_by.set(Some(link));
     }
 
     /// Records that the server has certainly not carried it out.
     pub(super) fn mark_unsent(&self) {
-        self.sent_by.set(None);
+        self.outcome.sent_by.set(None);
     }
 
     /// The waiter and its place, if the request has one.
@@ -110,7 +165,8 @@ impl Request {
 
     /// Whether the caller has gone and the op need not be sent.
     pub(super) fn is_pointless(&self) -> bool {
-        self.answer.is_closed() && !matches!(self.op, Op::Release { .. })
+        let is_abandoned = Rc::strong_count(&self.outcome) == 1;
+        is_abandoned && !matches!(self.op, Op::Release { .. })
     }
 
     pub(super) fn may_share_script(&self) -> bool {
@@ -131,7 +187,7 @@ impl Request {
         error.kind() == NodeErrorKind::ReadOnly && self.accepts_replica()
     }
 
-    pub(super) const fn accepts_replica(&self) -> bool {
+    pub(super) fn accepts_replica(&self) -> bool {
         matches!(self.op, Op::Inspect { allow_stale: true, .. })
     }
 
@@ -143,7 +199,7 @@ impl Request {
 
     /// Whether an answer counts only if its server still has the lock. A release is over in any
     /// case, and a second one would report the lock as lost.
-    pub(super) const fn needs_owner(&self) -> bool {
+    pub(super) fn needs_owner(&self) -> bool {
         !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease { .. })
     }
 
@@ -172,7 +228,6 @@ impl Request {
             Err(error) if self.route.may_have_run => Err(error.maybe_applied()),
             result => result,
         };
-        // The caller may have gone.
-        _ = self.answer.send(result);
+        self.outcome.answer.set(Some(result));
     }
 }

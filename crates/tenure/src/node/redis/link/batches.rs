@@ -3,8 +3,9 @@
 //! The requests of a refused batch are sent again. So that none is overtaken meanwhile, later
 //! requests for the locks of a batch stay in the queue until it is answered.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 
+use foldhash::{HashMap, HashMapExt as _};
 use tenure_core::{LockKey, Op, script::Batch, topology::Slot};
 
 use crate::node::redis::request::Request;
@@ -62,7 +63,7 @@ fn locks_if_several(requests: &[Request]) -> impl Iterator<Item = &LockKey> {
 }
 
 /// The batches of one write, while further requests may join them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Forming {
     batches: Vec<(Option<Slot>, Vec<Request>)>,
     /// The index of the batch that has requests for each lock.
@@ -70,6 +71,11 @@ pub(super) struct Forming {
 }
 
 impl Forming {
+    /// Has room for the locks of so many requests.
+    pub(super) fn with_capacity(requests: usize) -> Self {
+        Self { batches: Vec::new(), by_lock: HashMap::with_capacity(requests) }
+    }
+
     /// The index of the batch for this request, which may be a new one. `None` if the batches must
     /// be written first, so that the requests for its lock keep their order.
     pub(super) fn batch_for(&self, request: &Request, slot: Option<Slot>) -> Option<usize> {

@@ -8,7 +8,6 @@ use super::{scripts::Form, tracking::TrackingCommand};
 use crate::node::redis::request::Request;
 
 /// The request that the next reply answers.
-#[expect(clippy::large_enum_variant, reason = "nearly all are ops, and a box would cost each one")]
 pub(super) enum Expected {
     /// An op.
     Op {

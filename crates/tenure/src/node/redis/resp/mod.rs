@@ -46,9 +46,16 @@ fn put_string(out: &mut BytesMut, slices: &[&[u8]]) {
 }
 
 fn put_header(out: &mut BytesMut, kind: u8, length: usize) {
-    out.put_u8(kind);
-    out.put_slice(itoa::Buffer::new().format(length).as_bytes());
-    out.put_slice(b"\r\n");
+    // Nearly all are short, and a piece of a fixed size is copied without a call.
+    match u8::try_from(length) {
+        Ok(ones @ 0..10) => out.put_slice(&[kind, b'0' + ones, b'\r', b'\n']),
+        Ok(two @ 10..100) => out.put_slice(&[kind, b'0' + two / 10, b'0' + two % 10, b'\r', b'\n']),
+        _ => {
+            out.put_u8(kind);
+            out.put_slice(itoa::Buffer::new().format(length).as_bytes());
+            out.put_slice(b"\r\n");
+        }
+    }
 }
 
 #[cfg(test)]
@@ -60,5 +67,14 @@ mod tests {
         let mut out = BytesMut::new();
         encode(&mut out, &[b"GET", b"a\r\n\0"]);
         assert_eq!(&out[..], b"*2\r\n$3\r\nGET\r\n$4\r\na\r\n\0\r\n");
+    }
+
+    #[test]
+    fn a_header_has_the_digits_of_any_length() {
+        for length in 0..1_100 {
+            let mut out = BytesMut::new();
+            put_header(&mut out, b'$', length);
+            assert_eq!(&out[..], format!("${length}\r\n").as_bytes());
+        }
     }
 }

@@ -29,8 +29,11 @@ mod table;
 
 use std::{
     cell::{Cell, OnceCell},
+    future::poll_fn,
+    pin::Pin,
     rc::{Rc, Weak},
     sync::Arc,
+    task::{Poll, ready},
     time::Duration,
 };
 
@@ -129,18 +132,20 @@ impl RedisNode {
         // ends the connection.
         let max_in_a_row = if waiter.is_some() { 1 } else { MAX_TIME_OUTS };
         let destination = self.destination_of(&op);
-        let (request, mut receipt) = Request::new(op, id, waiter, deadline);
+        let (request, receipt) = Request::new(op, id, waiter, deadline);
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
-        let timers = Rc::clone(&self.context.timers);
-        Box::pin(async move {
-            match (timers.timeout_at(deadline, receipt.answer()).await, node.upgrade()) {
-                (Some(Some(result)), _) => result,
-                (None, Some(node)) => Err(node.time_out(&receipt, destination, max_in_a_row)),
-                _ => Err(NodeError::new(&name, NodeErrorKind::Disconnected)),
+        let mut limit = self.context.timers.sleep_until(deadline);
+        Box::pin(poll_fn(move |cx| {
+            let disconnected = || Err(NodeError::new(&name, NodeErrorKind::Disconnected));
+            if let Poll::Ready(answer) = receipt.poll_answer(cx) {
+                return Poll::Ready(answer.unwrap_or_else(disconnected));
             }
-        })
+            ready!(Pin::new(&mut limit).poll(cx));
+            let Some(node) = node.upgrade() else { return Poll::Ready(disconnected()) };
+            Poll::Ready(Err(node.time_out(&receipt, destination, max_in_a_row)))
+        }))
     }
 
     fn destination_of(&self, op: &Op) -> Destination {

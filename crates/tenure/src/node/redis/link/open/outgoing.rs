@@ -10,7 +10,7 @@ use crate::node::redis::{
         batches::Forming, features::Feature, in_flight::Expected, listener::Listener,
         message::Notice, scripts::Form, session::Session, tracking::TrackingCommand,
     },
-    request::{Request, SlotChannel},
+    request::{Request, RequestFields, SlotChannel},
     resp,
 };
 
@@ -48,7 +48,7 @@ impl OpenLink<'_> {
     fn write_ops(&mut self, has_shards: bool) -> bool {
         self.link.queue.retain(|request| !request.is_pointless());
         let may_batch = self.may_batch(has_shards);
-        let mut forming = Forming::default();
+        let mut forming = Forming::with_capacity(if may_batch { self.link.queue.len() } else { 0 });
         let mut held = VecDeque::new();
         let mut has_renewed = false;
         while self.link.queue.front().is_some_and(|request| self.may_go(request))
@@ -162,10 +162,8 @@ impl OpenLink<'_> {
 
     /// Adds the waiter's place on this connection to its op, if the server notifies waiters.
     fn give_place(&mut self, request: &mut Request) {
-        let Request { op: Op::Acquire { key, token, place, .. }, waiter, route, .. } = request
-        else {
-            return;
-        };
+        let RequestFields { op, waiter, route, .. } = &mut **request;
+        let Op::Acquire { key, token, place, .. } = op else { return };
         let Some((waiter, context)) = waiter else { return };
         let slot = self.slot_of(Some(key));
         let is_needed = route.slot_channel == SlotChannel::Needed || context.ticket.is_some();
