@@ -36,7 +36,7 @@ impl Token {
     #[doc(hidden)]
     #[must_use]
     pub fn new(random: u128, label: &HolderLabel) -> Self {
-        // Without `format!`, which takes three times as long.
+        // Without `format!`, which takes longer.
         let digits = random.to_be_bytes().map(|byte| [hex_digit(byte >> 4), hex_digit(byte & 0xf)]);
         let secret = str::from_utf8(digits.as_flattened()).unwrap_or_default();
         let text = [secret, "@", label.encoded()].concat();

@@ -1,7 +1,7 @@
 //! Runs the futures of callers' requests, all in one task.
 //!
 //! Each acquisition and each release is a future that usually ends after one round trip. A task of
-//! the runtime costs five times as much to start and to end as a place in this set. Each future
+//! the runtime costs several times as much to start and to end as a place in this set. Each future
 //! still has its own waker, so a cancellation or a time limit is noticed as soon as in a task.
 
 use std::{
