@@ -2,14 +2,22 @@
 
 use std::cell::RefCell;
 
+use super::process::Process;
+
 thread_local! {
-    /// Random numbers, and how many of them are left. Each is used only once.
-    static DRAWN: RefCell<([u128; 16], usize)> = const { RefCell::new(([0; 16], 0)) };
+    static DRAWN: RefCell<Drawn> = const { RefCell::new(Drawn { numbers: [0; 16], left: 0, by: None }) };
+}
+
+/// Random numbers, each of which is used only once.
+struct Drawn {
+    numbers: [u128; 16],
+    left: usize,
+    /// The thread that forks has the same numbers in the child.
+    by: Option<Process>,
 }
 
 /// 128 unguessable bits for a token. Sixteen are drawn at a time, since one system call for each
-/// would take a noticeable part of an acquisition. A forked child has the same numbers, but
-/// acquires nothing.
+/// would take a noticeable part of an acquisition.
 ///
 /// # Errors
 ///
@@ -19,12 +27,14 @@ pub(crate) fn token() -> Result<u128, getrandom::Error> {
     if let Some(host) = crate::platform::host::current() {
         return Ok(host.random());
     }
-    DRAWN.with_borrow_mut(|(drawn, left)| {
-        if *left == 0 {
+    DRAWN.with_borrow_mut(|Drawn { numbers: drawn, left, by }| {
+        let process = Some(Process::current());
+        if *left == 0 || *by != process {
             let mut bytes = [[0; 16]; 16];
             getrandom::fill(bytes.as_flattened_mut())?;
             *drawn = bytes.map(u128::from_ne_bytes);
             *left = drawn.len();
+            *by = process;
         }
         *left -= 1;
         Ok(drawn.get_mut(*left).map(std::mem::take).unwrap_or_default())

@@ -5,7 +5,7 @@ use std::{io, os::unix::net::UnixDatagram as Socket, rc::Rc};
 use tenure_core::{Channel, Notification};
 use tokio::{net::UnixDatagram, sync::mpsc};
 
-use crate::node::waiter::Waiters;
+use crate::{node::waiter::Waiters, platform::CloseOnFork};
 
 /// Delivers the messages from the latest socket, for as long as the engine runs.
 pub(super) async fn listen(
@@ -27,6 +27,7 @@ pub(super) async fn listen(
 }
 
 async fn deliver(waiters: &Waiters, channel: &Channel, socket: &UnixDatagram) -> io::Result<()> {
+    let _close_on_fork = CloseOnFork::mark(socket);
     let mut buffer = [0; MAX];
     loop {
         socket.readable().await?;

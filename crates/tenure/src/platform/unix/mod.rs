@@ -1,5 +1,6 @@
 //! What all Unix systems offer.
 
+mod close_on_fork;
 mod files;
 
 use std::{fs::File, io};
@@ -7,7 +8,10 @@ use std::{fs::File, io};
 use rustix::{io::Errno, time::clock_gettime};
 use tenure_core::Timestamp;
 
-pub(crate) use self::files::{file_identity, is_public, open_pipe, open_without_blocking};
+pub(crate) use self::{
+    close_on_fork::CloseOnFork,
+    files::{file_identity, is_public, open_pipe, open_without_blocking},
+};
 use super::system::LEASE_CLOCK;
 
 /// The current time on the lease clock.

@@ -20,6 +20,16 @@ pub(crate) const fn process_mark() -> Option<u64> {
     Some(1)
 }
 
+/// Windows has no `fork`, so no socket needs a mark.
+#[derive(Debug)]
+pub(crate) enum CloseOnFork {}
+
+impl CloseOnFork {
+    pub(crate) const fn mark(_socket: &TcpStream) -> Option<Self> {
+        None
+    }
+}
+
 /// The name of this host, for people. Windows sets the variable for users and for services.
 pub(crate) fn host_name() -> String {
     env::var("COMPUTERNAME").unwrap_or_else(|_| "windows".to_owned())

@@ -1,5 +1,7 @@
 //! A forked child inherits the memory of its parent's locks, but must not use them.
 
+use std::{fs, os::unix::fs::FileTypeExt as _};
+
 use tenure::{AcquireError, ExtendError, LockOptions, LossReason};
 use tenure_testkit::unique_key;
 
@@ -45,7 +47,9 @@ pub(super) fn parent() {
     let has_namespace = std::env::var_os("NAMESPACE").is_some();
     let client = connect(&program::setting("SERVER"));
     let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().ttl(secs(2)));
+    let unconnected = sockets();
     let guard = lock.acquire().unwrap();
+    assert!(sockets() > unconnected);
     program::print_line(guard.token().as_str());
     #[cfg(target_os = "linux")]
     if has_namespace {
@@ -62,6 +66,7 @@ pub(super) fn parent() {
     let child = unsafe { libc::fork() };
     if child == 0 {
         program::end_child(move || {
+            assert_eq!(sockets(), unconnected, "its parent's waiters would seem alive");
             assert_eq!(std::process::id() == id, has_namespace);
             assert_eq!((guard.valid_for(), guard.lost()), (None, LossReason::EngineStopped));
             assert!(matches!(guard.extend(secs(2)), Err(ExtendError::EngineStopped { .. })));
@@ -84,4 +89,11 @@ pub(super) fn parent() {
     program::print_line("the child is gone");
     program::read_command();
     guard.release().expect("still held");
+}
+
+/// How many sockets this process has open.
+fn sockets() -> usize {
+    let descriptors = fs::read_dir("/dev/fd").unwrap().flatten();
+    let kinds = descriptors.filter_map(|descriptor| fs::metadata(descriptor.path()).ok());
+    kinds.filter(|kind| kind.file_type().is_socket()).count()
 }

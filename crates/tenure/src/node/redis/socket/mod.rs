@@ -32,6 +32,7 @@ use crate::{
     address::Endpoint,
     clock,
     error::{NodeError, NodeErrorKind, is_shortage},
+    platform::CloseOnFork,
 };
 
 /// What earlier connections have shown about a server.
@@ -45,6 +46,8 @@ pub(super) struct History {
 
 /// A connected socket, read and written without blocking.
 pub(super) struct Socket {
+    /// Declared before the stream, so that it is dropped first.
+    close_on_fork: Option<CloseOnFork>,
     stream: Stream,
     decoder: Decoder,
     /// What was read, but not decoded yet.
@@ -69,7 +72,9 @@ impl Socket {
         let connected = context.timers.timeout_at(clock::now() + CONNECT_LIMIT, connecting).await;
         match connected.unwrap_or(Err(io::ErrorKind::TimedOut.into())) {
             Ok(stream) => {
-                Ok(Self { stream, decoder, input: BytesMut::new(), chunk: vec![0; CHUNK].into() })
+                let close_on_fork = stream.close_on_fork();
+                let chunk = vec![0; CHUNK].into();
+                Ok(Self { close_on_fork, stream, decoder, input: BytesMut::new(), chunk })
             }
             Err(error) => Err(not_connected(server, history, error)),
         }
@@ -131,6 +136,7 @@ impl Socket {
 
     /// Closes the connection at once, and discards unsent data.
     pub(super) fn abort(self) {
+        drop(self.close_on_fork);
         self.stream.abort();
     }
 }

@@ -21,6 +21,7 @@ use super::{probe::PING, tcp};
 use crate::{
     address::{Endpoint, ServerAddress},
     clock::Timers,
+    platform::CloseOnFork,
 };
 
 /// A connected socket, read and written without blocking.
@@ -106,6 +107,18 @@ impl Stream {
             #[cfg(feature = "tls")]
             Self::Tls(stream) => Pin::new(stream).poll_flush(_cx),
             _ => Poll::Ready(Ok(())),
+        }
+    }
+
+    pub(super) fn close_on_fork(&self) -> Option<CloseOnFork> {
+        match self {
+            Self::Tcp(socket) => CloseOnFork::mark(socket),
+            #[cfg(unix)]
+            Self::Unix(socket) => CloseOnFork::mark(socket),
+            #[cfg(feature = "tls")]
+            Self::Tls(stream) => CloseOnFork::mark(stream.get_ref().0),
+            #[cfg(feature = "simulation")]
+            Self::Simulated(_) => None,
         }
     }
 
