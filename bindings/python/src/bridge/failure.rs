@@ -1,0 +1,132 @@
+//! The library's errors, as one type.
+
+use std::{fmt::Display, time::Duration};
+
+use tenure::error::{
+    AcquireError, CloseError, ConfigError, ErrorKind, ExtendError, InspectError, Loss,
+    ReleaseError, RevalidateError, TokenError,
+};
+
+/// Why a call has failed.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) kind: ErrorKind,
+    pub(crate) message: String,
+    /// The name of the reason, if a lease was lost.
+    pub(crate) reason: Option<&'static str>,
+}
+
+impl Failure {
+    fn new(kind: ErrorKind, message: impl Display) -> Self {
+        Self { kind, message: message.to_string(), reason: None }
+    }
+
+    pub(crate) fn invalid(argument: &str, why: impl Display) -> Self {
+        Self::new(ErrorKind::Invalid, format!("{argument}: {why}"))
+    }
+
+    pub(super) fn closed(message: &str) -> Self {
+        Self::new(ErrorKind::Closed, message)
+    }
+
+    pub(super) fn lost(reason: &'static str, message: impl Display) -> Self {
+        Self { reason: Some(reason), ..Self::new(ErrorKind::Lost, message) }
+    }
+
+    pub(super) fn panicked() -> Self {
+        let message = "tenure has a bug, so the outcome of this call is unknown; please report it \
+                       with the message on standard error";
+        Self::new(ErrorKind::Unavailable, message)
+    }
+
+    /// An error with this cause, which begins with the name of the bad argument.
+    fn of_input(cause: &ConfigError, error: impl Display) -> Self {
+        match cause {
+            ConfigError::Key(_) => Self::invalid("key", error),
+            ConfigError::Ttl(_) => Self::invalid("ttl", error),
+            ConfigError::Label(_) => Self::invalid("label", error),
+            ConfigError::Address { .. } => Self::invalid("address", error),
+            // The message names the setting.
+            _ => Self::new(cause.kind(), error),
+        }
+    }
+}
+
+/// The time that an argument gives in seconds.
+pub(crate) fn duration(argument: &str, seconds: f64) -> Result<Duration, Failure> {
+    let why = |_| Failure::invalid(argument, format!("{seconds:?} seconds are out of range"));
+    Duration::try_from_secs_f64(seconds).map_err(why)
+}
+
+impl From<ConfigError> for Failure {
+    fn from(error: ConfigError) -> Self {
+        Self::of_input(&error, &error)
+    }
+}
+
+impl From<TokenError> for Failure {
+    fn from(error: TokenError) -> Self {
+        Self::invalid("token", error)
+    }
+}
+
+impl From<Loss> for Failure {
+    fn from(loss: Loss) -> Self {
+        Self::lost(loss.reason.name(), loss)
+    }
+}
+
+impl From<AcquireError> for Failure {
+    fn from(error: AcquireError) -> Self {
+        match &error {
+            AcquireError::Config { error: cause, .. } => Self::of_input(cause, &error),
+            AcquireError::Lost(loss) => Self::lost(loss.reason.name(), &error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<ExtendError> for Failure {
+    fn from(error: ExtendError) -> Self {
+        match &error {
+            ExtendError::Config { error: cause, .. } => Self::of_input(cause, &error),
+            ExtendError::NotHeld(loss) => Self::lost(loss.reason.name(), &error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<RevalidateError> for Failure {
+    fn from(error: RevalidateError) -> Self {
+        match &error {
+            RevalidateError::NotHeld(loss) => Self::lost(loss.reason.name(), &error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<ReleaseError> for Failure {
+    fn from(error: ReleaseError) -> Self {
+        match &error {
+            ReleaseError::Config { error: cause, .. } => Self::of_input(cause, &error),
+            ReleaseError::NotHeld(loss) => Self::lost(loss.reason.name(), &error),
+            ReleaseError::AlreadyReleased { .. } => Self::lost("released", error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<InspectError> for Failure {
+    fn from(error: InspectError) -> Self {
+        match &error {
+            InspectError::Config { error: cause, .. } => Self::of_input(cause, &error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<CloseError> for Failure {
+    fn from(error: CloseError) -> Self {
+        Self::new(error.kind(), error)
+    }
+}

@@ -1,0 +1,159 @@
+//! What a caller holds: one lease, those of a set, or that of a job's run.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::future::{join_all, select_all};
+use tenure::{Lease, LockGuard, LockSetGuard, error::ErrorKind, job::PeriodRun};
+
+use super::{call::Call, engine::Engine, failure::Failure, process::locked, value::Value};
+
+/// Leases with their guard. Dropping it releases them in the background.
+#[derive(Debug)]
+pub(crate) struct Held {
+    /// At least one.
+    leases: Vec<Lease>,
+    /// `None` once the caller has ended the hold.
+    guard: Mutex<Option<Guard>>,
+    engine: Arc<Engine>,
+}
+
+#[derive(Debug)]
+enum Guard {
+    Lock(LockGuard),
+    Set(LockSetGuard),
+    Run(Box<PeriodRun>),
+}
+
+/// What to record about the run of a job. Other holds are only released.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Ending {
+    Succeed,
+    Fail(Option<i32>),
+    Withdraw,
+}
+
+impl Held {
+    pub(super) fn of_lock(engine: Arc<Engine>, guard: LockGuard) -> Self {
+        Self::new(engine, vec![guard.lease()], Guard::Lock(guard))
+    }
+
+    pub(super) fn of_set(engine: Arc<Engine>, guard: LockSetGuard) -> Self {
+        Self::new(engine, guard.leases(), Guard::Set(guard))
+    }
+
+    pub(super) fn of_run(engine: Arc<Engine>, run: PeriodRun) -> Self {
+        Self::new(engine, vec![run.lease()], Guard::Run(Box::new(run)))
+    }
+
+    const fn new(engine: Arc<Engine>, leases: Vec<Lease>, guard: Guard) -> Self {
+        Self { leases, guard: Mutex::new(Some(guard)), engine }
+    }
+
+    pub(crate) fn leases(&self) -> &[Lease] {
+        &self.leases
+    }
+
+    /// Whether the caller has not ended the hold yet.
+    pub(crate) fn is_open(&self) -> bool {
+        locked(&self.guard).is_some()
+    }
+
+    /// The time until the first lease ends; `None` once one is lost.
+    pub(crate) fn valid_for(&self) -> Option<Duration> {
+        self.leases.iter().map(Lease::valid_for).min().flatten()
+    }
+
+    /// Reads the clock, and sends nothing.
+    pub(crate) fn ensure_held(&self) -> Result<(), Failure> {
+        Ok(self.leases.iter().try_for_each(Lease::ensure_held)?)
+    }
+
+    /// The call fails when a lease is lost, and never succeeds.
+    pub(crate) fn lost(&self) -> Result<Call, Failure> {
+        self.ensure_held()?;
+        let losses = self.leases.iter().cloned().map(|lease| {
+            Box::pin(async move {
+                let reason = lease.lost().await;
+                // An expired lease may have been restored since.
+                let loss = lease.ensure_held().err();
+                loss.map_or_else(|| Failure::lost(reason.name(), reason), Failure::from)
+            })
+        });
+        let first = select_all(losses);
+        Ok(Call::new(&self.engine, async move { Err(first.await.0) }))
+    }
+
+    pub(crate) fn extend(&self, ttl: Duration) -> Result<Call, Failure> {
+        self.for_each(move |lease| async move { Ok(lease.extend(ttl).await?) })
+    }
+
+    pub(crate) fn revalidate(&self) -> Result<Call, Failure> {
+        self.for_each(|lease| async move { Ok(lease.revalidate().await?) })
+    }
+
+    /// Asks the same for all leases at once. A loss is reported before any other failure.
+    fn for_each<F>(&self, ask: impl Fn(Lease) -> F) -> Result<Call, Failure>
+    where
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+    {
+        self.ensure_not_inherited()?;
+        let answers = join_all(self.leases.iter().cloned().map(ask));
+        Ok(Call::new(&self.engine, async move {
+            let failures = answers.await.into_iter().filter_map(Result::err);
+            let first = failures.min_by_key(|failure| failure.kind != ErrorKind::Lost);
+            first.map_or(Ok(Value::Nothing), Err)
+        }))
+    }
+
+    /// Releases the leases; `None` if the hold has ended already. Cancelling the call does not
+    /// cancel the release.
+    pub(crate) fn end(&self, ending: Ending) -> Result<Option<Call>, Failure> {
+        let Some(guard) = locked(&self.guard).take() else { return Ok(None) };
+        if !self.engine.client().is_running() {
+            // The loss says more than that the client is closed.
+            self.ensure_held()?;
+        }
+        Ok(Some(Call::new(&self.engine, async move {
+            match (guard, ending) {
+                (Guard::Lock(guard), _) => guard.release().await?,
+                (Guard::Set(guard), _) => guard.release().await?,
+                (Guard::Run(run), Ending::Succeed) => run.succeed().await?,
+                (Guard::Run(run), Ending::Fail(code)) => run.fail(code).await?,
+                (Guard::Run(run), Ending::Withdraw) => run.withdraw().await?,
+            }
+            Ok(Value::Nothing)
+        })))
+    }
+
+    /// Releases the leases in the background.
+    pub(crate) fn abandon(&self) {
+        drop(locked(&self.guard).take());
+    }
+
+    /// Stops renewing the lease, and returns its token.
+    pub(crate) fn detach(&self) -> Result<String, Failure> {
+        Ok(self.take_guard()?.detach().as_str().to_owned())
+    }
+
+    /// Ends the hold, and returns the guard of its one lock.
+    pub(super) fn take_guard(&self) -> Result<LockGuard, Failure> {
+        self.ensure_not_inherited()?;
+        let mut guard = locked(&self.guard);
+        match guard.take() {
+            Some(Guard::Lock(lock)) => Ok(lock),
+            Some(other) => {
+                *guard = Some(other);
+                Err(Failure::invalid("guard", "it must be that of a single lock"))
+            }
+            None => Err(Failure::lost("released", "the guard was released already")),
+        }
+    }
+
+    /// In a forked child, every inherited lease is lost.
+    fn ensure_not_inherited(&self) -> Result<(), Failure> {
+        if self.engine.is_inherited() { self.ensure_held() } else { Ok(()) }
+    }
+}

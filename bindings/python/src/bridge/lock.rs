@@ -1,0 +1,225 @@
+//! Locks as settings, which become the library's handles anew for each call, since the engine is
+//! another one after a fork.
+
+use std::{
+    future::poll_fn,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::StreamExt as _;
+use tenure::{
+    LockOptions, Token,
+    job::{Once, Period},
+};
+
+use super::{
+    call::Call, client::Client, engine::Engine, failure::Failure, held::Held, process::locked,
+    records, value::Value,
+};
+
+/// A key with its settings.
+#[derive(Clone, Debug)]
+pub(crate) struct Lock {
+    pub(crate) client: Arc<Client>,
+    pub(crate) key: Vec<u8>,
+    pub(crate) options: LockOptions,
+    pub(crate) mode: Mode,
+}
+
+/// What a caller takes of a lock.
+#[derive(Clone, Debug)]
+pub(crate) enum Mode {
+    Exclusive,
+    Reader,
+    Permits {
+        permits: u32,
+        limit: u32,
+    },
+    /// The leadership, with this value.
+    Candidate(String),
+}
+
+impl Lock {
+    /// `None` waits without a limit.
+    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call, Failure> {
+        self.call(move |lock, engine| async move {
+            let guard = match wait {
+                Some(longest) => lock.acquire_within(longest).await?,
+                None => lock.acquire().await?,
+            };
+            Ok(Held::of_lock(engine, guard).into())
+        })
+    }
+
+    pub(crate) fn try_acquire(&self) -> Result<Call, Failure> {
+        self.call(|lock, engine| async move {
+            Ok(lock.try_acquire().await?.map(|guard| Held::of_lock(engine, guard)).into())
+        })
+    }
+
+    pub(crate) fn resume(&self, token: &str) -> Result<Call, Failure> {
+        let token: Token = token.parse()?;
+        self.call(|lock, engine| async move {
+            Ok(lock.resume(token).await?.map(|guard| Held::of_lock(engine, guard)).into())
+        })
+    }
+
+    pub(crate) fn release(&self, token: &str) -> Result<Call, Failure> {
+        let token: Token = token.parse()?;
+        self.call(|lock, _| async move { Ok(lock.release(&token).await?.into()) })
+    }
+
+    pub(crate) fn steal(&self) -> Result<Call, Failure> {
+        self.call(
+            |lock, engine| async move { Ok(Held::of_lock(engine, lock.steal().await?).into()) },
+        )
+    }
+
+    pub(crate) fn force_release(&self) -> Result<Call, Failure> {
+        self.call(|lock, _| async move {
+            Ok(lock.force_release().await?.map(|holder| holder.to_string()).into())
+        })
+    }
+
+    pub(crate) fn inspect(&self) -> Result<Call, Failure> {
+        self.call(|lock, _| async move { Ok(records::inspection(&lock.inspect().await?)) })
+    }
+
+    /// Returns a record with the member `held` if the job is due, and otherwise with `reason`.
+    pub(crate) fn once(&self, period: Period, wait: Duration) -> Result<Call, Failure> {
+        self.call(move |lock, engine| async move {
+            Ok(match lock.once_within(&period, wait).await? {
+                Once::Due(run) => {
+                    let mut facts = records::new_run(&run);
+                    facts.push(("held", Held::of_run(engine, run).into()));
+                    Value::Record(facts)
+                }
+                Once::Done(run) => records::skipped("done", Some(run.holder.decoded()), Some(&run)),
+                Once::Failed(run) => {
+                    records::skipped("failed", Some(run.holder.decoded()), Some(&run))
+                }
+                Once::Running(holder) => {
+                    records::skipped("running", holder.map(|holder| holder.to_string()), None)
+                }
+            })
+        })
+    }
+
+    pub(crate) fn last_run(&self) -> Result<Call, Failure> {
+        self.call(|lock, _| async move {
+            Ok(lock.last_run().await?.as_ref().map(records::past_run).into())
+        })
+    }
+
+    /// The free permits of the semaphore at this key.
+    pub(crate) fn available(&self, limit: u32) -> Result<Call, Failure> {
+        let engine = self.client.engine()?;
+        let semaphore = self.client_of(&engine).semaphore(&self.key, limit);
+        Ok(Call::new(&engine, async move { Ok(semaphore.available().await?.into()) }))
+    }
+
+    /// Turns a writer of this key into a reader.
+    pub(crate) fn downgrade(&self, writer: &Held) -> Result<Call, Failure> {
+        let engine = self.client.engine()?;
+        let lock = self.client_of(&engine).rw_lock(&self.key);
+        let writer = writer.take_guard()?;
+        let of_reader = Arc::clone(&engine);
+        Ok(Call::new(&engine, async move {
+            Ok(Held::of_lock(of_reader, lock.downgrade(writer).await?).into())
+        }))
+    }
+
+    /// The leader of the election at this key.
+    pub(crate) fn leader(&self) -> Result<Call, Failure> {
+        let engine = self.client.engine()?;
+        let election = self.client_of(&engine).election(&self.key);
+        Ok(Call::new(
+            &engine,
+            async move { Ok(election.leader().await?.map(records::leader).into()) },
+        ))
+    }
+
+    pub(crate) fn observe(&self) -> Result<Observer, Failure> {
+        let engine = self.client.engine()?;
+        let observer = self.client_of(&engine).election(&self.key).observe();
+        Ok(Observer { observer: Arc::new(Mutex::new(observer)), engine })
+    }
+
+    fn client_of(&self, engine: &Engine) -> tenure::Client {
+        engine.client().with_options(self.options.clone())
+    }
+
+    fn call<F>(&self, work: impl FnOnce(tenure::Lock, Arc<Engine>) -> F) -> Result<Call, Failure>
+    where
+        F: Future<Output = Result<Value, Failure>> + Send + 'static,
+    {
+        let engine = self.client.engine()?;
+        let client = self.client_of(&engine);
+        let key = &self.key;
+        let lock = match &self.mode {
+            Mode::Exclusive => client.lock(key),
+            Mode::Reader => client.rw_lock(key).read(),
+            Mode::Permits { permits, limit } => client.semaphore(key, *limit).permits(*permits),
+            Mode::Candidate(value) => client.election(key).candidate(value),
+        };
+        Ok(Call::new(&engine, work(lock, Arc::clone(&engine))))
+    }
+}
+
+/// Several keys that are acquired together.
+#[derive(Debug)]
+pub(crate) struct LockSet {
+    pub(crate) client: Arc<Client>,
+    pub(crate) keys: Vec<Vec<u8>>,
+    pub(crate) options: LockOptions,
+}
+
+impl LockSet {
+    /// `None` waits without a limit.
+    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call, Failure> {
+        let (set, engine) = self.handle()?;
+        Ok(Call::new(&Arc::clone(&engine), async move {
+            let guard = match wait {
+                Some(longest) => set.acquire_within(longest).await?,
+                None => set.acquire().await?,
+            };
+            Ok(Held::of_set(engine, guard).into())
+        }))
+    }
+
+    pub(crate) fn try_acquire(&self) -> Result<Call, Failure> {
+        let (set, engine) = self.handle()?;
+        Ok(Call::new(&Arc::clone(&engine), async move {
+            Ok(set.try_acquire().await?.map(|guard| Held::of_set(engine, guard)).into())
+        }))
+    }
+
+    fn handle(&self) -> Result<(tenure::LockSet, Arc<Engine>), Failure> {
+        if self.keys.is_empty() {
+            return Err(Failure::invalid("keys", "there must be at least one"));
+        }
+        let engine = self.client.engine()?;
+        let set = engine.client().with_options(self.options.clone()).lock_all(&self.keys);
+        Ok((set, engine))
+    }
+}
+
+/// Follows the leader of an election, in the process that has created it.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    observer: Arc<Mutex<tenure::Observer>>,
+    engine: Arc<Engine>,
+}
+
+impl Observer {
+    /// Returns the leader at first, and then each change.
+    pub(crate) fn next(&self) -> Call {
+        let observer = Arc::clone(&self.observer);
+        let change = poll_fn(move |cx| locked(&observer).poll_next_unpin(cx));
+        Call::new(&self.engine, async move {
+            let leader = change.await.ok_or_else(|| Failure::closed("the client is closed"))??;
+            Ok(leader.map(records::leader).into())
+        })
+    }
+}

@@ -1,0 +1,28 @@
+//! The library as a host language needs it: owned calls that the host polls, and plain values.
+//! Nothing here knows of Python.
+//!
+//! **The engine's thread never waits for the host.** Wakers and log events run on that thread, and
+//! no lease is renewed while it waits. So both only queue something, and ring a [`Bell`].
+
+mod bell;
+mod call;
+mod client;
+mod engine;
+mod failure;
+mod held;
+mod lock;
+pub(crate) mod log;
+mod process;
+mod records;
+mod value;
+
+pub(crate) use self::{
+    bell::Bell,
+    call::Call,
+    client::Client,
+    engine::shut_down_all,
+    failure::{Failure, duration},
+    held::{Ending, Held},
+    lock::{Lock, LockSet, Mode, Observer},
+    value::Value,
+};

@@ -1,0 +1,87 @@
+//! What a call returns, in types that every host has.
+
+use std::time::{Duration, SystemTime};
+
+use tenure::FencingToken;
+
+use super::held::Held;
+
+/// The result of a call. Times are in seconds.
+#[derive(Debug)]
+pub(crate) enum Value {
+    Nothing,
+    Flag(bool),
+    Whole(i128),
+    Seconds(f64),
+    Text(String),
+    List(Vec<Self>),
+    Record(Vec<(&'static str, Self)>),
+    Held(Held),
+}
+
+impl From<()> for Value {
+    fn from((): ()) -> Self {
+        Self::Nothing
+    }
+}
+
+impl From<bool> for Value {
+    fn from(flag: bool) -> Self {
+        Self::Flag(flag)
+    }
+}
+
+impl From<i32> for Value {
+    fn from(number: i32) -> Self {
+        Self::Whole(number.into())
+    }
+}
+
+impl From<u32> for Value {
+    fn from(number: u32) -> Self {
+        Self::Whole(number.into())
+    }
+}
+
+impl From<u64> for Value {
+    fn from(number: u64) -> Self {
+        Self::Whole(number.into())
+    }
+}
+
+impl From<FencingToken> for Value {
+    fn from(fencing_token: FencingToken) -> Self {
+        fencing_token.get().into()
+    }
+}
+
+impl From<Duration> for Value {
+    fn from(span: Duration) -> Self {
+        Self::Seconds(span.as_secs_f64())
+    }
+}
+
+/// The time since the epoch.
+impl From<SystemTime> for Value {
+    fn from(time: SystemTime) -> Self {
+        time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().into()
+    }
+}
+
+impl From<String> for Value {
+    fn from(text: String) -> Self {
+        Self::Text(text)
+    }
+}
+
+impl From<Held> for Value {
+    fn from(held: Held) -> Self {
+        Self::Held(held)
+    }
+}
+
+impl<T: Into<Self>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Nothing, Into::into)
+    }
+}

@@ -1,0 +1,154 @@
+//! Clients and their locks.
+
+use std::{sync::Arc, time::Duration};
+
+use pyo3::{prelude::*, types::PyDict};
+
+use super::{
+    call::Call,
+    held::Held,
+    settings::{Period, lock_options},
+};
+use crate::bridge::{self, Failure, Mode, duration};
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct Client(Arc<bridge::Client>);
+
+#[pymethods]
+impl Client {
+    #[new]
+    fn new(addresses: Vec<String>, prefix: &[u8], password_file: Option<String>) -> PyResult<Self> {
+        let mut builder = tenure::Client::builder();
+        for address in addresses {
+            builder = builder.address(address);
+        }
+        if let Some(path) = password_file {
+            builder = builder.password_file(path);
+        }
+        Ok(Self(bridge::Client::new(builder, prefix.to_vec())?))
+    }
+
+    fn lock(&self, key: &[u8], options: &Bound<'_, PyDict>) -> PyResult<Lock> {
+        let client = Arc::clone(&self.0);
+        let options = lock_options(options)?;
+        Ok(Lock(bridge::Lock { client, key: key.to_vec(), options, mode: Mode::Exclusive }))
+    }
+
+    fn lock_all(&self, keys: Vec<Vec<u8>>, options: &Bound<'_, PyDict>) -> PyResult<LockSet> {
+        let client = Arc::clone(&self.0);
+        Ok(LockSet(bridge::LockSet { client, keys, options: lock_options(options)? }))
+    }
+
+    fn open_new(&self, max_ttl: f64) -> PyResult<Call> {
+        Ok(Call(self.0.open_new(duration("max_ttl", max_ttl)?)?))
+    }
+
+    fn close(&self) -> Option<Call> {
+        self.0.close().map(Call)
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct Lock(bridge::Lock);
+
+#[pymethods]
+impl Lock {
+    fn reader(&self) -> Self {
+        self.with_mode(Mode::Reader)
+    }
+
+    fn permits(&self, permits: u32, limit: u32) -> Self {
+        self.with_mode(Mode::Permits { permits, limit })
+    }
+
+    fn candidate(&self, value: String) -> Self {
+        self.with_mode(Mode::Candidate(value))
+    }
+
+    fn acquire(&self, wait: Option<f64>) -> PyResult<Call> {
+        Ok(Call(self.0.acquire(limit_of(wait)?)?))
+    }
+
+    fn try_acquire(&self) -> PyResult<Call> {
+        Ok(Call(self.0.try_acquire()?))
+    }
+
+    fn resume(&self, token: &str) -> PyResult<Call> {
+        Ok(Call(self.0.resume(token)?))
+    }
+
+    fn release(&self, token: &str) -> PyResult<Call> {
+        Ok(Call(self.0.release(token)?))
+    }
+
+    fn steal(&self) -> PyResult<Call> {
+        Ok(Call(self.0.steal()?))
+    }
+
+    fn force_release(&self) -> PyResult<Call> {
+        Ok(Call(self.0.force_release()?))
+    }
+
+    fn inspect(&self) -> PyResult<Call> {
+        Ok(Call(self.0.inspect()?))
+    }
+
+    fn once(&self, period: &Period, wait: Option<f64>) -> PyResult<Call> {
+        let wait = limit_of(wait)?.unwrap_or(Duration::MAX);
+        Ok(Call(self.0.once(period.period.clone(), wait)?))
+    }
+
+    fn last_run(&self) -> PyResult<Call> {
+        Ok(Call(self.0.last_run()?))
+    }
+
+    fn available(&self, limit: u32) -> PyResult<Call> {
+        Ok(Call(self.0.available(limit)?))
+    }
+
+    fn downgrade(&self, writer: &Held) -> PyResult<Call> {
+        Ok(Call(self.0.downgrade(&writer.0)?))
+    }
+
+    fn leader(&self) -> PyResult<Call> {
+        Ok(Call(self.0.leader()?))
+    }
+
+    fn observe(&self) -> PyResult<Observer> {
+        Ok(Observer(self.0.observe()?))
+    }
+}
+
+impl Lock {
+    fn with_mode(&self, mode: Mode) -> Self {
+        Self(bridge::Lock { mode, ..self.0.clone() })
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct LockSet(bridge::LockSet);
+
+#[pymethods]
+impl LockSet {
+    fn acquire(&self, wait: Option<f64>) -> PyResult<Call> {
+        Ok(Call(self.0.acquire(limit_of(wait)?)?))
+    }
+
+    fn try_acquire(&self) -> PyResult<Call> {
+        Ok(Call(self.0.try_acquire()?))
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct Observer(bridge::Observer);
+
+#[pymethods]
+impl Observer {
+    fn next(&self) -> Call {
+        Call(self.0.next())
+    }
+}
+
+fn limit_of(wait: Option<f64>) -> Result<Option<Duration>, Failure> {
+    wait.map(|seconds| duration("wait", seconds)).transpose()
+}

@@ -1,0 +1,56 @@
+//! The classes and functions of the module.
+
+mod call;
+mod convert;
+mod held;
+mod lock;
+mod settings;
+
+use pyo3::prelude::*;
+
+use crate::bridge::{self, log};
+
+#[pymodule]
+fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<call::Bell>()?;
+    module.add_class::<call::Call>()?;
+    module.add_class::<held::Held>()?;
+    module.add_class::<lock::Client>()?;
+    module.add_class::<lock::Lock>()?;
+    module.add_class::<lock::LockSet>()?;
+    module.add_class::<lock::Observer>()?;
+    module.add_class::<settings::Period>()?;
+    module.add_function(wrap_pyfunction!(set_log_level, module)?)?;
+    module.add_function(wrap_pyfunction!(set_log_bell, module)?)?;
+    module.add_function(wrap_pyfunction!(take_log, module)?)?;
+    module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
+    log::start();
+    #[expect(unsafe_code, reason = "PyO3 has no safe way to run code after the interpreter")]
+    // SAFETY: the function calls no Python API. If Python has no room for it, keys that are held at
+    // the exit end with their TTL.
+    unsafe {
+        pyo3::ffi::Py_AtExit(Some(at_exit));
+    }
+    Ok(())
+}
+
+/// Runs after the interpreter has ended. During `atexit`, daemon threads still work under their
+/// locks.
+extern "C" fn at_exit() {
+    bridge::shut_down_all();
+}
+
+#[pyfunction]
+fn set_log_level(lowest: i64) {
+    log::set_level(u8::try_from(lowest.max(0)).unwrap_or(u8::MAX));
+}
+
+#[pyfunction]
+fn set_log_bell(bell: &call::Bell) {
+    log::set_bell(bell.0.clone());
+}
+
+#[pyfunction]
+fn take_log() -> Vec<log::Entry> {
+    log::take()
+}

@@ -1,0 +1,261 @@
+"""What the blocking API and the asyncio API share: all that does not wait."""
+
+from __future__ import annotations
+
+import os
+import sys
+import warnings
+from collections.abc import Callable, Iterable, Sequence
+from contextvars import ContextVar
+from datetime import datetime, timezone
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from . import _arguments, _native
+from ._arguments import Key, Options
+from ._errors import Error, Lost, Unavailable
+from ._log import logger
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+# The holds whose guards were dropped unreleased.
+_unreferenced: list[_native.Held] = []
+
+# The guard of the innermost function that runs under the decorator `locked`.
+current: ContextVar[LockHold] = ContextVar("tenure.current")
+
+
+class ClientBase:
+    def __init__(
+        self,
+        address: str | Sequence[str],
+        *,
+        prefix: Key = "",
+        password_file: str | os.PathLike[str] | None = None,
+        **options: Unpack[Options],
+    ) -> None:
+        """Checks the address. It connects at its first call in each process.
+
+        Args:
+            address: Such as ``redis://host:6379``, ``rediss://…``, ``redis-cluster://…``,
+                ``redis-sentinel://…``, ``local:`` or ``memory://``. Several make a quorum.
+            prefix: Put before every key.
+            password_file: A file with the password, if the address has none.
+            **options: The defaults of its locks; see `tenure.Options`.
+
+        Raises:
+            Invalid: The address is not valid.
+        """
+        given = address if isinstance(address, list | tuple) else [address]
+        addresses = [_arguments.text("address", one) for one in given]
+        if isinstance(password_file, os.PathLike):
+            password_file = os.fspath(password_file)
+        if password_file is not None:
+            password_file = _arguments.text("password_file", password_file)
+        self._prefix = _arguments.encoded("prefix", prefix)
+        self._options = _arguments.lock_options({}, options)
+        self._native = _native.Client(addresses, self._prefix, password_file)
+
+    def _lock(self, key: Key, options: Options) -> _native.Lock:
+        settings = _arguments.lock_options(self._options, options)
+        return self._native.lock(_arguments.encoded("key", key), settings)
+
+    def _lock_all(
+        self, keys: Iterable[Key], options: Options
+    ) -> tuple[_native.LockSet, dict[Key, bytes]]:
+        """The set, and the key on the servers for each key as the caller has written it."""
+        if isinstance(keys, str | bytes) or not isinstance(keys, Iterable):
+            raise _arguments.wrong_type("keys", "a list of keys", keys)
+        pairs = [(key, _arguments.encoded("keys", key)) for key in keys]
+        settings = _arguments.lock_options(self._options, options)
+        native = self._native.lock_all([encoded for _, encoded in pairs], settings)
+        return native, {key: self._prefix + encoded for key, encoded in pairs}
+
+
+class Keyed:
+    """A key with its settings. It holds nothing, so threads and tasks may share it."""
+
+    def __init__(self, native: _native.Lock, key: Key) -> None:
+        self._native = native
+        self._key = key
+
+    @property
+    def key(self) -> Key:
+        """The key, without the client's prefix."""
+        return self._key
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__module__}.{type(self).__name__} {self._key!r}>"
+
+
+class NoContextManager:
+    """Explains itself to those who write ``with lock:``."""
+
+    _USAGE = "with lock.acquire() as guard:"
+
+    # Hidden from type checkers, so that they report the mistake, too.
+    if not TYPE_CHECKING:
+
+        def __enter__(self) -> NoReturn:
+            raise TypeError(f"a lock holds nothing itself; write `{self._USAGE}`")
+
+        __aenter__ = __enter__
+
+        def __exit__(self, *details: object) -> None:
+            pass
+
+        __aexit__ = __exit__
+
+
+class Hold:
+    """One or more leases."""
+
+    def __init__(self, held: _native.Held) -> None:
+        self._held = held
+
+    def valid_for(self) -> float | None:
+        """For how many seconds the lease is certain to last; ``None`` once it is lost."""
+        return self._held.valid_for()
+
+    def ensure_held(self) -> None:
+        """Call this before each step that needs the lock. It reads a clock, and sends nothing.
+
+        Raises:
+            Lost: The lease has ended.
+        """
+        self._held.ensure_held()
+
+    def _loss(self) -> Lost | None:
+        try:
+            self._held.ensure_held()
+        except Lost as loss:
+            return loss.with_traceback(None)
+        return None
+
+    def _enter(self) -> None:
+        """Refuses to begin a block without the lock."""
+        if loss := self._loss():
+            self._held.abandon()
+            raise loss
+
+    def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
+        """Ends the hold at the end of a block. Returns the call to wait for, if there is one."""
+        if not self._held.is_open():
+            return None
+        if loss := self._loss():
+            # The servers may be out of reach, and the caller must learn of the loss at once.
+            self._held.abandon()
+            raise loss
+        return self._held.release()
+
+    def _judge(self, failure: Error, error: BaseException | None) -> None:
+        """Raises a failure at the end of a block, unless it matters less than the work's result."""
+        if error is not None:
+            logger.warning("%s", failure)
+        elif not isinstance(failure, Unavailable):
+            raise failure
+        # Otherwise the work is done, and the engine has logged the release that it repeats.
+
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if is_finalizing() or not self._held.is_open() or self._held.valid_for() is None:
+            return
+        # After `if lock.try_acquire():` the work still runs, so the lease must go on.
+        _unreferenced.append(self._held)
+        warnings.warn(
+            f"{self!r} was dropped without a release, so its lock stays held until the client "
+            "is closed or the process ends; use the guard in a `with` statement",
+            RuntimeWarning,
+            stacklevel=2,
+        )
+
+
+class LockHold(Hold):
+    """The lease of one lock."""
+
+    def __init__(self, held: _native.Held, key: Key) -> None:
+        super().__init__(held)
+        self._key = key
+
+    @property
+    def key(self) -> Key:
+        """The key of the lock, without the client's prefix."""
+        return self._key
+
+    @property
+    def fencing_token(self) -> int:
+        """Larger than that of every earlier holder. Let the resource refuse smaller ones."""
+        return self._held.fencing_tokens()[0]
+
+    @property
+    def token(self) -> str:
+        """The secret with which any process can resume or release the lease."""
+        return self._held.tokens()[0]
+
+    @property
+    def slots(self) -> tuple[int, ...]:
+        """For permits of a semaphore, their numbers from 0, which no other holder has."""
+        return tuple(self._held.slots())
+
+    def __repr__(self) -> str:
+        name = f"{type(self).__module__}.{type(self).__name__}"
+        return f"<{name} {self._key!r} fencing_token={self.fencing_token}>"
+
+
+class SetHold(Hold):
+    """The leases of several locks. It is lost as soon as one of them is."""
+
+    def __init__(self, held: _native.Held, keys: dict[Key, bytes]) -> None:
+        super().__init__(held)
+        self._keys = keys
+
+    @property
+    def fencing_tokens(self) -> dict[Key, int]:
+        """The fencing token of each key."""
+        by_key = dict(zip(self._held.keys(), self._held.fencing_tokens(), strict=True))
+        return {key: by_key[on_server] for key, on_server in self._keys.items()}
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__module__}.{type(self).__name__} {list(self._keys)!r}>"
+
+
+class RunHold(LockHold):
+    """The lease of a job's run."""
+
+    def __init__(self, facts: dict[str, Any], key: Key) -> None:
+        super().__init__(facts["held"], key)
+        self._attempt: int = facts["attempt"]
+        self._scheduled: float | None = facts["scheduled"]
+
+    @property
+    def attempt(self) -> int:
+        """The number of this attempt in the period, from 1."""
+        return self._attempt
+
+    @property
+    def scheduled(self) -> datetime | None:
+        """The time that this run is for, however late it began; ``None`` for a named period."""
+        if self._scheduled is None:
+            return None
+        return datetime.fromtimestamp(self._scheduled, timezone.utc)
+
+    def _fail(self, code: int | None) -> _native.Call[None] | None:
+        if code is not None:
+            code = _arguments.whole("code", code, -(2**31), 2**31 - 1)
+        return self._held.fail(code)
+
+    def _leave(self, error: BaseException | None) -> _native.Call[None] | None:
+        # Even after a loss by the local clock, the servers may still accept the result.
+        return self._held.release() if error is None else self._held.fail(None)
+
+    def _judge(self, failure: Error, error: BaseException | None) -> None:
+        # Nothing repeats an unconfirmed result, so others may see the job as failed.
+        if error is None:
+            raise failure
+        logger.warning("%s", failure)
+
+
+def current_hold() -> LockHold:
+    hold = current.get(None)
+    if hold is None:
+        raise RuntimeError("current_guard() works only in a function with the decorator `locked`")
+    return hold

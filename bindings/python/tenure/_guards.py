@@ -1,0 +1,119 @@
+"""The guards of the blocking API."""
+
+from __future__ import annotations
+
+from types import TracebackType
+from typing import TYPE_CHECKING
+
+from . import _arguments, _base
+from ._arguments import Seconds
+from ._errors import Error, Lost
+from ._wait import wait
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+
+class _Block(_base.Hold):
+    def lost(self, timeout: Seconds | None = None) -> Lost | None:
+        """Waits until the lease is lost, and returns the error; ``None`` after ``timeout``."""
+        longest = _arguments.limit("timeout", timeout)
+        try:
+            wait(self._held.lost(), longest)
+        except Lost as loss:
+            return loss
+        except TimeoutError:
+            # Without a timeout of ours, it comes from a signal handler.
+            if longest is None:
+                raise
+        return self._loss()
+
+    def extend(self, ttl: Seconds) -> None:
+        """Lets the lease last for at least ``ttl`` from now. It never becomes shorter.
+
+        Raises:
+            Lost: The lease has ended.
+            Unavailable: It is unknown whether the servers have extended it.
+        """
+        wait(self._held.extend(_arguments.seconds("ttl", ttl)))
+
+    def revalidate(self) -> None:
+        """Asks the servers whether the lease still has its key, and restores an expired one.
+
+        Raises:
+            Lost: The lease has ended for good.
+            Unavailable: Too few servers answered.
+        """
+        wait(self._held.revalidate())
+
+    def __enter__(self) -> Self:
+        """Begins a block that needs the lock. A loss never interrupts it."""
+        self._enter()
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        """Ends the hold. Raises `Lost` after a loss, unless the block has raised an error."""
+        try:
+            if call := self._leave(error):
+                wait(call)
+        except Error as failure:
+            self._judge(failure, error)
+
+
+class _Releasable(_Block):
+    def release(self) -> None:
+        """Releases the lock. A second call does nothing.
+
+        Raises:
+            Lost: The lease had ended before.
+            Unavailable: The release is not confirmed yet. The engine repeats it.
+        """
+        if call := self._held.release():
+            wait(call)
+
+
+class Guard(_Releasable, _base.LockHold):
+    """A held lock. Use it in a ``with`` statement, or call `release`, from any thread."""
+
+    __module__ = "tenure"
+
+    def detach(self) -> str:
+        """Stops renewing, and returns the token for `Lock.resume`. The key stays for its TTL."""
+        return self._held.detach()
+
+
+class SetGuard(_Releasable, _base.SetHold):
+    """Several held locks. Use it in a ``with`` statement, or call `release`."""
+
+    __module__ = "tenure"
+
+
+class Run(_Block, _base.RunHold):
+    """A job that this client must run.
+
+    A ``with`` statement records that the job succeeded, or that it failed if the block raises
+    an error. The methods that record a result raise `Lost` if the lock was lost, and
+    `Unavailable` if it is unknown whether the result was recorded.
+    """
+
+    __module__ = "tenure"
+
+    def succeed(self) -> None:
+        """Records that the job is done for this period, and releases the lock."""
+        if call := self._held.release():
+            wait(call)
+
+    def fail(self, code: int | None = None) -> None:
+        """Records that the job failed, with its exit code if it has one, and releases the lock."""
+        if call := self._fail(code):
+            wait(call)
+
+    def withdraw(self) -> None:
+        """Leaves the job to other clients. This does not count as an attempt."""
+        if call := self._held.withdraw():
+            wait(call)

@@ -1,0 +1,188 @@
+"""The locks of the blocking API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from . import _arguments, _base, _native, _records, _wait
+from ._arguments import Key, Seconds
+from ._guards import Guard, Run, SetGuard
+from ._period import Period, native_period
+from ._records import Inspection, Leader, PastRun, Skipped
+
+
+class Lock(_base.Keyed, _base.NoContextManager):
+    """A lock. It holds nothing itself, so threads may share it; a `Guard` holds the lease.
+
+    Besides the errors that they name, its methods raise `Unavailable` if too few servers
+    answer, `Invalid` for a bad key or option, and `Closed` after `Client.close`.
+    """
+
+    __module__ = "tenure"
+
+    def acquire(self, *, wait: Seconds | None = None) -> Guard:
+        """Waits for the lock, in the order of arrival.
+
+        Args:
+            wait: The longest wait. Without it, the wait outlasts every outage, unless the
+                client has never reached its servers.
+
+        Raises:
+            Busy: Another holder still has the lock after ``wait``.
+        """
+        call = self._native.acquire(_arguments.limit("wait", wait))
+        return Guard(_wait.wait(call), self._key)
+
+    def try_acquire(self) -> Guard | None:
+        """Makes one attempt. Returns ``None`` if another holder has the lock."""
+        return self._guard_of(_wait.wait(self._native.try_acquire()))
+
+    def resume(self, token: str) -> Guard | None:
+        """Continues the lease that `Guard.detach` has left; ``None`` if it has ended."""
+        return self._guard_of(_wait.wait(self._native.resume(_arguments.text("token", token))))
+
+    def release(self, token: str) -> None:
+        """Releases the lease with this token, which another process may have acquired.
+
+        Raises:
+            Lost: The token does not hold the lock.
+        """
+        _wait.wait(self._native.release(_arguments.text("token", token)))
+
+    def steal(self) -> Guard:
+        """Takes the lock from its holder, who may go on working until it notices."""
+        return Guard(_wait.wait(self._native.steal()), self._key)
+
+    def force_release(self) -> str | None:
+        """Frees the lock, whoever holds it. Returns that holder's label, if there was one."""
+        return _wait.wait(self._native.force_release())
+
+    def inspect(self) -> Inspection:
+        """Reads who holds the lock, and who waits for it."""
+        return _records.inspection(_wait.wait(self._native.inspect()))
+
+    def once(self, period: Period, *, wait: Seconds | None = 0) -> Run | Skipped:
+        """Acquires the lock if its job is due in this period. Only a `Run` is true.
+
+        Args:
+            period: When the job is due.
+            wait: How long to wait while another client runs the job; ``None`` for no limit.
+        """
+        call = self._native.once(native_period("period", period), _arguments.limit("wait", wait))
+        found = _wait.wait(call)
+        return Run(found, self._key) if "held" in found else _records.skipped(found)
+
+    def last_run(self) -> PastRun | None:
+        """The last run that `once` has begun, while the servers remember it."""
+        return _records.past_run(_wait.wait(self._native.last_run()))
+
+    def _guard_of(self, held: _native.Held | None) -> Guard | None:
+        return None if held is None else Guard(held, self._key)
+
+
+class LockSet(_base.NoContextManager):
+    """Several locks that are acquired together or not at all, without deadlocks."""
+
+    __module__ = "tenure"
+
+    def __init__(self, native: _native.LockSet, keys: dict[Key, bytes]) -> None:
+        self._native = native
+        self._keys = keys
+
+    def acquire(self, *, wait: Seconds | None = None) -> SetGuard:
+        """Waits for all locks, as `Lock.acquire` does for one."""
+        call = self._native.acquire(_arguments.limit("wait", wait))
+        return SetGuard(_wait.wait(call), self._keys)
+
+    def try_acquire(self) -> SetGuard | None:
+        """Makes one attempt. Returns ``None``, and holds nothing, if any lock is held."""
+        held = _wait.wait(self._native.try_acquire())
+        return None if held is None else SetGuard(held, self._keys)
+
+
+class Semaphore(_base.Keyed, _base.NoContextManager):
+    """A lock that several holders can have at once, up to a limit."""
+
+    __module__ = "tenure"
+    _USAGE = "with semaphore.permit().acquire() as guard:"
+
+    def __init__(self, native: _native.Lock, key: Key, limit: int) -> None:
+        super().__init__(native, key)
+        self._limit = _arguments.whole("limit", limit, 1)
+
+    def permit(self) -> Lock:
+        """The lock for one permit."""
+        return self.permits(1)
+
+    def permits(self, permits: int) -> Lock:
+        """The lock for several permits at once."""
+        permits = _arguments.whole("permits", permits, 1, self._limit)
+        return Lock(self._native.permits(permits, self._limit), self._key)
+
+    def exclusive(self) -> Lock:
+        """The lock that excludes all permit holders."""
+        return Lock(self._native, self._key)
+
+    def available(self) -> int:
+        """How many permits are free at this moment."""
+        return _wait.wait(self._native.available(self._limit))
+
+
+class RwLock(_base.Keyed, _base.NoContextManager):
+    """A lock for many readers or one writer, in the order of arrival."""
+
+    __module__ = "tenure"
+    _USAGE = "with lock.read().acquire() as guard:"
+
+    def read(self) -> Lock:
+        """The lock for a reader."""
+        return Lock(self._native.reader(), self._key)
+
+    def write(self) -> Lock:
+        """The lock for a writer, which is the ordinary lock at this key."""
+        return Lock(self._native, self._key)
+
+    def downgrade(self, guard: Guard) -> Guard:
+        """Turns a writer into a reader, with no other writer in between.
+
+        The writer's guard ends, even if this raises an error.
+
+        Raises:
+            Lost: The writer's lease had ended.
+        """
+        if not isinstance(guard, Guard):
+            raise _arguments.wrong_type("guard", "a tenure.Guard", guard)
+        return Guard(_wait.wait(self._native.downgrade(guard._held)), self._key)
+
+
+class Election(_base.Keyed, _base.NoContextManager):
+    """Chooses one leader among candidates, and tells others who it is."""
+
+    __module__ = "tenure"
+    _USAGE = "with election.campaign(value) as term:"
+
+    def candidate(self, value: str) -> Lock:
+        """The lock whose holder leads, and shows this value, such as its address."""
+        return Lock(self._native.candidate(_arguments.text("value", value)), self._key)
+
+    def campaign(self, value: str, *, wait: Seconds | None = None) -> Guard:
+        """Waits until this candidate leads. Releasing the guard resigns."""
+        return self.candidate(value).acquire(wait=wait)
+
+    def leader(self) -> Leader | None:
+        """The leader at this moment, if there is one."""
+        return _records.leader(_wait.wait(self._native.leader()))
+
+    def observe(self) -> Iterator[Leader | None]:
+        """Yields the leader, and then each change. It can go on after `Unavailable`."""
+        return _Observer(self._native.observe())
+
+
+class _Observer(Iterator[Leader | None]):
+    """Not a generator, which its first error would end."""
+
+    def __init__(self, native: _native.Observer) -> None:
+        self._native = native
+
+    def __next__(self) -> Leader | None:
+        return _records.leader(_wait.wait(self._native.next()))

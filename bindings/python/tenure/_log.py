@@ -1,0 +1,56 @@
+"""Passes the engine's events on to the logger ``tenure``.
+
+The engine only keeps them in a buffer, since a handler needs the GIL and may block.
+"""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import os
+import threading
+
+from . import _native
+from ._bell import Bell
+
+logger = logging.getLogger("tenure")
+
+# Holds the bell of this process. Of two threads that race, setdefault lets one win.
+_started: dict[str, Bell] = {}
+
+
+def follow() -> None:
+    """Tells the engine the logger's level, and starts the thread that takes its events."""
+    _native.set_log_level(logger.getEffectiveLevel())
+    if _started:
+        return
+    bell = Bell()
+    if _started.setdefault("bell", bell) is not bell:
+        return
+    _native.set_log_bell(bell.native)
+    thread = threading.Thread(target=_forward, args=(bell,), name="tenure-log", daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        # No thread can start, as during the exit. The next call tries again.
+        _started.clear()
+
+
+def flush() -> None:
+    for level, text in _native.take_log():
+        logger.log(level, "%s", text)
+
+
+def _forward(bell: Bell) -> None:
+    try:
+        while bell.socket.recv(64):
+            flush()
+    except OSError:
+        # A greenlet survives a fork, and finds the socket closed.
+        if not bell.is_inherited:
+            raise
+
+
+atexit.register(flush)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_started.clear)

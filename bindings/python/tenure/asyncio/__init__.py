@@ -1,0 +1,27 @@
+"""The API of `tenure` for asyncio. Errors, options and records are those of `tenure`::
+
+    client = tenure.asyncio.Client("redis://127.0.0.1:6379")
+    async with client.lock("order:7", max_hold=60).acquire(wait=5) as guard:
+        await ship(guard.fencing_token)
+
+A loss of the lease cancels the block, which then raises `tenure.Lost`. A cancelled wait leaves
+the queue, and a release goes on even if its task is cancelled.
+"""
+
+from ._client import Client, current_guard
+from ._guards import Acquiring, Guard, Run, SetGuard
+from ._locks import Election, Lock, LockSet, RwLock, Semaphore
+
+__all__ = [
+    "Acquiring",
+    "Client",
+    "Election",
+    "Guard",
+    "Lock",
+    "LockSet",
+    "Run",
+    "RwLock",
+    "Semaphore",
+    "SetGuard",
+    "current_guard",
+]
