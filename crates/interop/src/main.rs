@@ -2,11 +2,16 @@
 //!
 //! ```text
 //! cargo xtask interop [--install] [--quick] [PEER…]
+//! tenure-interop python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]
 //! ```
 //!
 //! Without names it runs all peers whose tools are installed. `--quick` takes less than a minute:
-//! one server, and fewer contenders for a shorter time. The exit code is 0 if all promises were
-//! kept, 1 if one was broken, and 2 for an error.
+//! one server, and fewer contenders for a shorter time.
+//!
+//! `python` tests the Python package in the interpreter that `TENURE_PYTHON` names: with the shared
+//! scenarios, and then with pytest. `cargo xtask python` installs the package and runs this.
+//!
+//! The exit code is 0 if all promises were kept, 1 if one was broken, and 2 for an error.
 #![expect(clippy::print_stderr, reason = "an error is for the user")]
 
 use std::env;
@@ -18,6 +23,7 @@ fn main() -> ExitCode {
         [first, args @ ..] if first == tenure_interop::OURS => {
             tenure_interop::obey_orders(args).map(|()| true)
         }
+        [first, args @ ..] if first == "python" => tenure_interop::test_python(args),
         _ => tenure_interop::run_matrix(&words),
     };
     match outcome {

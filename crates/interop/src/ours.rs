@@ -1,20 +1,27 @@
-//! Tenure's own program, which obeys the same orders as the peers' programs.
+//! Tenure's own program, which obeys the orders of the peers' programs and those of the scenarios.
 
-use std::collections::HashMap;
-use std::env;
-use std::fmt::Write;
-use std::io;
+use std::collections::{HashMap, VecDeque};
+use std::fmt::Display;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use std::task::Poll;
+use std::time::Duration;
+use std::{env, io, thread};
 
-use tenure::{Client, ExtendError, Lock, LockGuard, LockOptions, OtherLibraries, ReleaseError};
-use tenure_testkit::{Raw, Server};
+use tenure::error::{AcquireError, ErrorKind};
+use tenure::options::OtherLibraries;
+use tenure::{Client, Lock, LockGuard, LockOptions};
+use tenure_testkit::Server;
 use tokio::runtime::Runtime;
-use tokio::task::{JoinSet, block_in_place};
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
 
 use crate::Trouble;
 use crate::program::{Program, ports};
+use crate::turns::{Usage, take_turns};
 
 /// The name of the library in the arguments. A program that starts ours calls [`obey_orders`] when
 /// this is its first argument.
@@ -28,184 +35,187 @@ pub(crate) fn start(servers: &[Server], ttl: Duration) -> Result<Program, Troubl
 /// Obeys orders from the standard input until it ends. The arguments are servers and TTL.
 ///
 /// # Errors
-/// If the arguments or an order cannot be read, or the servers do not answer at first.
+/// If the arguments cannot be read, or the servers do not answer at first or at the end.
 pub fn obey_orders(args: &[String]) -> Result<(), Trouble> {
     let [servers, ttl] = args else { return Err("SERVERS TTL are needed".into()) };
     let ttl = Duration::from_millis(ttl.parse()?);
-    Runtime::new()?.block_on(obey_all(servers, LockOptions::new().ttl(ttl), ttl))
+    Runtime::new()?.block_on(obey_all(servers, ttl))
 }
 
-async fn obey_all(servers: &str, mut options: LockOptions, ttl: Duration) -> Result<(), Trouble> {
+async fn obey_all(servers: &str, ttl: Duration) -> Result<(), Trouble> {
+    let mut state = OurState {
+        client: connect(servers, ttl).await?,
+        servers: servers.to_owned(),
+        ttl,
+        options: LockOptions::new().ttl(ttl),
+        usage: Usage::Exclusive,
+        locks: HashMap::new(),
+        guards: HashMap::new(),
+        waits: HashMap::new(),
+    };
+    let cancel = Arc::new(Notify::new());
+    for line in read_orders(Arc::clone(&cancel)) {
+        let words: Vec<&str> = line.split(' ').collect();
+        let answer = unless_cancelled(&cancel, state.obey(&words)).await;
+        println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));
+    }
+    Ok(state.client.shutdown().await?)
+}
+
+async fn connect(servers: &str, ttl: Duration) -> Result<Client, Trouble> {
+    if servers.contains("://") {
+        return Ok(Client::connect(servers)?);
+    }
     let urls: Vec<String> = servers.split(',').map(|one| format!("redis://{one}")).collect();
     let client = Client::connect(&urls.join(","))?;
     if urls.len() > 1 {
         // The harness has started them, so they have lost no lock.
         client.open_new(ttl).await?;
     }
-    let mut held = HashMap::new();
-    let mut usage = Usage::Exclusive;
-    for line in io::stdin().lines() {
-        let line = line?;
-        let words: Vec<&str> = line.split(' ').collect();
-        let lock = |key: &str| client.lock(key).with_options(options.clone());
-        let locks = |key: &str| usage.locks(&client, key, &options);
-        let answer = match words.as_slice() {
-            ["others", "present"] => {
-                options = options.other_libraries(OtherLibraries::Present);
-                Ok("set".into())
-            }
-            ["use", "semaphore", limit] => {
-                usage = Usage::Semaphore { limit: limit.parse()? };
-                Ok("set".into())
-            }
-            ["use", "read-write", reads] => {
-                usage = Usage::ReadWrite { reads: reads.parse()? };
-                Ok("set".into())
-            }
-            ["loop", rest @ ..] => take_turns(locks, servers, rest).await,
-            [order, key] => obey(order, &lock(key), key, ttl, &mut held).await,
-            _ => return Err(format!("unknown order {line}").into()),
-        };
-        println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));
-    }
-    Ok(())
+    Ok(client)
 }
 
-/// What the workers of a `loop` take.
-#[derive(Clone, Copy, Debug)]
-enum Usage {
-    Exclusive,
-    Semaphore { limit: u32 },
-    ReadWrite { reads: usize },
-}
-
-impl Usage {
-    /// The locks that a worker takes one after the other, again and again.
-    fn locks(self, client: &Client, key: &str, options: &LockOptions) -> Vec<Lock> {
-        let locks = match self {
-            Self::Exclusive => vec![client.lock(key)],
-            Self::Semaphore { limit } => vec![client.semaphore(key, limit).permit()],
-            Self::ReadWrite { reads } => {
-                let both = client.rw_lock(key);
-                [vec![both.read(); reads], vec![both.write()]].concat()
+/// Reads in a thread of its own, so that `cancel` reaches an order in progress.
+fn read_orders(cancel: Arc<Notify>) -> Receiver<String> {
+    let (sender, orders) = channel();
+    thread::spawn(move || {
+        for line in io::stdin().lines().map_while(Result::ok) {
+            if line == "cancel" {
+                cancel.notify_waiters();
+            } else if sender.send(line).is_err() {
+                return;
             }
-        };
-        locks.iter().map(|lock| lock.with_options(options.clone())).collect()
-    }
+        }
+    });
+    orders
 }
 
-async fn obey(
-    order: &str,
-    lock: &Lock,
-    key: &str,
+/// Drops the order's future at a `cancel`.
+async fn unless_cancelled(
+    cancel: &Notify,
+    order: impl Future<Output = Result<String, Trouble>>,
+) -> Result<String, Trouble> {
+    let mut cancelled = pin!(cancel.notified());
+    let mut order = pin!(order);
+    poll_fn(|context| match cancelled.as_mut().poll(context) {
+        Poll::Ready(()) => Poll::Ready(Ok("cancelled".into())),
+        Poll::Pending => order.as_mut().poll(context),
+    })
+    .await
+}
+
+/// What the program keeps between orders.
+struct OurState {
+    client: Client,
+    servers: String,
     ttl: Duration,
-    held: &mut HashMap<String, LockGuard>,
-) -> Result<String, Trouble> {
-    let guard = match order {
-        "try" => lock.try_acquire().await?,
-        "acquire" => Some(lock.acquire().await?),
-        "extend" => {
-            return match held.get(key).ok_or("nothing is held")?.extend(ttl).await {
+    options: LockOptions,
+    usage: Usage,
+    locks: HashMap<String, Lock>,
+    /// For each key, the oldest first.
+    guards: HashMap<String, VecDeque<LockGuard>>,
+    waits: HashMap<String, JoinHandle<Result<LockGuard, AcquireError>>>,
+}
+
+impl OurState {
+    async fn obey(&mut self, words: &[&str]) -> Result<String, Trouble> {
+        match words {
+            ["others", "present"] => {
+                self.options = self.options.clone().other_libraries(OtherLibraries::Present);
+            }
+            ["max-hold", millis] => {
+                let longest = Duration::from_millis(millis.parse()?);
+                self.options = self.options.clone().max_hold(longest);
+            }
+            ["use", "semaphore", limit] => self.usage = Usage::Semaphore { limit: limit.parse()? },
+            ["use", "read-write", reads] => self.usage = Usage::ReadWrite { reads: reads.parse()? },
+            ["loop", rest @ ..] => {
+                let locks = |key: &str| self.usage.locks(&self.client, key, &self.options);
+                return take_turns(locks, &self.servers, rest).await;
+            }
+            ["block"] => block(),
+            [order, key] => return self.obey_at(order, key).await,
+            _ => return Err(format!("unknown order {}", words.join(" ")).into()),
+        }
+        Ok("set".into())
+    }
+
+    async fn obey_at(&mut self, order: &str, key: &str) -> Result<String, Trouble> {
+        match order {
+            "try" => {
+                let acquired = self.lock(key).try_acquire().await;
+                self.keep(key, acquired)
+            }
+            "acquire" => {
+                let acquired = self.lock(key).acquire().await;
+                self.keep(key, acquired.map(Some))
+            }
+            "start" => {
+                let lock = self.lock(key);
+                self.waits.insert(key.into(), tokio::spawn(async move { lock.acquire().await }));
+                Ok("started".into())
+            }
+            "join" => {
+                let wait = self.waits.remove(key).ok_or("no wait was started")?;
+                self.keep(key, wait.await?.map(Some))
+            }
+            "fence" => Ok(format!("fence {}", self.guard(key)?.fencing_token())),
+            "check" => match self.guard(key)?.ensure_held() {
+                Ok(()) => Ok("held".into()),
+                Err(loss) => Ok(format!("lost {}", loss.reason.name())),
+            },
+            "lost" => Ok(format!("lost {}", self.take_guard(key)?.lost().await.name())),
+            "extend" => match self.guard(key)?.extend(self.ttl).await {
                 Ok(()) => Ok("extended".into()),
-                Err(ExtendError::NotHeld(_)) => Ok("refused".into()),
-                Err(e) => Err(e.into()),
-            };
-        }
-        "release" => {
-            return match held.remove(key).ok_or("nothing is held")?.release().await {
+                Err(error) => refused_if_lost(error.kind(), &error),
+            },
+            "release" => match self.take_guard(key)?.release().await {
                 Ok(()) => Ok("released".into()),
-                Err(ReleaseError::NotHeld(_)) => Ok("refused".into()),
-                Err(e) => Err(e.into()),
-            };
-        }
-        _ => return Err(format!("unknown order {order}").into()),
-    };
-    let answer = if guard.is_some() { "held" } else { "busy" };
-    held.extend(guard.map(|guard| (key.to_owned(), guard)));
-    Ok(answer.into())
-}
-
-/// Workers acquire and release, beside those of other programs, until the time is over.
-async fn take_turns(
-    locks: impl Fn(&str) -> Vec<Lock>,
-    servers: &str,
-    words: &[&str],
-) -> Result<String, Trouble> {
-    let [keys, counter, workers, hold, time] = words else { return Err("five words".into()) };
-    let port: u16 = first_port(servers).ok_or("no port")?;
-    let hold = Duration::from_millis(hold.parse()?);
-    let start = Instant::now();
-    let end = start + Duration::from_millis(time.parse()?);
-    let mut all = JoinSet::new();
-    for worker in 0..workers.parse()? {
-        let worker: usize = worker;
-        let mut locks = locks(&keys.replace('#', &worker.to_string()));
-        // So the workers do not all write at the same time.
-        let first = worker % locks.len();
-        locks.rotate_left(first);
-        let counter = (*counter != "-").then(|| (Raw::tcp(port), (*counter).to_owned()));
-        all.spawn(work(locks, counter, hold, start, end));
-    }
-    let mut workers = Vec::new();
-    while let Some(times) = all.join_next().await {
-        workers.push(times??);
-    }
-    figures(&workers)
-}
-
-/// The answer to a `loop`. It is written when all workers have ended, so that it delays none.
-fn figures(workers: &[Vec<[Duration; 3]>]) -> Result<String, Trouble> {
-    let mut text = "figures".to_owned();
-    for holds in workers {
-        let mut separator = ' ';
-        for hold in holds {
-            let [acquire, held, release] = hold.map(|time| time.as_nanos());
-            write!(text, "{separator}{acquire}:{held}:{release}")?;
-            separator = ',';
+                Err(error) => refused_if_lost(error.kind(), &error),
+            },
+            _ => Err(format!("unknown order {order}").into()),
         }
     }
-    Ok(text)
-}
 
-/// The first server has the counters.
-fn first_port(servers: &str) -> Option<u16> {
-    servers.split(',').next()?.split(':').next_back()?.parse().ok()
-}
-
-/// Returns three times for each hold. The last acquisition ended after the time.
-async fn work(
-    locks: Vec<Lock>,
-    mut counter: Option<(Raw, String)>,
-    hold: Duration,
-    start: Instant,
-    end: Instant,
-) -> Result<Vec<[Duration; 3]>, Trouble> {
-    let mut times = Vec::new();
-    let mut asked = start;
-    for lock in locks.iter().cycle() {
-        let guard = lock.acquire().await?;
-        let acquired = Instant::now();
-        match &mut counter {
-            // A timer of tokio would add up to a millisecond.
-            Some((server, counter)) => block_in_place(|| count(server, counter, hold))?,
-            None if hold.is_zero() => {}
-            None => block_in_place(|| thread::sleep(hold)),
-        }
-        let used = Instant::now();
-        guard.release().await?;
-        times.push([acquired - asked, used - acquired, used.elapsed()]);
-        if acquired >= end {
-            break;
-        }
-        asked = Instant::now();
+    /// The one lock object of a key.
+    fn lock(&mut self, key: &str) -> Lock {
+        let new = || self.client.lock(key).with_options(self.options.clone());
+        self.locks.entry(key.into()).or_insert_with(new).clone()
     }
-    Ok(times)
+
+    fn keep(
+        &mut self,
+        key: &str,
+        acquired: Result<Option<LockGuard>, AcquireError>,
+    ) -> Result<String, Trouble> {
+        let acquired = acquired.map_err(|error| failure(error.kind(), &error))?;
+        let Some(guard) = acquired else { return Ok("busy".into()) };
+        self.guards.entry(key.into()).or_default().push_back(guard);
+        Ok("held".into())
+    }
+
+    fn guard(&self, key: &str) -> Result<&LockGuard, Trouble> {
+        Ok(self.guards.get(key).and_then(VecDeque::front).ok_or(NOT_HELD)?)
+    }
+
+    fn take_guard(&mut self, key: &str) -> Result<LockGuard, Trouble> {
+        Ok(self.guards.get_mut(key).and_then(VecDeque::pop_front).ok_or(NOT_HELD)?)
+    }
 }
 
-/// Adds one to a number in three steps, which would lose updates of another holder.
-fn count(server: &mut Raw, counter: &str, hold: Duration) -> Result<(), Trouble> {
-    let number: u64 = server.cmd(&["GET", counter]).text().unwrap_or("0").parse()?;
-    thread::sleep(hold);
-    server.cmd(&["SET", counter, &(number + 1).to_string()]);
-    Ok(())
+fn block() -> ! {
+    println!("blocked");
+    loop {
+        thread::park();
+    }
 }
+
+fn refused_if_lost(kind: ErrorKind, error: &dyn Display) -> Result<String, Trouble> {
+    if kind == ErrorKind::Lost { Ok("refused".into()) } else { Err(failure(kind, error)) }
+}
+
+fn failure(kind: ErrorKind, error: &dyn Display) -> Trouble {
+    format!("{}: {error}", kind.name()).into()
+}
+
+const NOT_HELD: &str = "nothing is held";

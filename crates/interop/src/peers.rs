@@ -9,7 +9,7 @@ use tenure_testkit::Server;
 
 use crate::Trouble;
 use crate::program::{Program, ports};
-use crate::toolchains::Toolchain;
+use crate::toolchains::{Toolchain, program};
 
 /// A library, with a program in `interop/` that uses it.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +26,8 @@ pub struct Peer {
     pub has_shares: bool,
     /// The name of its package.
     package: &'static str,
+    /// The command line of its program, if that is not the one of its language.
+    own_program: Option<&'static str>,
 }
 
 impl Peer {
@@ -40,13 +42,19 @@ impl Peer {
     /// The command that starts its program, without the arguments.
     #[must_use]
     pub fn command(&self) -> Command {
-        self.toolchain.program()
+        program(self.own_program.unwrap_or_else(|| self.toolchain.start_command()))
     }
 
     /// Whether it is a library for Rust.
     #[must_use]
     pub fn is_rust(&self) -> bool {
         self.toolchain == Toolchain::Rust
+    }
+
+    /// Whether it is a library for Python.
+    #[must_use]
+    pub fn is_python(&self) -> bool {
+        self.toolchain == Toolchain::Python
     }
 
     /// The version of the library, or of the client of a lock that is written by hand.
@@ -70,6 +78,10 @@ impl Peer {
     const fn with_shares(self) -> Self {
         Self { has_shares: true, ..self }
     }
+
+    const fn with_program(self, line: &'static str) -> Self {
+        Self { own_program: Some(line), ..self }
+    }
 }
 
 /// What the lock of a library is on the server.
@@ -87,7 +99,7 @@ pub enum PeerKind {
 }
 
 /// All peers, in the order of the matrix.
-const PEERS: [Peer; 13] = [
+const PEERS: [Peer; 14] = [
     peer("go-zero", Toolchain::Go, PeerKind::Single, "github.com/zeromicro/go-zero"),
     peer("go-redis", Toolchain::Go, PeerKind::Single, "github.com/redis/go-redis/v9"),
     peer("redislock", Toolchain::Go, PeerKind::Single, "github.com/bsm/redislock"),
@@ -96,6 +108,8 @@ const PEERS: [Peer; 13] = [
     peer("redlock", Toolchain::Node, PeerKind::Quorum, "redlock"),
     peer("sesamecare-redlock", Toolchain::Node, PeerKind::Single, "@sesamecare-oss/redlock"),
     peer("redis-py", Toolchain::Python, PeerKind::Single, "redis"),
+    peer("redis-py-asyncio", Toolchain::Python, PeerKind::Single, "redis")
+        .with_program("target/interop/python/bin/python -B interop/python/redis_asyncio.py"),
     peer("python-redis-lock", Toolchain::Python, PeerKind::OwnList, "python-redis-lock"),
     peer("redis-rs", Toolchain::Rust, PeerKind::Single, "redis"),
     peer("rlock", Toolchain::Rust, PeerKind::Single, "rlock").renewing(),
@@ -109,7 +123,7 @@ const fn peer(
     kind: PeerKind,
     package: &'static str,
 ) -> Peer {
-    Peer { name, toolchain, kind, renews: false, has_shares: false, package }
+    Peer { name, toolchain, kind, renews: false, has_shares: false, package, own_program: None }
 }
 
 /// The peers with these names; all without names.

@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
 use tenure_testkit::Server;
 
 use crate::Trouble;
@@ -27,13 +28,29 @@ impl Program {
     /// Those of the operating system.
     pub fn start(
         name: &'static str,
-        mut command: Command,
+        command: Command,
         ports: &[u16],
         ttl: Duration,
     ) -> Result<Self, Trouble> {
         let addresses: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
-        command.args([name, &addresses.join(","), &ttl.as_millis().to_string()]);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        Self::start_at(name, command, &addresses.join(","), ttl)
+    }
+
+    /// The same for servers as the program's arguments name them.
+    pub(crate) fn start_at(
+        name: &'static str,
+        mut command: Command,
+        servers: &str,
+        ttl: Duration,
+    ) -> Result<Self, Trouble> {
+        command.args([name, servers, &ttl.as_millis().to_string()]);
+        Self::spawn(name, command)
+    }
+
+    /// Starts a command that has all its arguments.
+    pub(crate) fn spawn(name: &'static str, mut command: Command) -> Result<Self, Trouble> {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().map_err(|e| format!("cannot run {command:?}: {e}"))?;
         let orders = child.stdin.take();
         let output = BufReader::new(child.stdout.take().ok_or("no pipe")?);
         let (sender, answers) = channel();
@@ -94,6 +111,29 @@ impl Program {
             return Ok(());
         }
         Err(format!("{}: {order}: {answer}, not {wanted}", self.name).into())
+    }
+
+    /// Waits for the next answer, which must begin with one of these texts. Returns that text.
+    pub(crate) fn expect_answer<'a>(&self, wanted: &[&'a str]) -> Result<&'a str, Trouble> {
+        let (_, answer) = self.answer()?;
+        let found = wanted.iter().copied().find(|wanted| answer.starts_with(wanted));
+        found.ok_or_else(|| format!("{}: {answer}, not {}", self.name, wanted.join(" or ")).into())
+    }
+
+    /// The fencing token of its lease on this key.
+    pub(crate) fn fencing_token(&mut self, key: &str) -> Result<u64, Trouble> {
+        let answer = self.ask(&format!("fence {key}"))?;
+        let token = answer.strip_prefix("fence ").and_then(|token| token.parse().ok());
+        token.ok_or_else(|| format!("{}: {answer}, not a fencing token", self.name).into())
+    }
+
+    pub(crate) fn has_ended(&mut self) -> Result<bool, Trouble> {
+        Ok(self.child.try_wait()?.is_some())
+    }
+
+    /// Sends its process a signal.
+    pub(crate) fn signal(&self, signal: Signal) -> Result<(), Trouble> {
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
     /// Ends its input, and waits until it has ended by itself.

@@ -1,7 +1,8 @@
 //! Builds and starts the programs of `interop/`.
 
-use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
+use std::{env, fs};
 
 use tenure_testkit::workspace_dir;
 
@@ -36,7 +37,7 @@ impl Toolchain {
     }
 
     /// The command that starts the program in the root of the repository.
-    fn start_command(self) -> &'static str {
+    pub(crate) fn start_command(self) -> &'static str {
         match self {
             Self::Go => "target/interop/go",
             Self::Java => {
@@ -80,15 +81,46 @@ impl Toolchain {
             }
         }
     }
-
-    /// The command that starts the program, without its arguments.
-    pub(crate) fn program(self) -> Command {
-        let mut program = Command::new("sh");
-        let line = format!("exec {} \"$@\"", self.start_command());
-        program.args(["-c", &line, "sh"]).current_dir(workspace_dir());
-        program
-    }
 }
+
+/// Runs a command line in the root of the repository. It takes further arguments.
+pub(crate) fn program(line: &str) -> Command {
+    let mut program = Command::new("sh");
+    program.args(["-c", &format!("exec {line} \"$@\""), "sh"]).current_dir(workspace_dir());
+    program
+}
+
+/// The interpreter that has the Python peers, once they are built.
+#[must_use]
+pub fn python_of_peers() -> PathBuf {
+    workspace_dir().join("target/interop/python/bin/python")
+}
+
+/// Installs tenure's Python package for [`python_of_peers`]: the wheel that `TENURE_WHEEL` names,
+/// or else an optimized build of the sources.
+///
+/// # Errors
+/// If pip fails.
+pub fn install_python_package() -> Result<(), Trouble> {
+    let package = match env::var_os(WHEEL) {
+        Some(wheel) => PathBuf::from(wheel),
+        None => {
+            println!("building the Python package takes minutes; {WHEEL} can name a ready wheel");
+            workspace_dir().join("bindings/python")
+        }
+    };
+    let mut pip = Command::new(python_of_peers());
+    pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps"]);
+    // Every build has the same version.
+    pip.arg("--force-reinstall").arg(package);
+    let status = pip.status().map_err(|e| format!("cannot run {pip:?}: {e}"))?;
+    if !status.success() {
+        return Err(format!("{pip:?} ended with {status}").into());
+    }
+    Ok(())
+}
+
+const WHEEL: &str = "TENURE_WHEEL";
 
 /// The status of a shell that did not find a command.
 const NOT_FOUND: i32 = 127;

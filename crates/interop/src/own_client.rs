@@ -1,0 +1,53 @@
+//! Tenure's own clients, in all languages.
+
+use std::env;
+use std::path::Path;
+use std::process::Command;
+
+use tenure_testkit::workspace_dir;
+
+use crate::{OURS, Trouble};
+
+/// One of tenure's APIs, with a program that obeys all orders of `interop/README.md`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OwnClient {
+    /// The library.
+    Rust,
+    /// The blocking API of the Python package.
+    Python,
+    /// Its API for asyncio.
+    Asyncio,
+}
+
+impl OwnClient {
+    /// All of them.
+    pub const ALL: &[Self] = &[Self::Rust, Self::Python, Self::Asyncio];
+
+    /// As in the arguments of its program.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Rust => OURS,
+            Self::Python => "tenure-python",
+            Self::Asyncio => "tenure-asyncio",
+        }
+    }
+
+    /// The command that starts its program, without the arguments. `python` is an interpreter that
+    /// has the package.
+    ///
+    /// # Errors
+    /// If the path of the running program is unknown.
+    pub fn command(self, python: &Path) -> Result<Command, Trouble> {
+        match self {
+            Self::Rust => Ok(Command::new(env::current_exe()?)),
+            Self::Python | Self::Asyncio => {
+                let mut command = Command::new(python);
+                // `-B` keeps compiled files out of the sources.
+                command.arg("-B").arg(workspace_dir().join("interop/python/ours.py"));
+                Ok(command)
+            }
+        }
+    }
+}

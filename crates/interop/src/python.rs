@@ -1,0 +1,85 @@
+//! `python`: tests the installed Python package, with the shared scenarios and then with pytest.
+
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+use std::{env, thread};
+
+use tenure_testkit::{Authority, Cluster, SentinelGroup, Server, ServerKind, workspace_dir};
+
+use crate::{Trouble, scenarios};
+
+/// Reads `[scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]`. Returns whether all passed.
+///
+/// # Errors
+/// For other arguments, and if there is no interpreter with the package.
+pub fn run(words: &[String]) -> Result<bool, Trouble> {
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let mut parts = words.splitn(2, |word| *word == "--");
+    let ours = parts.next().unwrap_or_default();
+    let of_pytest = parts.next().unwrap_or_default();
+    match ours {
+        [] => {
+            let python = interpreter()?;
+            let have_scenarios_passed = scenarios::run(&python, "")?;
+            let has_pytest_passed = pytest(&python, of_pytest)?;
+            Ok(have_scenarios_passed && has_pytest_passed)
+        }
+        ["scenarios"] => scenarios::run(&interpreter()?, ""),
+        ["scenarios", filter] => scenarios::run(&interpreter()?, filter),
+        ["pytest"] => pytest(&interpreter()?, of_pytest),
+        _ => Err("usage: python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]".into()),
+    }
+}
+
+/// The interpreter that `TENURE_PYTHON` names, if it can import the package.
+fn interpreter() -> Result<PathBuf, Trouble> {
+    let python = env::var_os("TENURE_PYTHON");
+    let python = python.ok_or_else(|| format!("TENURE_PYTHON names no interpreter; {ADVICE}"))?;
+    // Not canonical: the interpreter of a virtual environment is a link.
+    let python = path::absolute(python)?;
+    let shown = python.display();
+    let status = Command::new(&python).args(["-c", "import tenure.asyncio"]).status();
+    if !status.map_err(|e| format!("cannot run {shown}: {e}; {ADVICE}"))?.success() {
+        return Err(format!("{shown} cannot import the package; {ADVICE}").into());
+    }
+    Ok(python)
+}
+
+/// Runs the package's own tests, with servers of every setup in the environment.
+fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
+    let kind = ServerKind::any();
+    let server = || Server::builder(kind).tcp();
+    // Each takes seconds to form.
+    let (cluster, sentinels) = thread::scope(|scope| {
+        let cluster = scope.spawn(|| Cluster::builder(kind).replicas(0).start());
+        let sentinels = SentinelGroup::builder(kind).replicas(1).start();
+        cluster.join().map(|cluster| (cluster, sentinels))
+    })
+    .map_err(|_| "the cluster did not start")?;
+    let plain = server().start();
+    let guarded = server().password(PASSWORD).start();
+    let quorum = [server().start(), server().start(), server().start()];
+    let authority = Authority::new();
+    let secure = server().tls(&authority.sign(&["127.0.0.1", "localhost"])).start();
+    let tls_port = secure.tls_port().ok_or("no port for TLS")?;
+    let ca = authority.ca();
+
+    let mut pytest = Command::new(python);
+    // In the package's directory, `-m` would import the sources instead of what is installed.
+    pytest.current_dir(workspace_dir());
+    pytest.args(["-m", "pytest", "bindings/python/tests"]).args(arguments);
+    pytest.envs([
+        ("TENURE_TEST_URL", plain.url()),
+        ("TENURE_TEST_PASSWORD_URL", guarded.url().replace("://", &format!("://:{PASSWORD}@"))),
+        ("TENURE_TEST_CLUSTER_URL", cluster.url()),
+        ("TENURE_TEST_SENTINEL_URL", sentinels.url()),
+        ("TENURE_TEST_QUORUM_URL", quorum.each_ref().map(Server::url).join(",")),
+        ("TENURE_TEST_TLS_URL", format!("rediss://127.0.0.1:{tls_port}?ca={}", ca.display())),
+    ]);
+    Ok(pytest.status()?.success())
+}
+
+const ADVICE: &str = "run `cargo xtask python`, which installs the package first";
+
+/// The tests look for it in messages.
+const PASSWORD: &str = "sesame";

@@ -1,0 +1,138 @@
+//! Scenarios about the queue.
+
+use std::env;
+use std::process::Command;
+
+use tenure_testkit::workspace_dir;
+
+use super::scene::{LONG_TTL, Scene};
+use crate::program::Program;
+use crate::{OwnClient, Trouble, new_key};
+
+pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
+    let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
+    for _ in 0..4 {
+        queue.add(scene.start(LONG_TTL)?)?;
+    }
+    queue.serve()
+}
+
+/// Each client takes the lock over from the released command, and hands it over to that command
+/// and to another client.
+pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
+    let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
+    for client in OwnClient::ALL {
+        queue.add_released_command()?;
+        queue.add(scene.start_other(*client)?)?;
+    }
+    queue.add_released_command()?;
+    for client in OwnClient::ALL.iter().chain(OwnClient::ALL.first()) {
+        queue.add(scene.start_other(*client)?)?;
+    }
+    queue.serve()
+}
+
+pub(super) fn cancelled(scene: &Scene<'_>) -> Result<(), Trouble> {
+    let key = new_key();
+    let mut holder = scene.start_rival()?;
+    let mut waiter = scene.start(LONG_TTL)?;
+    holder.expect(&format!("acquire {key}"), "held")?;
+    waiter.order(&format!("acquire {key}"))?;
+    scene.wait_for_waiters(&key, 1);
+
+    waiter.expect("cancel", "cancelled")?;
+    scene.wait_for_waiters(&key, 0);
+    holder.expect(&format!("release {key}"), "released")?;
+    scene.wait_until_free(&key);
+    // The client is still usable.
+    waiter.expect(&format!("acquire {key}"), "held")
+}
+
+/// zeromicro/go-zero #4319: both callers of one lock object had the lock.
+pub(super) fn second_caller(scene: &Scene<'_>) -> Result<(), Trouble> {
+    let key = new_key();
+    let mut program = scene.start(LONG_TTL)?;
+    program.expect(&format!("acquire {key}"), "held")?;
+    program.expect(&format!("try {key}"), "busy")?;
+    program.expect(&format!("start {key}"), "started")?;
+    scene.wait_for_waiters(&key, 1);
+
+    program.expect(&format!("release {key}"), "released")?;
+    program.expect(&format!("join {key}"), "held")?;
+    program.expect(&format!("release {key}"), "released")?;
+    scene.wait_until_free(&key);
+    Ok(())
+}
+
+/// A holder, and the programs that wait behind it in the order of their arrival.
+struct Line<'a> {
+    scene: &'a Scene<'a>,
+    key: String,
+    holder: Program,
+    waiters: Vec<Program>,
+}
+
+impl<'a> Line<'a> {
+    fn behind(scene: &'a Scene<'a>, mut holder: Program) -> Result<Self, Trouble> {
+        let key = new_key();
+        holder.expect(&format!("acquire {key}"), "held")?;
+        Ok(Self { scene, key, holder, waiters: Vec::new() })
+    }
+
+    fn add(&mut self, mut program: Program) -> Result<(), Trouble> {
+        program.order(&format!("acquire {}", self.key))?;
+        self.wait_for(program);
+        Ok(())
+    }
+
+    fn add_released_command(&mut self) -> Result<(), Trouble> {
+        self.wait_for(released_command(&self.scene.url(), &self.key)?);
+        Ok(())
+    }
+
+    fn wait_for(&mut self, program: Program) {
+        self.waiters.push(program);
+        self.scene.wait_for_waiters(&self.key, self.waiters.len());
+    }
+
+    /// Lets each release the lock in turn. One that jumped the queue would keep the lock, and the
+    /// next in order would never answer.
+    fn serve(mut self) -> Result<(), Trouble> {
+        let key = &self.key;
+        let mut last = self.holder.fencing_token(key)?;
+        self.holder.expect(&format!("release {key}"), "released")?;
+        let mut behind = self.waiters.len();
+        for waiter in &mut self.waiters {
+            waiter.expect_answer(&["held"])?;
+            behind -= 1;
+            self.scene.wait_for_waiters(key, behind);
+            let token = waiter.fencing_token(key)?;
+            if token <= last {
+                return Err(format!("the fencing token {token} follows {last}").into());
+            }
+            last = token;
+            waiter.expect(&format!("release {key}"), "released")?;
+        }
+        self.scene.wait_until_free(key);
+        self.waiters.into_iter().try_for_each(Program::finish)
+    }
+}
+
+/// Starts the command of the release, with a job that answers like a program which is given
+/// `acquire`, `fence` and `release`.
+fn released_command(url: &str, key: &str) -> Result<Program, Trouble> {
+    let program = workspace_dir().join("target/compat").join(RELEASE).join("tenure");
+    if !program.is_file() {
+        let path = program.display();
+        return Err(format!("{path} is missing; `cargo xtask compat {RELEASE}` builds it").into());
+    }
+    let job = r#"echo held; read -r _; echo "fence $TENURE_FENCE"; read -r _; echo released"#;
+    let mut command = Command::new(program);
+    // The user's defaults must not apply.
+    command.env_clear().envs(env::var_os("PATH").map(|path| ("PATH", path)));
+    command.env("TENURE_CONFIG", "").env("TENURE_SERVERS", url);
+    command.args(["run", "--ttl", "1h", key, "--", "sh", "-c", job]);
+    Program::spawn(RELEASE, command)
+}
+
+const RELEASE: &str = "dde96b7d";

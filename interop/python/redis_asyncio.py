@@ -1,0 +1,81 @@
+"""Holds locks with the asyncio API of redis-py. ../README.md describes the orders."""
+
+import asyncio
+import functools
+import sys
+
+from redis.asyncio import Redis
+from redis.asyncio.lock import Lock
+from redis.exceptions import LockError, RedisError
+from turns import Loop
+
+
+class Program:
+    """What the program keeps between orders."""
+
+    def __init__(self, client: Redis, ttl: float) -> None:
+        self._client = client
+        self._ttl = ttl
+        self._locks: dict[str, Lock] = {}
+
+    async def obey(self, words: list[str]) -> str:
+        """Returns the answer to an order."""
+        match words:
+            case ["try", key]:
+                return "held" if await self._lock(key).acquire(blocking=False) else "busy"
+            case ["acquire", key]:
+                await self._lock(key).acquire()
+                return "held"
+            case ["extend", key]:
+                await self._lock(key).reacquire()
+                return "extended"
+            case ["release", key]:
+                await self._lock(key).release()
+                return "released"
+            case ["loop", *rest]:
+                return await self._take_turns(Loop(*rest))
+        raise ValueError(f"unknown order {words}")
+
+    def _lock(self, key: str) -> Lock:
+        return self._locks.setdefault(key, self._new_lock(key))
+
+    def _new_lock(self, key: str) -> Lock:
+        return self._client.lock(key, timeout=self._ttl)
+
+    async def _take_turns(self, loop: Loop) -> str:
+        # A lock keeps its holder's token, so each worker needs its own.
+        locks = [functools.partial(_itself, self._new_lock(key)) for key in loop.keys]
+        if loop.counter is None:
+            return await loop.in_tasks([*locks])
+        count = functools.partial(self._count, loop.counter, loop.hold)
+        return await loop.in_tasks([*locks], count)
+
+    async def _count(self, counter: str, hold: float) -> None:
+        """Adds one to a number in three steps, which would lose updates of another holder."""
+        number = int(await self._client.get(counter) or 0)
+        await asyncio.sleep(hold)
+        await self._client.set(counter, number + 1)
+
+
+def _itself(lock: Lock) -> Lock:
+    return lock
+
+
+async def main(servers: str, ttl: float) -> None:
+    """Obeys orders until the input ends."""
+    # Each worker has a connection of its own. By default there are at most 100.
+    async with Redis.from_url("redis://" + servers.split(",")[0], max_connections=1000) as client:
+        program = Program(client, ttl)
+        # Nothing runs between orders, so reading may block the loop.
+        for line in sys.stdin:
+            try:
+                answer = await program.obey(line.split())
+            except LockError:
+                answer = "refused"
+            except RedisError as error:
+                answer = "failed " + str(error).replace("\n", "; ")
+            print(answer, flush=True)
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[2], int(sys.argv[3]) / 1000))
