@@ -6,7 +6,7 @@ use svg::{Document, Node};
 use super::language::Language;
 use super::record::RowRecord;
 use super::row::{BenchRow, Measure};
-use super::side::TENURE;
+use super::side::is_ours;
 use super::table::shown;
 
 /// A panel for each measure beside the names of the libraries.
@@ -23,7 +23,7 @@ pub(super) fn chart(row: BenchRow, record: &RowRecord, language: Language) -> St
         .add(Rectangle::new().set("class", "page").set("width", WIDTH).set("height", height));
     for (nth, side) in sides.iter().enumerate() {
         let name = words(NAMES - MARGIN, baseline(nth), side).set("text-anchor", "end");
-        document.append(if *side == TENURE { name.set("class", "strong") } else { name });
+        document.append(if is_ours(side) { name.set("class", "strong") } else { name });
     }
     for (nth, measure) in drawn.into_iter().enumerate() {
         let bars = bars(record, measure, &sides, language, panel);
@@ -50,7 +50,7 @@ fn bars(
         let median = record.median(measure, side);
         let series = record.series(measure, side);
         let top = TOP + nth * STEP;
-        let class = if *side == TENURE { "ours" } else { "bar" };
+        let class = if is_ours(side) { "ours" } else { "bar" };
         let bar = Rectangle::new().set("class", class).set("y", top).set("height", BAR);
         group.append(bar.set("width", pixels(median).max(1.0)));
         let [least, most] = [f64::min, f64::max]

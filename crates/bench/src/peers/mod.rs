@@ -23,7 +23,7 @@ mod verdict;
 use std::thread;
 use std::time::Instant;
 
-use tenure_interop::{built, named};
+use tenure_interop::{OwnClient, Peer, built, install_python_package, named};
 
 use self::choice::Choice;
 use self::extent::Extent;
@@ -31,7 +31,7 @@ use self::language::Language;
 use self::measure::measure;
 use self::record::{Record, RowRecord};
 use self::row::BenchRow;
-use self::side::{BASELINE, Side, TENURE};
+use self::side::{BASELINE, Side, is_ours};
 use crate::{BenchResult, Trouble};
 
 /// Measures the rows. A full run of all rows and libraries writes the file of figures, and the
@@ -60,7 +60,12 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     let is_baseline = |peer: &&_| Side::Peer(**peer).name() == BASELINE;
     let control = peers.iter().find(is_baseline).map(|peer| Side::Control(*peer));
     let theirs = peers.iter().map(|peer| Side::Peer(*peer));
-    let sides: Vec<Side> = [Side::Tenure].into_iter().chain(theirs).chain(control).collect();
+    let mut sides = vec![Side::Tenure];
+    if peers.iter().any(Peer::is_python) && chosen.iter().any(|row| row.is_for_python()) {
+        install_python_package()?;
+        sides.extend([OwnClient::Python, OwnClient::Asyncio].map(Side::Package));
+    }
+    sides.extend(theirs.chain(control));
 
     let is_whole = !is_quick && rows.is_none() && peers.len() == named(&[])?.len();
     let is_published = is_whole || is_merged;
@@ -109,7 +114,7 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     Ok(if verdict::is_reliable(&record) { verdict } else { BenchResult::NoResult })
 }
 
-/// Fails if the row lacks tenure or the baseline, since it then compares nothing.
+/// Fails if the row lacks one of our sides or the baseline.
 fn measure_and_print(row: BenchRow, sides: &[Side], extent: Extent) -> Result<RowRecord, Trouble> {
     let began = Instant::now();
     // A thread for each row, since the processors of the last one remain those of its thread.
@@ -119,8 +124,8 @@ fn measure_and_print(row: BenchRow, sides: &[Side], extent: Extent) -> Result<Ro
     })?;
     println!("\n{}, measured in {:.0?}\n", row.name(), began.elapsed());
     println!("{}", table::table(row, &figures, Language::English));
-    for side in [TENURE, BASELINE] {
-        if let Some(why) = figures.failures.get(side) {
+    for (side, why) in &figures.failures {
+        if is_ours(side) || side == BASELINE {
             return Err(format!("{side}: {why}").into());
         }
     }

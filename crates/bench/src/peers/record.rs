@@ -11,7 +11,7 @@ use tenure_interop::Peer;
 use tenure_testkit::Server;
 
 use super::row::{BenchRow, Better, Measure, NEWEST_VALKEY};
-use super::side::{BASELINE, CONTROL, TENURE};
+use super::side::{BASELINE, CONTROL, TENURE, is_ours};
 use super::stage::server_name;
 use crate::Trouble;
 use crate::figures::median;
@@ -157,10 +157,27 @@ impl RowRecord {
         sides
     }
 
-    /// The median of the ratios to the baseline within each round, in which both had the same
-    /// conditions; `None` if one of them was not measured.
+    /// The ranking of one of our sides among the other libraries. Our packages are no rivals.
+    pub(super) fn ranking_of(&self, measure: &Measure, ours: &str) -> Vec<&str> {
+        let mut sides = self.ranking(measure);
+        sides.retain(|side| *side == ours || !is_ours(side));
+        sides
+    }
+
+    /// Whether the side has figures, or has failed.
+    pub(super) fn has_side(&self, side: &str) -> bool {
+        self.failures.contains_key(side) || self.samples.values().any(|all| all.contains_key(side))
+    }
+
+    /// The ratio to the baseline.
     pub(super) fn ratio(&self, measure: &Measure, side: &str) -> Option<f64> {
-        let [of, to] = [side, BASELINE].map(|side| self.series(measure, side));
+        self.ratio_to(measure, side, BASELINE)
+    }
+
+    /// The median of the ratios within each round, in which both sides had the same conditions;
+    /// `None` if one of them was not measured.
+    pub(super) fn ratio_to(&self, measure: &Measure, side: &str, other: &str) -> Option<f64> {
+        let [of, to] = [side, other].map(|side| self.series(measure, side));
         let is_measured = !of.is_empty() && !to.is_empty();
         is_measured.then(|| median(of.iter().zip(to).map(|(of, to)| of / to)))
     }

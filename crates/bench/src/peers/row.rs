@@ -126,6 +126,11 @@ impl BenchRow {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar | Self::Burst)
     }
 
+    /// Whether it helps to choose a library for Python, and so has all of them and our package.
+    pub(super) fn is_for_python(self) -> bool {
+        matches!(self, Self::HotKeyFar | Self::CycleFar | Self::CycleApart)
+    }
+
     pub(super) fn has_chart(self) -> bool {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar)
     }

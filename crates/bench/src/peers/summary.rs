@@ -18,7 +18,7 @@ pub(super) fn summary(record: &Record, language: Language) -> String {
     for Line(row, measure, title) in SUMMARY {
         let Some(figures) = record.row(row) else { continue };
         let [ours, plain] = [TENURE, BASELINE].map(|side| shown(figures.median(&measure, side)));
-        let mut others = figures.ranking(&measure);
+        let mut others = figures.ranking_of(&measure, TENURE);
         others.retain(|side| ![TENURE, BASELINE].contains(side));
         let others: Vec<f64> = others.iter().map(|side| figures.median(&measure, side)).collect();
         lines.push(format!("| {} | {ours} | {plain} | {} |", language.of(title), range(&others)));

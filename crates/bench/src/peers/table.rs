@@ -3,7 +3,7 @@
 use super::language::{Bilingual, Language};
 use super::record::RowRecord;
 use super::row::{BenchRow, Measure};
-use super::side::{BASELINE, CONTROL, TENURE};
+use super::side::{BASELINE, CONTROL, TENURE, is_ours};
 use crate::figures::median;
 
 /// The table of a row, with the sides that are ahead of tenure.
@@ -18,7 +18,7 @@ pub(super) fn table(row: BenchRow, record: &RowRecord, language: Language) -> St
     heads.extend(others.iter().map(title));
     let mut lines = vec![line(&heads), format!("|---|{}", "---:|".repeat(heads.len() - 1))];
     for side in record.ranking(first) {
-        let name = if side == TENURE { format!("**{side}**") } else { side.to_owned() };
+        let name = if is_ours(side) { format!("**{side}**") } else { side.to_owned() };
         let median = |measure| shown(record.median(measure, side));
         let mut cells = vec![name, median(first), range(record.series(first, side))];
         cells.extend(record.ratio(first, side).filter(|_| has_ratio).map(shown));
@@ -76,7 +76,7 @@ fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<
 fn ahead(record: &RowRecord, measures: &[Measure], language: Language) -> String {
     let mut lines = Vec::new();
     for measure in measures {
-        let sides = record.ranking(measure);
+        let sides = record.ranking_of(measure, TENURE);
         let better: Vec<&str> = sides.iter().copied().take_while(|side| *side != TENURE).collect();
         let title = language.of(measure.title);
         let better = better.join(language.of(Bilingual(", ", "、")));
@@ -108,5 +108,23 @@ pub(super) fn shown(figure: f64) -> String {
         100.0.. => format!("{figure:.0}"),
         10.0.. => format!("{figure:.1}"),
         _ => format!("{figure:.2}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::peers::side::TENURE_PYTHON;
+
+    #[test]
+    fn our_packages_are_shown_but_are_not_ahead_of_tenure() {
+        let row = BenchRow::CycleFar;
+        let mut figures = RowRecord::default();
+        for (side, time) in [(TENURE_PYTHON, 1.0), (BASELINE, 2.0), (TENURE, 3.0)] {
+            figures.add(row, side, &[time]);
+        }
+        let table = table(row, &figures, Language::English);
+        assert!(table.contains("| **tenure-python** | 1.00 |"), "{table}");
+        assert!(table.ends_with("µs”: redis-rs."), "{table}");
     }
 }

@@ -1,11 +1,11 @@
 //! What tenure must reach, whatever the file of figures says.
 
-use super::record::Record;
+use super::record::{Record, RowRecord};
 use super::row::{
     BYTES_PER_READER, BenchRow, CYCLE, HOLDS, LONGEST_SCRIPT, Measure, PAIRS, SCRIPTS,
     SERVER_PER_PAIR, WAIT_P99,
 };
-use super::side::{BASELINE, TENURE};
+use super::side::{BASELINE, REDIS_PY, REDIS_PY_ASYNCIO, TENURE, TENURE_ASYNCIO, TENURE_PYTHON};
 use super::table::shown;
 
 /// Prints the targets of the rows that were measured, and returns whether all are met.
@@ -13,40 +13,53 @@ pub(super) fn are_met(run: &Record) -> bool {
     let mut are_met = true;
     for (row, measure, target) in TARGETS {
         let Some(figures) = run.row(row) else { continue };
-        let name = measure.name;
-        if figures.series(&measure, TENURE).is_empty() {
-            are_met &= announce(row.name(), false, &format!("{name} was not measured"));
-            continue;
+        are_met &= is_met(row.name(), figures, TENURE, &measure, target);
+    }
+    for (side, row, measure, target) in PYTHON_TARGETS {
+        let Some(figures) = run.row(row) else { continue };
+        // A run with the names of some peers may lack either side.
+        let lacks_rival = matches!(target, Target::RatioAtMost(_, to) if !figures.has_side(to));
+        if figures.has_side(side) && !lacks_rival {
+            are_met &= is_met(&format!("{}, {side}", row.name()), figures, side, &measure, target);
         }
-        let figure = figures.median(&measure, TENURE);
-        // Without the baseline, no comparison with it holds.
-        let ratio = figures.ratio(&measure, TENURE).unwrap_or(f64::NAN);
-        let ratio_is = format!("{name} is {ratio:.3} of {BASELINE}'s");
-        let mut ranking = figures.ranking(&measure);
-        are_met &= match target {
-            Target::AtMost(most) => {
-                let what = format!("{name} is {}, at most {most}", shown(figure));
-                announce(row.name(), figure <= most, &what)
-            }
-            Target::RatioAtMost(most) => {
-                announce(row.name(), ratio <= most, &format!("{ratio_is}, at most {most}"))
-            }
-            Target::RatioAtLeast(least) => {
-                announce(row.name(), ratio >= least, &format!("{ratio_is}, at least {least}"))
-            }
-            Target::AheadOf(others) => {
-                ranking.retain(|side| *side == TENURE || others.contains(side));
-                leads(row, name, &ranking)
-            }
-            Target::AheadOfAll => leads(row, name, &ranking),
-        };
     }
     are_met
 }
 
-fn leads(row: BenchRow, measure: &str, ranking: &[&str]) -> bool {
-    let what = format!("{measure}, the best first: {}", ranking.join(", "));
-    announce(row.name(), ranking.first() == Some(&TENURE), &what)
+/// Prints whether one of our sides meets a target, and returns that.
+fn is_met(title: &str, figures: &RowRecord, ours: &str, measure: &Measure, target: Target) -> bool {
+    let name = measure.name;
+    if figures.series(measure, ours).is_empty() {
+        return announce(title, false, &format!("{name} was not measured"));
+    }
+    // Without the other side, no comparison with it holds.
+    let ratio_to = |other| figures.ratio_to(measure, ours, other).unwrap_or(f64::NAN);
+    let mut ranking = figures.ranking_of(measure, ours);
+    let leads = |ranking: &[&str]| {
+        let what = format!("{name}, the best first: {}", ranking.join(", "));
+        announce(title, ranking.first() == Some(&ours), &what)
+    };
+    match target {
+        Target::AtMost(most) => {
+            let figure = figures.median(measure, ours);
+            announce(title, figure <= most, &format!("{name} is {}, at most {most}", shown(figure)))
+        }
+        Target::RatioAtMost(most, other) => {
+            let ratio = ratio_to(other);
+            let what = format!("{name} is {ratio:.3} of {other}'s, at most {most}");
+            announce(title, ratio <= most, &what)
+        }
+        Target::RatioAtLeast(least, other) => {
+            let ratio = ratio_to(other);
+            let what = format!("{name} is {ratio:.3} of {other}'s, at least {least}");
+            announce(title, ratio >= least, &what)
+        }
+        Target::AheadOf(others) => {
+            ranking.retain(|side| *side == ours || others.contains(side));
+            leads(&ranking)
+        }
+        Target::AheadOfAll => leads(&ranking),
+    }
 }
 
 /// Prints whether a target is met, and returns that.
@@ -58,9 +71,9 @@ pub(super) fn announce(name: &str, is_met: bool, what: &str) -> bool {
 #[derive(Clone, Copy, Debug)]
 enum Target {
     AtMost(f64),
-    /// To the baseline.
-    RatioAtMost(f64),
-    RatioAtLeast(f64),
+    /// To the side with this name.
+    RatioAtMost(f64, &'static str),
+    RatioAtLeast(f64, &'static str),
     AheadOf(&'static [&'static str]),
     AheadOfAll,
 }
@@ -68,15 +81,15 @@ enum Target {
 const TARGETS: [(BenchRow, Measure, Target); 19] = [
     (BenchRow::HotKeyFar, HOLDS, Target::AheadOfAll),
     (BenchRow::HotKeyFar, WAIT_P99, Target::AheadOfAll),
-    (BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1)),
-    (BenchRow::Pairs, SERVER_PER_PAIR, Target::RatioAtMost(0.95)),
-    (BenchRow::Pairs, PAIRS, Target::RatioAtLeast(0.9)),
+    (BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, BASELINE)),
+    (BenchRow::Pairs, SERVER_PER_PAIR, Target::RatioAtMost(0.95, BASELINE)),
+    (BenchRow::Pairs, PAIRS, Target::RatioAtLeast(0.9, BASELINE)),
     (BenchRow::Pairs, PAIRS, Target::AheadOf(&["rslock", "rlock"])),
-    (BenchRow::PairsRedis88, SERVER_PER_PAIR, Target::RatioAtMost(0.95)),
-    (BenchRow::PairsRedis88, PAIRS, Target::RatioAtLeast(0.9)),
+    (BenchRow::PairsRedis88, SERVER_PER_PAIR, Target::RatioAtMost(0.95, BASELINE)),
+    (BenchRow::PairsRedis88, PAIRS, Target::RatioAtLeast(0.9, BASELINE)),
     (BenchRow::PairsRedis88, PAIRS, Target::AheadOf(&["rslock", "rlock"])),
     // It has no `MSETEX`.
-    (BenchRow::PairsRedis70, SERVER_PER_PAIR, Target::RatioAtMost(1.4)),
+    (BenchRow::PairsRedis70, SERVER_PER_PAIR, Target::RatioAtMost(1.4, BASELINE)),
     (BenchRow::FiveServersPairs, PAIRS, Target::AheadOf(&["rslock"])),
     (BenchRow::Semaphore, HOLDS, Target::AheadOfAll),
     (BenchRow::Semaphore, WAIT_P99, Target::AheadOfAll),
@@ -90,10 +103,22 @@ const TARGETS: [(BenchRow, Measure, Target); 19] = [
     (BenchRow::Readers, BYTES_PER_READER, Target::AtMost(600.0)),
 ];
 
+/// Each API is compared with the same API of redis-py.
+const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
+    (TENURE_PYTHON, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY)),
+    (TENURE_ASYNCIO, BenchRow::CycleApart, CYCLE, Target::RatioAtMost(0.8, REDIS_PY_ASYNCIO)),
+    // Here the two round trips alone take about three quarters of redis-py's time.
+    (TENURE_PYTHON, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.0, REDIS_PY)),
+    (TENURE_ASYNCIO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.0, REDIS_PY_ASYNCIO)),
+    (TENURE_PYTHON, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(PYTHON_LIBRARIES)),
+    (TENURE_ASYNCIO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(PYTHON_LIBRARIES)),
+];
+
+const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peers::record::RowRecord;
 
     #[test]
     fn many_locks_must_come_near_the_plain_lock_and_lead_the_libraries() {
@@ -130,5 +155,44 @@ mod tests {
         assert!(!are_met_by(99.0, 99.0, 3.0));
         assert!(!are_met_by(101.0, 101.0, 3.0));
         assert!(!are_met_by(101.0, 99.0, 3.1));
+    }
+
+    fn are_met_in(row: BenchRow, sides: &[(&str, &[f64])]) -> bool {
+        let mut figures = RowRecord::default();
+        for (side, round) in sides {
+            figures.add(row, side, round);
+        }
+        are_met(&Record { rows: [(row.name().to_owned(), figures)].into(), ..Record::default() })
+    }
+
+    #[test]
+    fn each_python_api_must_beat_the_same_api_of_redis_py() {
+        let are_met_by = |blocking, asyncio| {
+            let sides: [(&str, &[f64]); 4] = [
+                (TENURE_PYTHON, &[blocking]),
+                (TENURE_ASYNCIO, &[asyncio]),
+                (REDIS_PY, &[100.0]),
+                (REDIS_PY_ASYNCIO, &[200.0]),
+            ];
+            are_met_in(BenchRow::CycleApart, &sides)
+        };
+        assert!(are_met_by(79.0, 159.0));
+        assert!(!are_met_by(81.0, 159.0));
+        assert!(!are_met_by(79.0, 161.0));
+    }
+
+    #[test]
+    fn our_package_must_lead_the_python_libraries_and_is_no_rival_of_tenure() {
+        let are_met_by = |p99| {
+            let sides: [(&str, &[f64]); 3] = [
+                (TENURE, &[300.0, 1.0, 50.0]),
+                (TENURE_PYTHON, &[301.0, 1.0, p99]),
+                ("python-redis-lock", &[200.0, 1.0, 90.0]),
+            ];
+            are_met_in(BenchRow::HotKeyFar, &sides)
+        };
+        assert!(are_met_by(49.0));
+        assert!(are_met_by(89.0));
+        assert!(!are_met_by(91.0));
     }
 }
