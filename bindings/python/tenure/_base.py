@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import collections
+import contextlib
 import os
 import sys
 import warnings
@@ -19,7 +21,7 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 # The holds whose guards were dropped unreleased.
-_unreferenced: list[_native.Held] = []
+_unreferenced: collections.deque[_native.Held] = collections.deque()
 
 # The guard of the innermost function that runs under the decorator `locked`.
 current: ContextVar[LockHold] = ContextVar("tenure.current")
@@ -160,7 +162,7 @@ class Hold:
         if is_finalizing() or not self._held.is_open() or self._held.valid_for() is None:
             return
         # After `if lock.try_acquire():` the work still runs, so the lease must go on.
-        _unreferenced.append(self._held)
+        _keep(self._held)
         warnings.warn(
             f"{self!r} was dropped without a release, so its lock stays held until the client "
             "is closed or the process ends; use the guard in a `with` statement",
@@ -252,6 +254,16 @@ class RunHold(LockHold):
         if error is None:
             raise failure
         logger.warning("%s", failure)
+
+
+def _keep(held: _native.Held) -> None:
+    """Keeps a hold, and looks at two earlier ones, so that those that have ended do not pile up."""
+    with contextlib.suppress(IndexError):
+        for _ in range(2):
+            earlier = _unreferenced.popleft()
+            if earlier.valid_for() is not None:
+                _unreferenced.append(earlier)
+    _unreferenced.append(held)
 
 
 def current_hold() -> LockHold:

@@ -23,6 +23,12 @@ class Bell:
         self.is_inherited = False
         _all.add(self)
 
+    def move_to_this_thread(self) -> None:
+        """Lets another thread than the creator wait: gevent ties a socket to its thread."""
+        if not self.is_inherited:
+            self.socket = socket.socket(fileno=self.socket.detach())
+            self.socket.settimeout(None)
+
     def __del__(self) -> None:
         # There is none if the process had no descriptor left.
         if reader := getattr(self, "socket", None):

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 T = TypeVar("T")
 
+_NEEDS_ASYNCIO = "locked: an async function needs a tenure.asyncio.Client"
+
 
 class Client(_base.ClientBase):
     """The locks on one server, cluster, quorum or store, for threads and greenlets.
@@ -67,7 +69,7 @@ class Client(_base.ClientBase):
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             if inspect.iscoroutinefunction(function):
-                raise TypeError("locked: an async function needs a tenure.asyncio.Client")
+                raise TypeError(_NEEDS_ASYNCIO)
             key_of = key_maker(key, function)
 
             @functools.wraps(function)
@@ -75,9 +77,14 @@ class Client(_base.ClientBase):
                 with self.lock(key_of(*args, **kwargs), **options).acquire(wait=wait) as guard:
                     outer = _base.current.set(guard)
                     try:
-                        return function(*args, **kwargs)
+                        result = function(*args, **kwargs)
                     finally:
                         _base.current.reset(outer)
+                    # Another decorator has hidden an async function, which would run unprotected.
+                    if inspect.iscoroutine(result):
+                        result.close()
+                        raise TypeError(_NEEDS_ASYNCIO)
+                    return result
 
             return run
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from . import _arguments, _base
 from ._arguments import Seconds
 from ._errors import Error, Lost
-from ._wait import wait
+from ._wait import TimeIsUp, wait
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -22,10 +22,8 @@ class _Block(_base.Hold):
             wait(self._held.lost(), longest)
         except Lost as loss:
             return loss
-        except TimeoutError:
-            # Without a timeout of ours, it comes from a signal handler.
-            if longest is None:
-                raise
+        except TimeIsUp:
+            pass
         return self._loss()
 
     def extend(self, ttl: Seconds) -> None:

@@ -5,10 +5,12 @@ The engine only keeps them in a buffer, since a handler needs the GIL and may bl
 
 from __future__ import annotations
 
+import _thread
 import atexit
 import logging
 import os
 import threading
+import traceback
 
 from . import _native
 from ._bell import Bell
@@ -28,9 +30,9 @@ def follow() -> None:
     if _started.setdefault("bell", bell) is not bell:
         return
     _native.set_log_bell(bell.native)
-    thread = threading.Thread(target=_forward, args=(bell,), name="tenure-log", daemon=True)
     try:
-        thread.start()
+        # Under gevent, a threading.Thread survives a fork, and then prints an error when it ends.
+        _thread.start_new_thread(_forward, (bell,))
     except RuntimeError:
         # No thread can start, as during the exit. The next call tries again.
         _started.clear()
@@ -38,11 +40,17 @@ def follow() -> None:
 
 def flush() -> None:
     for level, text in _native.take_log():
-        logger.log(level, "%s", text)
+        try:
+            logger.log(level, "%s", text)
+        except Exception:
+            # A faulty handler or filter must not end the thread, or fail `close`.
+            traceback.print_exc()
 
 
 def _forward(bell: Bell) -> None:
+    threading.current_thread().name = "tenure-log"
     try:
+        bell.move_to_this_thread()
         while bell.socket.recv(64):
             flush()
     except OSError:

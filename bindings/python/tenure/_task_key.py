@@ -17,6 +17,8 @@ TaskKey: TypeAlias = Key | Callable[..., Key]
 
 def key_maker(key: TaskKey, function: Callable[..., object]) -> Callable[..., Key]:
     """Returns a function with the same parameters that returns the key."""
+    if not callable(function):
+        raise TypeError("locked: it needs a key; write @client.locked(key) above the function")
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError("locked: a generator would run after its lock is released")
     if callable(key):

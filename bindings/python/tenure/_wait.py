@@ -6,6 +6,7 @@ It waits in Python's own ``recv``, which Ctrl-C interrupts and gevent replaces.
 from __future__ import annotations
 
 import collections
+import os
 import socket
 import threading
 import time
@@ -20,8 +21,12 @@ T = TypeVar("T")
 _idle: collections.deque[tuple[object, Bell]] = collections.deque(maxlen=64)
 
 
+class TimeIsUp(Exception):
+    """The timeout of `wait`. It is no ``TimeoutError``, which a signal handler may raise too."""
+
+
 def wait(call: _native.Call[T], timeout: float | None = None) -> T:
-    """Returns the call's result. Any exception, such as ``TimeoutError``, cancels the call."""
+    """Returns the call's result. Any exception, such as `TimeIsUp`, cancels the call."""
     try:
         _log.follow()
         user = _kind_of_user()
@@ -32,7 +37,8 @@ def wait(call: _native.Call[T], timeout: float | None = None) -> T:
                 _sleep(bell, end)
             return answer[0]
         finally:
-            _idle.append((user, bell))
+            if not bell.is_inherited:
+                _idle.append((user, bell))
     finally:
         call.cancel()
 
@@ -47,9 +53,12 @@ def _sleep(bell: Bell, end: float | None) -> None:
             bell.socket.recv(64)
         finally:
             bell.socket.settimeout(None)
-    except TimeoutError:
-        if end is None or time.monotonic() >= end:
+    except TimeoutError as error:
+        # These are the words of the socket, with and without gevent.
+        if end is None or error.args != ("timed out",):
             raise
+        if time.monotonic() >= end:
+            raise TimeIsUp from None
     except OSError:
         # A greenlet survives a fork. Its next poll says that the call is not its own.
         if not bell.is_inherited:
@@ -67,7 +76,7 @@ def _take_bell(user: object) -> Bell:
     try:
         while True:
             last_user, bell = _idle.pop()
-            if last_user == user and not bell.is_inherited:
+            if last_user == user:
                 return bell
     except IndexError:
         return Bell()
@@ -78,3 +87,7 @@ _MIN_TIMEOUT = 1e-6
 
 # Some systems refuse much longer ones.
 _MAX_TIMEOUT = 86_400.0
+
+# At once, since a daemon closes all its descriptors, and then uses their numbers for other files.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_idle.clear)

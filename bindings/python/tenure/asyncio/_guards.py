@@ -67,6 +67,10 @@ class _Block(_base.Hold):
         """Ends the hold. Raises `tenure.Lost` after a loss, unless the block has its own error."""
         watch, self._watch = self._watch, None
         is_only_loss = watch is not None and watch.stop()
+        if watch and watch.has_outlived_its_loop():
+            # The task is being destroyed, and can neither work nor wait any longer.
+            self._held.abandon()
+            return
         if watch and watch.loss:
             self._held.abandon()
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
@@ -145,18 +149,23 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         self._acquire = acquire
 
     def __await__(self) -> Generator[Any, None, G]:
+        """Returns the guard, which the caller must release."""
         return self._acquire.__await__()
 
     def send(self, value: Any) -> Any:
+        """As for any coroutine, so that ``create_task`` takes an acquisition."""
         return self._acquire.send(value)
 
     def throw(self, *details: Any) -> Any:
+        """As for any coroutine."""
         return self._acquire.throw(*details)
 
     def close(self) -> None:
+        """Gives up the acquisition."""
         self._acquire.close()
 
     async def __aenter__(self) -> G:
+        """Acquires, and begins a block that a loss cancels."""
         self._guard = await self._acquire
         return await self._guard.__aenter__()
 
@@ -166,4 +175,5 @@ class Acquiring(Coroutine[Any, Any, G], Generic[G]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        """Ends the hold, as the guard does."""
         await self._guard.__aexit__(kind, error, traceback)

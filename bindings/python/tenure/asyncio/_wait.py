@@ -16,11 +16,13 @@ T = TypeVar("T")
 
 numbers = itertools.count()
 
-_bells: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, LoopBell] = weakref.WeakKeyDictionary()
+# For each loop, a function that returns its bell.
+_bells: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Callable[[], LoopBell | None]]
+_bells = weakref.WeakKeyDictionary()
 
 
 class LoopBell(Bell):
-    """The one bell of a loop. It does not refer to the loop, and so ends with it."""
+    """The one bell of a loop."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__()
@@ -28,20 +30,22 @@ class LoopBell(Bell):
         self._listeners: dict[int, Callable[[], None]] = {}
         # Windows' default loop watches no sockets, so a task reads there while anybody listens.
         self._reading: asyncio.Task[None] | None = None
-        self._is_watched = True
+        self.is_watched = True
         try:
             loop.add_reader(self.socket.fileno(), self._read)
         except NotImplementedError:
-            self._is_watched = False
+            self.is_watched = False
 
     def listen(self, number: int, wake: Callable[[], None]) -> None:
         """Calls ``wake`` when the call with this number should be polled again."""
         self._listeners[number] = wake
-        if not self._is_watched and (self._reading is None or self._reading.done()):
-            self._reading = asyncio.create_task(self._read_while_needed())
+        if not self.is_watched and self._reading is None:
+            self._start_reading()
 
     def forget(self, number: int) -> None:
         self._listeners.pop(number, None)
+        if self._reading and not self._listeners:
+            self._reading.cancel()
 
     def _read(self) -> None:
         try:
@@ -50,14 +54,25 @@ class LoopBell(Bell):
             return
         self._wake_listeners()
 
+    def _start_reading(self) -> None:
+        self._reading = asyncio.create_task(self._read_while_needed())
+        self._reading.add_done_callback(self._after_reading)
+
     async def _read_while_needed(self) -> None:
-        try:
+        # A cancelled read may have taken the byte that announced these.
+        self._wake_listeners()
+        while self._listeners:
+            await asyncio.get_running_loop().sock_recv(self.socket, 4096)
             self._wake_listeners()
-            while self._listeners:
-                await asyncio.get_running_loop().sock_recv(self.socket, 4096)
-                self._wake_listeners()
-        finally:
-            self._reading = None
+
+    def _after_reading(self, reading: asyncio.Task[None]) -> None:
+        self._reading = None
+        if not reading.cancelled():
+            # Reports an error to the loop.
+            reading.result()
+        # asyncio.run cancels all tasks at its end, and then waits for the releases of the others.
+        if self._listeners:
+            self._start_reading()
 
     def _wake_listeners(self) -> None:
         for number in self.native.take_woken():
@@ -66,9 +81,13 @@ class LoopBell(Bell):
 
 
 def bell_of(loop: asyncio.AbstractEventLoop) -> LoopBell:
-    bell = _bells.get(loop)
-    if bell is None or bell.is_inherited:
-        bell = _bells[loop] = LoopBell(loop)
+    find = _bells.get(loop)
+    if find and (known := find()) and not known.is_inherited:
+        return known
+    bell = LoopBell(loop)
+    # A loop keeps the bell that it watches until it is closed. If we kept it longer, the tasks
+    # that the loop leaves behind would stay alive as listeners, and keep their locks.
+    _bells[loop] = weakref.ref(bell) if bell.is_watched else lambda: bell
     return bell
 
 

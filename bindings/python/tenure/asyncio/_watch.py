@@ -25,12 +25,14 @@ class LossWatch:
         self.loss: Lost | None = None
         self._held = held
         self._task = task
-        self._earlier_cancellations = task.cancelling() if sys.version_info >= (3, 11) else 0
+        if sys.version_info >= (3, 11):
+            self._earlier_cancellations = task.cancelling()
         self._bell = bell_of(task.get_loop())
         self._number = next(numbers)
         self._timer: asyncio.TimerHandle | None = None
         self._call = held.lost()
-        self._check()
+        # This raises a loss. A task that cancels itself cannot take that back before Python 3.13.
+        self._listen()
 
     def stop(self) -> bool:
         """Returns whether the loss is the only reason why the task was cancelled."""
@@ -45,6 +47,9 @@ class LossWatch:
         # Python 3.10 does not count cancellations, so ours may hide one from outside.
         return True
 
+    def has_outlived_its_loop(self) -> bool:
+        return self._task.get_loop().is_closed()
+
     def _check(self) -> None:
         if self._timer:
             self._timer.cancel()
@@ -52,12 +57,14 @@ class LossWatch:
         if not self._held.is_open():
             return
         try:
-            self._held.ensure_held()
-            self._call.poll(self._bell.native, self._number)
+            self._listen()
         except Lost as loss:
             self.loss = loss.with_traceback(None)
             self._bell.forget(self._number)
             self._task.cancel()
-            return
+
+    def _listen(self) -> None:
+        self._held.ensure_held()
+        self._call.poll(self._bell.native, self._number)
         self._bell.listen(self._number, self._check)
         self._timer = self._task.get_loop().call_later(self._held.valid_for() or 0, self._check)
