@@ -1,0 +1,82 @@
+"""A proxy before the server, which can keep requests back or play a server that is gone."""
+
+import contextlib
+import socket
+import threading
+from urllib.parse import urlsplit
+
+from .waits import in_thread
+
+
+class Proxy:
+    def __init__(self, url):
+        parts = urlsplit(url)
+        self._server = (parts.hostname, parts.port)
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.url = f"redis://127.0.0.1:{self._listener.getsockname()[1]}"
+        # All that clients have sent, even if it is kept back.
+        self.requests = bytearray()
+        self._is_gone = False
+        self._flowing = threading.Event()
+        self._flowing.set()
+        self._sockets = []
+        self._copying = []
+        self._accepting = in_thread(self._accept)
+
+    def pause(self):
+        """Keeps requests back, and begins a new record of them."""
+        self._flowing.clear()
+        self.requests.clear()
+
+    def resume(self):
+        self._flowing.set()
+
+    def vanish(self):
+        """Ends all connections, and each new one at once. The port stays ours."""
+        self._is_gone = True
+        hang_up(*self._sockets)
+
+    def come_back(self):
+        self._is_gone = False
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *details):
+        hang_up(self._listener)
+        self._accepting.result()
+        self.vanish()
+        self.resume()
+        for copying in self._copying:
+            copying.result()
+        for one in [self._listener, *self._sockets]:
+            one.close()
+
+    def _accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                client, _ = self._listener.accept()
+                self._sockets.append(client)
+                if self._is_gone:
+                    hang_up(client)
+                    continue
+                server = socket.create_connection(self._server)
+                self._sockets.append(server)
+                self._copying.append(in_thread(self._copy, client, server, is_request=True))
+                self._copying.append(in_thread(self._copy, server, client, is_request=False))
+
+    def _copy(self, source, target, is_request):
+        with contextlib.suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(65536):
+                if is_request:
+                    self.requests.extend(data)
+                    self._flowing.wait()
+                target.sendall(data)
+        hang_up(source, target)
+
+
+def hang_up(*sockets):
+    for one in sockets:
+        with contextlib.suppress(OSError):
+            one.shutdown(socket.SHUT_RDWR)

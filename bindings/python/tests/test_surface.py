@@ -1,0 +1,78 @@
+"""The names, signatures, docstrings and types of the package."""
+
+import ast
+import inspect
+from importlib import resources
+
+import pytest
+
+import tenure
+import tenure.asyncio
+from tenure import _native
+
+TWINS = sorted(set(tenure.asyncio.__all__) - {"Acquiring", "current_guard"})
+
+
+def public_members(owner):
+    return {name: getattr(owner, name) for name in dir(owner) if not name.startswith("_")}
+
+
+def parameters(function):
+    found = inspect.signature(function).parameters.values()
+    return [(one.name, one.kind, one.default) for one in found]
+
+
+@pytest.mark.parametrize("name", TWINS)
+def test_both_apis_have_the_same_methods_and_parameters(name):
+    blocking = public_members(getattr(tenure, name))
+    aio = public_members(getattr(tenure.asyncio, name))
+    assert blocking.keys() == aio.keys()
+    # asyncio has its own ways to limit a wait, so `lost` has no timeout there.
+    for member in blocking.keys() - {"lost"}:
+        if inspect.isfunction(blocking[member]):
+            assert parameters(blocking[member]) == parameters(aio[member]), member
+
+
+@pytest.mark.parametrize("package", [tenure, tenure.asyncio])
+def test_every_public_item_is_exported_and_has_a_docstring(package):
+    items = {name: one for name, one in public_members(package).items() if callable(one)}
+    assert sorted(items) == sorted(package.__all__)
+    assert package.__doc__
+    for name, item in items.items():
+        assert item.__doc__, name
+        for member_name, member in public_members(item).items():
+            if inspect.isfunction(member) or inspect.ismethod(member) or type(member) is property:
+                assert member.__doc__, f"{name}.{member_name}"
+
+
+def test_every_error_is_a_tenure_error_and_only_invalid_a_value_error():
+    kinds = {tenure.Busy, tenure.Closed, tenure.Invalid, tenure.Lost, tenure.Unavailable}
+    assert set(tenure.Error.__subclasses__()) == kinds
+    assert [kind for kind in kinds if issubclass(kind, ValueError)] == [tenure.Invalid]
+
+
+def test_the_package_is_marked_as_typed():
+    assert (resources.files(tenure) / "py.typed").is_file()
+
+
+def test_the_stub_agrees_with_the_native_module():
+    stub = ast.parse((resources.files(tenure) / "_native.pyi").read_text())
+    assert_agrees(stub, _native)
+
+
+def assert_agrees(stub, native):
+    names = set()
+    for node in stub.body:
+        if isinstance(node, ast.AnnAssign):
+            names.add(node.target.id)
+        elif isinstance(node, ast.ClassDef):
+            names.add(node.name)
+            assert_agrees(node, getattr(native, node.name))
+        elif isinstance(node, ast.FunctionDef):
+            is_constructor = node.name in {"__init__", "__new__"}
+            function = native if is_constructor else getattr(native, node.name)
+            declared = [one.arg for one in node.args.args if one.arg not in {"self", "cls"}]
+            assert declared == [one for one, _, _ in parameters(function) if one != "self"]
+            if not is_constructor:
+                names.add(node.name)
+    assert names == public_members(native).keys()
