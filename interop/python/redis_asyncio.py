@@ -7,6 +7,7 @@ import sys
 from redis.asyncio import Redis
 from redis.asyncio.lock import Lock
 from redis.exceptions import LockError, RedisError
+
 from turns import Loop
 
 
