@@ -134,3 +134,24 @@ fn resident_kib() -> i64 {
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
     line.trim().strip_suffix(" kB").unwrap().parse().unwrap()
 }
+
+/// `docs/performance.md` promises this.
+#[test]
+fn a_held_lease_takes_at_most_a_kibibyte() {
+    let server = Server::start(ServerKind::Redis88);
+    let mut program = Program::start("hold many leases", &[("SERVER", &*server.url())]);
+    let bytes: i64 = program.receive().parse().unwrap();
+    assert!(bytes <= 1_024, "each took {bytes} bytes");
+    program.end_well();
+}
+
+pub(super) fn hold_many_leases() {
+    const LEASES: i64 = 10_000;
+    let client = Client::connect(&program::setting("SERVER")).unwrap();
+    let acquire = |name: i64| client.lock(format!("order:{name}")).ttl(LONG).acquire().unwrap();
+    // The first ones also fill buffers.
+    let mut guards: Vec<_> = (0..1_000).map(acquire).collect();
+    let before = resident_kib();
+    guards.extend((1_000..1_000 + LEASES).map(acquire));
+    program::print_line(&((resident_kib() - before) * 1_024 / LEASES).to_string());
+}

@@ -16,5 +16,6 @@ pub(crate) const PROGRAMS: &[(&str, fn())] = &[
     #[cfg(feature = "sqlite")]
     ("wait in the queue", order::wait_in_queue),
     ("cancel many calls", leaks::cancel_many_calls),
+    ("hold many leases", leaks::hold_many_leases),
     ("wait for many names", leaks::wait_for_many_names),
 ];
