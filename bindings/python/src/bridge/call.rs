@@ -8,26 +8,38 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use super::{engine::Engine, failure::Failure, process::locked, value::Value};
+use futures_util::TryFutureExt as _;
 
-type Work = Pin<Box<dyn Future<Output = Result<Value, Failure>> + Send>>;
+use super::{engine::Engine, failure::Failure, process::locked};
+
+type Work<T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send>>;
 
 /// A request that is not answered yet. It begins at the first poll.
-pub(crate) struct Call {
+pub(crate) struct Call<T> {
     /// `None` once it has ended.
-    work: Mutex<Option<Work>>,
+    work: Mutex<Option<Work<T>>>,
     engine: Arc<Engine>,
 }
 
-impl Call {
+impl<T> Call<T> {
     pub(super) fn new(
         engine: &Arc<Engine>,
-        work: impl Future<Output = Result<Value, Failure>> + Send + 'static,
+        work: impl Future<Output = Result<T, Failure>> + Send + 'static,
     ) -> Self {
         Self { work: Mutex::new(Some(Box::pin(work))), engine: Arc::clone(engine) }
     }
 
-    pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<Value, Failure>> {
+    /// The same call, with its result in another type.
+    pub(crate) fn converted<U: From<T> + 'static>(self) -> Call<U>
+    where
+        T: 'static,
+    {
+        let work = locked(&self.work).take();
+        let work = work.map(|work| -> Work<U> { Box::pin(work.map_ok(U::from)) });
+        Call { work: Mutex::new(work), engine: Arc::clone(&self.engine) }
+    }
+
+    pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<T, Failure>> {
         if self.engine.is_inherited() {
             return Poll::Ready(Err(Failure::closed("this call belongs to the parent process")));
         }
@@ -53,7 +65,7 @@ impl Call {
     }
 }
 
-impl Drop for Call {
+impl<T> Drop for Call<T> {
     fn drop(&mut self) {
         self.cancel();
     }

@@ -47,7 +47,7 @@ impl Client {
     }
 
     /// Lets new servers of a quorum grant locks at once.
-    pub(crate) fn open_new(&self, max_ttl: Duration) -> Result<Call, Failure> {
+    pub(crate) fn open_new(&self, max_ttl: Duration) -> Result<Call<Value>, Failure> {
         let engine = self.engine()?;
         let client = engine.client().clone();
         Ok(Call::new(&engine, async move {
@@ -58,7 +58,7 @@ impl Client {
 
     /// Refuses further calls. The result ends all waits and releases all leases; `None` if no
     /// engine runs in this process.
-    pub(crate) fn close(&self) -> Option<Call> {
+    pub(crate) fn close(&self) -> Option<Call<Value>> {
         let mut state = locked(&self.state);
         state.is_closed = true;
         let engine = state.engine.take().filter(|engine| !engine.is_inherited())?;

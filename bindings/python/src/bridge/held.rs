@@ -8,7 +8,7 @@ use std::{
 use futures_util::future::{join_all, select_all};
 use tenure::{Lease, LockGuard, LockSetGuard, error::ErrorKind, job::PeriodRun};
 
-use super::{call::Call, engine::Engine, failure::Failure, process::locked, value::Value};
+use super::{call::Call, engine::Engine, failure::Failure, process::locked};
 
 /// Leases with their guard. Dropping it releases them in the background.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl Held {
     }
 
     /// The call fails when a lease is lost, and never succeeds.
-    pub(crate) fn lost(&self) -> Result<Call, Failure> {
+    pub(crate) fn lost(&self) -> Result<Call<()>, Failure> {
         self.ensure_held()?;
         let losses = self.leases.iter().cloned().map(|lease| {
             Box::pin(async move {
@@ -86,16 +86,16 @@ impl Held {
         Ok(Call::new(&self.engine, async move { Err(first.await.0) }))
     }
 
-    pub(crate) fn extend(&self, ttl: Duration) -> Result<Call, Failure> {
+    pub(crate) fn extend(&self, ttl: Duration) -> Result<Call<()>, Failure> {
         self.for_each(move |lease| async move { Ok(lease.extend(ttl).await?) })
     }
 
-    pub(crate) fn revalidate(&self) -> Result<Call, Failure> {
+    pub(crate) fn revalidate(&self) -> Result<Call<()>, Failure> {
         self.for_each(|lease| async move { Ok(lease.revalidate().await?) })
     }
 
     /// Asks the same for all leases at once. A loss is reported before any other failure.
-    fn for_each<F>(&self, ask: impl Fn(Lease) -> F) -> Result<Call, Failure>
+    fn for_each<F>(&self, ask: impl Fn(Lease) -> F) -> Result<Call<()>, Failure>
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
@@ -104,13 +104,13 @@ impl Held {
         Ok(Call::new(&self.engine, async move {
             let failures = answers.await.into_iter().filter_map(Result::err);
             let first = failures.min_by_key(|failure| failure.kind != ErrorKind::Lost);
-            first.map_or(Ok(Value::Nothing), Err)
+            first.map_or(Ok(()), Err)
         }))
     }
 
     /// Releases the leases; `None` if the hold has ended already. Cancelling the call does not
     /// cancel the release.
-    pub(crate) fn end(&self, ending: Ending) -> Result<Option<Call>, Failure> {
+    pub(crate) fn end(&self, ending: Ending) -> Result<Option<Call<()>>, Failure> {
         let Some(guard) = locked(&self.guard).take() else { return Ok(None) };
         if !self.engine.client().is_running() {
             // The loss says more than that the client is closed.
@@ -124,7 +124,7 @@ impl Held {
                 (Guard::Run(run), Ending::Fail(code)) => run.fail(code).await?,
                 (Guard::Run(run), Ending::Withdraw) => run.withdraw().await?,
             }
-            Ok(Value::Nothing)
+            Ok(())
         })))
     }
 

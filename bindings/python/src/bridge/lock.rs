@@ -42,7 +42,7 @@ pub(crate) enum Mode {
 
 impl Lock {
     /// `None` waits without a limit.
-    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call, Failure> {
+    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             let guard = match wait {
                 Some(longest) => lock.acquire_within(longest).await?,
@@ -52,42 +52,42 @@ impl Lock {
         })
     }
 
-    pub(crate) fn try_acquire(&self) -> Result<Call, Failure> {
+    pub(crate) fn try_acquire(&self) -> Result<Call<Value>, Failure> {
         self.call(|lock, engine| async move {
             Ok(lock.try_acquire().await?.map(|guard| Held::of_lock(engine, guard)).into())
         })
     }
 
-    pub(crate) fn resume(&self, token: &str) -> Result<Call, Failure> {
+    pub(crate) fn resume(&self, token: &str) -> Result<Call<Value>, Failure> {
         let token: Token = token.parse()?;
         self.call(|lock, engine| async move {
             Ok(lock.resume(token).await?.map(|guard| Held::of_lock(engine, guard)).into())
         })
     }
 
-    pub(crate) fn release(&self, token: &str) -> Result<Call, Failure> {
+    pub(crate) fn release(&self, token: &str) -> Result<Call<Value>, Failure> {
         let token: Token = token.parse()?;
         self.call(|lock, _| async move { Ok(lock.release(&token).await?.into()) })
     }
 
-    pub(crate) fn steal(&self) -> Result<Call, Failure> {
+    pub(crate) fn steal(&self) -> Result<Call<Value>, Failure> {
         self.call(
             |lock, engine| async move { Ok(Held::of_lock(engine, lock.steal().await?).into()) },
         )
     }
 
-    pub(crate) fn force_release(&self) -> Result<Call, Failure> {
+    pub(crate) fn force_release(&self) -> Result<Call<Value>, Failure> {
         self.call(|lock, _| async move {
             Ok(lock.force_release().await?.map(|holder| holder.to_string()).into())
         })
     }
 
-    pub(crate) fn inspect(&self) -> Result<Call, Failure> {
+    pub(crate) fn inspect(&self) -> Result<Call<Value>, Failure> {
         self.call(|lock, _| async move { Ok(records::inspection(&lock.inspect().await?)) })
     }
 
     /// Returns a record with the member `held` if the job is due, and otherwise with `reason`.
-    pub(crate) fn once(&self, period: Period, wait: Duration) -> Result<Call, Failure> {
+    pub(crate) fn once(&self, period: Period, wait: Duration) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             Ok(match lock.once_within(&period, wait).await? {
                 Once::Due(run) => {
@@ -106,21 +106,21 @@ impl Lock {
         })
     }
 
-    pub(crate) fn last_run(&self) -> Result<Call, Failure> {
+    pub(crate) fn last_run(&self) -> Result<Call<Value>, Failure> {
         self.call(|lock, _| async move {
             Ok(lock.last_run().await?.as_ref().map(records::past_run).into())
         })
     }
 
     /// The free permits of the semaphore at this key.
-    pub(crate) fn available(&self, limit: u32) -> Result<Call, Failure> {
+    pub(crate) fn available(&self, limit: u32) -> Result<Call<Value>, Failure> {
         let engine = self.client.engine()?;
         let semaphore = self.client_of(&engine).semaphore(&self.key, limit);
         Ok(Call::new(&engine, async move { Ok(semaphore.available().await?.into()) }))
     }
 
     /// Turns a writer of this key into a reader.
-    pub(crate) fn downgrade(&self, writer: &Held) -> Result<Call, Failure> {
+    pub(crate) fn downgrade(&self, writer: &Held) -> Result<Call<Value>, Failure> {
         let engine = self.client.engine()?;
         let lock = self.client_of(&engine).rw_lock(&self.key);
         let writer = writer.take_guard()?;
@@ -131,7 +131,7 @@ impl Lock {
     }
 
     /// The leader of the election at this key.
-    pub(crate) fn leader(&self) -> Result<Call, Failure> {
+    pub(crate) fn leader(&self) -> Result<Call<Value>, Failure> {
         let engine = self.client.engine()?;
         let election = self.client_of(&engine).election(&self.key);
         Ok(Call::new(
@@ -150,7 +150,10 @@ impl Lock {
         engine.client().with_options(self.options.clone())
     }
 
-    fn call<F>(&self, work: impl FnOnce(tenure::Lock, Arc<Engine>) -> F) -> Result<Call, Failure>
+    fn call<F>(
+        &self,
+        work: impl FnOnce(tenure::Lock, Arc<Engine>) -> F,
+    ) -> Result<Call<Value>, Failure>
     where
         F: Future<Output = Result<Value, Failure>> + Send + 'static,
     {
@@ -177,7 +180,7 @@ pub(crate) struct LockSet {
 
 impl LockSet {
     /// `None` waits without a limit.
-    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call, Failure> {
+    pub(crate) fn acquire(&self, wait: Option<Duration>) -> Result<Call<Value>, Failure> {
         let (set, engine) = self.handle()?;
         Ok(Call::new(&Arc::clone(&engine), async move {
             let guard = match wait {
@@ -188,7 +191,7 @@ impl LockSet {
         }))
     }
 
-    pub(crate) fn try_acquire(&self) -> Result<Call, Failure> {
+    pub(crate) fn try_acquire(&self) -> Result<Call<Value>, Failure> {
         let (set, engine) = self.handle()?;
         Ok(Call::new(&Arc::clone(&engine), async move {
             Ok(set.try_acquire().await?.map(|guard| Held::of_set(engine, guard)).into())
@@ -214,7 +217,7 @@ pub(crate) struct Observer {
 
 impl Observer {
     /// Returns the leader at first, and then each change.
-    pub(crate) fn next(&self) -> Call {
+    pub(crate) fn next(&self) -> Call<Value> {
         let observer = Arc::clone(&self.observer);
         let change = poll_fn(move |cx| locked(&observer).poll_next_unpin(cx));
         Call::new(&self.engine, async move {

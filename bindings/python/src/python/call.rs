@@ -42,7 +42,13 @@ fn adopt(socket: RawSocket) -> impl Write + Send + 'static {
 }
 
 #[pyclass(frozen, module = "tenure._native")]
-pub(super) struct Call(pub(super) bridge::Call);
+pub(super) struct Call(pub(super) bridge::Call<Value>);
+
+impl From<bridge::Call<()>> for Call {
+    fn from(call: bridge::Call<()>) -> Self {
+        Self(call.converted())
+    }
+}
 
 #[pymethods]
 impl Call {

@@ -40,27 +40,27 @@ impl Held {
     }
 
     fn lost(&self) -> PyResult<Call> {
-        Ok(Call(self.0.lost()?))
+        Ok(self.0.lost()?.into())
     }
 
     fn extend(&self, ttl: f64) -> PyResult<Call> {
-        Ok(Call(self.0.extend(duration("ttl", ttl)?)?))
+        Ok(self.0.extend(duration("ttl", ttl)?)?.into())
     }
 
     fn revalidate(&self) -> PyResult<Call> {
-        Ok(Call(self.0.revalidate()?))
+        Ok(self.0.revalidate()?.into())
     }
 
     fn release(&self) -> PyResult<Option<Call>> {
-        Ok(self.0.end(Ending::Succeed)?.map(Call))
+        Ok(self.0.end(Ending::Succeed)?.map(Call::from))
     }
 
     fn fail(&self, code: Option<i32>) -> PyResult<Option<Call>> {
-        Ok(self.0.end(Ending::Fail(code))?.map(Call))
+        Ok(self.0.end(Ending::Fail(code))?.map(Call::from))
     }
 
     fn withdraw(&self) -> PyResult<Option<Call>> {
-        Ok(self.0.end(Ending::Withdraw)?.map(Call))
+        Ok(self.0.end(Ending::Withdraw)?.map(Call::from))
     }
 
     fn abandon(&self) {

@@ -6,6 +6,8 @@ mod held;
 mod lock;
 mod settings;
 
+use std::sync::Arc;
+
 use pyo3::prelude::*;
 
 use crate::bridge::{self, log};
@@ -47,7 +49,7 @@ fn set_log_level(lowest: i64) {
 
 #[pyfunction]
 fn set_log_bell(bell: &call::Bell) {
-    log::set_bell(bell.0.clone());
+    log::set_bell(Arc::clone(&bell.0));
 }
 
 #[pyfunction]
