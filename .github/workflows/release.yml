@@ -1,4 +1,4 @@
-# Publishes the packages of the command for each version tag.
+# Publishes the packages of the command and the Python package for each version tag.
 name: release
 on:
   push:

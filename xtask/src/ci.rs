@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
-use crate::{cross, page, programs, test, tidy};
+use crate::{cross, page, programs, python, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -76,6 +76,7 @@ const WITH_SERVERS: &[(&str, CiStep)] = &[
     ("test", |args| complete(test::run(args))),
     ("all", |args| complete(test::all(args))),
     ("compat", |_| complete(programs::compat(&[]))),
+    ("python", |args| complete(python::check(args))),
 ];
 
 fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFailure> {

@@ -9,13 +9,12 @@ use crate::install::{self, InstallOptions, wine::WINDOWS};
 
 const MACOS: &str = "aarch64-apple-darwin";
 
-/// Checks the library for Windows, with the contract. Its other tests need Unix.
+/// Checks the library for Windows, with the contract, and the Python package. The library's other
+/// tests need Unix.
 pub(crate) fn windows(options: InstallOptions) -> Result<Coverage, CommandFailure> {
-    check(
-        options,
-        WINDOWS,
-        &["-p", "tenure", "--features", "cron,sqlite", "--lib", "--test", "contract"],
-    )
+    let packages = ["-p", "tenure", "-p", "tenure-python"];
+    let targets = ["--features", "tenure/cron,tenure/sqlite", "--lib", "--test", "contract"];
+    check(options, WINDOWS, &[packages.as_slice(), &targets].concat())
 }
 
 /// Checks the library and the command for macOS, with their tests, and xtask, which runs those.

@@ -63,7 +63,8 @@ pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFa
     }
     let mut check = Command::new(rustc.with_file_name("cargo"));
     check.env("RUSTC", &rustc).current_dir(root());
-    check.args(["check", "--locked", "-p", "tenure", "-p", "tenure-cli", "--all-features"]);
+    check.args(["check", "--locked", "--all-features"]);
+    check.args(["-p", "tenure", "-p", "tenure-cli", "-p", "tenure-python"]);
     // A directory of its own keeps the results of both versions.
     check.args(["--target-dir", "target/oldest"]);
     // The cryptography is compiled, too, but never run.

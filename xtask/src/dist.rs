@@ -8,33 +8,61 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::command::{CommandFailure, root, run, run_quietly};
+use crate::python;
 
-/// Builds the command for old and new Linux systems. Packs it for each architecture as a Python
-/// wheel, an archive and a Debian package in `target/dist`, with their checksums.
-pub(crate) fn build() -> Result<(), CommandFailure> {
+/// Builds the packages for old and new Linux systems in `target/dist`, with their checksums. With
+/// `--python`, it leaves out those of the command.
+pub(crate) fn build(args: &[String]) -> Result<(), CommandFailure> {
+    let with_command = match args {
+        [] => true,
+        [only] if only == "--python" => false,
+        _ => return Err(CommandFailure::new("usage: cargo xtask dist [--python]")),
+    };
     check_host()?;
+    if with_command {
+        check_dpkg()?;
+    }
     let dist = root().join("target/dist");
-    let staged = dist.join("staged");
     // Files of an earlier version must not be published again.
     drop(fs::remove_dir_all(&dist));
-    make_directory(&staged)?;
+    make_directory(&dist)?;
     let tools = tools()?;
-    for architecture in ARCHITECTURES {
-        build_wheel(architecture.name, &tools)?;
+    pack_python(&tools)?;
+    if with_command {
+        pack_command(&dist, &tools)?;
     }
-    stage_documents(&staged)?;
-    // Completions are the same everywhere, and only the host's own program runs here.
-    stage_program(env::consts::ARCH, &dist, &staged)?;
-    stage_completions(&staged)?;
-    for architecture in ARCHITECTURES {
-        stage_program(architecture.name, &dist, &staged)?;
-        pack_archive(architecture.name, &dist, &staged)?;
-        debian::pack(architecture, &dist, &staged)?;
-    }
-    drop(fs::remove_dir_all(&staged));
     run(Command::new("sh")
         .args(["-c", "sha256sum * > SHA256SUMS && cat SHA256SUMS"])
         .current_dir(&dist))
+}
+
+/// Packs the Python package as a source archive, and as a wheel for each architecture.
+fn pack_python(tools: &Path) -> Result<(), CommandFailure> {
+    run(&mut maturin("sdist", python::MANIFEST, tools))?;
+    for architecture in ARCHITECTURES {
+        build_wheel(python::MANIFEST, architecture.name, tools)?;
+    }
+    Ok(())
+}
+
+/// Packs the command for each architecture as a Python wheel, an archive and a Debian package.
+fn pack_command(dist: &Path, tools: &Path) -> Result<(), CommandFailure> {
+    let staged = dist.join("staged");
+    make_directory(&staged)?;
+    for architecture in ARCHITECTURES {
+        build_wheel("crates/cli/Cargo.toml", architecture.name, tools)?;
+    }
+    stage_documents(&staged)?;
+    // Completions are the same everywhere, and only the host's own program runs here.
+    stage_program(env::consts::ARCH, dist, &staged)?;
+    stage_completions(&staged)?;
+    for architecture in ARCHITECTURES {
+        stage_program(architecture.name, dist, &staged)?;
+        pack_archive(architecture.name, dist, &staged)?;
+        debian::pack(architecture, dist, &staged)?;
+    }
+    drop(fs::remove_dir_all(&staged));
+    Ok(())
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -67,28 +95,36 @@ fn check_host() -> Result<(), CommandFailure> {
             return Err(CommandFailure::new(format!("a target of Rust is missing: {advice}")));
         }
     }
+    Ok(())
+}
+
+fn check_dpkg() -> Result<(), CommandFailure> {
     let dpkg = run_quietly(Command::new("dpkg-deb").arg("--version"));
     dpkg.map(drop).map_err(|failure| failure.within("install the package dpkg"))
 }
 
-fn build_wheel(architecture: &str, tools: &Path) -> Result<(), CommandFailure> {
-    run(Command::new(tools.join("maturin"))
-        .args(["build", "--release", "--locked", "--zig", "--compatibility", "manylinux2014"])
-        .args(["--target", &target(architecture)])
-        .args(["--manifest-path", "crates/cli/Cargo.toml", "--out", "target/dist"])
-        .env("PATH", path_with(tools))
-        .current_dir(root()))
+fn build_wheel(manifest: &str, architecture: &str, tools: &Path) -> Result<(), CommandFailure> {
+    run(maturin("build", manifest, tools)
+        .args(["--release", "--locked", "--zig", "--compatibility", "manylinux2014"])
+        .args(["--target", &target(architecture)]))
+}
+
+fn maturin(task: &str, manifest: &str, tools: &Path) -> Command {
+    let mut maturin = Command::new(tools.join("maturin"));
+    maturin.args([task, "--manifest-path", manifest, "--out", "target/dist"]);
+    maturin.env("PATH", path_with(tools)).current_dir(root());
+    maturin
 }
 
 /// Takes the program out of its wheel, so that all packages hold the same one.
 fn stage_program(architecture: &str, dist: &Path, staged: &Path) -> Result<(), CommandFailure> {
-    let wheel = find(dist, &format!("_{architecture}.whl"))?;
+    let wheel = find(dist, "tenure_cli-", &format!("_{architecture}.whl"))?;
     let unpacked = dist.join("unpacked");
     run_quietly(
         Command::new("python3").args(["-m", "zipfile", "--extract"]).arg(&wheel).arg(&unpacked),
     )?;
     let program = staged.join("tenure");
-    copy(&find(&unpacked, ".data")?.join("scripts/tenure"), &program)?;
+    copy(&find(&unpacked, "tenure_cli-", ".data")?.join("scripts/tenure"), &program)?;
     drop(fs::remove_dir_all(&unpacked));
     // Wheels do not keep permissions when Python extracts them.
     run_quietly(Command::new("chmod").arg("755").arg(&program)).map(drop)
@@ -168,10 +204,13 @@ fn failure_at(path: &Path, error: &std::io::Error) -> CommandFailure {
     CommandFailure::new(format!("{}: {error}", path.display()))
 }
 
-/// The entry of a directory whose name ends like this.
-fn find(directory: &Path, end: &str) -> Result<PathBuf, CommandFailure> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut paths = entries.map(|entry| entry.path());
-    let found = paths.find(|path| path.to_string_lossy().ends_with(end));
-    found.ok_or_else(|| CommandFailure::new(format!("{} has no {end}", directory.display())))
+/// The entry of a directory whose name starts and ends like this.
+fn find(directory: &Path, start: &str, end: &str) -> Result<PathBuf, CommandFailure> {
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with(start) && name.ends_with(end) {
+            return Ok(entry.path());
+        }
+    }
+    Err(CommandFailure::new(format!("{} has no {start}*{end}", directory.display())))
 }

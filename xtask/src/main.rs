@@ -12,6 +12,7 @@ mod fuzz;
 mod install;
 mod page;
 mod programs;
+mod python;
 mod soak;
 mod test;
 mod tidy;
@@ -30,6 +31,7 @@ fn main() -> ExitCode {
         "cross" => ci::cross(rest),
         "test" => test::run(rest),
         "compat" => programs::compat(rest),
+        "python" => python::check(rest),
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
@@ -39,7 +41,7 @@ fn main() -> ExitCode {
             _ => soak::run(rest),
         },
         "tidy" => tidy::run(),
-        "dist" => dist::build(),
+        "dist" => dist::build(rest),
         "bench" => programs::bench(rest),
         "interop" => programs::interop(rest),
         "services" => programs::services(rest),
@@ -63,7 +65,7 @@ const USAGE: &str = "\
 usage: cargo xtask TASK
 
   ci [--install]                 run all checks for a change, and print their times
-  check [--install]              the same without the tests and compat
+  check [--install]              the same without the tests, compat and python
   cross [--install]              only its type checks for Windows and macOS
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
@@ -75,6 +77,8 @@ usage: cargo xtask TASK
                                  run the contract for Windows under Wine; ARGS are for the tests
   compat [--install] [FILTER]    check today's code against the releases
   compat freeze COMMIT           write the program that uses each public item of a release
+  python [--install] [-- ARGS]   lint and type-check all Python, build the package's wheel, and
+                                 test it as installed; ARGS are for pytest
   fuzz [--seconds N] [--guided] [TARGET]
                                  fuzz the parsers (default: 60 s in total); --guided uses
                                  libFuzzer, which needs a C++ compiler
@@ -89,7 +93,8 @@ usage: cargo xtask TASK
   sim [--seed N] [--minutes N]   run the engine in simulated worlds; with only a seed, print
                                  what happens in its world
   tidy                           check what compilers and lints do not
-  dist                           build the packages that users install, in target/dist
+  dist [--python]                build the packages that users install, in target/dist;
+                                 --python builds only the Python package
   bench [--install] NAME [ARGS]  run a benchmark: cluster, instructions, list, peers, startup,
                                  store or waiters
   interop [--install] [--quick] [PEER...]

@@ -25,7 +25,7 @@ impl InstallOptions {
             None => Ok((options, rest)),
             Some((dashes, rest)) if dashes == "--" => Ok((options, rest)),
             Some((word, _)) => Err(CommandFailure::new(format!(
-                "unknown argument {word:?}: arguments for `cargo test` follow --"
+                "unknown argument {word:?}: arguments for the tests follow --"
             ))),
         }
     }
@@ -86,6 +86,37 @@ pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
     let mut npm = Command::new("npm");
     npm.args(["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"]);
     run_quietly(npm.current_dir(dir)).map(drop)
+}
+
+/// Makes a virtual environment with the packages that a file pins. Only Python itself needs
+/// `--install`, since the rest stays in the environment.
+pub(crate) fn python_packages(
+    options: InstallOptions,
+    environment: &Path,
+    requirements: &Path,
+) -> Result<(), CommandFailure> {
+    let pip = environment.join("bin/pip");
+    if !pip.is_file() {
+        python(options)?;
+        run_quietly(Command::new("python3").args(["-m", "venv"]).arg(environment))?;
+    }
+    // Most modules are never imported, and compiling them all takes longer than installing them.
+    let install = ["install", "--quiet", "--no-compile", "--no-deps", "--requirement"];
+    run_quietly(Command::new(pip).args(install).arg(requirements)).map(drop)
+}
+
+/// Checks that Python can make virtual environments, for which Debian has a separate package.
+fn python(options: InstallOptions) -> Result<(), CommandFailure> {
+    let probe = "import ensurepip, sys; sys.exit(sys.version_info < (3, 10))";
+    if run_quietly(Command::new("python3").args(["-c", probe])).is_ok() {
+        return Ok(());
+    }
+    if options.install {
+        return debian::install(&["python3-venv"]);
+    }
+    Err(CommandFailure::new(
+        "the tests need python3, 3.10 or later: add --install, or install Debian's python3-venv",
+    ))
 }
 
 /// Whether the standard library for a target is there, after installing it if that is permitted.

@@ -32,7 +32,8 @@ pub(super) fn wrong_way(source: &SourceFile) -> Vec<Finding> {
 }
 
 /// Crates that are not listed may use none.
-const MAY_USE: [(&str, &[&str]); 10] = [
+const MAY_USE: [(&str, &[&str]); 11] = [
+    ("bindings/python", &["tenure"]),
     ("crates/tenure", &["tenure-core"]),
     ("crates/cli", &["tenure", "tenure-core"]),
     ("crates/sim", &["tenure-core"]),

@@ -129,12 +129,12 @@ fn has_hump(name: &str) -> bool {
         && letters.any(|c| c.is_ascii_lowercase())
 }
 
-const ROOTS: [&str; 5] = ["crates/", "docs/", "xtask/", "fuzz/", "tests/"];
+const ROOTS: [&str; 6] = ["bindings/", "crates/", "docs/", "xtask/", "fuzz/", "tests/"];
 
 const EXTENSIONS: [&str; 4] = ["rs", "md", "lua", "sh"];
 
 /// Other crates, and names that belong to them or to the system.
-const FOREIGN: [&str; 11] = [
+const FOREIGN: [&str; 12] = [
     "std",
     "core",
     "tokio",
@@ -142,6 +142,7 @@ const FOREIGN: [&str; 11] = [
     "libc",
     "smol",
     "CLOCK_BOOTTIME",
+    "FD_CLOFORK",
     "MultiplexedConnection",
     "CARGO_TARGET_DIR",
     "Bidi_Control",

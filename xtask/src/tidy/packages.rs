@@ -2,13 +2,16 @@
 
 use super::{Finding, SourceFile};
 
-/// Published crates without a README of their own, and links or pictures in one that are relative.
+/// Published crates and bindings without a README of their own, and links or pictures in one that
+/// are relative.
 pub(super) fn dead_ends(sources: &[SourceFile]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for manifest in sources {
-        let Some(directory) = manifest.path.strip_suffix("/Cargo.toml") else { continue };
+        let Some((directory, name)) = manifest.path.rsplit_once('/') else { continue };
         let has_line = |line: &str| manifest.text.lines().any(|text| text == line);
-        if !directory.starts_with("crates/") || has_line("publish = false") {
+        let is_crate = directory.starts_with("crates/") && name == "Cargo.toml";
+        let is_binding = directory.starts_with("bindings/") && name == "pyproject.toml";
+        if !(is_crate || is_binding) || has_line("publish = false") {
             continue;
         }
         let path = format!("{directory}/README.md");
@@ -16,7 +19,7 @@ pub(super) fn dead_ends(sources: &[SourceFile]) -> Vec<Finding> {
             Some(readme) if has_line("readme = \"README.md\"") => {
                 findings.extend(relative_links(readme));
             }
-            _ => findings.push(manifest.finding(1, "a published crate needs its own README")),
+            _ => findings.push(manifest.finding(1, "a published package needs its own README")),
         }
     }
     findings
@@ -57,5 +60,6 @@ mod tests {
         };
         assert_eq!(lines(&check("readme.workspace = true\n")), [1]);
         assert!(check("publish = false\n").is_empty());
+        assert_eq!(lines(&dead_ends(&[source("bindings/a/pyproject.toml", "")])), [1]);
     }
 }

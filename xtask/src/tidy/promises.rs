@@ -89,11 +89,14 @@ fn names(text: &str) -> impl Iterator<Item = &str> {
     quoted.map(|path| path.rsplit("::").next().unwrap_or(path).trim_end_matches("()"))
 }
 
-/// The names of all functions.
+/// The names of all functions, in Rust and in Python.
 fn functions(sources: &[SourceFile]) -> BTreeSet<&str> {
     let rust = sources.iter().filter(|source| source.is(&["rs"]));
     let after_fn = rust.flat_map(|source| source.text.split("fn ").skip(1));
+    let python = sources.iter().filter(|source| source.is(&["py"]));
+    let after_def = python.flat_map(|source| source.text.split("def ").skip(1));
     after_fn
+        .chain(after_def)
         .filter_map(|text| {
             let end = text.find(|c: char| !(c.is_alphanumeric() || c == '_'))?;
             let is_function = text.get(end..)?.starts_with(['(', '<']);
@@ -126,6 +129,13 @@ mod tests {
         let text = "* **1.1** Holds.\n* **1.10** Trust us.\n* **2.1** Its test is gone.\n\n\
             ## Tests\n\n* **1.1** `gone`,\n  `it_holds`\n* **2.1** `gone`\n";
         assert_eq!(check(text), [2, 3]);
+    }
+
+    #[test]
+    fn a_test_in_python_proves_a_promise() {
+        let safety = source("SAFETY.md", "1. `test_a`\n2. `test_b`\n3. `test_c`\n");
+        let tests = source("test.py", "def test_a():\n    test_c()\nasync def test_b(url):\n");
+        assert_eq!(lines(&unproven(&[safety, tests])), [3]);
     }
 
     #[test]
