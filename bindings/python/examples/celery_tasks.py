@@ -1,0 +1,53 @@
+"""Celery tasks under a lock. In this directory, with tenure, celery and redis installed:
+
+    export REDIS_URL=redis://127.0.0.1:6379
+    celery --app celery_tasks worker &
+    celery --app celery_tasks call celery_tasks.deposit --args '["alice", 5]'
+    celery --app celery_tasks call celery_tasks.send_statement --args '["alice"]'
+
+The worker logs the result of each task.
+"""
+
+import os
+
+import redis
+from celery import Celery
+
+import tenure
+
+URL = os.environ["REDIS_URL"]
+
+app = Celery("bank", broker=URL, backend=URL)
+app.conf.task_default_queue = "bank"
+
+# Stands for your database.
+balances = redis.Redis.from_url(URL)
+
+# Celery imports this module and then forks. Each worker process makes its own connection.
+locks = tenure.Client(URL, prefix="lock:")
+
+
+# After Busy or Unavailable the function has not run, so a retry is safe. After Lost it may have.
+@app.task(autoretry_for=(tenure.Busy, tenure.Unavailable), retry_backoff=True)
+@locks.locked("account:{account}", wait=10, max_hold=60)
+def deposit(account: str, amount: int) -> int:
+    """Reads and writes a balance, while other deposits to this account wait."""
+    balance = balance_of(account) + amount
+    tenure.current_guard().ensure_held()
+    balances.set(f"balance:{account}", balance)
+    return balance
+
+
+@app.task
+def send_statement(account: str) -> str:
+    """Sends one statement a month, however often the task is delivered."""
+    monthly = tenure.Period.cron("0 0 1 * *", "UTC", retries=2)
+    run = locks.lock(f"statement:{account}", max_hold=600).once(monthly)
+    if isinstance(run, tenure.Skipped):
+        return f"skipped: {run.reason}"
+    with run:
+        return f"{account} has {balance_of(account)}"
+
+
+def balance_of(account: str) -> int:
+    return int(balances.get(f"balance:{account}") or 0)

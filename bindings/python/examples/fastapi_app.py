@@ -1,0 +1,57 @@
+"""A FastAPI service that sells each seat once. In this directory, with tenure, fastapi, uvicorn
+and redis installed:
+
+    REDIS_URL=redis://127.0.0.1:6379 uvicorn fastapi_app:app --workers 2 &
+    curl -X POST 'http://127.0.0.1:8000/seats/12A?guest=alice'
+"""
+
+import asyncio
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import redis.asyncio
+from fastapi import FastAPI, HTTPException, Request
+from fastapi.responses import JSONResponse
+
+import tenure
+import tenure.asyncio
+
+URL = os.environ["REDIS_URL"]
+
+# Stands for your database.
+bookings = redis.asyncio.Redis.from_url(URL)
+
+locks = tenure.asyncio.Client(URL, prefix="lock:")
+
+
+@asynccontextmanager
+async def lifespan(_: FastAPI) -> AsyncIterator[None]:
+    async with bookings, locks:
+        yield
+
+
+app = FastAPI(lifespan=lifespan)
+
+
+@app.post("/seats/{seat}", status_code=201)
+async def book(seat: str, guest: str) -> dict[str, str | int]:
+    """Books a free seat. If the lease is lost, the block is cancelled and raises Lost."""
+    async with locks.lock(f"seat:{seat}", max_hold=30).acquire(wait=10) as guard:
+        if await bookings.exists(f"booking:{seat}"):
+            raise HTTPException(409, "the seat is taken")
+        await charge(guest)
+        await bookings.set(f"booking:{seat}", guest)
+        return {"seat": seat, "guest": guest, "fencing_token": guard.fencing_token}
+
+
+async def charge(guest: str) -> None:
+    """Stands for a call to a payment service."""
+    await asyncio.sleep(0.05)
+
+
+@app.exception_handler(tenure.Busy)
+@app.exception_handler(tenure.Unavailable)
+async def try_again(request: Request, error: Exception) -> JSONResponse:
+    """Nothing has been charged, so the guest may repeat the request."""
+    return JSONResponse({"detail": "please try again"}, 503, headers={"Retry-After": "1"})

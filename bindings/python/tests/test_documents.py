@@ -1,0 +1,56 @@
+"""The Python snippets in the documents run as printed, at the tests' own server."""
+
+import ast
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+PRINTED_ADDRESS = "redis://127.0.0.1:6379"
+
+
+def snippets(page):
+    text = (ROOT / page).read_text(encoding="utf-8")
+    found = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+    assert found, f"{page} has no Python"
+    return found
+
+
+def run(code, url, directory, *module):
+    """Returns what the code prints. A warning is an error."""
+    assert set(re.findall(r'redis[\w+]*://[^"]*', code)) == {PRINTED_ADDRESS}
+    (directory / "page.py").write_text(code.replace(PRINTED_ADDRESS, url), encoding="utf-8")
+    command = [sys.executable, "-W", "error", *module, "page.py"]
+    done = subprocess.run(command, cwd=directory, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, ""), done.stdout
+    return done.stdout
+
+
+@pytest.mark.parametrize("page", ["docs/python.md", "README.md", "bindings/python/README.md"])
+def test_the_first_example_runs_alone_and_limits_its_hold(page, url, tmp_path):
+    first = snippets(page)[0]
+    assert "max_hold=" in first
+    assert re.fullmatch(r"shipping with fencing token \d+\n", run(first, url, tmp_path))
+
+
+def test_the_whole_page_runs_and_reaches_each_print(url, tmp_path):
+    code = "\n".join(snippets("docs/python.md"))
+    # The page ends with a test.
+    printed = run(code, url, tmp_path, "-m", "pytest", "--capture=no", "--quiet")
+    for words in re.findall(r'print\("([^"]*)"', code):
+        assert words in printed
+    assert "1 passed" in printed
+
+
+@pytest.mark.parametrize(
+    ("english", "chinese"),
+    [("docs/python.md", "docs/zh-CN/python.md"), ("README.md", "README.zh-CN.md")],
+)
+def test_the_chinese_page_differs_only_in_its_comments(english, chinese):
+    def code_of(page):
+        return [ast.unparse(ast.parse(snippet)) for snippet in snippets(page)]
+
+    assert code_of(chinese) == code_of(english)

@@ -1,0 +1,45 @@
+"""The examples work under a real Celery worker and a real uvicorn."""
+
+import os
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import httpx
+import pytest
+
+from support import PATIENCE
+
+EXAMPLES = Path(__file__).parents[1] / "examples"
+
+
+@pytest.fixture(autouse=True)
+def _settings_of_the_examples(monkeypatch, url):
+    monkeypatch.setenv("REDIS_URL", url)
+    monkeypatch.setenv("PYTHONPATH", str(EXAMPLES), prepend=os.pathsep)
+
+
+def test_the_celery_example_loses_no_deposit_and_sends_one_statement(programs, key):
+    def call(account):
+        from celery_tasks import deposit, send_statement
+
+        deposits = [deposit.delay(account, 5) for _ in range(20)]
+        print(sorted(result.get() for result in deposits))
+        print(send_statement.delay(account).get())
+        print(send_statement.delay(account).get())
+
+    worker = ["celery", "--app", "celery_tasks", "worker", "--concurrency=2", "--without-mingle"]
+    programs.python("-m", *worker)
+    balances = str(list(range(5, 101, 5)))
+    assert programs.run(call, key) == [balances, f"{key} has 100", "skipped: done"]
+
+
+def test_the_fastapi_example_sells_a_seat_once(programs, key):
+    # Requests wait in the socket's backlog until uvicorn has started.
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        seat = f"http://127.0.0.1:{listener.getsockname()[1]}/seats/{key}"
+        number = listener.fileno()
+        programs.python("-m", "uvicorn", "fastapi_app:app", f"--fd={number}", pass_fds=[number])
+    with httpx.Client(timeout=PATIENCE, trust_env=False) as http, ThreadPoolExecutor(8) as pool:
+        answers = list(pool.map(lambda guest: http.post(seat, params={"guest": guest}), range(8)))
+    assert sorted(answer.status_code for answer in answers) == [201] + [409] * 7
