@@ -10,7 +10,7 @@ import pytest
 
 import tenure
 import tenure.asyncio
-from support import PATIENCE, TTL
+from support import OPTIONS, PATIENCE
 from support.facade import Facade, running_loop
 from support.programs import Programs
 from support.proxy import Proxy
@@ -98,7 +98,7 @@ def connect(api):
     with running_loop() as loop:
 
         def connect(address, **options):
-            options = {"ttl": TTL, "node_limit": PATIENCE} | options
+            options = OPTIONS | options
             if api == "blocking":
                 clients.append(tenure.Client(address, **options))
             else:
@@ -117,20 +117,20 @@ def client(connect, url):
 
 @pytest.fixture
 def blocking(url):
-    with tenure.Client(url, ttl=TTL, node_limit=PATIENCE, label="us") as client:
+    with tenure.Client(url, label="us", **OPTIONS) as client:
         yield client
 
 
 @pytest.fixture
 def aio(url):
-    client = tenure.asyncio.Client(url, ttl=TTL, node_limit=PATIENCE, label="us")
+    client = tenure.asyncio.Client(url, label="us", **OPTIONS)
     yield client
     asyncio.run(client.close())
 
 
 @pytest.fixture
 def rival(url):
-    with tenure.Client(url, ttl=TTL, node_limit=PATIENCE, label="rival") as client:
+    with tenure.Client(url, label="rival", **OPTIONS) as client:
         yield client
 
 

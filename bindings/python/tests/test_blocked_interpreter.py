@@ -5,11 +5,11 @@ import ctypes
 import logging
 import os
 import threading
-
-import pytest
+from concurrent import futures
 
 import tenure
 import tenure.asyncio
+from support import OPTIONS
 from support.waits import in_thread
 
 TTL = 2
@@ -20,11 +20,11 @@ TTL = 2
 
 def with_threads(url, key, pending, ttl):
     logging.basicConfig(level=logging.DEBUG, filename=f"{key}.log")
-    client = tenure.Client(url, ttl=ttl)
+    client = tenure.Client(url, ttl=ttl, node_limit=60)
     libc = ctypes.PyDLL(None)
 
     def wait():
-        with client.lock(pending).acquire():
+        with client.lock(pending, **OPTIONS).acquire():
             print("granted")
 
     with client.lock(key).acquire():
@@ -38,11 +38,11 @@ def with_threads(url, key, pending, ttl):
 
 async def with_asyncio(url, key, pending, ttl):
     logging.basicConfig(level=logging.DEBUG, filename=f"{key}.log")
-    client = tenure.asyncio.Client(url, ttl=ttl)
+    client = tenure.asyncio.Client(url, ttl=ttl, node_limit=60)
     libc = ctypes.PyDLL(None)
 
     async def wait():
-        async with client.lock(pending).acquire():
+        async with client.lock(pending, **OPTIONS).acquire():
             print("granted")
 
     async with client.lock(key).acquire():
@@ -58,10 +58,10 @@ def with_gevent(url, key, pending, ttl):
 
     gevent.monkey.patch_all()
     logging.basicConfig(level=logging.DEBUG, filename=f"{key}.log")
-    client = tenure.Client(url, ttl=ttl)
+    client = tenure.Client(url, ttl=ttl, node_limit=60)
 
     def wait():
-        with client.lock(pending).acquire():
+        with client.lock(pending, **OPTIONS).acquire():
             print("granted")
 
     with client.lock(key).acquire():
@@ -88,14 +88,15 @@ def test_no_rival_gets_the_lock_while_the_gil_or_the_hub_is_blocked(
             holders[held].expect("blocked")
         # The hand-over has woken the pending call and caused events, while Python cannot run.
 
-    attempts = {held: in_thread(rival.lock(held).acquire, wait=3 * TTL) for held in holders}
-    outcomes = {held: type(attempt.exception()) for held, attempt in attempts.items()}
-    assert outcomes == dict.fromkeys(holders, tenure.Busy)
+    rivals = {held: in_thread(rival.lock(held).acquire) for held in holders}
+    futures.wait(rivals.values(), timeout=3 * TTL)
+    assert [held for held in holders if rivals[held].done()] == []
 
     for held, holder in holders.items():
         assert server.exists(f"{held}:pending"), "Python has run, and released it"
         holder.proceed()
         assert holder.finish() == ["granted"]
+        rivals[held].result().release()
         assert "DEBUG:tenure:acquired" in (tmp_path / f"{held}.log").read_text()
 
 
@@ -110,17 +111,18 @@ def test_a_blocked_log_handler_stops_no_renewal_and_no_call(programs, url, rival
                 may_return.wait()
 
         logging.basicConfig(level=logging.DEBUG, handlers=[Stuck()])
-        client = tenure.Client(url, ttl=ttl)
+        client = tenure.Client(url, ttl=ttl, node_limit=60)
         with client.lock(key).acquire():
             is_blocked.wait()
-            client.lock(f"{key}:other").acquire().release()
+            client.lock(f"{key}:other", **OPTIONS).acquire().release()
             print("blocked")
             input()
         may_return.set()
 
     holder = programs.start(program, url, key, TTL)
     holder.expect("blocked")
-    with pytest.raises(tenure.Busy):
-        rival.lock(key).acquire(wait=1.5 * TTL)
+    waiter = in_thread(rival.lock(key).acquire)
+    assert not futures.wait([waiter], timeout=1.5 * TTL).done
     holder.proceed()
     holder.finish()
+    waiter.result().release()

@@ -8,7 +8,7 @@ import pytest
 
 import tenure
 import tenure.asyncio
-from support import PATIENCE, TTL
+from support import OPTIONS, PATIENCE, TTL
 from support.waits import eventually, forever, until
 
 
@@ -66,7 +66,7 @@ async def test_a_cancellation_at_any_step_leaves_no_key(aio, server, key, steps)
 
 
 async def test_a_release_goes_on_when_its_task_is_cancelled(proxy, server, key):
-    async with tenure.asyncio.Client(proxy.url, ttl=TTL, node_limit=PATIENCE) as client:
+    async with tenure.asyncio.Client(proxy.url, **OPTIONS) as client:
         guard = await client.lock(key).acquire()
         proxy.pause()
         release = asyncio.create_task(guard.release())

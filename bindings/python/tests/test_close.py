@@ -55,6 +55,7 @@ def test_a_guard_outlives_its_dropped_client(url, server, key):
 
 
 async def test_dropping_a_client_leaves_the_wait_for_its_server_to_another_thread(proxy, key):
+    await eventually(lambda: "tenure-end" not in thread_names())
     # That thread lives for a quarter of a second, which a busy machine may let us miss.
     while "tenure-end" not in thread_names():
         proxy.resume()

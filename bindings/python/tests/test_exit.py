@@ -9,13 +9,14 @@ import pytest
 
 import tenure
 import tenure.asyncio
+from support import OPTIONS
 
 
 @pytest.mark.parametrize(("ending", "code"), [("return", 0), ("exit", 3), ("error", 1)])
 def test_held_guards_of_every_kind_are_released(programs, url, server, key, ending, code):
     def program(url, key, ending):
-        client = tenure.Client(url, prefix=key, ttl=600, node_limit=60)
-        aio = tenure.asyncio.Client(url, prefix=key, ttl=600, node_limit=60)
+        client = tenure.Client(url, prefix=key, **OPTIONS)
+        aio = tenure.asyncio.Client(url, prefix=key, **OPTIONS)
         sys.guards = [
             client.lock("a").acquire(),
             client.semaphore("b", 2).permit().acquire(),
@@ -41,7 +42,7 @@ def test_held_guards_of_every_kind_are_released(programs, url, server, key, endi
 
 def test_a_dropped_guard_of_a_dropped_client_is_released(programs, url, server, key):
     def program(url, key):
-        tenure.Client(url, ttl=600, node_limit=60).lock(key).acquire()
+        tenure.Client(url, **OPTIONS).lock(key).acquire()
 
     holder = programs.start(program, url, key)
     assert holder.wait() == (0, [])
@@ -55,7 +56,7 @@ def test_daemon_threads_that_wait_and_hold_leave_nothing(
     programs, url, server, key, holder, clients
 ):
     def program(url, key, holder, clients):
-        locks = [tenure.Client(url, ttl=600, node_limit=60).lock(key) for _ in range(clients)]
+        locks = [tenure.Client(url, **OPTIONS).lock(key) for _ in range(clients)]
 
         def hold(lock):
             with lock.acquire():
@@ -76,7 +77,7 @@ def test_daemon_threads_that_wait_and_hold_leave_nothing(
 
 def test_daemon_threads_that_take_turns_leave_nothing(programs, url, server, key):
     def program(url, key):
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         turns = threading.Semaphore(0)
 
         def work():
@@ -101,7 +102,7 @@ def test_locks_are_still_held_and_usable_during_atexit(programs, url, server, ke
                 print("held")
 
         atexit.register(last)
-        client = tenure.Client(url, ttl=600, node_limit=60)
+        client = tenure.Client(url, **OPTIONS)
         guard = sys.guard = client.lock(key).acquire()
 
     assert programs.run(program, url, key) == ["held"]
@@ -110,7 +111,7 @@ def test_locks_are_still_held_and_usable_during_atexit(programs, url, server, ke
 
 def test_a_detached_lease_and_a_minimum_hold_outlast_the_exit(programs, url, server, key):
     def program(url, key):
-        client = tenure.Client(url, ttl=600, node_limit=60)
+        client = tenure.Client(url, **OPTIONS)
         client.lock(key).acquire().detach()
         sys.guard = client.lock(f"{key}:least", min_hold=300).acquire()
 

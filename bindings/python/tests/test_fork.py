@@ -12,14 +12,15 @@ import redis
 
 import tenure
 import tenure.asyncio
+from support import OPTIONS
 from support.waits import until
 
 
 def test_parent_and_children_exclude_each_other(programs, url, server, key, api):
     def program(url, key, api):
         data = redis.Redis.from_url(url)
-        blocking = tenure.Client(url, ttl=600, node_limit=60).lock(key)
-        aio = tenure.asyncio.Client(url, ttl=600, node_limit=60).lock(key)
+        blocking = tenure.Client(url, **OPTIONS).lock(key)
+        aio = tenure.asyncio.Client(url, **OPTIONS).lock(key)
 
         def increment():
             data.set(f"{key}:counter", int(data.get(f"{key}:counter") or 0) + 1)
@@ -52,7 +53,7 @@ def test_parent_and_children_exclude_each_other(programs, url, server, key, api)
 @pytest.mark.parametrize("action", ["release", "detach", "with", "drop", "close", "exit"])
 def test_an_inherited_guard_is_lost_and_releases_nothing(programs, url, server, key, action):
     def program(url, key, action):
-        client = tenure.Client(url, ttl=600, node_limit=60)
+        client = tenure.Client(url, **OPTIONS)
         guard = client.lock(key).acquire()
         if os.fork():
             print(os.waitstatus_to_exitcode(os.wait()[1]))
@@ -80,7 +81,7 @@ def test_an_inherited_guard_is_lost_and_releases_nothing(programs, url, server, 
 
 def test_a_child_has_its_own_label_events_and_exit(programs, url, server, key):
     def program(url, key):
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         lock.inspect()
         if os.fork():
             sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
@@ -97,7 +98,7 @@ def test_a_child_has_its_own_label_events_and_exit(programs, url, server, key):
 
 def test_a_child_may_close_all_descriptors_as_a_daemon_does(programs, url, key):
     def program(url, key):
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         lock.acquire().release()
         if os.fork():
             sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
@@ -113,7 +114,7 @@ def test_a_killed_parents_waiter_does_not_look_alive_through_its_child(
     programs, url, rival, server, key
 ):
     def program(url, key):
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         threading.Thread(target=lock.acquire).start()
         input()
         if os.fork() == 0:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import tenure
+from support import OPTIONS
 
 
 @pytest.mark.parametrize(
@@ -63,7 +64,7 @@ def test_dropped_guards_are_not_kept_after_their_leases(programs, url, key):
     def program(url, key):
         warnings.simplefilter("ignore")
         for number in range(50):
-            with tenure.Client(url, ttl=600, node_limit=60) as client:
+            with tenure.Client(url, **OPTIONS) as client:
                 client.lock(f"{key}:{number}").acquire()
         print(len(tenure._base._unreferenced))
 

@@ -2,6 +2,8 @@
 
 import pytest
 
+from support import OPTIONS
+
 
 @pytest.mark.parametrize("patched", ["first", "after a call", "without threads"])
 def test_greenlets_wait_for_each_other_and_events_arrive(programs, url, server, key, patched):
@@ -18,7 +20,7 @@ def test_greenlets_wait_for_each_other_and_events_arrive(programs, url, server, 
         logger = logging.getLogger("tenure")
         logger.setLevel(logging.DEBUG)
         logger.addFilter(lambda record: events.append(record.getMessage()))
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         lock.acquire().release()
         if patched == "after a call":
             gevent.monkey.patch_all()
@@ -46,7 +48,7 @@ def test_a_killed_greenlet_and_a_timeout_leave_the_queue(programs, url, rival, s
         gevent.monkey.patch_all()
         import tenure
 
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         waiter = gevent.spawn(lock.acquire)
         while not lock.inspect().waiting:
             gevent.sleep(0.001)
@@ -72,7 +74,7 @@ def test_the_threads_of_the_hub_share_the_client_with_greenlets(programs, url, k
         gevent.monkey.patch_all()
         import tenure
 
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
 
         def work():
             for _ in range(20):
@@ -96,7 +98,7 @@ def test_a_waiting_greenlet_that_a_child_inherits_ends_there(programs, url, serv
 
         import tenure
 
-        lock = tenure.Client(url, ttl=600, node_limit=60).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
 
         def wait():
             try:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import tenure
 import tenure.asyncio
-from support import PATIENCE
+from support import OPTIONS, PATIENCE
 from support.waits import until
 
 ACQUISITIONS = int(os.environ.get("TENURE_TEST_ACQUISITIONS", "1000"))
@@ -25,7 +25,7 @@ def usage(program):
 
 def test_acquisitions_leak_nothing(programs, url, key, api):
     async def program(url, key, api, count):
-        options = {"ttl": 600, "node_limit": 60, "fence_retention": 1}
+        options = OPTIONS | {"fence_retention": 1}
         blocking = tenure.Client(url, **options)
         aio = tenure.asyncio.Client(url, **options)
         blocks = []
@@ -65,16 +65,16 @@ def test_acquisitions_leak_nothing(programs, url, key, api):
 def test_clients_and_loops_that_have_ended_leave_no_thread_or_descriptor(programs, url, key):
     def program(url, key):
         async def in_a_loop():
-            async with tenure.asyncio.Client(url, node_limit=60).lock(key).acquire():
+            async with tenure.asyncio.Client(url, **OPTIONS).lock(key).acquire():
                 pass
 
-        kept = tenure.Client(url, node_limit=60)
+        kept = tenure.Client(url, **OPTIONS)
         kept.lock(key).inspect()
         print("ready")
         input()
         for _ in range(10):
-            tenure.Client(url, node_limit=60).lock(key).acquire().release()
-            with tenure.Client(url, node_limit=60) as client:
+            tenure.Client(url, **OPTIONS).lock(key).acquire().release()
+            with tenure.Client(url, **OPTIONS) as client:
                 client.lock(key).acquire().release()
             asyncio.run(in_a_loop())
         gc.collect()

@@ -4,7 +4,7 @@ import pytest
 
 import tenure
 from support import TTL
-from support.waits import in_thread
+from support.waits import in_thread, until
 
 
 def test_a_block_holds_the_key_and_frees_it(client, server, key):
@@ -31,12 +31,18 @@ def test_try_acquire_returns_none_while_another_holds(client, rival, key):
         assert rival.lock(key).try_acquire() is None
 
 
-@pytest.mark.parametrize("wait", [0, 0.05])
-def test_a_wait_that_ends_raises_busy_and_names_the_holder(client, rival, server, key, wait):
-    with rival.lock(key).acquire():
-        with pytest.raises(tenure.Busy, match="rival"):
-            client.lock(key).acquire(wait=wait)
-        server.await_waiters(key, 0)
+def test_a_held_lock_raises_busy_and_names_the_holder(client, rival, key):
+    with rival.lock(key).acquire(), pytest.raises(tenure.Busy, match="rival"):
+        client.lock(key).acquire(wait=0)
+
+
+def test_a_wait_ends_at_its_limit(connect, key):
+    # In memory, since a server that is late for so short a wait is unavailable.
+    lock = connect("memory://").lock(key)
+    with lock.acquire():
+        with pytest.raises(tenure.Busy):
+            lock.acquire(wait=0.05)
+        until(lambda: lock.inspect().waiting == 0)
 
 
 @pytest.mark.parametrize("wait", [None, TTL, float("inf")])

@@ -2,8 +2,10 @@
 
 import logging
 import threading
+import time
 
 import tenure
+from support import OPTIONS
 from support.waits import until
 
 
@@ -30,12 +32,26 @@ def test_a_loss_is_an_error_that_arrives_without_a_further_call(client, server, 
     assert guard.valid_for() is None
 
 
-def test_the_last_events_arrive_before_the_exit(programs, url, key):
+def test_the_exit_waits_for_the_last_events(programs, url, key):
     def program(url, key):
+        is_done = threading.Event()
+        taken = threading.Semaphore(0)
+
+        def slow(record):
+            is_done.wait()
+            taken.release()
+            time.sleep(0.005)
+            return True
+
         logging.basicConfig(level=logging.DEBUG)
-        client = tenure.Client(url, ttl=600, node_limit=60)
+        logging.getLogger("tenure").addFilter(slow)
+        client = tenure.Client(url, **OPTIONS)
         for _ in range(20):
             client.lock(key).acquire().release()
+        is_done.set()
+        # The program ends while the thread has taken the events, and not logged them yet.
+        for _ in range(5):
+            taken.acquire()
 
     logger = programs.start(program, url, key)
     assert logger.wait() == (0, [])
@@ -55,7 +71,7 @@ def test_a_handler_that_raises_does_not_end_the_events(programs, url, key):
                 has_event.set()
 
         logging.basicConfig(level=logging.DEBUG, handlers=[Failing()])
-        with tenure.Client(url, ttl=600, node_limit=60).lock(key).acquire():
+        with tenure.Client(url, **OPTIONS).lock(key).acquire():
             has_failed.wait()
         has_event.wait()
 

@@ -1,6 +1,6 @@
 """Jobs that run once in a period."""
 
-from datetime import timedelta, timezone
+from datetime import date, timedelta, timezone
 
 import pytest
 
@@ -76,12 +76,14 @@ def test_a_run_knows_the_time_that_it_is_for(client, server, key):
 
 def test_a_schedule_has_a_zone_and_can_replace_another(client, key):
     lock = client.lock(key)
-    former = Period.cron("0 11 1 1 *", "+08:00", tolerance=0)
+    # Far from today, so that the job does not become due during the test.
+    month = (date.today() + timedelta(days=180)).month
+    former = Period.cron(f"0 11 1 {month} *", "+08:00", tolerance=0)
     with lock.once(former) as run:
-        assert (run.scheduled.month, run.scheduled.day, run.scheduled.hour) == (1, 1, 3)
+        assert (run.scheduled.month, run.scheduled.day, run.scheduled.hour) == (month, 1, 3)
     with pytest.raises(tenure.Invalid, match="schedule"):
-        lock.once(Period.cron("0 10 1 1 *", "+08:00"))
-    assert lock.once(Period.cron("0 10 1 1 *", "+08:00", was=former)).reason == "done"
+        lock.once(Period.cron(f"0 10 1 {month} *", "+08:00"))
+    assert lock.once(Period.cron(f"0 10 1 {month} *", "+08:00", was=former)).reason == "done"
 
 
 def test_a_run_that_has_lost_its_lock_records_no_success(client, server, key):

@@ -39,7 +39,7 @@ def test_min_hold_keeps_the_key_after_the_release(client, rival, key):
 
 
 def test_without_renewal_the_lease_expires(blocking, key):
-    guard = blocking.lock(key, ttl=2, renew=False).acquire()
+    guard = blocking.lock(key, ttl=2, renew=False, min_validity=None).acquire()
     assert guard.lost().reason in {"expired", "paused"}
 
 
@@ -76,14 +76,15 @@ def test_overwrite_data_lets_force_release_destroy_data(client, server, key):
 
 
 @pytest.mark.parametrize(("others", "word"), [(True, b"yes"), (False, b"no")])
-def test_other_libraries_is_an_argument_of_the_scripts(proxy, connect, rival, key, others, word):
+def test_other_libraries_is_an_argument_of_the_scripts(
+    proxy, connect, rival, server, key, others, word
+):
     lock = connect(proxy.url).lock(key, other_libraries=others)
     with rival.lock(key).acquire():
-        lock.inspect()
-        proxy.requests.clear()
-        with pytest.raises(tenure.Busy):
-            lock.acquire(wait=0.05)
-        until(lambda: word in proxy.requests.split(b"\r\n"))
+        waiter = in_thread(lock.acquire)
+        server.await_waiters(key, 1)
+    waiter.result().release()
+    assert word in proxy.requests.split(b"\r\n")
 
 
 def test_repair_restores_the_key_on_a_server_of_a_quorum(connect, key):

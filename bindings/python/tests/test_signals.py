@@ -7,13 +7,14 @@ import pytest
 
 import tenure
 import tenure.asyncio
+from support import OPTIONS
 
 
 def waits_in_a_thread(url, key):
     # Whatever started pytest may ignore the signal.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        tenure.Client(url, ttl=600).lock(key).acquire()
+        tenure.Client(url, **OPTIONS).lock(key).acquire()
     except KeyboardInterrupt:
         print("interrupted")
         input()
@@ -22,7 +23,7 @@ def waits_in_a_thread(url, key):
 def waits_in_a_loop(url, key):
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        asyncio.run(tenure.asyncio.Client(url, ttl=600).lock(key).acquire())
+        asyncio.run(tenure.asyncio.Client(url, **OPTIONS).lock(key).acquire())
     except KeyboardInterrupt:
         print("interrupted")
         input()
@@ -43,7 +44,7 @@ def test_ctrl_c_ends_a_wait_and_leaves_the_queue(programs, url, rival, server, k
 def test_ctrl_c_in_a_block_releases_the_lock(programs, url, server, key):
     def program(url, key):
         signal.signal(signal.SIGINT, signal.default_int_handler)
-        with tenure.Client(url, ttl=600).lock(key).acquire():
+        with tenure.Client(url, **OPTIONS).lock(key).acquire():
             signal.raise_signal(signal.SIGINT)
 
     code, _ = programs.start(program, url, key).wait()
@@ -53,7 +54,7 @@ def test_ctrl_c_in_a_block_releases_the_lock(programs, url, server, key):
 
 def test_a_handler_can_use_the_client_and_the_wait_goes_on(programs, url, rival, server, key):
     def program(url, key):
-        lock = tenure.Client(url, ttl=600).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         signal.signal(signal.SIGUSR1, lambda *_: print(lock.inspect().holder))
         with lock.acquire():
             print("granted")
@@ -72,7 +73,7 @@ def test_a_timeout_error_of_a_handler_comes_through_lost(programs, url, key):
             raise TimeoutError("of the handler")
 
         signal.signal(signal.SIGALRM, give_up)
-        with tenure.Client(url, ttl=600).lock(key).acquire() as guard:
+        with tenure.Client(url, **OPTIONS).lock(key).acquire() as guard:
             for timeout in [None, 600]:
                 try:
                     signal.setitimer(signal.ITIMER_REAL, 0.02)

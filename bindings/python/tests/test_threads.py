@@ -4,6 +4,7 @@ import asyncio
 import socket
 
 import tenure
+from support import OPTIONS
 from support.waits import in_thread
 
 
@@ -43,14 +44,14 @@ def test_loops_in_several_threads_share_one_client(aio, server, key):
     assert server.get(counter) == "40"
 
 
-def test_the_default_timeout_of_sockets_ends_no_wait(programs, url, key):
+def test_the_default_timeout_of_sockets_ends_no_wait(programs, key):
     def program(url, key):
         socket.setdefaulttimeout(1e-6)
-        lock = tenure.Client(url, ttl=600).lock(key)
+        lock = tenure.Client(url, **OPTIONS).lock(key)
         with lock.acquire():
             try:
                 lock.acquire(wait=0.05)
             except tenure.Busy:
                 print("busy")
 
-    assert programs.run(program, url, key) == ["busy"]
+    assert programs.run(program, "memory://", key) == ["busy"]

@@ -8,7 +8,7 @@ import tenure
 
 KEY = os.environ["COUNTER_KEY"]
 data = redis.Redis.from_url(os.environ["TENURE_TEST_URL"])
-client = tenure.Client(os.environ["TENURE_TEST_URL"], ttl=600, node_limit=60)
+client = tenure.Client(os.environ["TENURE_TEST_URL"], ttl=600, node_limit=60, min_validity=10)
 
 # With --preload, and in Celery, the process that forks the workers has used the client.
 client.lock(KEY).acquire().release()

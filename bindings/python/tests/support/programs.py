@@ -1,7 +1,7 @@
 """Runs a function in an interpreter of its own, for what must not happen to pytest's process.
 
-Only the function's source gets there, with the imports of the modules that it names. It talks
-to its test by `print` and `input`.
+Only the function's source gets there, with `OPTIONS` and the imports of the modules that it
+names. It talks to its test by `print` and `input`.
 """
 
 import contextlib
@@ -12,6 +12,11 @@ import signal
 import subprocess
 import sys
 import textwrap
+
+from . import OPTIONS
+
+# From 3.12 on, Python warns of each fork in a process that has threads, whatever they do.
+FORK_WARNING = "ignore:This process:DeprecationWarning"
 
 
 class Programs:
@@ -46,7 +51,7 @@ class Program:
         self._errors = errors
         with errors.open("w") as stderr:
             self.process = subprocess.Popen(
-                [sys.executable, "-u", *arguments],
+                [sys.executable, "-u", "-W", FORK_WARNING, *arguments],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=stderr,
@@ -94,4 +99,4 @@ def script_of(function, args):
     call = f"{function.__name__}(*{args!r})"
     if inspect.iscoroutinefunction(function):
         call = f"import asyncio\nasyncio.run({call})"
-    return "\n".join([*imports, source, call])
+    return "\n".join([*imports, f"OPTIONS = {OPTIONS!r}", source, call])
