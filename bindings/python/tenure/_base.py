@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
 from . import _arguments, _native
 from ._arguments import Key, Options
@@ -239,6 +239,10 @@ class RunHold(LockHold):
         if self._scheduled is None:
             return None
         return datetime.fromtimestamp(self._scheduled, timezone.utc)
+
+    def __bool__(self) -> Literal[True]:
+        """Lets type checkers tell a run from `Skipped` in ``if not run:``."""
+        return True
 
     def _fail(self, code: int | None) -> _native.Call[None] | None:
         if code is not None:

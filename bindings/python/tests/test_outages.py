@@ -39,8 +39,11 @@ def test_a_server_that_has_gone_is_unavailable_and_not_busy(proxy, connect, riva
 
 
 def test_a_wait_without_a_limit_outlasts_an_outage(proxy, connect, rival, server, key):
+    lock = connect(proxy.url).lock(key)
+    # Only a client that has had an answer waits through an outage.
+    lock.inspect()
     with rival.lock(key).acquire():
-        waiter = in_thread(connect(proxy.url).lock(key).acquire)
+        waiter = in_thread(lock.acquire)
         server.await_waiters(key, 1)
         proxy.vanish()
     proxy.come_back()
