@@ -135,8 +135,8 @@ impl Socket {
     }
 
     /// Closes the connection at once, and discards unsent data.
-    pub(super) fn abort(self) {
-        drop(self.close_on_fork);
+    pub(super) fn abort(mut self) {
+        self.close_on_fork = None;
         self.stream.abort();
     }
 }
