@@ -1,0 +1,10 @@
+// Package tenure is a distributed lock for Redis and Valkey, with waiting in the order of arrival,
+// background renewal, fencing tokens, and a context that ends before the lease can.
+//
+// It runs the same Lua scripts as tenure's Rust library, its Python package and its command, so all
+// of them share one queue and one sequence of fencing tokens. The lock is an ordinary string at the
+// key, so it also excludes the holders of go-zero, redsync and other SET NX locks.
+//
+// It works on one primary, a cluster, or the primary that sentinels name. It has no quorum,
+// semaphores or read-write locks.
+package tenure

@@ -1,0 +1,37 @@
+package tenure
+
+import (
+	"errors"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Each error of this package matches exactly one of these with [errors.Is].
+var (
+	// ErrBusy says that another holder has the lock.
+	ErrBusy = errors.New("another client holds the lock")
+	// ErrUnavailable says that the outcome is unknown, since the server gave no usable answer.
+	ErrUnavailable = errors.New("the state of the lock is unknown")
+	// ErrLost says that the lease has ended.
+	ErrLost = errors.New("the lock is no longer held")
+	// ErrInvalid says that the call cannot succeed with this key, option or address.
+	ErrInvalid = errors.New("bad input")
+	// ErrClosed says that the client is closed.
+	ErrClosed = errors.New("the client is closed")
+)
+
+// isPermanent reports whether the server will refuse the request until somebody changes a setting.
+func isPermanent(err error) bool {
+	for _, start := range []string{"NOAUTH", "WRONGPASS", "NOPERM", "unknown command", "DB index"} {
+		if redis.HasErrorPrefix(err, start) {
+			return true
+		}
+	}
+	return false
+}
+
+// wasAnswered reports whether the server has refused the request, so that it cannot arrive later.
+func wasAnswered(err error) bool {
+	var refusal redis.Error
+	return errors.As(err, &refusal)
+}

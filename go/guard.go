@@ -1,0 +1,242 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Guard is a held lock. Its lease is renewed in the background until it is released or lost, even if
+// nothing refers to the guard any longer. Goroutines may share it.
+type Guard struct {
+	lock         *Lock
+	release      *release
+	fencingToken int64
+	// values has those of the acquisition's context, and never ends.
+	values   context.Context
+	ctx      context.Context
+	released chan struct{}
+	// result is that of the release, once released is closed.
+	result error
+
+	mu    sync.Mutex
+	timer *time.Timer
+	// loss is why the lease has ended. It is final.
+	loss    error
+	cancels []context.CancelCauseFunc
+	// The lease is lost at the earlier of these.
+	trustedUntil, holdEnd instant
+	// renewAt is never while a renewal is under way.
+	renewAt instant
+	// fenceDue is from when on a renewal also extends the key of the last fencing token.
+	fenceDue instant
+	// longestTTL is the longest that the server was asked for.
+	longestTTL time.Duration
+	// failure is why the last renewal has failed, if it has.
+	failure    error
+	isReleased bool
+}
+
+func newGuard(ctx context.Context, release *release, fencingToken int64, sent instant) *Guard {
+	lock := release.lock
+	options := lock.options
+	g := &Guard{
+		lock:         lock,
+		release:      release,
+		fencingToken: fencingToken,
+		values:       context.WithoutCancel(ctx),
+		released:     make(chan struct{}),
+		trustedUntil: sent.add(trusted(options.TTL)),
+		holdEnd:      never,
+		renewAt:      sent.add(renewalInterval(options.TTL)),
+		fenceDue:     sent.add(fenceInterval),
+		longestTTL:   options.TTL,
+	}
+	if options.MaxHold > 0 {
+		g.holdEnd = now().add(options.MaxHold)
+	}
+	if options.MinHold > 0 {
+		release.cooling = coolingToken(options.Label)
+		release.keepUntil = now().add(options.MinHold)
+	}
+	g.ctx = g.bind(g.values)
+	lock.client.remember(g)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.timer = time.AfterFunc(until(g.nextEvent()), g.onTimer)
+	return g
+}
+
+// FencingToken is larger than that of every earlier holder of this lock, in any language. Let the
+// resource refuse writes with a smaller one than it has seen.
+func (g *Guard) FencingToken() int64 { return g.fencingToken }
+
+// Context ends when the lease does, before its key can expire. [context.Cause] then returns an error
+// that matches [ErrLost]. It has the values of the acquisition's context, and does not end with that.
+func (g *Guard) Context() context.Context { return g.ctx }
+
+// Err returns nil while the lock is held, and otherwise an error that matches [ErrLost] and says
+// why. It reads a clock and sends nothing, so call it before each step that needs the lock.
+func (g *Guard) Err() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.checkClock()
+}
+
+// Extend lets the lease last for at least ttl from now, even if renewals fail. It never shortens the
+// lease, and MaxHold still ends it. After [ErrUnavailable], the lease lasts as long as before.
+func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
+	if err := checkTTL(ttl); err != nil {
+		return g.lock.failure("extending", ErrInvalid, err)
+	}
+	if err := g.Err(); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return g.lock.failure("extending", ErrUnavailable, endOf(ctx))
+	}
+	result := make(chan error, 1)
+	if !g.lock.client.background(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
+		return g.Err()
+	}
+	var failure error
+	select {
+	case failure = <-result:
+	case <-ctx.Done():
+		failure = endOf(ctx)
+	}
+	if loss := g.Err(); loss != nil || failure == nil {
+		return loss
+	}
+	return g.lock.failure("extending", ErrUnavailable, failure)
+}
+
+// Release ends the lease, and hands the lock to the next waiter. It waits up to 2 s for the server,
+// even if the context has ended, so it is right for a defer. A second call returns the same result.
+//
+// It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
+// repeats the release in the background.
+func (g *Guard) Release(context.Context) error {
+	answered, loss, isFirst := g.end("it was released")
+	if !isFirst {
+		<-g.released
+		return g.result
+	}
+	g.result = loss
+	if loss == nil {
+		g.result = <-answered
+	}
+	close(g.released)
+	return g.result
+}
+
+// abandon releases the lock for a holder that has not done so. That holder gets the loss.
+func (g *Guard) abandon(why string) {
+	if _, _, isFirst := g.end(why); isFirst {
+		g.result = g.Err()
+		close(g.released)
+	}
+}
+
+// end ends the lease, and starts the release if it is the first to do so. It also returns an earlier
+// loss.
+func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isReleased {
+		return nil, nil, false
+	}
+	g.isReleased = true
+	loss = g.checkClock()
+	if loss != nil {
+		// A minimum hold is no reason to keep a lock that may have had another holder.
+		g.release.cooling = ""
+	}
+	client := g.lock.client
+	// Before the client forgets the guard, so that Close waits for one or the other.
+	client.releases.Add(1)
+	g.finish(errors.New(why))
+	return g.release.start(g.values, g.longestTTL), loss, true
+}
+
+// bind returns a context that also ends with the lease.
+func (g *Guard) bind(parent context.Context) context.Context {
+	ctx, cancel := context.WithCancelCause(parent)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.loss != nil {
+		cancel(g.loss)
+	}
+	g.cancels = append(g.cancels, cancel)
+	return leaseContext{Context: ctx, guard: g}
+}
+
+// leaseContext reads the clock whenever it is asked. After a stop of the process, the work may run
+// before the timer does.
+type leaseContext struct {
+	context.Context
+	guard *Guard
+}
+
+func (c leaseContext) Done() <-chan struct{} {
+	c.checkClock()
+	return c.Context.Done()
+}
+
+func (c leaseContext) Err() error {
+	c.checkClock()
+	return c.Context.Err()
+}
+
+func (c leaseContext) checkClock() {
+	// Once it has ended, its children ask while the guard is locked.
+	if c.Context.Err() == nil {
+		_ = c.guard.Err()
+	}
+}
+
+// checkClock ends a lease whose time is over, and returns the loss. The caller holds g.mu.
+func (g *Guard) checkClock() error {
+	if g.loss != nil {
+		return g.loss
+	}
+	switch time := now(); {
+	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
+		g.lose(errors.New("it was held for MaxHold"))
+	case time >= g.trustedUntil && g.failure != nil:
+		g.lose(fmt.Errorf("the lease expired before a renewal succeeded: %v", g.failure))
+	case time >= g.trustedUntil:
+		g.lose(errors.New("the lease expired before a renewal was answered, or this process was stopped"))
+	}
+	return g.loss
+}
+
+// lose ends the lease against its holder's will. The caller holds g.mu.
+func (g *Guard) lose(why error) {
+	if g.loss != nil {
+		return
+	}
+	g.finish(why)
+	client := g.lock.client
+	// A handler may block, or ask the context.
+	client.background(func() {
+		client.logger.ErrorContext(g.values, "tenure: lost the lock", "key", g.lock.key, "reason", why)
+	})
+}
+
+// finish stops the renewals, and ends the contexts. The caller holds g.mu.
+func (g *Guard) finish(why error) {
+	if g.loss != nil {
+		return
+	}
+	g.loss = g.lock.failure("holding", ErrLost, why)
+	if g.timer != nil {
+		g.timer.Stop()
+	}
+	g.lock.client.forget(g)
+	for _, cancel := range g.cancels {
+		cancel(g.loss)
+	}
+}

@@ -1,0 +1,138 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Options are the settings of a lock. The zero value has the defaults.
+type Options struct {
+	// TTL is how long others wait if the holder crashes: 10 s by default, and from 100 ms to ten
+	// years. It does not limit the hold, since the lease is renewed.
+	TTL time.Duration
+	// MinHold keeps the lock for this long after it was acquired, even if it is released earlier.
+	// So a host whose clock is late by less than this does not run a short job again.
+	MinHold time.Duration
+	// MaxHold ends the lease after this time, for work that may hang. Without a release, the key
+	// then stays for up to the TTL, so that the work has time to stop.
+	MaxHold time.Duration
+	// Label is what others see as the holder, in at most 64 bytes. The default is host/pid.
+	Label string
+}
+
+// Lock is a key with its settings. It holds nothing, so goroutines may share it; each acquisition
+// returns a [Guard] of its own.
+type Lock struct {
+	client            *Client
+	key, fence, queue string
+	options           Options
+}
+
+// Lock returns the lock at this key, which is used exactly as given. If the key or an option is
+// bad, each acquisition returns [ErrInvalid] and sends nothing.
+func (c *Client) Lock(key string, options Options) *Lock {
+	if options.TTL == 0 {
+		options.TTL = defaultTTL
+	}
+	if options.Label == "" {
+		options.Label = defaultLabel()
+	}
+	return &Lock{
+		client:  c,
+		key:     key,
+		fence:   derivedKey(key, "fence"),
+		queue:   derivedKey(key, "queue"),
+		options: options,
+	}
+}
+
+// Acquire waits for the lock, in the order of arrival. The context limits the wait, and not the lease.
+//
+// If the context ends first, the error matches the context's error, and [ErrBusy] or
+// [ErrUnavailable]. The wait outlasts an outage of the server, unless it has no deadline and this
+// client has never reached the server. After any error, the attempt is undone.
+func (l *Lock) Acquire(ctx context.Context) (*Guard, error) { return l.acquire(ctx, true) }
+
+// TryAcquire makes one attempt. It returns [ErrBusy] if another client holds the lock or waits for it.
+func (l *Lock) TryAcquire(ctx context.Context) (*Guard, error) { return l.acquire(ctx, false) }
+
+// Run acquires the lock, runs the work, and releases the lock, even if the work panics. The work's
+// context ends with ctx, and when the lease is lost; [context.Cause] says why.
+//
+// It returns the work's error, joined with [ErrLost] if the lease was lost. A release that is not
+// confirmed is only logged, since the client repeats it.
+func (l *Lock) Run(ctx context.Context, work func(context.Context, *Guard) error) (err error) {
+	guard, err := l.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		released := guard.Release(ctx)
+		if errors.Is(released, ErrLost) && !errors.Is(err, ErrLost) {
+			err = errors.Join(err, released)
+		}
+	}()
+	return work(guard.bind(ctx), guard)
+}
+
+// check returns what is wrong with the key or the options.
+func (l *Lock) check() error {
+	_, isCluster := l.client.server.(*redis.ClusterClient)
+	options := l.options
+	switch {
+	case l.key == "":
+		return errors.New("the key is empty")
+	case len(l.key) > maxKeyBytes:
+		return fmt.Errorf("the key has %d bytes; the maximum is %d", len(l.key), maxKeyBytes)
+	case isReserved(l.key):
+		return errors.New("tenure keeps its own data at such keys; use another one")
+	case isCluster && !hasHashTag(l.key) && strings.Contains(l.key, "}"):
+		return errors.New("in a cluster, a key with a } needs a hash tag, as in {order:7}:lock")
+	case options.MinHold < 0 || options.MinHold > maxSpan:
+		return fmt.Errorf("MinHold is %v; it must be from zero to ten years", options.MinHold)
+	case options.MaxHold < 0 || options.MaxHold > maxSpan:
+		return fmt.Errorf("MaxHold is %v; it must be from zero to ten years", options.MaxHold)
+	case options.MaxHold > 0 && options.MinHold > options.MaxHold:
+		return fmt.Errorf("MinHold is %v; it must be at most MaxHold", options.MinHold)
+	case len(options.Label) > maxLabelBytes:
+		return fmt.Errorf("the label has %d bytes; the maximum is %d", len(options.Label), maxLabelBytes)
+	}
+	return checkTTL(options.TTL)
+}
+
+func checkTTL(ttl time.Duration) error {
+	if ttl < minTTL || ttl > maxSpan {
+		return fmt.Errorf("the TTL is %v; it must be from %v to ten years", ttl, minTTL)
+	}
+	return nil
+}
+
+// failure is the error of an operation, such as "acquiring", on this lock.
+func (l *Lock) failure(operation string, kind, cause error) error {
+	return fmt.Errorf("tenure: %s %.200q: %w: %w", operation, l.key, kind, cause)
+}
+
+var defaultLabel = sync.OnceValue(func() string {
+	// Without a name, the process id must do.
+	host, _ := os.Hostname()
+	pid := fmt.Sprintf("/%d", os.Getpid())
+	return host[:min(len(host), maxLabelBytes-len(pid))] + pid
+})
+
+const (
+	defaultTTL = 10 * time.Second
+	// minTTL has room for three renewals.
+	minTTL = 100 * time.Millisecond
+	// maxSpan keeps every sum of times far from the end of a Duration.
+	maxSpan = 3650 * 24 * time.Hour
+
+	maxKeyBytes   = 64 * 1024
+	maxLabelBytes = 64
+)

@@ -1,0 +1,102 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// release removes a token from a lock and its queue.
+type release struct {
+	lock         *Lock
+	token, entry string
+	// leavesTombstone keeps a request that arrives later from taking the lock.
+	leavesTombstone bool
+	// cooling, if set, holds the lock instead until keepUntil.
+	cooling   string
+	keepUntil instant
+}
+
+// start sends the release in the background, and repeats it until the server answers or the key must
+// have expired. The channel gets the first result. The caller has counted it in Client.releases.
+func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan error {
+	client := r.lock.client
+	first := make(chan error, 1)
+	isStarted := client.background(func() {
+		defer client.releases.Done()
+		r.repeat(ctx, now().add(keyLasts), first)
+	})
+	if !isStarted {
+		client.releases.Done()
+		first <- r.lock.failure("releasing", ErrClosed, errors.New("the key stays until its TTL ends"))
+	}
+	return first
+}
+
+func (r *release) repeat(ctx context.Context, expiry instant, first chan<- error) {
+	client := r.lock.client
+	if r.leavesTombstone {
+		expiry = expiry.add(latestArrival)
+	}
+	answer, err := r.send(ctx)
+	first <- r.result(answer, err)
+	if err != nil {
+		client.logger.WarnContext(ctx, "tenure: a release was not answered", "key", r.lock.key, "error", err)
+	}
+	for pause := minReleasePause; err != nil && !isPermanent(err); pause = min(2*pause, maxReleasePause) {
+		if until(expiry) <= 0 || !client.sleep(jittered(pause)) {
+			return
+		}
+		_, err = r.send(ctx)
+	}
+}
+
+// send returns the first answer. It asks again while the server has more dead waiters to remove.
+func (r *release) send(ctx context.Context) (reply, error) {
+	first, err := r.lock.sendRelease(ctx, r)
+	answer := first
+	for range maxServingRounds {
+		if answer.text(len(answer)-1) != "more" {
+			break
+		}
+		// After an error, the waiters' own polls find the free lock.
+		answer, _ = r.lock.sendRelease(ctx, r)
+	}
+	return first, err
+}
+
+func (r *release) result(answer reply, err error) error {
+	if err != nil {
+		return r.lock.failure("releasing", ErrUnavailable, err)
+	}
+	switch answer.text(0) {
+	case "released":
+		return nil
+	case "free", "already", "held", "type":
+		return r.lock.failure("releasing", ErrLost, lossOf(answer))
+	default:
+		return r.lock.failure("releasing", ErrUnavailable, answer.unexpected())
+	}
+}
+
+// lossOf says why a renewal or a release has not found its token at the key.
+func lossOf(answer reply) error {
+	switch answer.text(0) {
+	case "held":
+		return fmt.Errorf("it belongs to %s", holderOf(answer.text(1)))
+	case "type":
+		return fmt.Errorf("the key holds a %.20s", answer.text(1))
+	default:
+		return errors.New("the key is gone from the server")
+	}
+}
+
+const (
+	minReleasePause = 20 * time.Millisecond
+	maxReleasePause = time.Second
+	// latestArrival is the longest that a command may sit in a dead connection or a stopped server.
+	latestArrival = time.Minute
+	// maxServingRounds is only for a server that lies, since each round removes 64 dead waiters.
+	maxServingRounds = 10_000
+)

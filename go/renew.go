@@ -1,0 +1,97 @@
+package tenure
+
+import (
+	"context"
+	"math"
+	"time"
+)
+
+// onTimer reports an expiry, or starts a renewal that is due. The timer runs beside the request,
+// which may hang.
+func (g *Guard) onTimer() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.checkClock() != nil {
+		return
+	}
+	if now() >= g.renewAt {
+		g.renewAt = never
+		g.lock.client.background(g.renew)
+	}
+	g.setTimer()
+}
+
+func (g *Guard) nextEvent() instant { return min(g.renewAt, g.trustedUntil, g.holdEnd) }
+
+// setTimer plans the next event. The caller holds g.mu.
+func (g *Guard) setTimer() {
+	if g.loss == nil && g.timer != nil {
+		g.timer.Reset(until(g.nextEvent()))
+	}
+}
+
+func (g *Guard) renew() {
+	ttl := g.lock.options.TTL
+	sent := now()
+	g.mu.Lock()
+	// While a slot migrates, a cluster may refuse a script with two keys, and accept one with one.
+	withFence := sent >= g.fenceDue && g.failure == nil
+	g.mu.Unlock()
+
+	failure := g.raiseTTL(g.values, ttl, withFence)
+
+	g.mu.Lock()
+	g.failure = failure
+	g.renewAt = sent.add(renewalInterval(ttl))
+	if failure != nil {
+		g.renewAt = now().add(jittered(min(ttl/10, maxRenewalPause)))
+	} else if withFence {
+		g.fenceDue = sent.add(fenceInterval)
+	}
+	g.setTimer()
+	isHeld := g.loss == nil
+	g.mu.Unlock()
+	if failure != nil && isHeld {
+		g.lock.client.logger.WarnContext(g.values, "tenure: a renewal failed", "key", g.lock.key, "error", failure)
+	}
+}
+
+// raiseTTL asks the server once, and extends or ends the lease by its answer. It returns an error
+// if the outcome is unknown.
+func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
+	g.mu.Lock()
+	g.longestTTL = max(g.longestTTL, ttl)
+	g.mu.Unlock()
+	sent := now()
+	answer, err := g.lock.sendRenew(ctx, g.release.token, ttl, withFence)
+	if err != nil {
+		return err
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	// An answer that comes too late revives no lease.
+	if g.checkClock() != nil {
+		return nil
+	}
+	switch answer.text(0) {
+	case "renewed":
+		g.trustedUntil = max(g.trustedUntil, sent.add(trusted(ttl)))
+	case "gone", "held", "type":
+		g.lose(lossOf(answer))
+	default:
+		return answer.unexpected()
+	}
+	return nil
+}
+
+// renewalInterval leaves two thirds of a lease for further tries.
+func renewalInterval(ttl time.Duration) time.Duration { return trusted(ttl) / 3 }
+
+const (
+	never = instant(math.MaxInt64)
+	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
+	fenceInterval = fenceRetention / 10
+	// maxRenewalPause is how soon a holder notices the end of an outage.
+	maxRenewalPause = 250 * time.Millisecond
+)

@@ -1,0 +1,200 @@
+package tenure
+
+// The calls of the Lua scripts. The head of each file in crates/core/src/script lists its arguments
+// and replies.
+
+import (
+	"context"
+	_ "embed" // for the scripts
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+var (
+	//go:embed scripts/acquire.lua
+	acquireText string
+	//go:embed scripts/renew.lua
+	renewText string
+	//go:embed scripts/release.lua
+	releaseText string
+
+	acquireScript = newScript(acquireText, "granted")
+	renewScript   = newScript(renewText, "")
+	releaseScript = newScript(releaseText, "released")
+)
+
+type script struct {
+	text, hash string
+	// usual is the kind of reply that the script shortens to one string.
+	usual string
+}
+
+func newScript(text, usual string) script {
+	return script{text: text, hash: redis.NewScript(text).Hash(), usual: usual}
+}
+
+// reply has the fields of a script's answer that follow the request number. The first is its kind.
+type reply []string
+
+func (r reply) text(i int) string {
+	if i < 0 || i >= len(r) {
+		return ""
+	}
+	return r[i]
+}
+
+// number is zero if the field is none.
+func (r reply) number(i int) int64 {
+	number, _ := strconv.ParseInt(r.text(i), 10, 64)
+	return number
+}
+
+func (r reply) unexpected() error {
+	if r.text(0) == "error" {
+		return fmt.Errorf("the server has refused it: %.200q", r.text(1))
+	}
+	return fmt.Errorf("the reply has the unknown kind %.20q", r.text(0))
+}
+
+// place is what a waiter tells the script about itself. It is empty for a single attempt.
+type place struct {
+	entry, ticket, suspect string
+}
+
+func (l *Lock) sendAcquire(ctx context.Context, token string, place place) (reply, error) {
+	prove := "prove"
+	if l.client.isProven.Load() {
+		prove = ""
+	}
+	ttl := l.options.TTL
+	args := []string{token, millis(ttl), millis(ttl + fenceRetention), place.entry, "", "",
+		place.ticket, "", place.suspect, prove}
+	// A new connection takes several round trips.
+	limit := max(requestLimit(ttl), 500*time.Millisecond)
+	answer, err := l.client.run(ctx, limit, acquireScript, []string{l.key, l.fence, l.queue}, args)
+	if err == nil {
+		l.client.isProven.Store(true)
+	}
+	return answer, err
+}
+
+func (l *Lock) sendRenew(ctx context.Context, token string, ttl time.Duration, withFence bool) (reply, error) {
+	keys := []string{l.key}
+	fenceTTL := ""
+	if withFence {
+		keys = append(keys, l.fence)
+		fenceTTL = millis(ttl + fenceRetention)
+	}
+	args := []string{"1", millis(ttl), fenceTTL, token}
+	return l.client.run(ctx, requestLimit(l.options.TTL), renewScript, keys, args)
+}
+
+func (l *Lock) sendRelease(ctx context.Context, r *release) (reply, error) {
+	var tombstone, cooling, coolingMillis string
+	if r.leavesTombstone {
+		tombstone = "1"
+	}
+	if left := until(r.keepUntil); r.cooling != "" && left > 0 {
+		cooling = r.cooling
+		coolingMillis = millis(left + time.Millisecond)
+	}
+	args := []string{r.token, "", "", "", tombstone, cooling, coolingMillis, r.entry}
+	return l.client.run(ctx, maxLimit, releaseScript, []string{l.key, l.fence, l.queue}, args)
+}
+
+// run sends a script once. Only the limit and Close end the request: a request that is cut off may
+// still arrive, and costs its connection.
+func (c *Client) run(ctx context.Context, limit time.Duration, s script, keys, args []string) (reply, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	defer context.AfterFunc(c.closed, cancel)()
+
+	// The scripts are faster without empty arguments at the end.
+	for args[len(args)-1] == "" {
+		args = args[:len(args)-1]
+	}
+	request := strconv.FormatUint(c.requests.Add(1), 10)
+	answer, err := c.eval(ctx, "evalsha", s.hash, keys, request, args)
+	if redis.HasErrorPrefix(err, "NOSCRIPT") {
+		answer, err = c.eval(ctx, "eval", s.text, keys, request, args)
+	}
+	if err != nil {
+		return nil, c.explain(ctx, err, limit)
+	}
+	fields := flatten(answer)
+	if short, isShort := answer.(string); isShort {
+		number, rest, _ := strings.Cut(short, " ")
+		fields = reply{number, s.usual, rest}
+	}
+	if fields.text(0) != request {
+		return nil, errors.New("the reply belongs to another request")
+	}
+	return fields[1:], nil
+}
+
+func (c *Client) eval(ctx context.Context, command, script string, keys []string, request string, args []string) (any, error) {
+	words := make([]any, 0, 4+len(keys)+len(args))
+	words = append(words, command, script, strconv.Itoa(len(keys)))
+	for _, key := range keys {
+		words = append(words, key)
+	}
+	words = append(words, request)
+	for _, arg := range args {
+		words = append(words, arg)
+	}
+	cmd := redis.NewCmd(ctx, words...)
+	cmd.SetFirstKeyPos(3)
+	if err := c.server.Process(ctx, sentOnce{cmd}); err != nil {
+		return nil, err
+	}
+	return cmd.Val(), nil
+}
+
+// sentOnce keeps go-redis from repeating a command whose reply was lost. The first copy could arrive
+// after the release, and a second release would report the lock as lost.
+type sentOnce struct{ *redis.Cmd }
+
+func (sentOnce) NoRetry() bool { return true }
+
+// explain returns the error of a failed request, and has a cluster look for a new primary.
+func (c *Client) explain(ctx context.Context, err error, limit time.Duration) error {
+	if cluster, isCluster := c.server.(*redis.ClusterClient); isCluster && c.closed.Err() == nil {
+		cluster.ReloadState(ctx)
+	}
+	// Callers must not take the end of this context for that of their own.
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return fmt.Errorf("no answer within %v: %v", limit, err)
+	}
+	return err
+}
+
+func flatten(answer any) reply {
+	list, isList := answer.([]any)
+	if !isList {
+		return reply{fmt.Sprint(answer)}
+	}
+	var fields reply
+	for _, item := range list {
+		fields = append(fields, flatten(item)...)
+	}
+	return fields
+}
+
+func millis(span time.Duration) string { return strconv.FormatInt(span.Milliseconds(), 10) }
+
+// requestLimit leaves time for further renewals after one that is not answered.
+func requestLimit(ttl time.Duration) time.Duration {
+	return min(max(ttl/4, 50*time.Millisecond), maxLimit)
+}
+
+const (
+	// maxLimit is more than any healthy server takes for a script.
+	maxLimit = 2 * time.Second
+	// fenceRetention is how long the last fencing token outlives its lock, as in the other clients.
+	fenceRetention = 10 * time.Minute
+)
