@@ -3,6 +3,7 @@
 //! ```text
 //! cargo xtask interop [--install] [--quick] [PEER…]
 //! tenure-interop python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]
+//! tenure-interop go [scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]
 //! ```
 //!
 //! Without names it runs all peers whose tools are installed. `--quick` takes less than a minute:
@@ -10,6 +11,9 @@
 //!
 //! `python` tests the Python package in the interpreter that `TENURE_PYTHON` names: with the shared
 //! scenarios, and then with pytest. `cargo xtask python` installs the package and runs this.
+//!
+//! `go` tests the Go client: that it has the library's scripts, with the shared scenarios, and then
+//! with `go test`. `go peers` runs it beside the Go libraries, and `go scripts` writes its scripts.
 //!
 //! The exit code is 0 if all promises were kept, 1 if one was broken, and 2 for an error.
 #![expect(clippy::print_stderr, reason = "an error is for the user")]
@@ -24,6 +28,7 @@ fn main() -> ExitCode {
             tenure_interop::obey_orders(args).map(|()| true)
         }
         [first, args @ ..] if first == "python" => tenure_interop::test_python(args),
+        [first, args @ ..] if first == "go" => tenure_interop::test_go(args),
         _ => tenure_interop::run_matrix(&words),
     };
     match outcome {

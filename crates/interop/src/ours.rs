@@ -177,9 +177,9 @@ impl OurState {
         }
     }
 
-    /// The one lock object of a key.
+    /// The one lock object of a key. After `use`, it is the first of a worker's cycle.
     fn lock(&mut self, key: &str) -> Lock {
-        let new = || self.client.lock(key).with_options(self.options.clone());
+        let new = || self.usage.locks(&self.client, key, &self.options).swap_remove(0);
         self.locks.entry(key.into()).or_insert_with(new).clone()
     }
 

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use tenure_testkit::workspace_dir;
 
+use crate::toolchains::go_program;
 use crate::{OURS, Trouble};
 
 /// One of tenure's APIs, with a program that obeys all orders of `interop/README.md`.
@@ -18,11 +19,13 @@ pub enum OwnClient {
     Python,
     /// Its API for asyncio.
     Asyncio,
+    /// The Go module. [`build_go_program`](crate::build_go_program) builds its program.
+    Go,
 }
 
 impl OwnClient {
     /// All of them.
-    pub const ALL: &[Self] = &[Self::Rust, Self::Python, Self::Asyncio];
+    pub const ALL: &[Self] = &[Self::Rust, Self::Python, Self::Asyncio, Self::Go];
 
     /// As in the arguments of its program.
     #[must_use]
@@ -31,6 +34,7 @@ impl OwnClient {
             Self::Rust => OURS,
             Self::Python => "tenure-python",
             Self::Asyncio => "tenure-asyncio",
+            Self::Go => "tenure-go",
         }
     }
 
@@ -42,6 +46,7 @@ impl OwnClient {
     pub fn command(self, python: &Path) -> Result<Command, Trouble> {
         match self {
             Self::Rust => Ok(Command::new(env::current_exe()?)),
+            Self::Go => Ok(Command::new(go_program())),
             Self::Python | Self::Asyncio => {
                 let mut command = Command::new(python);
                 // `-B` keeps compiled files out of the sources.

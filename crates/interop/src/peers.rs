@@ -57,6 +57,12 @@ impl Peer {
         self.toolchain == Toolchain::Python
     }
 
+    /// Whether it is a library for Go.
+    #[must_use]
+    pub fn is_go(&self) -> bool {
+        self.toolchain == Toolchain::Go
+    }
+
     /// The version of the library, or of the client of a lock that is written by hand.
     ///
     /// # Errors

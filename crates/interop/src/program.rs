@@ -127,6 +127,12 @@ impl Program {
         token.ok_or_else(|| format!("{}: {answer}, not a fencing token", self.name).into())
     }
 
+    /// The id of its process.
+    #[must_use]
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     pub(crate) fn has_ended(&mut self) -> Result<bool, Trouble> {
         Ok(self.child.try_wait()?.is_some())
     }

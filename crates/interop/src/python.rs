@@ -6,7 +6,8 @@ use std::{env, thread};
 
 use tenure_testkit::{Authority, Cluster, SentinelGroup, Server, ServerKind, workspace_dir};
 
-use crate::{Trouble, scenarios};
+use crate::scenarios::{self, Cast, Setup};
+use crate::{OwnClient, Trouble};
 
 /// Reads `[scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]`. Returns whether all passed.
 ///
@@ -20,21 +21,33 @@ pub fn run(words: &[String]) -> Result<bool, Trouble> {
     match ours {
         [] => {
             let python = interpreter()?;
-            let have_scenarios_passed = scenarios::run(&python, "")?;
+            let have_scenarios_passed = run_scenarios(&python, "")?;
             let has_pytest_passed = pytest(&python, of_pytest)?;
             Ok(have_scenarios_passed && has_pytest_passed)
         }
-        ["scenarios"] => scenarios::run(&interpreter()?, ""),
-        ["scenarios", filter] => scenarios::run(&interpreter()?, filter),
+        ["scenarios"] => run_scenarios(&interpreter()?, ""),
+        ["scenarios", filter] => run_scenarios(&interpreter()?, filter),
         ["pytest"] => pytest(&interpreter()?, of_pytest),
         _ => Err("usage: python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]".into()),
     }
+}
+
+/// The package runs the library's engine, whose own tests cover the other setups.
+fn run_scenarios(python: &Path, filter: &str) -> Result<bool, Trouble> {
+    let clients = &[OwnClient::Rust, OwnClient::Python, OwnClient::Asyncio];
+    let cast = Cast { tested: clients, at_hand: clients, setups: &[Setup::OneServer], python };
+    scenarios::run(cast, filter)
 }
 
 /// The interpreter that `TENURE_PYTHON` names, if it can import the package.
 fn interpreter() -> Result<PathBuf, Trouble> {
     let python = env::var_os("TENURE_PYTHON");
     let python = python.ok_or_else(|| format!("TENURE_PYTHON names no interpreter; {ADVICE}"))?;
+    with_package(python.as_ref())
+}
+
+/// The full path of an interpreter, if it can import the package.
+pub(crate) fn with_package(python: &Path) -> Result<PathBuf, Trouble> {
     // Not canonical: the interpreter of a virtual environment is a link.
     let python = path::absolute(python)?;
     let shown = python.display();

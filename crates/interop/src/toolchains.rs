@@ -120,6 +120,25 @@ pub fn install_python_package() -> Result<(), Trouble> {
     Ok(())
 }
 
+/// Builds the program of tenure's Go client, without cgo. It links none of the other libraries.
+///
+/// # Errors
+/// If Go is not installed, or the build fails.
+pub fn build_go_program() -> Result<(), Trouble> {
+    let mut go = Command::new("go");
+    go.current_dir(workspace_dir().join("interop/go")).env("CGO_ENABLED", "0");
+    go.args(["build", "-o"]).arg(go_program()).arg("./ours");
+    let status = go.status().map_err(|e| format!("cannot run {go:?}: {e}; install Go"))?;
+    if !status.success() {
+        return Err(format!("{go:?} ended with {status}").into());
+    }
+    Ok(())
+}
+
+pub(crate) fn go_program() -> PathBuf {
+    workspace_dir().join("target/interop/tenure-go")
+}
+
 const WHEEL: &str = "TENURE_WHEEL";
 
 /// The status of a shell that did not find a command.

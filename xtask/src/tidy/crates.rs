@@ -40,7 +40,7 @@ const MAY_USE: [(&str, &[&str]); 11] = [
     ("crates/world", &["tenure", "tenure-core"]),
     ("crates/bench", &["tenure", "tenure-core", "tenure-interop", "tenure-testkit"]),
     ("crates/compat", &["tenure-testkit"]),
-    ("crates/interop", &["tenure", "tenure-testkit"]),
+    ("crates/interop", &["tenure", "tenure-core", "tenure-testkit"]),
     ("crates/soak", &["tenure", "tenure-testkit"]),
     ("examples/postgres", &["tenure"]),
     ("examples/service", &["tenure"]),

@@ -80,10 +80,10 @@ pub(super) fn cancelled_release(scene: &Scene<'_>) -> Result<(), Trouble> {
 
 /// Starts a program that has connected and loaded its scripts, so that a fault meets the next call.
 fn behind_proxy(scene: &Scene<'_>, key: &str) -> Result<(Proxy, Program), Trouble> {
-    let proxy = Proxy::to(scene.primary_of(key));
-    let mut program = scene.start_at(&proxy.url(), LONG_TTL)?;
+    let (proxy, mut program) = scene.start_behind_proxy(key)?;
     for order in ["acquire", "try"] {
-        let other_key = new_key();
+        // In the same slot of a cluster.
+        let other_key = format!("{{{key}}}{order}");
         program.expect(&format!("{order} {other_key}"), "held")?;
         program.expect(&format!("release {other_key}"), "released")?;
     }

@@ -1,44 +1,45 @@
 //! All scenarios, and whom they concern.
 
 use super::scene::Scene;
-use super::setup::Setup;
 use super::{faults, holding, waiting};
 use crate::{OwnClient, Trouble};
 
 type Play = fn(&Scene<'_>) -> Result<(), Trouble>;
 
-/// It runs once for each of its clients in each of its setups.
+/// It runs once for each of its clients in each setup.
 pub(super) struct Scenario {
     pub(super) name: &'static str,
     pub(super) play: Play,
     pub(super) clients: &'static [OwnClient],
-    pub(super) setups: &'static [Setup],
     /// Whether the servers' clock must run.
     pub(super) needs_expiry: bool,
 }
 
 /// The slowest are first, so that they run beside the others.
 pub(super) const SCENARIOS: &[Scenario] = &[
+    scenario("a deleted key is reported as lost", holding::deleted),
     scenario("max_hold frees the lock of a hung holder", holding::hung).with_expiry(),
     scenario("a stopped holder learns of its loss first", holding::stopped).with_expiry(),
-    scenario("an attempt without a reply leaves no key", faults::unanswered).through_proxy(),
-    scenario("a cut attempt is not busy", faults::cut_attempt).through_proxy(),
-    scenario("a cut acquisition does not wait for itself", faults::cut_acquisition).through_proxy(),
-    scenario("a cut release leaves no key", faults::cut_release).through_proxy(),
-    scenario("a cancelled release frees the lock", faults::cancelled_release).through_proxy(),
-    // It has all clients in its queue, so one run is enough.
-    scenario("all clients and dde96b7d share a queue", waiting::mixed).only(&[OwnClient::Rust]),
+    scenario("an attempt without a reply leaves no key", faults::unanswered),
+    scenario("a cut attempt is not busy", faults::cut_attempt),
+    scenario("a cut acquisition does not wait for itself", faults::cut_acquisition),
+    scenario("a cut release leaves no key", faults::cut_release),
+    scenario("a cancelled release frees the lock", faults::cancelled_release),
+    // It has all clients at hand in its queue, so it runs once with Go and once without.
+    scenario("all clients and dde96b7d share a queue", waiting::mixed)
+        .only(&[OwnClient::Rust, OwnClient::Go]),
+    // The other clients have the library's engine, and its tests.
+    scenario("readers and a holder exclude each other", waiting::readers).only(&[OwnClient::Go]),
     scenario("waiters are served in arrival order", waiting::in_order),
     scenario("a cancelled wait leaves the queue", waiting::cancelled),
     scenario("a second caller of one lock object waits", waiting::second_caller),
     scenario("a guard releases only its own lease", holding::own_lease),
     scenario("fencing tokens grow", holding::fencing_tokens),
-    scenario("a deleted key is reported as lost", holding::deleted),
     scenario("an orderly exit leaves nothing", holding::exit),
 ];
 
 const fn scenario(name: &'static str, play: Play) -> Scenario {
-    Scenario { name, play, clients: OwnClient::ALL, setups: Setup::ALL, needs_expiry: false }
+    Scenario { name, play, clients: OwnClient::ALL, needs_expiry: false }
 }
 
 impl Scenario {
@@ -48,10 +49,5 @@ impl Scenario {
 
     const fn with_expiry(self) -> Self {
         Self { needs_expiry: true, ..self }
-    }
-
-    /// In other setups, a client learns the server's own address, and goes around the proxy.
-    const fn through_proxy(self) -> Self {
-        Self { setups: &[Setup::OneServer], ..self }
     }
 }

@@ -4,6 +4,7 @@
 //! servers. It asserts no time. Unless it needs an expiry, the servers' clock stands still, so a key
 //! that goes was released, and no grant runs out however busy the host is.
 
+mod cast;
 mod faults;
 mod holding;
 mod list;
@@ -12,4 +13,6 @@ mod scene;
 mod setup;
 mod waiting;
 
+pub(crate) use self::cast::Cast;
 pub(crate) use self::runner::run;
+pub(crate) use self::setup::Setup;

@@ -1,12 +1,13 @@
 //! Runs the scenarios, several at once.
 
-use std::path::Path;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
 use tenure_testkit::Clock;
 
+use super::cast::Cast;
 use super::list::{SCENARIOS, Scenario};
 use super::scene::Scene;
 use super::setup::{Deployed, Setup};
@@ -17,56 +18,32 @@ struct Case {
     name: String,
     scenario: &'static Scenario,
     client: OwnClient,
+    stage: Stage,
+}
+
+/// Cases with the same stage share its servers, and each has keys of its own.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Stage {
     setup: Setup,
+    needs_expiry: bool,
 }
 
 /// Runs the cases whose names contain `filter`. Returns whether all passed.
-pub(crate) fn run(python: &Path, filter: &str) -> Result<bool, Trouble> {
+pub(crate) fn run(cast: Cast<'_>, filter: &str) -> Result<bool, Trouble> {
     let began = Instant::now();
-    let mut cases = all_cases();
+    let mut cases = all_cases(cast);
     cases.retain(|case| case.name.contains(filter));
     if cases.is_empty() {
         return Err(format!("no scenario has {filter:?} in its name").into());
     }
-    let mut failed = 0;
-    for setup in Setup::ALL {
-        let cases: Vec<&Case> = cases.iter().filter(|case| case.setup == *setup).collect();
-        if !cases.is_empty() {
-            failed += run_in(*setup, &cases, python);
-        }
-    }
-    let passed = cases.len() - failed;
-    println!("scenarios: {passed} passed and {failed} failed in {:.1?}", began.elapsed());
-    Ok(failed == 0)
-}
-
-fn all_cases() -> Vec<Case> {
-    let mut cases = Vec::new();
-    for scenario in SCENARIOS {
-        for &setup in scenario.setups {
-            for &client in scenario.clients {
-                let name = format!("{}, {}: {}", client.name(), setup.name(), scenario.name);
-                cases.push(Case { name, scenario, client, setup });
-            }
-        }
-    }
-    cases
-}
-
-/// Returns how many cases failed. They share the servers, and each has keys of its own.
-fn run_in(setup: Setup, cases: &[&Case], python: &Path) -> usize {
-    let with_running_clock = setup.start(Clock::new());
-    let clock = Clock::new();
-    let with_frozen_clock = setup.start(clock.clone());
-    clock.freeze();
+    let servers = start_all(cases.iter().map(|case| case.stage).collect())?;
     let next = AtomicUsize::new(0);
-    let failed = AtomicUsize::new(0);
+    let passed = AtomicUsize::new(0);
     let work = || {
         while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let needs_expiry = case.scenario.needs_expiry;
-            let servers = if needs_expiry { &with_running_clock } else { &with_frozen_clock };
-            if !passes(case, servers.as_ref(), python) {
-                failed.fetch_add(1, Ordering::Relaxed);
+            if servers.get(&case.stage).is_some_and(|servers| passes(case, servers.as_ref(), cast))
+            {
+                passed.fetch_add(1, Ordering::Relaxed);
             }
         }
     };
@@ -75,13 +52,50 @@ fn run_in(setup: Setup, cases: &[&Case], python: &Path) -> usize {
             scope.spawn(work);
         }
     });
-    failed.into_inner()
+    let passed = passed.into_inner();
+    let failed = cases.len() - passed;
+    println!("scenarios: {passed} passed and {failed} failed in {:.1?}", began.elapsed());
+    Ok(failed == 0)
+}
+
+fn all_cases(cast: Cast<'_>) -> Vec<Case> {
+    let mut cases = Vec::new();
+    for scenario in SCENARIOS {
+        for &setup in cast.setups {
+            for &client in cast.tested.iter().filter(|client| scenario.clients.contains(client)) {
+                let name = format!("{}, {}: {}", client.name(), setup.name(), scenario.name);
+                let stage = Stage { setup, needs_expiry: scenario.needs_expiry };
+                cases.push(Case { name, scenario, client, stage });
+            }
+        }
+    }
+    cases
+}
+
+/// Starts them together, since a cluster and a group of sentinels take seconds to form.
+fn start_all(stages: HashSet<Stage>) -> Result<HashMap<Stage, Box<dyn Deployed>>, Trouble> {
+    let start = |stage: Stage| {
+        let clock = Clock::new();
+        let servers = stage.setup.start(clock.clone());
+        if !stage.needs_expiry {
+            clock.freeze();
+        }
+        (stage, servers)
+    };
+    thread::scope(|scope| {
+        let starts: Vec<_> =
+            stages.into_iter().map(|one| scope.spawn(move || start(one))).collect();
+        starts
+            .into_iter()
+            .map(|one| one.join().map_err(|_| "servers did not start".into()))
+            .collect()
+    })
 }
 
 /// Runs a case, and prints its result.
-fn passes(case: &Case, servers: &dyn Deployed, python: &Path) -> bool {
+fn passes(case: &Case, servers: &dyn Deployed, cast: Cast<'_>) -> bool {
     let began = Instant::now();
-    let play = || (case.scenario.play)(&Scene::new(case.client, servers, python)?);
+    let play = || (case.scenario.play)(&Scene::new(case.client, servers, cast)?);
     // The testkit reports trouble by a panic, whose message shows the name of its thread.
     let outcome = thread::scope(|scope| {
         let thread = thread::Builder::new().name(case.name.clone()).spawn_scoped(scope, play)?;

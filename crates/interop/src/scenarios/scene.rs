@@ -1,11 +1,11 @@
 //! What a scenario works with: programs, servers, and the state of its locks.
 
-use std::path::Path;
 use std::time::Duration;
 
 use tenure::inspect::Inspection;
-use tenure_testkit::{Server, eventually};
+use tenure_testkit::{Proxy, Server, eventually};
 
+use super::cast::Cast;
 use super::setup::Deployed;
 use crate::program::Program;
 use crate::{OwnClient, Trouble};
@@ -18,7 +18,7 @@ pub(super) struct Scene<'a> {
     /// The client under test.
     client: OwnClient,
     servers: &'a dyn Deployed,
-    python: &'a Path,
+    cast: Cast<'a>,
     inspector: tenure::blocking::Client,
 }
 
@@ -26,10 +26,10 @@ impl<'a> Scene<'a> {
     pub(super) fn new(
         client: OwnClient,
         servers: &'a dyn Deployed,
-        python: &'a Path,
+        cast: Cast<'a>,
     ) -> Result<Self, Trouble> {
         let inspector = tenure::blocking::Client::connect(&servers.url())?;
-        Ok(Self { client, servers, python, inspector })
+        Ok(Self { client, servers, cast, inspector })
     }
 
     /// Starts a program of the client under test.
@@ -37,19 +37,37 @@ impl<'a> Scene<'a> {
         self.start_at(&self.url(), ttl)
     }
 
-    /// The same at another address, such as a proxy's.
-    pub(super) fn start_at(&self, url: &str, ttl: Duration) -> Result<Program, Trouble> {
-        Program::start_at(self.client.name(), self.client.command(self.python)?, url, ttl)
+    /// The same with a proxy before the primary of this key.
+    pub(super) fn start_behind_proxy(&self, key: &str) -> Result<(Proxy, Program), Trouble> {
+        let primary = self.primary_of(key);
+        let proxy = Proxy::to(primary);
+        if self.url() == primary.url() {
+            let program = self.start_at(&proxy.url(), LONG_TTL)?;
+            return Ok((proxy, program));
+        }
+        // The client learns the primary's own address, and would go around the proxy.
+        let port = primary.port().ok_or("no port")?;
+        let mut program = self.start(LONG_TTL)?;
+        program.expect(&format!("detour 127.0.0.1:{port} 127.0.0.1:{}", proxy.port()), "set")?;
+        Ok((proxy, program))
+    }
+
+    fn start_at(&self, url: &str, ttl: Duration) -> Result<Program, Trouble> {
+        Program::start_at(self.client.name(), self.client.command(self.cast.python)?, url, ttl)
     }
 
     /// Starts a program of any client.
     pub(super) fn start_other(&self, client: OwnClient) -> Result<Program, Trouble> {
-        Program::start_at(client.name(), client.command(self.python)?, &self.url(), LONG_TTL)
+        Program::start_at(client.name(), client.command(self.cast.python)?, &self.url(), LONG_TTL)
     }
 
     /// Starts a program that contends with the client under test.
     pub(super) fn start_rival(&self) -> Result<Program, Trouble> {
         self.start_other(OwnClient::Rust)
+    }
+
+    pub(super) fn clients_at_hand(&self) -> &[OwnClient] {
+        self.cast.at_hand
     }
 
     pub(super) fn url(&self) -> String {

@@ -7,7 +7,7 @@ use tenure_testkit::workspace_dir;
 
 use super::scene::{LONG_TTL, Scene};
 use crate::program::Program;
-use crate::{OwnClient, Trouble, new_key};
+use crate::{Trouble, new_key};
 
 pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
@@ -21,15 +21,45 @@ pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
 /// and to another client.
 pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
-    for client in OwnClient::ALL {
+    let clients = scene.clients_at_hand();
+    for client in clients {
         queue.add_released_command()?;
         queue.add(scene.start_other(*client)?)?;
     }
     queue.add_released_command()?;
-    for client in OwnClient::ALL.iter().chain(OwnClient::ALL.first()) {
+    for client in clients.iter().chain(clients.first()) {
         queue.add(scene.start_other(*client)?)?;
     }
     queue.serve()
+}
+
+/// The lock goes from two readers to the client, and from there to both again.
+pub(super) fn readers(scene: &Scene<'_>) -> Result<(), Trouble> {
+    let key = new_key();
+    let mut writer = scene.start(LONG_TTL)?;
+    let mut readers = [scene.start_rival()?, scene.start_rival()?];
+    for reader in &mut readers {
+        reader.expect("use read-write 1", "set")?;
+        reader.expect(&format!("acquire {key}"), "held")?;
+    }
+    writer.expect(&format!("try {key}"), "busy")?;
+    writer.order(&format!("acquire {key}"))?;
+    for reader in &mut readers {
+        scene.wait_for_waiters(&key, 1);
+        reader.expect(&format!("release {key}"), "released")?;
+    }
+    writer.expect_answer(&["held"])?;
+
+    for reader in &mut readers {
+        reader.expect(&format!("try {key}"), "busy")?;
+        reader.order(&format!("acquire {key}"))?;
+    }
+    scene.wait_for_waiters(&key, readers.len());
+    writer.expect(&format!("release {key}"), "released")?;
+    for reader in &readers {
+        reader.expect_answer(&["held"])?;
+    }
+    writer.expect(&format!("try {key}"), "busy")
 }
 
 pub(super) fn cancelled(scene: &Scene<'_>) -> Result<(), Trouble> {

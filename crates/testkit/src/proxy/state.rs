@@ -172,7 +172,9 @@ impl Link {
 
     pub(super) fn scripts_on_the_way(&self) -> usize {
         let has_script = |(_, chunk): &&(_, Chunk)| match chunk {
-            Chunk::Bytes(bytes) => bytes.windows(5).any(|word| word == b"\nEVAL"),
+            Chunk::Bytes(bytes) => {
+                bytes.windows(5).any(|word| word.eq_ignore_ascii_case(b"\nEVAL"))
+            }
             Chunk::End => false,
         };
         self.requests.chunks.iter().filter(has_script).count()

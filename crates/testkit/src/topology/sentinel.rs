@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use super::members::{self, HOST, LIMIT, Settings, announced_port, wait_for};
-use crate::{Certificate, Server, ServerKind, Value, eventually};
+use crate::{Certificate, Clock, Server, ServerKind, Value, eventually};
 
 /// A private primary with replicas and three sentinels on 127.0.0.1. Dropping it kills them.
 ///
@@ -139,6 +139,12 @@ impl SentinelBuilder {
     /// port.
     pub fn tls(mut self, certificate: &Certificate) -> Self {
         self.settings.certificate = Some(certificate.clone());
+        self
+    }
+
+    /// Gives the primary and its replicas this wall clock. The sentinels keep the real one.
+    pub fn clock(mut self, clock: Clock) -> Self {
+        self.settings.clock = Some(clock);
         self
     }
 

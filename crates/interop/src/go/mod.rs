@@ -1,0 +1,96 @@
+//! `go`: tests the Go client, with the shared scenarios and then with `go test`.
+
+mod peers;
+mod scripts;
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, thread};
+
+use tenure_testkit::{Cluster, SentinelGroup, Server, ServerKind, workspace_dir};
+
+use crate::scenarios::{self, Cast, Setup};
+use crate::{OwnClient, Trouble, build_go_program, ports, python};
+
+/// Reads `[scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]`. Returns whether
+/// all passed.
+///
+/// # Errors
+/// For other arguments, if the module's scripts are not the library's, and if Go is not installed.
+pub fn run(words: &[String]) -> Result<bool, Trouble> {
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let mut parts = words.splitn(2, |word| *word == "--");
+    let ours = parts.next().unwrap_or_default();
+    let of_go_test = parts.next().unwrap_or_default();
+    if ours == ["scripts"] {
+        return scripts::write().map(|()| true);
+    }
+    scripts::ensure_current()?;
+    match ours {
+        [] => {
+            let have_scenarios_passed = run_scenarios("")?;
+            let have_tests_passed = go_test(of_go_test)?;
+            Ok(have_scenarios_passed && have_tests_passed)
+        }
+        ["scenarios"] => run_scenarios(""),
+        ["scenarios", filter] => run_scenarios(filter),
+        ["test"] => go_test(of_go_test),
+        ["peers"] => peers::run(),
+        _ => Err(USAGE.into()),
+    }
+}
+
+/// Python's clients join the common queue if their package is installed. In CI, it must be.
+fn run_scenarios(filter: &str) -> Result<bool, Trouble> {
+    build_go_program()?;
+    let installed = || workspace_dir().join("target/python/bin/python");
+    let python = env::var_os("TENURE_PYTHON").map_or_else(installed, PathBuf::from);
+    let at_hand = match python::with_package(&python) {
+        Ok(_) => OwnClient::ALL,
+        Err(trouble) if env::var_os("CI").is_some() => return Err(trouble),
+        Err(trouble) => {
+            println!("left out of the common queue: Python: {trouble}");
+            &[OwnClient::Rust, OwnClient::Go]
+        }
+    };
+    let cast = Cast { tested: &[OwnClient::Go], at_hand, setups: Setup::ALL, python: &python };
+    scenarios::run(cast, filter)
+}
+
+/// Runs the tests of both modules, with servers of every setup in the environment.
+fn go_test(arguments: &[&str]) -> Result<bool, Trouble> {
+    let kind = ServerKind::any();
+    // Each takes seconds to form.
+    let (cluster, group) = thread::scope(|scope| {
+        let cluster = scope.spawn(|| Cluster::builder(kind).replicas(0).start());
+        let group = SentinelGroup::builder(kind).replicas(1).start();
+        cluster.join().map(|cluster| (cluster, group))
+    })
+    .map_err(|_| "the cluster did not start")?;
+    let plain = [Server::builder(kind).tcp().start()];
+
+    let mut have_all_passed = true;
+    for module in ["go", "go/gocron"] {
+        let mut go = Command::new("go");
+        go.current_dir(workspace_dir().join(module));
+        go.args(["test", "-race", "-count=1", "./..."]).args(arguments);
+        go.envs([
+            ("TENURE_TEST_ADDR", addresses(&plain)),
+            ("TENURE_TEST_CLUSTER_ADDRS", addresses(cluster.servers())),
+            ("TENURE_TEST_SENTINEL_ADDRS", addresses(group.sentinels())),
+            ("TENURE_TEST_MASTER_NAME", SentinelGroup::NAME.to_owned()),
+        ]);
+        let status = go.status().map_err(|e| format!("cannot run go: {e}; install Go"))?;
+        have_all_passed &= status.success();
+    }
+    Ok(have_all_passed)
+}
+
+/// As `HOST:PORT,HOST:PORT`.
+fn addresses(servers: &[Server]) -> String {
+    let all: Vec<String> = ports(servers).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    all.join(",")
+}
+
+const USAGE: &str =
+    "usage: go [scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]";

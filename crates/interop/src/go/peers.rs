@@ -1,0 +1,50 @@
+//! `go peers`: the Go client and the other Go libraries exclude each other.
+
+use std::process::Command;
+use std::time::Duration;
+
+use tenure_testkit::{Server, ServerKind};
+
+use crate::exclusion::late_calls;
+use crate::pair::{Pair, Side};
+use crate::toolchains::go_program;
+use crate::{
+    End, OwnClient, Peer, Program, Trouble, build_go_program, built, hand_over, named, ports,
+};
+
+/// Prints a line for each library. Returns whether all passed.
+pub(super) fn run() -> Result<bool, Trouble> {
+    build_go_program()?;
+    let mut peers = named(&[])?;
+    peers.retain(Peer::is_go);
+    let servers = [Server::builder(ServerKind::any()).tcp().start()];
+    let mut have_all_passed = true;
+    for peer in built(peers)? {
+        match exclude_each_other(peer, &servers) {
+            Ok(()) => println!("ok      tenure-go and {} exclude each other", peer.name),
+            Err(trouble) => {
+                println!("FAILED  tenure-go and {}\n    {trouble}", peer.name);
+                have_all_passed = false;
+            }
+        }
+    }
+    Ok(have_all_passed)
+}
+
+/// Each side waits for the other, and leaves the other's key alone after it has lost its own.
+fn exclude_each_other(peer: Peer, servers: &[Server]) -> Result<(), Trouble> {
+    let command = Command::new(go_program());
+    let ours = Program::start(OwnClient::Go.name(), command, &ports(servers), TTL)?;
+    let mut pair = Pair { ours, theirs: peer.start(servers, TTL)?, servers };
+    for side in [Side::Ours, Side::Theirs] {
+        hand_over(pair.with_holder(side), End::Release)?;
+        let were_refused = late_calls(&mut pair, side)?;
+        if side == Side::Ours && !were_refused {
+            return Err("the Go client has not reported its loss".into());
+        }
+    }
+    Ok(())
+}
+
+/// No lease ends by itself, even on a busy host.
+const TTL: Duration = Duration::from_secs(60);
