@@ -15,7 +15,7 @@ use super::side::Side;
 use super::stage::{Stage, server_name};
 use crate::Trouble;
 use crate::figures::{median, quantile};
-use crate::process::scheduled_time;
+use crate::process::{resident_mib, scheduled_time};
 use crate::server::script_stat;
 
 /// Runs all sides in turn, so that other load on the machine affects all of them equally. A side
@@ -198,6 +198,7 @@ impl Entrant {
     fn leases(&self, stage: &Stage, extent: Extent) -> Result<Vec<f64>, Trouble> {
         let server = stage.only()?;
         let mut program = self.side.start(&stage.ports(), LEASE_TTL)?;
+        let idle = resident_mib(program.pid())?;
         let key = new_key();
         let keys: Vec<String> = (0..extent.leases).map(|nth| format!("{key}-{nth}")).collect();
         keys.iter().try_for_each(|key| program.order(&format!("acquire {key}")))?;
@@ -217,6 +218,8 @@ impl Entrant {
         let words: Vec<&str> =
             ["EXISTS"].into_iter().chain(keys.iter().map(String::as_str)).collect();
         let held = server.cmd(&words).int();
+        let busy = resident_mib(program.pid())?;
+        println!("{}: {busy:.1} MiB with {held} leases, {idle:.1} MiB without", self.side.name());
         drop(program);
         server.cmd(&["FLUSHALL"]);
         if held != i64::from(extent.leases) {

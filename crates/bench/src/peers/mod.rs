@@ -23,7 +23,7 @@ mod verdict;
 use std::thread;
 use std::time::Instant;
 
-use tenure_interop::{OwnClient, Peer, built, install_python_package, named};
+use tenure_interop::{OwnClient, Peer, build_go_program, built, install_python_package, named};
 
 use self::choice::Choice;
 use self::extent::Extent;
@@ -64,6 +64,10 @@ pub(crate) fn run(words: &[String]) -> Result<BenchResult, Trouble> {
     if peers.iter().any(Peer::is_python) && chosen.iter().any(|row| row.is_for_python()) {
         install_python_package()?;
         sides.extend([OwnClient::Python, OwnClient::Asyncio].map(Side::Package));
+    }
+    if peers.iter().any(Peer::is_go) && chosen.iter().any(|row| row.is_for_go()) {
+        build_go_program()?;
+        sides.push(Side::Package(OwnClient::Go));
     }
     sides.extend(theirs.chain(control));
 

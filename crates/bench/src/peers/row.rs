@@ -131,6 +131,11 @@ impl BenchRow {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::CycleApart)
     }
 
+    /// Whether it has our Go client.
+    pub(super) fn is_for_go(self) -> bool {
+        matches!(self, Self::HotKeyFar | Self::CycleFar | Self::CycleApart | Self::Leases)
+    }
+
     pub(super) fn has_chart(self) -> bool {
         matches!(self, Self::HotKeyFar | Self::CycleFar | Self::PairsFar)
     }

@@ -41,6 +41,7 @@ impl Side {
     pub(super) fn takes_part_in(self, row: BenchRow) -> bool {
         let peer = match self {
             Self::Tenure => return true,
+            Self::Package(OwnClient::Go) => return row.is_for_go(),
             Self::Package(_) => return row.is_for_python(),
             Self::Control(_) => return row.has_control(),
             Self::Peer(peer) => peer,
@@ -51,7 +52,7 @@ impl Side {
         match row {
             BenchRow::HotKeyFar | BenchRow::CycleFar | BenchRow::PairsFar => true,
             BenchRow::Burst => !SLOW_IN_A_BURST.contains(&peer.name),
-            BenchRow::CycleApart => peer.is_rust() || peer.is_python(),
+            BenchRow::CycleApart => peer.is_rust() || peer.is_python() || peer.is_go(),
             // These rows compare designs, which other runtimes would only blur.
             BenchRow::HotKey | BenchRow::Crash => peer.is_rust(),
             BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
@@ -100,6 +101,8 @@ const SLOW_IN_A_BURST: [&str; 4] = ["go-redis", "go-zero", "redislock", "rlock"]
 pub(super) const TENURE: &str = "tenure";
 pub(super) const TENURE_PYTHON: &str = OwnClient::Python.name();
 pub(super) const TENURE_ASYNCIO: &str = OwnClient::Asyncio.name();
+pub(super) const TENURE_GO: &str = OwnClient::Go.name();
+pub(super) const REDSYNC: &str = "redsync";
 pub(super) const REDIS_PY: &str = "redis-py";
 pub(super) const REDIS_PY_ASYNCIO: &str = "redis-py-asyncio";
 pub(super) const CONTROL: &str = "control";

@@ -5,7 +5,9 @@ use super::row::{
     BYTES_PER_READER, BenchRow, CYCLE, HOLDS, LONGEST_SCRIPT, Measure, PAIRS, SCRIPTS,
     SERVER_PER_PAIR, WAIT_P99,
 };
-use super::side::{BASELINE, REDIS_PY, REDIS_PY_ASYNCIO, TENURE, TENURE_ASYNCIO, TENURE_PYTHON};
+use super::side::{
+    BASELINE, REDIS_PY, REDIS_PY_ASYNCIO, REDSYNC, TENURE, TENURE_ASYNCIO, TENURE_GO, TENURE_PYTHON,
+};
 use super::table::shown;
 
 /// Prints the targets of the rows that were measured, and returns whether all are met.
@@ -15,10 +17,13 @@ pub(super) fn are_met(run: &Record) -> bool {
         let Some(figures) = run.row(row) else { continue };
         are_met &= is_met(row.name(), figures, TENURE, &measure, target);
     }
-    for (side, row, measure, target) in PYTHON_TARGETS {
+    for (side, row, measure, target) in PYTHON_TARGETS.into_iter().chain(GO_TARGETS) {
         let Some(figures) = run.row(row) else { continue };
         // A run with the names of some peers may lack either side.
-        let lacks_rival = matches!(target, Target::RatioAtMost(_, to) if !figures.has_side(to));
+        let lacks_rival = match target {
+            Target::RatioAtMost(_, to) | Target::RatioAtLeast(_, to) => !figures.has_side(to),
+            _ => false,
+        };
         if figures.has_side(side) && !lacks_rival {
             are_met &= is_met(&format!("{}, {side}", row.name()), figures, side, &measure, target);
         }
@@ -116,6 +121,14 @@ const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
 
 const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
 
+const GO_TARGETS: [(&str, BenchRow, Measure, Target); 3] = [
+    (TENURE_GO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(GO_LIBRARIES)),
+    (TENURE_GO, BenchRow::HotKeyFar, HOLDS, Target::RatioAtLeast(1.0, REDSYNC)),
+    (TENURE_GO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.15, REDSYNC)),
+];
+
+const GO_LIBRARIES: &[&str] = &["go-zero", "go-redis", "redislock", "rueidislock", REDSYNC];
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -179,6 +192,22 @@ mod tests {
         assert!(are_met_by(79.0, 159.0));
         assert!(!are_met_by(81.0, 159.0));
         assert!(!are_met_by(79.0, 161.0));
+    }
+
+    #[test]
+    fn the_go_client_must_keep_up_with_redsync_and_have_the_shortest_waits() {
+        let are_met_by = |holds, p99| {
+            let sides: [(&str, &[f64]); 4] = [
+                (TENURE, &[300.0, 1.0, 50.0]),
+                (TENURE_GO, &[holds, 1.0, p99]),
+                (REDSYNC, &[200.0, 1.0, 900.0]),
+                ("rueidislock", &[250.0, 1.0, 90.0]),
+            ];
+            are_met_in(BenchRow::HotKeyFar, &sides)
+        };
+        assert!(are_met_by(201.0, 89.0));
+        assert!(!are_met_by(199.0, 89.0));
+        assert!(!are_met_by(201.0, 91.0));
     }
 
     #[test]
