@@ -1,4 +1,4 @@
-//! Client processes, which are this program with other arguments.
+//! Client processes, which are this program with other arguments, or a program in Go.
 
 use std::env;
 use std::io::Write;
@@ -14,7 +14,12 @@ pub(crate) struct ClientProcess(Child);
 impl ClientProcess {
     /// Starts a client. The history is its last argument.
     pub(crate) fn start(args: &[&str], history: &Path) -> Self {
-        let mut command = Command::new(env::current_exe().expect("the path of this program"));
+        Self::start_program(&env::current_exe().expect("the path of this program"), args, history)
+    }
+
+    /// The same for another program.
+    pub(crate) fn start_program(program: &Path, args: &[&str], history: &Path) -> Self {
+        let mut command = Command::new(program);
         command.args(args).arg(history);
         Self(command.stdin(Stdio::piped()).spawn().expect("start a client"))
     }

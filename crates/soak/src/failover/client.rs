@@ -127,4 +127,4 @@ const STEP: Duration = Duration::from_millis(100);
 /// The pause after a failed wait. It is small against the time that a recovery may take.
 const RETRY: Duration = Duration::from_millis(100);
 /// Twice the time in which each client can have the lock with the longest holds once.
-const LAST_WAITS: Duration = Duration::from_secs(24);
+pub(crate) const LAST_WAITS: Duration = Duration::from_secs(24);

@@ -6,6 +6,7 @@ mod check;
 mod client;
 mod counters;
 mod event;
+mod go_client;
 mod setup;
 mod stage;
 mod table;
@@ -16,7 +17,7 @@ use std::{fs, thread};
 
 use tenure_testkit::{ServerKind, workspace_dir};
 
-use self::setup::Setup;
+use self::setup::{Mode, Setup};
 use crate::history;
 
 /// Does what the arguments after `failover` ask for.
@@ -35,16 +36,20 @@ fn soak(filters: &[String]) -> Result<(), String> {
     let mut histories = Vec::new();
     let mut failed = 0;
     for kind in ServerKind::ALL {
+        let name_of = |setup: Setup| format!("{kind}-{setup}");
+        let mut setups = Setup::all();
+        setups.retain(|setup| filters.iter().all(|filter| name_of(*setup).contains(filter)));
+        if setups.iter().any(|setup| setup.mode == Mode::Go) {
+            go_client::build();
+        }
         thread::scope(|scope| {
             let mut runs = Vec::new();
-            for setup in Setup::all() {
-                let name = format!("{kind}-{setup}");
-                if filters.iter().all(|filter| name.contains(filter)) {
-                    println!("running {name}");
-                    let history = dir.join(format!("{name}.jsonl"));
-                    histories.push(history.clone());
-                    runs.push(scope.spawn(move || stage::run(setup, kind, &history)));
-                }
+            for setup in setups {
+                let name = name_of(setup);
+                println!("running {name}");
+                let history = dir.join(format!("{name}.jsonl"));
+                histories.push(history.clone());
+                runs.push(scope.spawn(move || stage::run(setup, kind, &history)));
             }
             // A run that panics has printed why, and the others still tell something.
             failed += runs.into_iter().filter_map(|run| run.join().err()).count();
@@ -103,4 +108,4 @@ usage: cargo xtask soak failover [WORD...]       the runs whose names contain al
 A run is named SERVER-TOPOLOGY-MODE, such as redis-8.8-cluster-replicas.
   SERVER    redis-7.0, redis-8.8 or valkey-9.1
   TOPOLOGY  cluster or sentinel
-  MODE      replicas, default, control or probes";
+  MODE      replicas, default, control, probes, or go: the default mode with clients in Go and Rust";

@@ -15,7 +15,7 @@ pub(crate) struct Setup {
 impl Setup {
     /// Every topology in every mode.
     pub(crate) fn all() -> Vec<Self> {
-        let modes = [Mode::Replicas, Mode::Default, Mode::Control, Mode::Probes];
+        let modes = [Mode::Replicas, Mode::Default, Mode::Control, Mode::Probes, Mode::Go];
         let in_all_modes = |topology| modes.map(|mode| Self { topology, mode });
         [Topology::Cluster, Topology::Sentinel].into_iter().flat_map(in_all_modes).collect()
     }
@@ -82,6 +82,8 @@ pub(crate) enum Mode {
     Control,
     /// Nothing, and each fault has a probe: one more client, which must get a lock of its own.
     Probes,
+    /// As [`Mode::Default`], with Go programs as all clients but the first.
+    Go,
 }
 
 /// What happens to the primary of the locks.

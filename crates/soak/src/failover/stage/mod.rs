@@ -14,7 +14,8 @@ use tenure_testkit::{Server, ServerKind};
 use self::servers::Servers;
 use crate::failover::counters::Counters;
 use crate::failover::event::Event;
-use crate::failover::setup::{CLIENTS, RECOVERY, Setup, Workload};
+use crate::failover::go_client;
+use crate::failover::setup::{CLIENTS, Mode, RECOVERY, Setup, Workload};
 use crate::history::Recorder;
 use crate::process::{self, ClientProcess};
 
@@ -29,6 +30,9 @@ pub(crate) fn run(setup: Setup, kind: ServerKind, history: &Path) {
 
     let address = servers.address(setup);
     let start = |number: usize| {
+        if setup.mode == Mode::Go && number > 0 {
+            return go_client::start(number, &address, port, history);
+        }
         let args = ["failover", "client", &number.to_string(), &address, &port.to_string()];
         ClientProcess::start(&args, history)
     };
