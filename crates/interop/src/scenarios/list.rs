@@ -18,6 +18,9 @@ pub(super) struct Scenario {
 /// The slowest are first, so that they run beside the others.
 pub(super) const SCENARIOS: &[Scenario] = &[
     scenario("a deleted key is reported as lost", holding::deleted),
+    // It has all clients at hand in its queue, so it runs once with Go and once without.
+    scenario("all clients and dde96b7d share a queue", waiting::mixed)
+        .only(&[OwnClient::Rust, OwnClient::Go]),
     scenario("max_hold frees the lock of a hung holder", holding::hung).with_expiry(),
     scenario("a stopped holder learns of its loss first", holding::stopped).with_expiry(),
     scenario("an attempt without a reply leaves no key", faults::unanswered),
@@ -25,9 +28,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     scenario("a cut acquisition does not wait for itself", faults::cut_acquisition),
     scenario("a cut release leaves no key", faults::cut_release),
     scenario("a cancelled release frees the lock", faults::cancelled_release),
-    // It has all clients at hand in its queue, so it runs once with Go and once without.
-    scenario("all clients and dde96b7d share a queue", waiting::mixed)
-        .only(&[OwnClient::Rust, OwnClient::Go]),
     // The other clients have the library's engine, and its tests.
     scenario("readers and a holder exclude each other", waiting::readers).only(&[OwnClient::Go]),
     scenario("waiters are served in arrival order", waiting::in_order),
