@@ -39,10 +39,10 @@ func (l *Lock) acquire(ctx context.Context, waits bool) (*Guard, error) {
 		return nil, l.failure("acquiring", ErrInvalid, err)
 	}
 	client := l.client
-	if !client.beginAcquisition() {
+	if !client.acquisitions.enter() {
 		return nil, l.closedError()
 	}
-	defer client.acquisitions.Done()
+	defer client.acquisitions.leave()
 	if ctx.Err() != nil {
 		return nil, l.failure("acquiring", ErrUnavailable, endOf(ctx))
 	}
@@ -89,12 +89,13 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 		place.suspect = a.watch.suspect
 		a.watch = successorWatch{}
 	}
+	mayHaveRemained := a.mayRemain
 	a.mayRemain = true
 
 	var answer reply
 	var err error
 	done := make(chan struct{})
-	client.background(func() {
+	client.tasks.start(func() {
 		defer close(done)
 		answer, err = a.lock.sendAcquire(ctx, a.token, place)
 	})
@@ -106,6 +107,9 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 	case <-client.closing.Done():
 		a.mayArrive = true
 		return step{}, false
+	}
+	if errors.Is(err, errNotSent) {
+		a.mayRemain = mayHaveRemained
 	}
 	if err != nil {
 		return a.afterFailure(ctx, err), true
@@ -168,7 +172,7 @@ func (a *acquisition) afterGrant(ctx context.Context, fencingToken int64, sent i
 }
 
 func (a *acquisition) afterFailure(ctx context.Context, err error) step {
-	if !wasAnswered(err) {
+	if !wasAnswered(err) && !errors.Is(err, errNotSent) {
 		a.mayArrive = true
 	}
 	// Until a server has answered, a wrong address is more likely than an outage.
@@ -189,8 +193,9 @@ func (a *acquisition) sleep(ctx context.Context, pause time.Duration) bool {
 	poll := now().add(pause)
 	for {
 		next := poll
-		if a.watch.suspect != "" {
-			next = min(next, a.watch.due)
+		// A poll just before the watch is due would find the lock free, and name no suspect.
+		if a.watch.suspect != "" && a.watch.due < poll.add(shortPoll) {
+			next = a.watch.due
 		}
 		select {
 		case <-ctx.Done():
@@ -211,9 +216,7 @@ func (a *acquisition) sleep(ctx context.Context, pause time.Duration) bool {
 //
 // A waiter learns nothing between its polls. So its error stays "busy" only if the server answers now.
 func (a *acquisition) undo(ctx context.Context, err error) error {
-	release := a.release()
-	a.lock.client.releases.Add(1)
-	answered := release.start(ctx, a.lock.options.TTL)
+	answered := a.release().start(ctx, a.lock.options.TTL)
 	select {
 	case result := <-answered:
 		if !errors.Is(result, ErrUnavailable) {
@@ -249,15 +252,6 @@ func (a *acquisition) unknown(cause error) error {
 
 func (l *Lock) closedError() error {
 	return l.failure("acquiring", ErrClosed, errors.New("open a new one"))
-}
-
-// endOf matches the error of a context, and tells its cause.
-func endOf(ctx context.Context) error {
-	cause := context.Cause(ctx)
-	if errors.Is(cause, ctx.Err()) {
-		return cause
-	}
-	return fmt.Errorf("%w: %v", ctx.Err(), cause)
 }
 
 // pollAfter covers what no message reports: a holder that has died, or one of another library.

@@ -5,6 +5,9 @@ import "time"
 // instant is a reading of the lease clock, which goes on while the machine is suspended.
 type instant time.Duration
 
+// now reads the lease clock. Tests replace it with a virtual one.
+var now = systemClock
+
 func (t instant) add(span time.Duration) instant { return t + instant(span) }
 
 func until(t instant) time.Duration { return time.Duration(t - now()) }

@@ -2,8 +2,8 @@ package tenure
 
 import "golang.org/x/sys/unix"
 
-// now reads CLOCK_BOOTTIME. Go's own clock stops while the machine is suspended, and a TTL does not.
-func now() instant {
+// systemClock reads CLOCK_BOOTTIME. Go's own clock stops while the machine is suspended, and a TTL does not.
+func systemClock() instant {
 	var reading unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &reading); err != nil {
 		// Every kernel that Go supports has it. No lease is safe without a clock.

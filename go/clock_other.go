@@ -6,5 +6,5 @@ import "time"
 
 var start = time.Now()
 
-// now reads Go's monotonic clock, which on some systems stops while the machine sleeps.
-func now() instant { return instant(time.Since(start)) }
+// systemClock reads Go's monotonic clock, which on some systems stops while the machine sleeps.
+func systemClock() instant { return instant(time.Since(start)) }

@@ -1,7 +1,9 @@
 package tenure
 
 import (
+	"context"
 	"errors"
+	"fmt"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -20,6 +22,25 @@ var (
 	ErrClosed = errors.New("the client is closed")
 )
 
+// errNotSent marks the failure of a request that has never left this process.
+var errNotSent = errors.New("the request was not sent")
+
+// endOf matches the error of a context. It only quotes the cause, which may be of another kind.
+func endOf(ctx context.Context) error {
+	if cause := context.Cause(ctx); cause != ctx.Err() {
+		return fmt.Errorf("%w: %v", ctx.Err(), cause)
+	}
+	return ctx.Err()
+}
+
+// refusal is an error reply of the server.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// RedisError makes it a [redis.Error].
+func (refusal) RedisError() {}
+
 // isPermanent reports whether the server will refuse the request until somebody changes a setting.
 func isPermanent(err error) bool {
 	for _, start := range []string{"NOAUTH", "WRONGPASS", "NOPERM", "unknown command", "DB index"} {
@@ -32,6 +53,6 @@ func isPermanent(err error) bool {
 
 // wasAnswered reports whether the server has refused the request, so that it cannot arrive later.
 func wasAnswered(err error) bool {
-	var refusal redis.Error
-	return errors.As(err, &refusal)
+	var answer redis.Error
+	return errors.As(err, &answer)
 }

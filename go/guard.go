@@ -62,9 +62,9 @@ func newGuard(ctx context.Context, release *release, fencingToken int64, sent in
 		release.keepUntil = now().add(options.MinHold)
 	}
 	g.ctx = g.bind(g.values)
-	lock.client.remember(g)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	lock.client.remember(g)
 	g.timer = time.AfterFunc(until(g.nextEvent()), g.onTimer)
 	return g
 }
@@ -98,7 +98,7 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 		return g.lock.failure("extending", ErrUnavailable, endOf(ctx))
 	}
 	result := make(chan error, 1)
-	if !g.lock.client.background(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
+	if !g.lock.client.tasks.start(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
 		return g.Err()
 	}
 	var failure error
@@ -154,47 +154,12 @@ func (g *Guard) end(why string) (answered <-chan error, loss error, isFirst bool
 		// A minimum hold is no reason to keep a lock that may have had another holder.
 		g.release.cooling = ""
 	}
-	client := g.lock.client
-	// Before the client forgets the guard, so that Close waits for one or the other.
-	client.releases.Add(1)
 	g.finish(errors.New(why))
-	return g.release.start(g.values, g.longestTTL), loss, true
-}
-
-// bind returns a context that also ends with the lease.
-func (g *Guard) bind(parent context.Context) context.Context {
-	ctx, cancel := context.WithCancelCause(parent)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.loss != nil {
-		cancel(g.loss)
-	}
-	g.cancels = append(g.cancels, cancel)
-	return leaseContext{Context: ctx, guard: g}
-}
-
-// leaseContext reads the clock whenever it is asked. After a stop of the process, the work may run
-// before the timer does.
-type leaseContext struct {
-	context.Context
-	guard *Guard
-}
-
-func (c leaseContext) Done() <-chan struct{} {
-	c.checkClock()
-	return c.Context.Done()
-}
-
-func (c leaseContext) Err() error {
-	c.checkClock()
-	return c.Context.Err()
-}
-
-func (c leaseContext) checkClock() {
-	// Once it has ended, its children ask while the guard is locked.
-	if c.Context.Err() == nil {
-		_ = c.guard.Err()
-	}
+	g.timer.Stop()
+	answered = g.release.start(g.values, g.longestTTL)
+	// Only now, so that Close finds either the guard or its release.
+	g.lock.client.forget(g)
+	return answered, loss, true
 }
 
 // checkClock ends a lease whose time is over, and returns the loss. The caller holds g.mu.
@@ -220,22 +185,21 @@ func (g *Guard) lose(why error) {
 	}
 	g.finish(why)
 	client := g.lock.client
+	// Until the key must have expired, Close has something to release.
+	g.timer.Stop()
+	g.timer = time.AfterFunc(g.longestTTL+maxLimit, func() { client.forget(g) })
 	// A handler may block, or ask the context.
-	client.background(func() {
+	client.tasks.start(func() {
 		client.logger.ErrorContext(g.values, "tenure: lost the lock", "key", g.lock.key, "reason", why)
 	})
 }
 
-// finish stops the renewals, and ends the contexts. The caller holds g.mu.
+// finish records the first loss, and ends the contexts. The caller holds g.mu.
 func (g *Guard) finish(why error) {
 	if g.loss != nil {
 		return
 	}
 	g.loss = g.lock.failure("holding", ErrLost, why)
-	if g.timer != nil {
-		g.timer.Stop()
-	}
-	g.lock.client.forget(g)
 	for _, cancel := range g.cancels {
 		cancel(g.loss)
 	}

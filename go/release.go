@@ -19,16 +19,11 @@ type release struct {
 }
 
 // start sends the release in the background, and repeats it until the server answers or the key must
-// have expired. The channel gets the first result. The caller has counted it in Client.releases.
+// have expired. The channel gets the first result.
 func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan error {
-	client := r.lock.client
 	first := make(chan error, 1)
-	isStarted := client.background(func() {
-		defer client.releases.Done()
-		r.repeat(ctx, now().add(keyLasts), first)
-	})
-	if !isStarted {
-		client.releases.Done()
+	expiry := now().add(keyLasts)
+	if !r.lock.client.releases.start(func() { r.repeat(ctx, expiry, first) }) {
 		first <- r.lock.failure("releasing", ErrClosed, errors.New("the key stays until its TTL ends"))
 	}
 	return first
@@ -57,7 +52,8 @@ func (r *release) send(ctx context.Context) (reply, error) {
 	first, err := r.lock.sendRelease(ctx, r)
 	answer := first
 	for range maxServingRounds {
-		if answer.text(len(answer)-1) != "more" {
+		// After "held" comes the value at the key, which may be any word.
+		if answer.text(0) == "held" || answer.text(len(answer)-1) != "more" {
 			break
 		}
 		// After an error, the waiters' own polls find the free lock.

@@ -16,7 +16,7 @@ func (g *Guard) onTimer() {
 	}
 	if now() >= g.renewAt {
 		g.renewAt = never
-		g.lock.client.background(g.renew)
+		g.lock.client.tasks.start(g.renew)
 	}
 	g.setTimer()
 }
@@ -25,7 +25,7 @@ func (g *Guard) nextEvent() instant { return min(g.renewAt, g.trustedUntil, g.ho
 
 // setTimer plans the next event. The caller holds g.mu.
 func (g *Guard) setTimer() {
-	if g.loss == nil && g.timer != nil {
+	if g.loss == nil {
 		g.timer.Reset(until(g.nextEvent()))
 	}
 }
@@ -41,6 +41,7 @@ func (g *Guard) renew() {
 	failure := g.raiseTTL(g.values, ttl, withFence)
 
 	g.mu.Lock()
+	isNews := failure != nil && g.failure == nil && g.loss == nil
 	g.failure = failure
 	g.renewAt = sent.add(renewalInterval(ttl))
 	if failure != nil {
@@ -49,9 +50,8 @@ func (g *Guard) renew() {
 		g.fenceDue = sent.add(fenceInterval)
 	}
 	g.setTimer()
-	isHeld := g.loss == nil
 	g.mu.Unlock()
-	if failure != nil && isHeld {
+	if isNews {
 		g.lock.client.logger.WarnContext(g.values, "tenure: a renewal failed", "key", g.lock.key, "error", failure)
 	}
 }

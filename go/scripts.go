@@ -6,10 +6,8 @@ package tenure
 import (
 	"context"
 	_ "embed" // for the scripts
-	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -105,84 +103,6 @@ func (l *Lock) sendRelease(ctx context.Context, r *release) (reply, error) {
 	}
 	args := []string{r.token, "", "", "", tombstone, cooling, coolingMillis, r.entry}
 	return l.client.run(ctx, maxLimit, releaseScript, []string{l.key, l.fence, l.queue}, args)
-}
-
-// run sends a script once. Only the limit and Close end the request: a request that is cut off may
-// still arrive, and costs its connection.
-func (c *Client) run(ctx context.Context, limit time.Duration, s script, keys, args []string) (reply, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
-	defer cancel()
-	defer context.AfterFunc(c.closed, cancel)()
-
-	// The scripts are faster without empty arguments at the end.
-	for args[len(args)-1] == "" {
-		args = args[:len(args)-1]
-	}
-	request := strconv.FormatUint(c.requests.Add(1), 10)
-	answer, err := c.eval(ctx, "evalsha", s.hash, keys, request, args)
-	if redis.HasErrorPrefix(err, "NOSCRIPT") {
-		answer, err = c.eval(ctx, "eval", s.text, keys, request, args)
-	}
-	if err != nil {
-		return nil, c.explain(ctx, err, limit)
-	}
-	fields := flatten(answer)
-	if short, isShort := answer.(string); isShort {
-		number, rest, _ := strings.Cut(short, " ")
-		fields = reply{number, s.usual, rest}
-	}
-	if fields.text(0) != request {
-		return nil, errors.New("the reply belongs to another request")
-	}
-	return fields[1:], nil
-}
-
-func (c *Client) eval(ctx context.Context, command, script string, keys []string, request string, args []string) (any, error) {
-	words := make([]any, 0, 4+len(keys)+len(args))
-	words = append(words, command, script, strconv.Itoa(len(keys)))
-	for _, key := range keys {
-		words = append(words, key)
-	}
-	words = append(words, request)
-	for _, arg := range args {
-		words = append(words, arg)
-	}
-	cmd := redis.NewCmd(ctx, words...)
-	cmd.SetFirstKeyPos(3)
-	if err := c.server.Process(ctx, sentOnce{cmd}); err != nil {
-		return nil, err
-	}
-	return cmd.Val(), nil
-}
-
-// sentOnce keeps go-redis from repeating a command whose reply was lost. The first copy could arrive
-// after the release, and a second release would report the lock as lost.
-type sentOnce struct{ *redis.Cmd }
-
-func (sentOnce) NoRetry() bool { return true }
-
-// explain returns the error of a failed request, and has a cluster look for a new primary.
-func (c *Client) explain(ctx context.Context, err error, limit time.Duration) error {
-	if cluster, isCluster := c.server.(*redis.ClusterClient); isCluster && c.closed.Err() == nil {
-		cluster.ReloadState(ctx)
-	}
-	// Callers must not take the end of this context for that of their own.
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return fmt.Errorf("no answer within %v: %v", limit, err)
-	}
-	return err
-}
-
-func flatten(answer any) reply {
-	list, isList := answer.([]any)
-	if !isList {
-		return reply{fmt.Sprint(answer)}
-	}
-	var fields reply
-	for _, item := range list {
-		fields = append(fields, flatten(item)...)
-	}
-	return fields
 }
 
 func millis(span time.Duration) string { return strconv.FormatInt(span.Milliseconds(), 10) }

@@ -77,7 +77,7 @@ func (w *waiters) listenFor(ctx context.Context, key string) bool {
 	isSubscribed, isListening := w.isSubscribed[primary]
 	if !isListening {
 		w.isSubscribed[primary] = false
-		w.client.background(func() { w.listen(primary) })
+		w.client.tasks.start(func() { w.listen(primary) })
 	}
 	return isSubscribed
 }
@@ -122,9 +122,10 @@ func (w *waiters) receive(primary redis.UniversalClient, subscription *redis.Pub
 		case !errors.Is(err, os.ErrDeadlineExceeded) || isAnswerDue:
 			return err
 		case w.areThereAny():
-			// Nothing else would show that the connection has died silently.
+			// Nothing else would show that the connection has died silently. PING would need one
+			// more permission.
 			isAnswerDue = true
-			if err := subscription.Ping(ctx); err != nil {
+			if err := subscription.Subscribe(ctx, w.channel); err != nil {
 				return err
 			}
 		}
@@ -136,7 +137,7 @@ func (w *waiters) receive(primary redis.UniversalClient, subscription *redis.Pub
 func (w *waiters) setSubscribed(primary redis.UniversalClient, isSubscribed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !isSubscribed && !w.isSubscribed[primary] {
+	if isSubscribed == w.isSubscribed[primary] {
 		return
 	}
 	w.isSubscribed[primary] = isSubscribed

@@ -59,7 +59,10 @@ func coolingToken(label string) string {
 	return newToken("cooling down")
 }
 
-func isToken(value string) bool { return len(value) > secretDigits && value[secretDigits] == '@' }
+func isToken(value string) bool {
+	secret, _, hasLabel := strings.Cut(value, "@")
+	return hasLabel && len(secret) == secretDigits && strings.Trim(secret, "0123456789abcdef") == ""
+}
 
 // holderOf describes the value at a lock's key, without its secret.
 func holderOf(value string) string {

@@ -1,0 +1,39 @@
+package tenure
+
+import "context"
+
+// bind returns a context that also ends with the lease.
+func (g *Guard) bind(parent context.Context) context.Context {
+	ctx, cancel := context.WithCancelCause(parent)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.loss != nil {
+		cancel(g.loss)
+	}
+	g.cancels = append(g.cancels, cancel)
+	return leaseContext{Context: ctx, guard: g}
+}
+
+// leaseContext reads the clock whenever it is asked. After a stop of the process, the work may run
+// before the timer does.
+type leaseContext struct {
+	context.Context
+	guard *Guard
+}
+
+func (c leaseContext) Done() <-chan struct{} {
+	c.checkClock()
+	return c.Context.Done()
+}
+
+func (c leaseContext) Err() error {
+	c.checkClock()
+	return c.Context.Err()
+}
+
+func (c leaseContext) checkClock() {
+	// Once it has ended, its children ask while the guard is locked.
+	if c.Context.Err() == nil {
+		_ = c.guard.Err()
+	}
+}
