@@ -1,0 +1,121 @@
+package tenure
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// documentedRules returns the rules of a user in docs/acl.md.
+func (w *world) documentedRules(name string) string {
+	page, err := os.ReadFile("../docs/acl.md")
+	w.ok(err)
+	_, rest, isThere := strings.Cut(string(page), "ACL SETUSER "+name+" on >password")
+	w.check(isThere, "docs/acl.md has no user %s", name)
+	rules, _, _ := strings.Cut(rest, "```")
+	return rules
+}
+
+// account creates a user on all servers, and returns its login.
+func (w *world) account(rules string) redis.UniversalOptions {
+	login := w.options
+	login.Username = "app-" + randomHex(8)
+	login.Password = password
+	words := append([]string{"on", ">" + password}, strings.Fields(rules)...)
+	create := func(ctx context.Context, server *redis.Client) error {
+		return server.ACLSetUser(ctx, login.Username, words...).Err()
+	}
+	w.onEachPrimary(create)
+	return login
+}
+
+func (w *world) onEachPrimary(do func(context.Context, *redis.Client) error) {
+	w.Helper()
+	if cluster, isCluster := w.admin.(*redis.ClusterClient); isCluster {
+		w.ok(cluster.ForEachMaster(w.Context(), do))
+		return
+	}
+	w.ok(do(w.Context(), w.admin.(*redis.Client)))
+}
+
+// handOver lets a user wait for some seconds, and then get the lock within the given time.
+func (w *world) handOver(login redis.UniversalOptions, within time.Duration) {
+	w.Helper()
+	guard := w.hold(w.userWith(login, Options{TTL: ttl}).lock)
+	waiter := w.wait(w.Context(), w.userWith(login, Options{TTL: ttl}).lock)
+	time.Sleep(3500 * time.Millisecond)
+	w.ok(guard.Extend(w.Context(), ttl))
+	w.ok(guard.Release(w.Context()))
+	w.ok(w.granted(waiter, within).Release(w.Context()))
+	w.isFree()
+}
+
+func TestTheDocumentedPermissionsSuffice(t *testing.T) {
+	everywhere(t, func(w *world) {
+		rules := w.documentedRules("app")
+		if w.options.IsClusterMode {
+			rules += " +cluster|slots +asking"
+		}
+		login := w.account(rules)
+		w.handOver(login, 0)
+		w.check(w.logged() == "", "it has logged %s", w.logged())
+		w.onEachPrimary(func(ctx context.Context, server *redis.Client) error {
+			denials, err := server.Do(ctx, "acl", "log", 100).Slice()
+			for _, denial := range denials {
+				if strings.Contains(fmt.Sprint(denial), login.Username) {
+					return fmt.Errorf("the server has denied %v", denial)
+				}
+			}
+			return err
+		})
+	})
+}
+
+func TestAUserWithoutChannelsPolls(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.handOver(w.account(w.documentedRules("poller")), shortPoll)
+		w.check(strings.Count(w.logged(), "waiters poll") == 1, "it keeps subscribing: %s", w.logged())
+	})
+}
+
+func TestEvalshaIsOptional(t *testing.T) {
+	onOneServer(t, func(w *world) { w.handOver(w.account(w.documentedRules("app")+" -evalsha"), 0) })
+}
+
+func TestAMissingPermissionEndsTheWaitBeforeAnyGrant(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		login := w.account(w.documentedRules("app") + " -pexpire")
+		_, err := w.userWith(login, Options{}).lock.Acquire(w.deadline(time.Second))
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "pexpire")
+		w.isFree()
+	})
+}
+
+func TestAWrongPasswordEndsTheWaitAndIsNotTold(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		login := w.account("+@all")
+		login.Password += "es"
+		u := w.userWith(login, Options{})
+		_, err := u.lock.Acquire(w.deadline(time.Second))
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "WRONGPASS")
+		w.ok(u.Close())
+	})
+}
+
+// A sentinel has no scripts, and quotes the arguments of a command that it does not know.
+func TestAnUnknownCommandIsReportedWithoutItsArguments(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		mistaken := redis.UniversalOptions{Addrs: sentinel().Addrs[:1]}
+		_, err := w.userWith(mistaken, Options{}).lock.Acquire(w.deadline(time.Second))
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "unknown command")
+		w.check(!strings.Contains(err.Error(), "with args"), "it quotes the arguments: %v", err)
+	})
+}

@@ -1,0 +1,105 @@
+package tenure
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// goroutinesIn returns the stacks that have a function of this name.
+func goroutinesIn(function string) []string {
+	dump := make([]byte, 1<<22)
+	var stacks []string
+	for stack := range strings.SplitSeq(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
+		if strings.Contains(stack, "synctest bubble") && strings.Contains(stack, function) {
+			stacks = append(stacks, stack)
+		}
+	}
+	return stacks
+}
+
+// Any other goroutine that remains fails each test at the end of its bubble.
+func TestAfterCloseNoGoroutineKeyOrEntryRemains(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		waiters := []<-chan outcome{w.wait(w.Context(), u.lock), w.wait(w.Context(), u.lock)}
+		w.check(len(goroutinesIn("(*group).start")) > 0, "the test cannot see the client's goroutines")
+
+		w.ok(u.Close())
+		for _, waiter := range waiters {
+			w.fails((<-waiter).err, ErrClosed)
+		}
+		w.fails(context.Cause(guard.Context()), ErrLost)
+		w.fails(guard.Release(w.Context()), ErrLost)
+		_, err := u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrClosed)
+		w.ok(u.Close())
+
+		w.isFree()
+		w.check(w.admin.Exists(w.Context(), u.lock.queue).Val() == 0, "the queue remains")
+		w.ok(w.admin.Close())
+		synctest.Wait()
+		for _, function := range []string{"(*group).start", "(*relay).serve"} {
+			w.check(len(goroutinesIn(function)) == 0, "these remain: %s", goroutinesIn(function))
+		}
+	})
+}
+
+func TestCloseReleasesTheKeyOfALostGuard(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWith(w.options, Options{TTL: ttl, MaxHold: time.Second})
+		w.lossAfter(w.hold(u.lock))
+		w.ok(u.Close())
+		w.isFree()
+	})
+}
+
+func TestAClientForgetsALostGuardOnceItsKeyHasExpired(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWith(w.options, Options{TTL: ttl, MaxHold: time.Second})
+		guard := w.hold(u.lock)
+		time.Sleep(2 * ttl)
+		w.check(len(u.unreleased()) == 0, "the client keeps the guard")
+		w.ok(u.Close())
+		w.fails(guard.Release(w.Context()), ErrLost)
+	})
+}
+
+func TestCloseGivesUpOnASilentServer(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		w.hold(u.lock)
+		u.set(silence)
+		began := time.Now()
+		w.fails(u.Close(), ErrUnavailable)
+		w.check(time.Since(began) == maxLimit, "Close took %v", time.Since(began))
+	})
+}
+
+func TestEachGuardIsReleasedOnceWhileCloseRaces(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		var keys []string
+		var guards []*Guard
+		for range 50 {
+			key := w.key + randomHex(6)
+			keys = append(keys, key)
+			guards = append(guards, w.hold(u.Lock(key, Options{TTL: ttl})))
+		}
+		var callers sync.WaitGroup
+		for _, guard := range guards {
+			callers.Go(func() { guard.Extend(guard.Context(), ttl) })
+			callers.Go(func() { guard.Release(guard.Context()) })
+			callers.Go(func() { guard.Release(guard.Context()) })
+		}
+		w.ok(u.Close())
+		callers.Wait()
+		w.check(w.admin.Exists(w.Context(), keys...).Val() == 0, "keys remain")
+		w.check(u.count(releaseScript) == len(guards), "%d releases were sent", u.count(releaseScript))
+	})
+}

@@ -1,0 +1,268 @@
+package tenure
+
+// A network between clients on virtual time and real servers.
+//
+// Time in a synctest bubble stands still while a goroutine waits for a real socket. So a relay reads
+// its socket only while a reply is due, and each request takes no virtual time at all.
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// verdict is what the network does with a command.
+type verdict int
+
+const (
+	pass verdict = iota
+	swallow
+	// loseReply lets the server run the command, and then cuts the connection.
+	loseReply
+)
+
+// A fault may block, which delays the command.
+type fault func(command) verdict
+
+func silence(command) verdict { return swallow }
+
+// first gives the first call of the script to the fault, and lets all else pass.
+func first(s script, f fault) fault {
+	var isUsed bool
+	var mu sync.Mutex
+	return func(c command) verdict {
+		mu.Lock()
+		isFirst := c.calls(s) && !isUsed
+		isUsed = isUsed || isFirst
+		mu.Unlock()
+		if isFirst {
+			return f(c)
+		}
+		return pass
+	}
+}
+
+func always(v verdict) fault { return func(command) verdict { return v } }
+
+type command []string
+
+func (c command) calls(s script) bool { return len(c) > 1 && (c[1] == s.hash || c[1] == s.text) }
+
+// network has the connections of one client.
+type network struct {
+	world *world
+
+	mu      sync.Mutex
+	fault   fault
+	isDown  bool
+	dials   int
+	sent    []command
+	running []*relay
+}
+
+func (n *network) set(f fault) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.fault = f
+}
+
+// setDown cuts all connections, and refuses new ones while the network is down.
+func (n *network) setDown(isDown bool) {
+	n.mu.Lock()
+	n.isDown = isDown
+	n.mu.Unlock()
+	n.cut()
+}
+
+func (n *network) cut() {
+	for _, r := range n.relays() {
+		r.client.Close()
+	}
+}
+
+func (n *network) relays() []*relay {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.running)
+}
+
+func (n *network) commands() []command {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.sent)
+}
+
+func (n *network) count(s script) int {
+	return len(slices.DeleteFunc(n.commands(), func(c command) bool { return !c.calls(s) }))
+}
+
+func (n *network) judge(c command) verdict {
+	n.mu.Lock()
+	n.sent = append(n.sent, c)
+	f := n.fault
+	n.mu.Unlock()
+	if f == nil {
+		return pass
+	}
+	return f(c)
+}
+
+func (n *network) dial(_ context.Context, kind, address string) (net.Conn, error) {
+	// Faults spare the sentinels. go-redis asks them under a mutex, and time stands still while
+	// anybody waits for one.
+	if options := n.world.options; options.MasterName != "" && slices.Contains(options.Addrs, address) {
+		n = n.world.newNetwork()
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dials++
+	if n.isDown {
+		return nil, errors.New("the test refuses the connection")
+	}
+	server, err := net.Dial(kind, address)
+	if err != nil {
+		return nil, err
+	}
+	theirs, ours := net.Pipe()
+	r := &relay{
+		network: n,
+		client:  ours,
+		server:  server,
+		replies: bufio.NewReader(server),
+		news:    make(chan struct{}, 1),
+	}
+	n.running = append(n.running, r)
+	go r.serve()
+	return theirs, nil
+}
+
+type relay struct {
+	network        *network
+	client, server net.Conn
+	replies        *bufio.Reader
+	// news says that a command has run, which may have published a message.
+	news         chan struct{}
+	isSubscribed bool
+}
+
+type frame struct {
+	raw   []byte
+	words command
+}
+
+func (r *relay) serve() {
+	// A pipe has no buffer, and a socket has one in each direction.
+	inbox := make(chan frame, 1000)
+	outbox := make(chan []byte, 1000)
+	go r.readCommands(inbox)
+	go func() {
+		for reply := range outbox {
+			r.client.Write(reply)
+		}
+	}()
+	defer close(outbox)
+	defer r.client.Close()
+	defer r.server.Close()
+	for {
+		var reply []byte
+		var err error
+		select {
+		case request, isOpen := <-inbox:
+			if !isOpen {
+				return
+			}
+			reply, err = r.forward(request)
+		case <-r.news:
+			reply, err = r.fetchMessages()
+		}
+		if err != nil {
+			return
+		}
+		if len(reply) > 0 {
+			outbox <- reply
+		}
+	}
+}
+
+func (r *relay) readCommands(inbox chan<- frame) {
+	defer close(inbox)
+	reader := bufio.NewReader(r.client)
+	for {
+		var request frame
+		if request.read(reader) != nil {
+			return
+		}
+		inbox <- request
+	}
+}
+
+func (r *relay) forward(request frame) ([]byte, error) {
+	verdict := r.network.judge(request.words)
+	if verdict == swallow {
+		return nil, nil
+	}
+	if _, err := r.server.Write(request.raw); err != nil {
+		return nil, err
+	}
+	if request.words[0] == "subscribe" {
+		r.isSubscribed = true
+		return r.fetchMessages()
+	}
+	var reply frame
+	err := reply.read(r.replies)
+	r.network.world.spreadNews()
+	if verdict == loseReply {
+		return nil, io.EOF
+	}
+	return reply.raw, err
+}
+
+// fetchMessages returns all that comes before the refusal of an unknown command, which needs no
+// permission.
+func (r *relay) fetchMessages() ([]byte, error) {
+	if !r.isSubscribed {
+		return nil, nil
+	}
+	if _, err := io.WriteString(r.server, "end-of-messages\r\n"); err != nil {
+		return nil, err
+	}
+	var messages []byte
+	for {
+		var message frame
+		err := message.read(r.replies)
+		if err != nil || bytes.Contains(message.raw, []byte("end-of-messages")) {
+			return messages, err
+		}
+		messages = append(messages, message.raw...)
+	}
+}
+
+// read appends one value.
+func (f *frame) read(reader *bufio.Reader) error {
+	line, err := reader.ReadString('\n')
+	if err != nil {
+		return err
+	}
+	f.raw = append(f.raw, line...)
+	size, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
+	if line[0] == '$' && size >= 0 {
+		word := make([]byte, size+2)
+		_, err = io.ReadFull(reader, word)
+		f.raw = append(f.raw, word...)
+		f.words = append(f.words, string(word[:size]))
+	}
+	if line[0] == '%' {
+		size *= 2
+	}
+	for ; strings.Contains("*%>", line[:1]) && size > 0 && err == nil; size-- {
+		err = f.read(reader)
+	}
+	return err
+}

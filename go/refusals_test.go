@@ -1,0 +1,122 @@
+package tenure
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+func TestOpenRefusesWhatItDoesNotOffer(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		n := w.newNetwork()
+		address := w.options.Addrs[0]
+		for reason, options := range map[string]redis.UniversalOptions{
+			"quorum":     {Addrs: []string{address, address, address}},
+			"is missing": {},
+			"in Addrs":   {Addrs: []string{""}},
+			"database 0": {Addrs: []string{address}, IsClusterMode: true, DB: 1},
+		} {
+			options.Dialer = n.dial
+			options.Password = password
+			_, err := Open(options)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, reason)
+		}
+		noSlots := func(context.Context) ([]redis.ClusterSlot, error) { return nil, nil }
+		for reason, model := range map[string]redis.UniversalClient{
+			"Ring":       redis.NewRing(&redis.RingOptions{Dialer: n.dial}),
+			"MasterName": redis.NewFailoverClient(&redis.FailoverOptions{SentinelAddrs: []string{address}, Dialer: n.dial}),
+			"slots":      redis.NewClusterClient(&redis.ClusterOptions{ClusterSlots: noSlots, Dialer: n.dial}),
+		} {
+			defer model.Close()
+			_, err := OpenLike(model)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, reason)
+		}
+		w.check(n.dials == 0, "it has connected")
+	})
+}
+
+func TestOpenLikeReachesTheServersOfItsModel(t *testing.T) {
+	secondDatabase := oneServer()
+	secondDatabase.DB = 2
+	for _, options := range []redis.UniversalOptions{secondDatabase, cluster()} {
+		runWorld(t, options, func(w *world) {
+			client, err := OpenLike(w.admin)
+			w.ok(err)
+			defer client.Close()
+			w.hold(client.Lock(w.key, Options{TTL: ttl}))
+			w.check(w.value() != "", "the lock is elsewhere")
+			w.ok(client.Close())
+			w.isFree()
+		})
+	}
+}
+
+func TestBadKeysAndOptionsAreRefusedWithNothingSent(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		u := w.user()
+		refuses := func(key string, options Options, reason string) {
+			w.Helper()
+			lock := u.Lock(key, options)
+			_, tried := lock.TryAcquire(w.Context())
+			ran := lock.Run(w.Context(), func(context.Context, *Guard) error { return nil })
+			for _, err := range []error{tried, ran} {
+				w.fails(err, ErrInvalid)
+				w.mentions(err, reason)
+			}
+		}
+		for _, key := range []string{
+			"{a}:tenure.fence", "{a}:tenure.queue", "{a}:tenure.shares", "{a}:tenure.run.last",
+			"{a}:7:tenure:fence", "{a}:7:tenure:run.last", "tenure:marker", "tenure:{tenure:marker}:receipt",
+		} {
+			refuses(key, Options{}, "its own data")
+		}
+		refuses("", Options{}, "empty")
+		refuses(strings.Repeat("k", maxKeyBytes+1), Options{}, "maximum")
+		refuses("a{}b", Options{}, "hash tag")
+		refuses(w.key, Options{TTL: -time.Second}, "TTL")
+		refuses(w.key, Options{TTL: 10}, "TTL")
+		refuses(w.key, Options{TTL: minTTL - 1}, "TTL")
+		refuses(w.key, Options{TTL: maxSpan + 1}, "TTL")
+		refuses(w.key, Options{MinHold: -1}, "MinHold")
+		refuses(w.key, Options{MinHold: maxSpan + 1}, "MinHold")
+		refuses(w.key, Options{MaxHold: -1}, "MaxHold")
+		refuses(w.key, Options{MaxHold: maxSpan + 1}, "MaxHold")
+		refuses(w.key, Options{MinHold: time.Hour, MaxHold: time.Minute}, "at most MaxHold")
+		refuses(w.key, Options{Label: strings.Repeat("x", maxLabelBytes+1)}, "label")
+		_, err := u.lock.Acquire(w.deadline(0))
+		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+		w.check(u.dials == 0, "it has connected")
+
+		w.fails(w.hold(u.lock).Extend(w.Context(), 0), ErrInvalid)
+		w.check(u.count(renewScript) == 0, "a bad extension was sent")
+	})
+}
+
+func TestTheLimitsThemselvesAreAccepted(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		options := Options{TTL: maxSpan, MaxHold: maxSpan, Label: strings.Repeat("%", maxLabelBytes)}
+		for _, key := range []string{"{" + w.key + "}:7", w.key + "{ \xff\n"} {
+			guard := w.hold(w.user().Lock(key, options))
+			w.ok(guard.Extend(w.Context(), minTTL))
+			w.ok(guard.Release(w.Context()))
+		}
+	})
+}
+
+func TestDataAtTheKeysOfALockIsReportedAndKept(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		lock := w.user().lock
+		for key, kind := range map[string]error{lock.key: ErrInvalid, lock.fence: ErrUnavailable} {
+			w.ok(w.admin.LPush(w.Context(), key, "data").Err())
+			_, err := lock.Acquire(w.deadline(time.Second))
+			w.fails(err, kind)
+			w.mentions(err, key)
+			w.check(w.admin.LPop(w.Context(), key).Val() == "data", "the data is gone")
+		}
+	})
+}
