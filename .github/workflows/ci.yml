@@ -31,6 +31,10 @@ jobs:
         with:
           # `cargo xtask compat` builds the releases from their commits.
           fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: ${{ matrix.command }}

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::command::{CommandFailure, cargo, run as run_command};
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
-use crate::{cross, page, programs, python, test, tidy};
+use crate::{cross, go, page, programs, python, test, tidy};
 
 /// Runs all steps.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -77,6 +77,7 @@ const WITH_SERVERS: &[(&str, CiStep)] = &[
     ("all", |args| complete(test::all(args))),
     ("compat", |_| complete(programs::compat(&[]))),
     ("python", |args| complete(python::check(args))),
+    ("go", |args| complete(go::check(args))),
 ];
 
 fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFailure> {

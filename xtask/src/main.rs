@@ -9,6 +9,7 @@ mod dependencies;
 mod dist;
 mod flakes;
 mod fuzz;
+mod go;
 mod install;
 mod page;
 mod programs;
@@ -32,6 +33,7 @@ fn main() -> ExitCode {
         "test" => test::run(rest),
         "compat" => programs::compat(rest),
         "python" => python::check(rest),
+        "go" => go::check(rest),
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
@@ -65,7 +67,7 @@ const USAGE: &str = "\
 usage: cargo xtask TASK
 
   ci [--install]                 run all checks for a change, and print their times
-  check [--install]              the same without the tests, compat and python
+  check [--install]              the same without the tests, compat, python and go
   cross [--install]              only its type checks for Windows and macOS
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
@@ -79,6 +81,9 @@ usage: cargo xtask TASK
   compat freeze COMMIT           write the program that uses each public item of a release
   python [--install] [-- ARGS]   lint and type-check all Python, build the package's wheel, and
                                  test it as installed; ARGS are for pytest
+  go [--install] [-- ARGS]       lint all Go, compile its snippets in the documents, and test the
+                                 Go client under the race detector; ARGS are for `go test`
+  go --write-scripts             write the assembled Lua scripts into go/scripts
   fuzz [--seconds N] [--guided] [TARGET]
                                  fuzz the parsers (default: 60 s in total); --guided uses
                                  libFuzzer, which needs a C++ compiler

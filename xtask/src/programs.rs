@@ -1,7 +1,9 @@
 //! `cargo xtask bench`, `compat`, `interop`, `services`, `sim`, `soak failover` and `soak family`:
 //! run programs from other crates.
 
-use crate::command::{self, CommandFailure, cargo};
+use std::process::Command;
+
+use crate::command::{self, CommandFailure, cargo, root};
 use crate::install::{self, InstallOptions};
 use crate::test;
 
@@ -29,6 +31,18 @@ pub(crate) fn soak(name: &str, args: &[String]) -> Result<(), CommandFailure> {
 /// Runs other lock libraries beside tenure with these arguments, except a leading `--install`.
 pub(crate) fn interop(args: &[String]) -> Result<(), CommandFailure> {
     run_with_servers("tenure-interop", args)
+}
+
+/// Builds the program that starts servers, and runs the shared scenarios and the own tests of a
+/// language. Returns the command for it.
+pub(crate) fn scenarios(language: &str) -> Result<Command, CommandFailure> {
+    let mut build = cargo(&["build", "--workspace", "--all-features", "--bin", "tenure-interop"]);
+    // With an example, cargo turns on the features of dev-dependencies as `test --all` does, and so
+    // compiles none of its libraries again.
+    command::run(build.args(["--example", "threads"]))?;
+    let mut driver = Command::new(root().join("target/debug/tenure-interop"));
+    driver.arg(language).current_dir(root());
+    Ok(driver)
 }
 
 /// Prints what works at each service. The test `each_service_keeps_its_promises` does that.

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::command::{CommandFailure, cargo, root, run, run_quietly};
+use crate::command::{CommandFailure, root, run, run_quietly};
 use crate::install::{self, InstallOptions};
+use crate::programs;
 
 /// Takes `[--install] [-- ARGS]`, where `ARGS` are for pytest.
 pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
@@ -20,9 +21,8 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     // Each build has the same version, which pip would take for installed.
     let pip = ["install", "--quiet", "--force-reinstall", "--no-index"];
     run_quietly(tool("pip").args(pip).arg(wheel))?;
-    build_driver()?;
-    let mut driver = Command::new(root().join("target/debug/tenure-interop"));
-    driver.arg("python").env("TENURE_PYTHON", program("python")).current_dir(root());
+    let mut driver = programs::scenarios("python")?;
+    driver.env("TENURE_PYTHON", program("python"));
     if !for_pytest.is_empty() {
         driver.arg("--").args(for_pytest);
     }
@@ -44,14 +44,6 @@ fn build_wheel() -> Result<PathBuf, CommandFailure> {
     maturin.arg("--interpreter").arg(program("python"));
     run(maturin.arg("--out").arg(&wheels))?;
     only_file(&wheels)
-}
-
-/// Builds the program that starts the servers, and runs the shared scenarios and pytest.
-fn build_driver() -> Result<(), CommandFailure> {
-    let mut build = cargo(&["build", "--workspace", "--all-features", "--bin", "tenure-interop"]);
-    // With an example, cargo turns on the features of dev-dependencies as `test --all` does, and so
-    // compiles none of its libraries again.
-    run(build.args(["--example", "threads"]))
 }
 
 fn only_file(directory: &Path) -> Result<PathBuf, CommandFailure> {

@@ -119,6 +119,14 @@ fn python(options: InstallOptions) -> Result<(), CommandFailure> {
     ))
 }
 
+/// Checks that Go is installed. `--install` does not fetch it, and Debian's is too old.
+pub(crate) fn go() -> Result<(), CommandFailure> {
+    if has("go") && has("gofmt") {
+        return Ok(());
+    }
+    Err(CommandFailure::new("the tests need go and gofmt in PATH: install Go 1.26 or later"))
+}
+
 /// Whether the standard library for a target is there, after installing it if that is permitted.
 pub(crate) fn rust_target(options: InstallOptions, target: &str) -> Result<bool, CommandFailure> {
     let print = ["--print", "target-libdir", "--target", target];

@@ -129,7 +129,7 @@ fn has_hump(name: &str) -> bool {
         && letters.any(|c| c.is_ascii_lowercase())
 }
 
-const ROOTS: [&str; 6] = ["bindings/", "crates/", "docs/", "xtask/", "fuzz/", "tests/"];
+const ROOTS: [&str; 7] = ["bindings/", "crates/", "docs/", "go/", "xtask/", "fuzz/", "tests/"];
 
 const EXTENSIONS: [&str; 4] = ["rs", "md", "lua", "sh"];
 
@@ -230,7 +230,7 @@ const DECLARE: [&str; 10] =
     ["fn", "struct", "enum", "trait", "type", "const", "static", "mod", "async", "unsafe"];
 
 /// The extensions of files with code.
-const CODE: [&str; 5] = ["rs", "lua", "toml", "sh", "py"];
+const CODE: [&str; 6] = ["rs", "lua", "toml", "sh", "py", "go"];
 
 #[cfg(test)]
 mod tests {

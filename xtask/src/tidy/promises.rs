@@ -89,17 +89,20 @@ fn names(text: &str) -> impl Iterator<Item = &str> {
     quoted.map(|path| path.rsplit("::").next().unwrap_or(path).trim_end_matches("()"))
 }
 
-/// The names of all functions, in Rust and in Python.
+/// The names of all functions, in Rust, Python and Go.
 fn functions(sources: &[SourceFile]) -> BTreeSet<&str> {
     let rust = sources.iter().filter(|source| source.is(&["rs"]));
     let after_fn = rust.flat_map(|source| source.text.split("fn ").skip(1));
     let python = sources.iter().filter(|source| source.is(&["py"]));
     let after_def = python.flat_map(|source| source.text.split("def ").skip(1));
+    let go = sources.iter().filter(|source| source.is(&["go"]));
+    let after_func = go.flat_map(|source| source.text.split("func ").skip(1));
     after_fn
         .chain(after_def)
+        .chain(after_func)
         .filter_map(|text| {
             let end = text.find(|c: char| !(c.is_alphanumeric() || c == '_'))?;
-            let is_function = text.get(end..)?.starts_with(['(', '<']);
+            let is_function = end > 0 && text.get(end..)?.starts_with(['(', '<']);
             is_function.then(|| text.get(..end)).flatten()
         })
         .collect()
@@ -136,6 +139,13 @@ mod tests {
         let safety = source("SAFETY.md", "1. `test_a`\n2. `test_b`\n3. `test_c`\n");
         let tests = source("test.py", "def test_a():\n    test_c()\nasync def test_b(url):\n");
         assert_eq!(lines(&unproven(&[safety, tests])), [3]);
+    }
+
+    #[test]
+    fn a_test_in_go_proves_a_promise() {
+        let safety = source("SAFETY.md", "1. `TestA`\n2. `TestB`\n");
+        let tests = source("a_test.go", "func TestA(t *testing.T) {\n\tTestB(t)\n}\n");
+        assert_eq!(lines(&unproven(&[safety, tests])), [2]);
     }
 
     #[test]

@@ -1,0 +1,83 @@
+//! `cargo xtask go`: checks all Go code, and tests the Go client at real servers.
+
+mod snippets;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::command::{CommandFailure, root, run, run_quietly};
+use crate::install::conda::{self, CondaPackage};
+use crate::install::{self, InstallOptions};
+use crate::programs;
+
+/// Takes `[--install] [-- ARGS]`, where `ARGS` are for `go test`, or `--write-scripts`.
+pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
+    if args == ["--write-scripts"] {
+        return run(programs::scenarios("go")?.arg("scripts"));
+    }
+    let (options, for_go_test) = InstallOptions::parse(args)?;
+    install::go()?;
+    install::servers::all(options)?;
+    let staticcheck = staticcheck(options)?;
+    check_format()?;
+    for (module, packages) in LINTED {
+        let directory = root().join(module);
+        run(tool("go", &directory).arg("vet").args(packages))?;
+        run(tool(&staticcheck, &directory).args(packages))?;
+    }
+    run(tool("go", &snippets::write_module()?).args(["vet", "./..."]))?;
+    let mut driver = programs::scenarios("go")?;
+    if !for_go_test.is_empty() {
+        driver.arg("--").args(for_go_test);
+    }
+    run(&mut driver)
+}
+
+/// gofmt lists the files that it would change, and succeeds even so.
+fn check_format() -> Result<(), CommandFailure> {
+    let unformatted = run_quietly(tool("gofmt", root()).args(["-l", "go", "interop/go"]))?;
+    if unformatted.is_empty() {
+        return Ok(());
+    }
+    Err(CommandFailure::new(format!("run `gofmt -w` on these files:\n{unformatted}")))
+}
+
+/// Finds the pinned staticcheck, or installs it. One in `PATH` serves without `--install`.
+fn staticcheck(options: InstallOptions) -> Result<PathBuf, CommandFailure> {
+    let directory = root().join("target/tools").join(STATICCHECK.name);
+    let pinned = directory.join("bin/staticcheck");
+    if pinned.is_file() {
+        return Ok(pinned);
+    }
+    let advice = "run `go install honnef.co/go/tools/cmd/staticcheck@2026.1`";
+    if options.install {
+        conda::install(&[&STATICCHECK], &directory, advice)?;
+        return Ok(pinned);
+    }
+    if run_quietly(Command::new("staticcheck").arg("-version")).is_ok() {
+        return Ok("staticcheck".into());
+    }
+    Err(CommandFailure::new(format!("staticcheck is missing; add --install, or {advice}")))
+}
+
+fn tool(program: impl AsRef<Path>, directory: &Path) -> Command {
+    let mut command = Command::new(program.as_ref());
+    // As users build it.
+    command.env("CGO_ENABLED", "0").current_dir(directory);
+    command
+}
+
+/// Modules with their packages. The program for other libraries is left out, since checking it
+/// would compile go-zero and gRPC.
+const LINTED: [(&str, &[&str]); 3] = [
+    ("go", &["./..."]),
+    ("go/gocron", &["./..."]),
+    ("interop/go", &["./address", "./ours", "./soak", "./turns"]),
+];
+
+const STATICCHECK: CondaPackage = CondaPackage {
+    platform: "linux-64",
+    name: "staticcheck-2026.1-hfc2019e_0",
+    sha256: "3ca05aa14ca860d46f7bdc93151828fcd03b9216230eb6926c86f5fd2defdfa8",
+    files: &["bin/staticcheck"],
+};

@@ -1,0 +1,99 @@
+//! Makes a Go module of the snippets in the documents, so that they must compile as printed.
+//!
+//! A snippet that begins with `package` is a whole program. The others are declarations, and those
+//! of one language share a file.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::command::{CommandFailure, root};
+
+/// Returns the module's directory.
+pub(super) fn write_module() -> Result<PathBuf, CommandFailure> {
+    let module = root().join("target/go-snippets");
+    // A snippet that is gone must not be found.
+    drop(fs::remove_dir_all(&module));
+    write(&module.join("go.mod"), "module snippets\n\ngo 1.26.0\n")?;
+    write(&module.join("go.work"), "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n)\n")?;
+    for (language, pages) in PAGES {
+        let mut declarations = HEAD.to_owned();
+        let mut programs = 0;
+        for page in pages {
+            for snippet in read_snippets(&root().join(page))? {
+                if snippet.contains("\npackage ") {
+                    programs += 1;
+                    write(&module.join(format!("{language}{programs}/main.go")), &snippet)?;
+                } else {
+                    declarations.push_str(&snippet);
+                }
+            }
+        }
+        write(&module.join(language).join("snippets.go"), &declarations)?;
+    }
+    Ok(module)
+}
+
+fn read_snippets(page: &Path) -> Result<Vec<String>, CommandFailure> {
+    let text = fs::read_to_string(page).map_err(|error| CommandFailure::at(page, &error))?;
+    let found = snippets(page, &text);
+    if found.is_empty() {
+        return Err(CommandFailure::new(format!("{} has no Go", page.display())));
+    }
+    Ok(found)
+}
+
+/// Each begins with a directive, by which Go's messages name the line in the page.
+fn snippets(page: &Path, text: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    let mut lines = (1..).zip(text.lines());
+    while let Some((fence, _)) = lines.find(|(_, line)| *line == "```go") {
+        let code = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```");
+        let code = code.collect::<Vec<_>>().join("\n");
+        found.push(format!("//line {}:{}\n{code}\n", page.display(), fence + 1));
+    }
+    found
+}
+
+fn write(path: &Path, text: &str) -> Result<(), CommandFailure> {
+    let at_path = |error| CommandFailure::at(path, &error);
+    fs::create_dir_all(path.parent().unwrap_or(path)).map_err(at_path)?;
+    fs::write(path, text).map_err(at_path)
+}
+
+const PAGES: [(&str, [&str; 2]); 2] = [
+    ("english", ["docs/go.md", "README.md"]),
+    ("chinese", ["docs/zh-CN/go.md", "README.zh-CN.md"]),
+];
+
+/// What the declarations import. Go refuses an import that none of them uses.
+const HEAD: &str = r#"package snippets
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/tenure"
+	tenurecron "example.com/tenure/gocron"
+	"github.com/go-co-op/gocron/v2"
+	"github.com/redis/go-redis/v9"
+)
+
+"#;
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::snippets;
+
+    #[test]
+    fn each_go_snippet_is_found_with_its_line() {
+        let text = "# A\n```go\na\n\nb\n```\n```sh\ngo\n```\n```go\nc\n```\n";
+        let found = snippets(Path::new("a.md"), text);
+        assert_eq!(found, ["//line a.md:3\na\n\nb\n", "//line a.md:11\nc\n"]);
+    }
+}
