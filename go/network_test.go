@@ -65,6 +65,8 @@ type network struct {
 	dials   int
 	sent    []command
 	running []*relay
+	// detour, if set, is where the next connection goes.
+	detour string
 }
 
 func (n *network) set(f fault) {
@@ -79,6 +81,12 @@ func (n *network) setDown(isDown bool) {
 	n.isDown = isDown
 	n.mu.Unlock()
 	n.cut()
+}
+
+func (n *network) misleadOnce(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.detour = address
 }
 
 func (n *network) cut() {
@@ -125,6 +133,10 @@ func (n *network) dial(_ context.Context, kind, address string) (net.Conn, error
 	n.dials++
 	if n.isDown {
 		return nil, errors.New("the test refuses the connection")
+	}
+	if n.detour != "" {
+		address = n.detour
+		n.detour = ""
 	}
 	server, err := net.Dial(kind, address)
 	if err != nil {

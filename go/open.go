@@ -56,7 +56,7 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 	switch model := model.(type) {
 	case *redis.Client:
 		given := model.Options()
-		if given.Addr == "FailoverClient" {
+		if usesSentinel(model) {
 			return nil, fmt.Errorf("tenure: %w: a failover client hides its sentinels; call Open "+
 				"with their Addrs and MasterName", ErrInvalid)
 		}
@@ -94,6 +94,12 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 	default:
 		return nil, fmt.Errorf("tenure: %w: cannot copy the settings of a %T; call Open", ErrInvalid, model)
 	}
+}
+
+// usesSentinel knows such a client by the name that go-redis gives it in place of an address.
+func usesSentinel(server redis.UniversalClient) bool {
+	client, isSimple := server.(*redis.Client)
+	return isSimple && client.Options().Addr == "FailoverClient"
 }
 
 // forLocks overrides the settings that a lock cannot leave to its user.

@@ -122,6 +122,9 @@ func (w *waiters) receive(primary redis.UniversalClient, subscription *redis.Pub
 		case !errors.Is(err, os.ErrDeadlineExceeded) || isAnswerDue:
 			return err
 		case w.areThereAny():
+			if w.isAtFormerPrimary(primary) {
+				return errors.New("the sentinels have replaced the primary")
+			}
 			// Nothing else would show that the connection has died silently. PING would need one
 			// more permission.
 			isAnswerDue = true
@@ -130,6 +133,18 @@ func (w *waiters) receive(primary redis.UniversalClient, subscription *redis.Pub
 			}
 		}
 	}
+}
+
+// isAtFormerPrimary reports whether the scripts run at a server that lacks the subscription. After a
+// failover by Sentinel, go-redis moves all connections but those of subscriptions.
+func (w *waiters) isAtFormerPrimary(primary redis.UniversalClient) bool {
+	if !usesSentinel(primary) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(w.client.closed, checkInterval)
+	defer cancel()
+	subscribers, err := primary.PubSubNumSub(ctx, w.channel).Result()
+	return err == nil && subscribers[w.channel] == 0
 }
 
 // setSubscribed has all waiters ask again after a change. Without a subscription they may have
