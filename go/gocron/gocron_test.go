@@ -1,0 +1,164 @@
+package gocron
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"example.com/tenure"
+	"github.com/go-co-op/gocron/v2"
+	"github.com/google/uuid"
+	"github.com/jonboulle/clockwork"
+	"github.com/redis/go-redis/v9"
+)
+
+func TestMain(m *testing.M) {
+	address := os.Getenv("TENURE_TEST_ADDR")
+	if address == "" {
+		fmt.Println("TENURE_TEST_ADDR is not set; `cargo xtask go` starts servers for these tests")
+		os.Exit(1)
+	}
+	// For the examples.
+	os.Setenv("REDIS_ADDR", address)
+	m.Run()
+}
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t *testing.T) *tenure.Client {
+	client, err := tenure.Open(redis.UniversalOptions{Addrs: []string{os.Getenv("TENURE_TEST_ADDR")}})
+	ok(t, err)
+	t.Cleanup(func() { ok(t, client.Close()) })
+	return client
+}
+
+// remove ends a key as its TTL would, since the server's clock is the real one.
+func remove(t *testing.T, key string) {
+	server := redis.NewClient(&redis.Options{Addr: os.Getenv("TENURE_TEST_ADDR")})
+	defer server.Close()
+	ok(t, server.Del(t.Context(), key).Err())
+}
+
+// reporting tells when a scheduler has released the lock after a run.
+type reporting struct {
+	gocron.Locker
+	finished chan<- struct{}
+}
+
+func (r reporting) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	lock, err := r.Locker.Lock(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	return reportingLock{lock, r.finished}, nil
+}
+
+type reportingLock struct {
+	gocron.Lock
+	finished chan<- struct{}
+}
+
+func (r reportingLock) Unlock(ctx context.Context) error {
+	defer func() { r.finished <- struct{}{} }()
+	return r.Lock.Unlock(ctx)
+}
+
+// runsPerPeriod lets three schedulers start an hourly job 150 ms apart on a virtual clock.
+func runsPerPeriod(t *testing.T, minHold time.Duration) [3]int {
+	const lag = 150 * time.Millisecond
+	prefix := rand.Text() + ":"
+	clock := clockwork.NewFakeClock()
+	began := clock.Now()
+	finished := make(chan struct{}, 9)
+	runs := make(chan struct{}, 9)
+	onRefusal := gocron.AfterLockError(func(_ uuid.UUID, _ string, err error) {
+		if !errors.Is(err, tenure.ErrBusy) {
+			t.Error(err)
+		}
+		finished <- struct{}{}
+	})
+	for host := range time.Duration(3) {
+		locker := NewLocker(open(t), prefix, tenure.Options{TTL: time.Minute, MinHold: minHold})
+		scheduler, err := gocron.NewScheduler(gocron.WithClock(clock), gocron.WithDistributedLocker(reporting{locker, finished}))
+		ok(t, err)
+		_, err = scheduler.NewJob(
+			gocron.DurationJob(time.Hour),
+			gocron.NewTask(func() { runs <- struct{}{} }),
+			gocron.WithName("report"),
+			gocron.WithStartAt(gocron.WithStartDateTime(began.Add(time.Hour+host*lag))),
+			gocron.WithEventListeners(onRefusal),
+		)
+		ok(t, err)
+		scheduler.Start()
+		defer scheduler.Shutdown()
+	}
+
+	var counts [3]int
+	for period := range counts {
+		for host := range time.Duration(3) {
+			ok(t, clock.BlockUntilContext(t.Context(), 3))
+			clock.Advance(clock.Until(began.Add(time.Duration(period+1)*time.Hour + host*lag)))
+			<-finished
+		}
+		for len(runs) > 0 {
+			<-runs
+			counts[period]++
+		}
+		remove(t, prefix+"report")
+	}
+	return counts
+}
+
+func TestWithMinHoldAShortJobRunsOnceAPeriod(t *testing.T) {
+	if runs := runsPerPeriod(t, 10*time.Minute); runs != [3]int{1, 1, 1} {
+		t.Errorf("the periods had %v runs", runs)
+	}
+}
+
+func TestWithoutMinHoldEachLateSchedulerRunsItAgain(t *testing.T) {
+	if runs := runsPerPeriod(t, 0); runs != [3]int{3, 3, 3} {
+		t.Errorf("the periods had %v runs", runs)
+	}
+}
+
+func TestOneElectorLeadsUntilItResignsOrLosesItsLease(t *testing.T) {
+	ctx := t.Context()
+	key := rand.Text()
+	a := NewElector(open(t).Lock(key, tenure.Options{TTL: time.Minute}))
+	b := NewElector(open(t).Lock(key, tenure.Options{TTL: time.Minute}))
+	var last int64
+	leads := func(leader, follower *Elector) {
+		t.Helper()
+		for range 2 {
+			ok(t, leader.IsLeader(ctx))
+			if err := follower.IsLeader(ctx); !errors.Is(err, tenure.ErrBusy) || follower.Term() != nil {
+				t.Fatalf("the follower got %v", err)
+			}
+		}
+		if leader.Term().FencingToken() <= last {
+			t.Fatal("the term has no new fencing token")
+		}
+		last = leader.Term().FencingToken()
+	}
+
+	leads(a, b)
+	ok(t, b.Resign(ctx))
+	ok(t, a.Resign(ctx))
+	leads(b, a)
+
+	remove(t, key)
+	// It notices the loss as its next renewal would.
+	if err := b.Term().Extend(ctx, time.Minute); !errors.Is(err, tenure.ErrLost) {
+		t.Fatalf("the leader got %v", err)
+	}
+	leads(a, b)
+}
