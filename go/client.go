@@ -20,7 +20,7 @@ type Client struct {
 	logger  *slog.Logger
 	waiters *waiters
 
-	requests atomic.Uint64
+	requests, answers atomic.Uint64
 	// isProven says that a script has found a primary, and the permissions that a lease needs.
 	isProven atomic.Bool
 	// lacksEvalsha says that the user may only send the whole text of a script.
@@ -58,7 +58,7 @@ func newClient(server redis.UniversalClient, options []ClientOption) *Client {
 // Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
 // once, so stop the work under them first. A MinHold still keeps its lock.
 //
-// It returns [ErrUnavailable] if releases stay unanswered for 2 s. Their keys end with their TTL.
+// It returns [ErrUnavailable] if the server answers no release for 2 s. Those keys end with their TTL.
 func (c *Client) Close() error { return c.close() }
 
 func (c *Client) closeOnce() error {
@@ -69,21 +69,33 @@ func (c *Client) closeOnce() error {
 		guard.abandon("the client was closed")
 	}
 
-	disconnect := sync.OnceFunc(func() {
-		c.endClose()
-		// This also ends the requests that still wait for a reply. Its own error changes nothing.
-		_ = c.server.Close()
-	})
-	patience := time.AfterFunc(maxLimit, disconnect)
-	c.releases.shutAndWait()
-	wasInTime := patience.Stop()
-	disconnect()
+	err := c.awaitReleases()
+	c.endClose()
+	// This also ends the requests that still wait for a reply. Its own error changes nothing.
+	_ = c.server.Close()
 	c.tasks.shutAndWait()
-	if !wasInTime {
-		return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+
-			"stay until their TTL ends", ErrUnavailable)
+	return err
+}
+
+// awaitReleases waits for as long as the server answers, since thousands of releases take a while.
+func (c *Client) awaitReleases() error {
+	done := make(chan struct{})
+	c.tasks.start(func() {
+		c.releases.shutAndWait()
+		close(done)
+	})
+	for {
+		before := c.answers.Load()
+		select {
+		case <-done:
+			return nil
+		case <-time.After(maxLimit):
+		}
+		if c.answers.Load() == before {
+			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+
+				"stay until their TTL ends", ErrUnavailable)
+		}
 	}
-	return nil
 }
 
 // sleep reports false if the client is closed before the time is over.

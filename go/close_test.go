@@ -103,3 +103,23 @@ func TestEachGuardIsReleasedOnceWhileCloseRaces(t *testing.T) {
 		w.check(u.count(releaseScript) == len(guards), "%d releases were sent", u.count(releaseScript))
 	})
 }
+
+func TestCloseWaitsWhileASlowServerAnswers(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		server := w.options
+		server.PoolSize = 1
+		u := w.userWith(server, Options{})
+		var keys []string
+		for range 50 {
+			key := w.key + randomHex(6)
+			keys = append(keys, key)
+			w.hold(u.Lock(key, Options{TTL: ttl}))
+		}
+		u.set(func(command) verdict {
+			time.Sleep(70 * time.Millisecond)
+			return pass
+		})
+		w.ok(u.Close())
+		w.check(w.admin.Exists(w.Context(), keys...).Val() == 0, "keys remain")
+	})
+}

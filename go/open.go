@@ -110,6 +110,8 @@ func forLocks(options redis.UniversalOptions) redis.UniversalOptions {
 	options.ReadTimeout = maxLimit
 	options.WriteTimeout = maxLimit
 	options.DialerRetries = 1
+	// A request that gets a connection at its last moment would only break it, and under load all would.
+	options.PoolTimeout = maxLimit / 2
 	// A replica knows nothing for sure.
 	options.ReadOnly = false
 	options.RouteByLatency = false

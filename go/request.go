@@ -29,6 +29,7 @@ func (c *Client) run(ctx context.Context, limit time.Duration, s script, keys, a
 		c.lookForNewPrimary(ctx)
 		return nil, r.explain(err, limit)
 	}
+	c.answers.Add(1)
 	fields := flatten(answer)
 	if short, isShort := answer.(string); isShort {
 		number, rest, _ := strings.Cut(short, " ")
