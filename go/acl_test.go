@@ -59,7 +59,7 @@ func TestTheDocumentedPermissionsSuffice(t *testing.T) {
 	everywhere(t, func(w *world) {
 		rules := w.documentedRules("app")
 		if w.options.IsClusterMode {
-			rules += " +cluster|slots +asking"
+			rules += " +cluster|slots +cluster|shards +asking"
 		}
 		login := w.account(rules)
 		w.handOver(login, 0)
