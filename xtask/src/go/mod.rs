@@ -27,10 +27,8 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     }
     run(tool("go", &snippets::write_module()?).args(["vet", "./..."]))?;
     let mut driver = programs::scenarios("go")?;
-    if !for_go_test.is_empty() {
-        driver.arg("--").args(for_go_test);
-    }
-    run(&mut driver)
+    // Vet has run. `go test` would repeat it on all dependencies, as built for the race detector.
+    run(driver.args(["--", "-vet=off"]).args(for_go_test))
 }
 
 /// gofmt lists the files that it would change, and succeeds even so.
