@@ -97,6 +97,18 @@ func TestAMissingPermissionEndsTheWaitBeforeAnyGrant(t *testing.T) {
 	})
 }
 
+func TestARefusedUndoIsNotLoggedAsUnanswered(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.userWith(w.account("+@all ~another:*"), Options{})
+		_, err := u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "NOPERM")
+		w.ok(u.Close())
+		w.mentions(w.logged(), "the server has refused a release")
+		w.check(!strings.Contains(w.logged(), "not answered"), "it has logged %s", w.logged())
+	})
+}
+
 func TestAWrongPasswordEndsTheWaitAndIsNotTold(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		login := w.account("+@all")

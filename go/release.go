@@ -36,7 +36,9 @@ func (r *release) repeat(ctx context.Context, expiry instant, first chan<- error
 	}
 	answer, err := r.send(ctx)
 	first <- r.result(answer, err)
-	if err != nil {
+	if wasAnswered(err) {
+		client.logger.WarnContext(ctx, "tenure: the server has refused a release", "key", r.lock.key, "error", err)
+	} else if err != nil {
 		client.logger.WarnContext(ctx, "tenure: a release was not answered", "key", r.lock.key, "error", err)
 	}
 	for pause := minReleasePause; err != nil && !isPermanent(err); pause = min(2*pause, maxReleasePause) {
