@@ -63,7 +63,8 @@ func TestBadKeysAndOptionsAreRefusedWithNothingSent(t *testing.T) {
 			w.Helper()
 			lock := u.Lock(key, options)
 			_, tried := lock.TryAcquire(w.Context())
-			ran := lock.Run(w.Context(), func(context.Context, *Guard) error { return nil })
+			// If the attempt is granted by mistake, a wait without a deadline would hang.
+			ran := lock.Run(w.deadline(time.Second), func(context.Context, *Guard) error { return nil })
 			for _, err := range []error{tried, ran} {
 				w.fails(err, ErrInvalid)
 				w.mentions(err, reason)
