@@ -8,7 +8,7 @@ use tenure_testkit::{
 };
 
 use super::{Restriction, connect, options};
-use crate::{LIMIT, LONG, servers::scripts};
+use crate::{LIMIT, LONG, servers::scripts, wire::renewal::await_renewal};
 
 /// A service, and what it refuses according to its documentation.
 struct Service {
@@ -126,13 +126,8 @@ fn acquire(at: &Offer<'_>) -> String {
 /// The lease is renewed three times, and so outlasts its first TTL.
 fn hold(at: &Offer<'_>) -> String {
     let guard = at.lock(&unique_key("hold")).acquire_within(LIMIT).unwrap();
-    let mut left = guard.valid_for();
     for _ in 0..3 {
-        eventually(LIMIT, "the lease is renewed", || {
-            let before = std::mem::replace(&mut left, guard.valid_for());
-            assert!(left.is_some(), "the lease has ended");
-            left > before
-        });
+        await_renewal(&guard.lease());
     }
     guard.release().unwrap();
     "ok".into()
@@ -144,8 +139,7 @@ fn loss(at: &Offer<'_>) -> String {
     let guard = at.lock(&key).acquire_within(LIMIT).unwrap();
     let other = at.lock(&key);
     // By its first renewal, the key is watched where the service allows that.
-    let first = guard.valid_for();
-    eventually(LIMIT, "the lease is renewed", || guard.valid_for() > first);
+    await_renewal(&guard.lease());
     other.force_release().unwrap();
     let began = Instant::now();
     assert_eq!(guard.lost(), LossReason::Gone);
