@@ -72,6 +72,10 @@ impl Cluster {
     /// Promotes a replica with its primary's consent, which loses no write (`CLUSTER FAILOVER`).
     /// Waits until all live nodes know it as a primary.
     pub fn fail_over(&self, replica: &Server) {
+        // A primary drops its vote if it has not yet reconnected to a replica that has restarted.
+        self.wait_until_known("the replica is connected", &id_of(replica), |node| {
+            node.is_connected
+        });
         self.promote(replica, &["CLUSTER", "FAILOVER"]);
     }
 
@@ -115,13 +119,15 @@ pub(super) struct NodeLine {
     /// The id of its primary, or `-`.
     primary: String,
     epoch: u64,
+    /// Whether the server that printed the line has its own link to this node.
+    is_connected: bool,
     slots: Vec<RangeInclusive<u16>>,
 }
 
 impl NodeLine {
     fn parse(line: &str) -> Option<Self> {
         let words: Vec<_> = line.split(' ').collect();
-        let [id, _address, flags, primary, _ping, _pong, epoch, _link, slots @ ..] = &*words else {
+        let [id, _address, flags, primary, _ping, _pong, epoch, link, slots @ ..] = &*words else {
             return None;
         };
         Some(Self {
@@ -129,6 +135,7 @@ impl NodeLine {
             flags: (*flags).to_owned(),
             primary: (*primary).to_owned(),
             epoch: epoch.parse().ok()?,
+            is_connected: *link == "connected",
             slots: slots.iter().copied().filter_map(slot_range).collect(),
         })
     }

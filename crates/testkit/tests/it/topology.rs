@@ -44,6 +44,25 @@ fn a_cluster_fails_over_by_hand_and_without_its_primary() {
     }
 }
 
+/// A primary sends its vote over its own link to the replica, and reconnects that link on a timer.
+#[test]
+fn a_replica_is_promoted_right_after_its_restart() {
+    let cluster = Cluster::start(ServerKind::Redis88);
+    let replica = cluster.replicas_of("k")[0];
+    for primary in cluster.primaries() {
+        // Now the timer fires once a second, long after the replica is ready.
+        assert!(primary.cmd(&["CONFIG", "SET", "hz", "1"]).is_ok());
+    }
+    replica.restart_empty();
+    eventually(LIMIT, "the replica is in sync", || {
+        replica.cmd(&["INFO", "replication"]).text().unwrap().contains("master_link_status:up")
+    });
+
+    cluster.fail_over(replica);
+
+    assert_eq!(cluster.primary_of("k").port(), replica.port());
+}
+
 #[test]
 #[cfg(feature = "tls")]
 fn a_slot_moves_in_both_ways_with_tls_and_a_password() {
