@@ -1,6 +1,7 @@
 //! `cargo xtask test`: finds the servers, then runs `cargo test`.
 
 pub(crate) mod basic;
+mod failures;
 mod portable;
 pub(crate) mod report;
 mod windows;

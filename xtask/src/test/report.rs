@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::path::PathBuf;
-use std::process::{self, Command, Stdio};
+use std::process::{self, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use super::failures::first_panics;
 use crate::command::{CommandFailure, root};
 
 /// What has happened so far.
 pub(super) struct Report {
     phases: Vec<(&'static str, Duration)>,
     total: Total,
+    /// Each failed test, with its first panic.
+    failures: Vec<String>,
     /// The testkit appends a line for each test that is left out.
     left_out: PathBuf,
 }
@@ -23,7 +26,7 @@ impl Report {
         let left_out = dir.join(format!("left-out-{}", process::id()));
         let created = fs::create_dir_all(dir).and_then(|()| fs::write(&left_out, ""));
         created.map_err(|error| CommandFailure::at(&left_out, &error))?;
-        Ok(Self { phases: Vec::new(), total: Total::default(), left_out })
+        Ok(Self { phases: Vec::new(), total: Total::default(), failures: Vec::new(), left_out })
     }
 
     /// Announces a phase, and measures it.
@@ -42,9 +45,11 @@ impl Report {
         tests: &mut Command,
     ) -> Result<(), CommandFailure> {
         tests.env(LEFT_OUT, &self.left_out);
-        let total = self.phase(name, || run_and_count(tests));
-        let total =
-            total.map_err(|e| CommandFailure::new(format!("cannot run the {name}: {e}")))?;
+        let run = self.phase(name, || run_and_record(tests));
+        let (output, status) =
+            run.map_err(|e| CommandFailure::new(format!("cannot run the {name}: {e}")))?;
+        self.failures.extend(first_panics(&output));
+        let total = Total::of(&output, status.success());
         self.total.passed += total.passed;
         self.total.failed += total.failed;
         Ok(())
@@ -55,6 +60,9 @@ impl Report {
         let left_out = fs::read_to_string(&self.left_out);
         let left_out = left_out.map_err(|error| CommandFailure::at(&self.left_out, &error))?;
         println!("{}", summary(&self.phases, self.total, &left_out, remark));
+        for failure in &self.failures {
+            println!("\n{failure}");
+        }
         if self.total.failed > 0 {
             return Err(CommandFailure::new("tests have failed; their output is above"));
         }
@@ -102,7 +110,7 @@ impl Total {
 }
 
 /// Passes the output on as it comes, since a line of dots may take long to fill.
-fn run_and_count(tests: &mut Command) -> io::Result<Total> {
+fn run_and_record(tests: &mut Command) -> io::Result<(String, ExitStatus)> {
     let mut cargo = tests.stdout(Stdio::piped()).spawn()?;
     let mut pipe = cargo.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
     let mut output = Vec::new();
@@ -117,7 +125,7 @@ fn run_and_count(tests: &mut Command) -> io::Result<Total> {
         io::stdout().write_all(chunk)?;
         io::stdout().flush()?;
     }
-    Ok(Total::of(&String::from_utf8_lossy(&output), cargo.wait()?.success()))
+    Ok((String::from_utf8_lossy(&output).into_owned(), cargo.wait()?))
 }
 
 /// `left_out` has lines with a test, a tab, and what the test needs.
