@@ -43,6 +43,14 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
     command
 }
 
+/// Keeps the testkit's cryptography out of a build of tests that lacks the feature `tls`.
+pub(crate) fn without_tls(mut cargo: Command) -> Command {
+    let mut flags = env::var_os("RUSTFLAGS").unwrap_or_default();
+    flags.push(" --cfg tenure_without_tls");
+    cargo.env("RUSTFLAGS", flags);
+    cargo
+}
+
 /// Runs a program whose output is visible, and returns its exit status as the error.
 pub(crate) fn run(command: &mut Command) -> Result<(), CommandFailure> {
     let shown = shown(command);

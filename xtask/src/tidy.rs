@@ -36,10 +36,11 @@ pub(crate) fn run() -> Result<(), CommandFailure> {
 }
 
 fn check(sources: &[SourceFile]) -> Vec<Finding> {
-    let one_file: [fn(&SourceFile) -> Vec<Finding>; 8] = [
+    let one_file: [fn(&SourceFile) -> Vec<Finding>; 9] = [
         leftovers::left_over,
         paths::of_this_machine,
         crates::wrong_way,
+        crates::features_of_tests,
         docs::silent_about_cancellation,
         docs::lua_without_header,
         shown::elsewhere,

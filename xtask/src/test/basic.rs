@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::report::Report;
 use super::{SUITE, many_at_once};
-use crate::command::{self, CommandFailure, cargo};
+use crate::command::{self, CommandFailure, cargo, without_tls};
 use crate::install::servers;
 
 /// Runs the tests. `args` are for the test programs.
@@ -37,12 +37,16 @@ pub(crate) fn commands(server: &Path) -> [(&'static str, Command); 2] {
     })
 }
 
-/// Every command has the same packages and features, or cargo would compile the dependencies again.
 fn cargo_test() -> Command {
-    let mut test = cargo(&["test", "--profile", "basic", "--no-default-features"]);
-    test.args(["--features", FEATURES]);
-    test.args(PACKAGES.iter().flat_map(|package| ["--package", package]));
-    test
+    with_selection(&["test", "--profile", "basic"])
+}
+
+/// Every command has the same packages and features, or cargo would compile the dependencies again.
+fn with_selection(args: &[&str]) -> Command {
+    let mut command = without_tls(cargo(args));
+    command.args(["--no-default-features", "--features", FEATURES]);
+    command.args(PACKAGES.iter().flat_map(|package| ["--package", package]));
+    command
 }
 
 fn targets() -> Vec<&'static str> {
@@ -63,3 +67,16 @@ const LEFT_OUT: &str = "\
 Not compiled: the tests of TLS, of the dashboard, of faults in real servers and processes, and of
 the project's own tools; the model checkers; and fuzzing beyond the seeds.
 `cargo xtask test --all --install` runs everything. It needs Debian 12 and root.";
+
+#[cfg(test)]
+mod tests {
+    use super::with_selection;
+    use crate::command::run_quietly;
+
+    #[test]
+    fn the_basic_tests_compile_no_cryptography() {
+        let tree = run_quietly(&mut with_selection(&["tree", "--locked"])).unwrap();
+        assert!(tree.contains("tenure-testkit"), "{tree}");
+        assert!(!tree.contains("aws-lc"), "{tree}");
+    }
+}

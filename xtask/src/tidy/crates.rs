@@ -6,14 +6,43 @@ use super::{Finding, SourceFile};
 pub(super) fn wrong_way(source: &SourceFile) -> Vec<Finding> {
     let Some(crate_dir) = source.path.strip_suffix("/Cargo.toml") else { return Vec::new() };
     let known = MAY_USE.iter().find(|(dir, _)| *dir == crate_dir);
-    let mut section = "";
     let mut findings = Vec::new();
-    for (line, text) in source.lines() {
-        if let Some(header) = text.trim().strip_prefix('[') {
-            section = header.trim_end_matches(']');
+    for (line, name) in dependencies(source) {
+        let ours = name == "tenure" || name.starts_with("tenure-");
+        let allowed = known.is_some_and(|(_, may)| may.contains(&name));
+        if ours && !allowed {
+            findings.push(source.finding(line, format!("{crate_dir} must not depend on {name}")));
         }
+    }
+    findings
+}
+
+/// Features of a published crate that name a dev-dependency. Cargo accepts them in the workspace,
+/// but not when it installs the crate.
+pub(super) fn features_of_tests(source: &SourceFile) -> Vec<Finding> {
+    let is_private = source.text.lines().any(|text| text == "publish = false");
+    if !source.path.ends_with("/Cargo.toml") || is_private {
+        return Vec::new();
+    }
+    let dependencies = dependencies(source);
+    let mut findings = Vec::new();
+    for (line, _, text) in in_sections(source).filter(|(_, section, _)| *section == "features") {
+        let strings = text.split('"').skip(1).step_by(2);
+        for (name, _) in strings.filter_map(|string| string.split_once(['?', '/'])) {
+            if !dependencies.iter().any(|(_, known)| *known == name) {
+                let what = format!("a feature must not name the dev-dependency {name}");
+                findings.push(source.finding(line, what));
+            }
+        }
+    }
+    findings
+}
+
+/// The line and the name of each dependency that is not a dev-dependency.
+fn dependencies(manifest: &SourceFile) -> Vec<(usize, &str)> {
+    let mut found = Vec::new();
+    for (line, section, text) in in_sections(manifest) {
         // Includes "target.….dependencies", "build-dependencies" and "dependencies.NAME".
-        let of_tests = section.contains("dev-dependencies");
         let in_table = section.ends_with("dependencies");
         let named = section.rsplit_once("dependencies.").map(|(_, name)| name);
         let header = text.trim_start().starts_with('[');
@@ -22,13 +51,23 @@ pub(super) fn wrong_way(source: &SourceFile) -> Vec<Finding> {
             None if in_table && !header => text.split(['.', '=', ' ']).next().unwrap_or_default(),
             _ => continue,
         };
-        let ours = name == "tenure" || name.starts_with("tenure-");
-        let allowed = known.is_some_and(|(_, may)| may.contains(&name));
-        if ours && !of_tests && !allowed {
-            findings.push(source.finding(line, format!("{crate_dir} must not depend on {name}")));
+        if !section.contains("dev-dependencies") {
+            found.push((line, name));
         }
     }
-    findings
+    found
+}
+
+/// The number, the section and the text of each line that is not a comment.
+fn in_sections(manifest: &SourceFile) -> impl Iterator<Item = (usize, &str, &str)> {
+    let mut section = "";
+    let lines = manifest.lines().filter(|(_, text)| !text.trim_start().starts_with('#'));
+    lines.map(move |(line, text)| {
+        if let Some(header) = text.trim().strip_prefix('[') {
+            section = header.trim_end_matches(']');
+        }
+        (line, section, text)
+    })
 }
 
 /// Crates that are not listed may use none.
@@ -48,8 +87,17 @@ const MAY_USE: [(&str, &[&str]); 11] = [
 
 #[cfg(test)]
 mod tests {
-    use super::wrong_way;
+    use super::{features_of_tests, wrong_way};
     use crate::tidy::testing::{lines, source};
+
+    #[test]
+    fn a_published_feature_that_names_a_dev_dependency_is_found() {
+        let check = |text: &str| lines(&features_of_tests(&source("crates/a/Cargo.toml", text)));
+        let text = "[features]\na = [\"both?/x\", \"b\"]\nb = [\n\"both/x\", \"kit/x\",\n]\n\
+            [dependencies]\nboth = \"1\"\n[dev-dependencies]\nboth = \"1\"\nkit = \"1\"\n";
+        assert_eq!(check(text), [4]);
+        assert!(check(&format!("publish = false\n{text}")).is_empty());
+    }
 
     #[test]
     fn a_dependency_upwards_is_found() {
