@@ -249,11 +249,6 @@ impl Server {
         self.configure(&format!("lacks {command}"), |it| _ = it.removed.insert(command.to_owned()));
     }
 
-    /// Lets it know `MSETEX`, as Redis 8.4 and Valkey 9.1 do.
-    pub fn add_msetex(&self) {
-        self.configure("has msetex", |it| it.has_msetex = true);
-    }
-
     /// `replica-read-only no`.
     pub fn accept_writes_as_replica(&self) {
         self.configure("accepts writes as a replica", |it| it.is_writable_replica = true);

@@ -55,10 +55,6 @@ impl Stage {
             (Some(maintenance), Some(deployment)) => (Vec::new(), address(maintenance, deployment)),
             _ => independent_servers(&world, plan),
         };
-        // Batches are granted in another way there. The runs with many batches have even seeds.
-        if plan.seed % 4 >= 2 {
-            servers.iter().for_each(Server::add_msetex);
-        }
         let claims = Claims { may_close: deployment.is_none(), ..Claims::default() };
         let claims = Rc::new(RefCell::new(claims));
         let mut targets =

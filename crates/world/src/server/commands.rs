@@ -64,7 +64,7 @@ impl Kind {
             | "zrevrangebyscore" => Self::Read,
             "del" | "unlink" | "pexpire" | "persist" | "flushall" | "flushdb" | "swapdb"
             | "zrem" | "zpopmin" | "zremrangebyrank" | "zremrangebyscore" => Self::Write,
-            "set" | "msetex" | "hset" | "rpush" | "zadd" => Self::Grow,
+            "set" | "hset" | "rpush" | "zadd" => Self::Grow,
             "eval" | "evalsha" => Self::Script,
             "hello" | "auth" | "ping" | "select" | "client" | "info" | "time" | "script"
             | "wait" | "asking" | "cluster" | "sentinel" | "subscribe" | "unsubscribe"
@@ -83,8 +83,6 @@ pub(crate) fn keys_of<'a>(name: &str, args: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
     let first = args.get(..1).unwrap_or_default();
     match (name, Kind::of(name)) {
         ("mget" | "exists" | "del" | "unlink", _) => args,
-        // Only scripts call it, with keys whose slots are checked already.
-        ("msetex", _) => args.get(1..2).unwrap_or_default(),
         ("ssubscribe" | "sunsubscribe" | "spublish", _) => first,
         ("keys" | "scan" | "flushall" | "flushdb" | "swapdb", _) => &[],
         (_, Some(Kind::Script)) => {
@@ -138,13 +136,8 @@ impl Redis {
 
     /// Whether the user may call a command; `None` if the server does not know it.
     pub(super) fn is_permitted(&self, name: &str) -> Option<bool> {
-        let is_known = self.kind_of(name).is_some() && !self.settings.removed.contains(name);
+        let is_known = Kind::of(name).is_some() && !self.settings.removed.contains(name);
         is_known.then(|| !self.settings.denied.contains(name))
-    }
-
-    /// `None` for a command that this server's version lacks.
-    fn kind_of(&self, name: &str) -> Option<Kind> {
-        if name == "msetex" && !self.settings.has_msetex { None } else { Kind::of(name) }
     }
 
     /// Makes the checks of Redis, in its order.
@@ -191,7 +184,7 @@ impl Redis {
             }
             None => name != "sentinel",
         };
-        match self.kind_of(name).filter(is_here) {
+        match Kind::of(name).filter(is_here) {
             Some(kind) if !is_removed => Ok(kind),
             _ if self.running.is_some() => {
                 Err("ERR Unknown Redis command called from script".to_owned())

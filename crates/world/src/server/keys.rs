@@ -20,7 +20,6 @@ impl Keyspace {
                 Value::Array(keys.iter().map(|key| get(key).unwrap_or(Value::Nil)).collect())
             }
             ("set", [key, value, options @ ..]) => self.set(db, key, value, options)?,
-            ("msetex", [count, rest @ ..]) => self.msetex(db, whole(count)?, rest)?,
             ("hset" | "rpush", [key, _, ..]) => {
                 let data = Data::Other(if name == "hset" { "hash" } else { "list" });
                 self.put(db, key, Some(Entry { data, ends_ms: None }));
@@ -91,16 +90,6 @@ impl Keyspace {
         }
         self.put(db, key, Some(Entry { data: Data::String(value.to_vec()), ends_ms }));
         Ok(Value::ok())
-    }
-
-    /// Of its options, only `PX` is imitated.
-    fn msetex(&mut self, db: Db, count: u64, words: &[Vec<u8>]) -> Outcome {
-        let length = usize::try_from(2 * count).expect("a small count");
-        let (pairs, options) = words.split_at_checked(length).ok_or(SYNTAX)?;
-        for pair in pairs.chunks(2) {
-            self.set(db, &pair[0], &pair[1], options)?;
-        }
-        Ok(Value::Int(1))
     }
 
     fn delete(&mut self, db: Db, key: &[u8]) -> bool {

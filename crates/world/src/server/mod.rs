@@ -68,8 +68,6 @@ pub(crate) struct Settings {
     pub(crate) denied: BTreeSet<String>,
     /// Commands that the server does not know.
     pub(crate) removed: BTreeSet<String>,
-    /// It knows `MSETEX`, which is younger than the version that it imitates.
-    pub(crate) has_msetex: bool,
     pub(crate) is_writable_replica: bool,
     /// It calls itself standalone, although it is a node of a cluster.
     pub(crate) hides_cluster: bool,

@@ -2,8 +2,6 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use tenure_world::Trouble;
-
 use crate::{frame::Frame, twins::with_each_kind};
 
 /// Each word in lower case is drawn anew.
@@ -121,36 +119,6 @@ fn values_pass_between_lua_and_the_server_alike() {
             ] {
                 twins.eval(script, &["k"]);
             }
-        }
-    });
-}
-
-#[test]
-fn msetex_is_known_carried_out_and_refused_alike() {
-    const MAY_CALL: &str = "return {(pcall(redis.acl_check_cmd, 'MSETEX', '1', KEYS[1], ''))}";
-    const CALL: &str = "return redis.call('MSETEX', '1', KEYS[1], 'z', 'PX', '9000000')";
-    with_each_kind(|servers| {
-        let has_msetex = servers.real.cmd(&["MSETEX", "1", "a", "x"]).error().is_none();
-        if has_msetex {
-            servers.simulated.add_msetex();
-        }
-        let mut twins = servers.greet();
-        twins.eval(MAY_CALL, &["a"]);
-        twins.ask("HSET b field value");
-        for command in ["MSETEX 2 a x b y PX 5000000", "MGET a b", "MSETEX 2 c x c y", "GET c"] {
-            twins.ask(command);
-        }
-        twins.eval(CALL, &["a"]);
-        for key in ["a", "b", "c"] {
-            twins.ask_with(&format!("PTTL {key}"), round_ttl);
-        }
-        servers.prepare("CONFIG SET maxmemory 1");
-        servers.simulated.set_trouble(Some(Trouble::OutOfMemory));
-        twins.eval(CALL, &["a"]);
-        if has_msetex {
-            servers.prepare("ACL SETUSER default -msetex");
-            servers.simulated.deny("msetex");
-            twins.eval("return {redis.acl_check_cmd('MSETEX', '1', KEYS[1], '')}", &["a"]);
         }
     });
 }

@@ -32,23 +32,6 @@ fn batching(world: &World, server: &Server) -> Client {
     client
 }
 
-#[test]
-fn batches_go_on_when_the_permission_for_msetex_is_revoked() {
-    let world = World::new();
-    let server = world.server();
-    server.add_msetex();
-    let alice = batching(&world, &server);
-    let calls = server.calls("msetex");
-    assert!(calls > 0);
-
-    server.deny("msetex");
-    let guards = hold_all(&world, &alice, ["a", "b"]);
-
-    assert!(server.has_received(|it| it.runs("acquire_batch") && it.reply.error().is_none()));
-    assert_eq!(server.calls("msetex"), calls);
-    assert_eq!(server.get("b").as_deref(), Some(guards[1].token().as_str()));
-}
-
 /// A key has become forbidden while it was held, so the batch with its release is refused.
 #[test]
 fn no_request_overtakes_one_of_a_refused_batch() {
