@@ -228,6 +228,13 @@ impl Server {
         self.configure(&format!("has the trouble {trouble:?}"), |it| it.trouble = trouble);
     }
 
+    /// Lets each command occupy its one thread for this long, so that requests queue. The default is
+    /// zero. A command with several keys counts once for each, and a script also pays for the
+    /// commands that it calls.
+    pub fn set_cost(&self, cost: Duration) {
+        self.configure(&format!("takes {cost:?} for a command"), |it| it.cost = nanos(cost));
+    }
+
     /// Demands this password of new connections.
     pub fn require_password(&self, password: &str) {
         self.configure("requires a password", |it| it.password = Some(password.to_owned()));
@@ -376,6 +383,12 @@ impl Server {
     #[must_use]
     pub fn scripts(&self) -> usize {
         self.calls("eval") + self.calls("evalsha")
+    }
+
+    /// The time that it has spent on commands; see [`Server::set_cost`].
+    #[must_use]
+    pub fn busy_time(&self) -> Duration {
+        Duration::from_nanos(self.state().busy_time)
     }
 
     /// The number of connections that it takes for open.

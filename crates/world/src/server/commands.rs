@@ -128,6 +128,7 @@ impl Redis {
             self.admit(from, kind, &name, &full_name, args)?;
             if from != OPERATOR {
                 *self.calls.entry(full_name.clone()).or_default() += 1;
+                self.busy_time += self.settings.cost * keys_of(&name, args).len().max(1) as u64;
             }
             self.carry_out(from, kind, &full_name, args)
         });

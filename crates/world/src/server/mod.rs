@@ -11,6 +11,7 @@ mod info;
 mod journal;
 pub(crate) mod keys;
 pub(crate) mod keyspace;
+mod load;
 mod pubsub;
 mod replication;
 pub(crate) mod resp;
@@ -30,6 +31,7 @@ use self::{
     cluster::ClusterNode,
     commands::Kind,
     keyspace::{Entry, Keyspace},
+    load::Load,
     replication::Replication,
     script::ScriptRun,
     sentinel::SentinelNode,
@@ -78,6 +80,8 @@ pub(crate) struct Settings {
     pub(crate) lag: Nanos,
     /// It has no contact with other servers, though clients reach it.
     pub(crate) is_isolated: bool,
+    /// How long a command takes for each of its keys.
+    pub(crate) cost: Nanos,
     pub(crate) ahead_us: i64,
     pub(crate) drift_ppm: i64,
 }
@@ -94,9 +98,12 @@ pub(crate) struct Redis {
     pub(crate) is_frozen: bool,
     /// Scripts and writes wait until then.
     paused_until: Option<Nanos>,
+    load: Load,
+    /// The cost of all commands so far.
+    pub(crate) busy_time: Nanos,
     ids_drawn: u64,
     pub(crate) run_id: String,
-    /// What has arrived while it is frozen, with the times of sending.
+    /// What has arrived while it is frozen or busy, with the times of sending.
     inbox: VecDeque<(ConnectionId, Packet, Nanos)>,
     sessions: BTreeMap<ConnectionId, Session>,
     last_client_id: i64,
@@ -129,6 +136,8 @@ impl Redis {
             is_up: false,
             is_frozen: false,
             paused_until: None,
+            load: Load::default(),
+            busy_time: 0,
             ids_drawn: 0,
             run_id: String::new(),
             inbox: VecDeque::new(),
@@ -166,6 +175,7 @@ impl Redis {
         self.is_up = false;
         self.is_frozen = false;
         self.paused_until = None;
+        self.load = Load::default();
         self.scripts.clear();
         self.replication.replicas.clear();
         // The kernel has accepted the connections of a frozen server.
@@ -242,9 +252,13 @@ impl Redis {
         }
     }
 
-    /// Does what is due, unless the server is frozen or dead.
+    /// Does what is due, unless the server is frozen, dead or busy.
     pub(crate) fn work(&mut self) {
         if !self.is_up || self.is_frozen {
+            return;
+        }
+        self.end_request();
+        if self.load.is_busy() {
             return;
         }
         let now = self.now();
@@ -259,7 +273,9 @@ impl Redis {
             connections.into_iter().for_each(|id| self.serve(id));
         }
         self.end_waits();
-        while let Some((from, packet, sent)) = self.inbox.pop_front() {
+        while !self.load.is_busy()
+            && let Some((from, packet, sent)) = self.inbox.pop_front()
+        {
             match packet {
                 Packet::Open => self.accept(from),
                 Packet::Request(bytes) => {
@@ -296,11 +312,14 @@ impl Redis {
             let kind = Kind::of(&arguments::lower(&words[0]));
             !is_paused || matches!(kind, None | Some(Kind::Read | Kind::Other))
         };
-        while let Some(session) = self.sessions.get_mut(&from)
+        while !self.load.is_busy()
+            && let Some(session) = self.sessions.get_mut(&from)
             && session.wait.is_none()
             && session.commands.front().is_some_and(may_run)
             && let Some(words) = session.commands.pop_front()
         {
+            let busy_before = self.busy_time;
+            let first_output = self.outputs.len();
             let mut received = Received::new(Duration::from_nanos(self.now()), from, &words);
             match self.settings.interceptor.as_mut().and_then(|it| it.0(&received)) {
                 Some(instead) => {
@@ -316,6 +335,10 @@ impl Redis {
             }
             self.story.tell(|| format!("{} #{from} {received}", self.name));
             self.journal.push(received);
+            self.spend(self.busy_time - busy_before, first_output);
+        }
+        if self.load.is_busy() {
+            self.load.waiting.push_back(from);
         }
     }
 

@@ -21,7 +21,7 @@ pub(super) struct Session {
     pub(super) db: Db,
     /// The beginning of a command.
     pub(super) input: Vec<u8>,
-    /// Complete commands that wait behind a pause or a `WAIT`.
+    /// Complete commands that wait behind another request, a pause or a `WAIT`.
     pub(super) commands: VecDeque<Words>,
     pub(super) wait: Option<Wait>,
     /// The replication offset of its last write.

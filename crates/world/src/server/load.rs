@@ -1,0 +1,93 @@
+//! The time that a server's one thread spends on requests.
+//!
+//! A request takes effect when its turn comes. Its replies and messages leave when its cost has
+//! elapsed, and only then does the next request begin.
+
+use std::collections::VecDeque;
+
+use super::{Output, Redis};
+use crate::{network::ConnectionId, time::Nanos};
+
+#[derive(Debug, Default)]
+pub(super) struct Load {
+    /// When the current request ends.
+    busy_until: Option<Nanos>,
+    /// What the server sends then.
+    unsent: Vec<Output>,
+    /// The connections whose commands were read, and wait for the thread.
+    pub(super) waiting: VecDeque<ConnectionId>,
+}
+
+impl Load {
+    pub(super) const fn is_busy(&self) -> bool {
+        self.busy_until.is_some()
+    }
+}
+
+impl Redis {
+    /// Occupies the thread, and holds back the outputs from `first_output` on.
+    pub(super) fn spend(&mut self, cost: Nanos, first_output: usize) {
+        if cost == 0 {
+            return;
+        }
+        let until = self.now() + cost;
+        self.load.busy_until = Some(until);
+        self.load.unsent = self.outputs.split_off(first_output);
+        self.outputs.push(Output::WakeAt(until));
+    }
+
+    /// Ends the current request if its time is over, and goes on with the commands behind it.
+    pub(super) fn end_request(&mut self) {
+        let now = self.now();
+        if self.load.busy_until.take_if(|until| *until <= now).is_some() {
+            self.outputs.append(&mut self.load.unsent);
+        }
+        while !self.load.is_busy()
+            && let Some(connection) = self.load.waiting.pop_front()
+        {
+            self.serve(connection);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use crate::World;
+
+    /// The server's time for attempts at free locks, and how long their callers have waited.
+    fn attempts(clients: usize, keys: usize) -> (Duration, Duration) {
+        let world = World::new();
+        let server = world.server();
+        let mut locks = Vec::new();
+        for nth in 0..clients {
+            let client = world.client("alice", &server.url());
+            drop(world.finish(client.lock("warm").acquire()));
+            locks.extend((0..keys).map(|key| client.lock(format!("{nth}.{key}"))));
+        }
+        world.advance(Duration::from_secs(1));
+        assert_eq!(server.busy_time(), Duration::ZERO);
+
+        server.set_cost(Duration::from_millis(1));
+        let start = |lock: tenure::Lock| world.start(async move { lock.acquire().await });
+        let calls: Vec<_> = locks.into_iter().map(start).collect();
+        let waited = world.until("all return", || calls.iter().all(crate::Task::is_finished));
+        (server.busy_time(), waited)
+    }
+
+    #[test]
+    fn requests_of_different_clients_wait_for_each_other() {
+        let round_trip = Duration::from_micros(200);
+        let (one, _) = attempts(1, 1);
+        assert!(one > Duration::from_millis(1), "{one:?}");
+        assert_eq!(attempts(3, 1), (3 * one, 3 * one + round_trip));
+    }
+
+    #[test]
+    fn a_batch_costs_by_its_work() {
+        let (small, _) = attempts(1, 4);
+        let (large, _) = attempts(1, 16);
+        assert!(large > 2 * small, "{small:?} and {large:?}");
+    }
+}
