@@ -229,11 +229,9 @@ local function not_primary(key)
 return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
 end
 local function raise_lock(lock, ttl)
-if not redis.REDIS_VERSION_NUM or redis.call('PEXPIRE', KEYS[lock], ttl, 'GT') == 0 then
 local has = redis.call('PTTL', KEYS[lock])
 if has < 9007199254740992 then
 redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
-end
 end
 end
 local function raise_fence(fence, fence_ttl)

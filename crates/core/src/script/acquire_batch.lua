@@ -41,37 +41,12 @@ local function are_usual()
     or strings == redis.call('EXISTS', unpack(KEYS, FENCES + 1, FENCES + count))
 end
 
--- Both ways to grant write a fence key before its lock, so that a refusal leaves no lock behind.
-local function grant_together()
-  -- A list that begins at its full size never has to grow.
-  local words = {unpack(KEYS, 1, 2 * count + 2)}
-  local function set_all(px)
-    words[2 * count + 1] = 'PX'
-    words[2 * count + 2] = px
-    redis.call('MSETEX', ARGV[2], unpack(words))
-  end
+if are_usual() then
   for i = 1, count do
-    words[2 * i - 1] = KEYS[FENCES + i]
-    words[2 * i] = ARGV[PROPOSALS + i] or clock
-  end
-  set_all(fence_ttl)
-  for i = 1, count do
-    words[2 * i - 1] = KEYS[i]
-    words[2 * i] = ARGV[TOKENS + i]
-  end
-  set_all(ttl)
-end
-
-local function grant_each()
-  for i = 1, count do
+    -- The fence key comes first, so that a refusal leaves no lock behind.
     redis.call('SET', KEYS[FENCES + i], ARGV[PROPOSALS + i] or clock, 'PX', fence_ttl)
     redis.call('SET', KEYS[i], ARGV[TOKENS + i], 'PX', ttl)
   end
-end
-
-if are_usual() then
-  -- Redis 8.4 and Valkey 9.1 have this command.
-  if may_call('MSETEX', '1', KEYS[1], '') then grant_together() else grant_each() end
   return replies
 end
 

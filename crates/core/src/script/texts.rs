@@ -73,7 +73,7 @@ mod tests {
             for command in commands(script.text) {
                 let is_proved = needed.contains(command.to_ascii_lowercase().as_str());
                 let can_be_missing =
-                    ["PUBSUB", "PUBLISH", "SPUBLISH", "INFO", "MGET", "MSETEX"].contains(&command);
+                    ["PUBSUB", "PUBLISH", "SPUBLISH", "INFO", "MGET"].contains(&command);
                 assert!(is_proved ^ can_be_missing, "{command} in {}", script.name);
             }
         }

@@ -118,14 +118,12 @@ impl Forms {
         *self.0.entry(form).or_default() += 1;
     }
 
-    /// Counts the way in which a batch was granted, from the `INFO commandstats` of its script.
+    /// Counts a batch that was granted as a whole, from the `INFO commandstats` of its script.
     pub(crate) fn count_batch(&mut self, statistics: &str) {
         let has_called = |command: &str| statistics.contains(&format!("cmdstat_{command}:"));
-        if has_called("msetex") {
-            self.add(BATCH_BY_MSETEX);
-        } else if has_called("set") && !has_called("getrange") {
+        if has_called("set") && !has_called("getrange") {
             // A batch that takes its locks one by one reads each with GETRANGE.
-            self.add(BATCH_BY_SET);
+            self.add(FREE_BATCH);
         }
     }
 
@@ -158,8 +156,7 @@ fn released(release: &Release, next: Next) -> &'static str {
     }
 }
 
-pub(crate) const BATCH_BY_MSETEX: &str = "a batch of free locks: MSETEX";
-pub(crate) const BATCH_BY_SET: &str = "a batch of free locks: SET";
+pub(crate) const FREE_BATCH: &str = "a batch of free locks";
 
 /// The forms that the sequences with shares must reach.
 pub(crate) const FORMS_OF_SHARES: [&str; 16] = [

@@ -88,19 +88,6 @@ impl Node {
         assert!(self.cmd(&["FLUSHALL"]).is_ok());
     }
 
-    /// Whether the server knows the command under this name.
-    pub(crate) fn knows(&mut self, command: &str) -> bool {
-        self.cmd(&["COMMAND", "INFO", command]).array()[0] != Value::Nil
-    }
-
-    /// Grants or revokes the permission for `MSETEX`, if the server has that command.
-    pub(crate) fn permit_msetex(&mut self, is_permitted: bool) {
-        if self.knows("MSETEX") {
-            let rule = if is_permitted { "+msetex" } else { "-msetex" };
-            assert!(self.cmd(&["ACL", "SETUSER", "default", rule]).is_ok());
-        }
-    }
-
     /// The identity of the server.
     pub(crate) fn identity(&mut self) -> ServerIdentity {
         let info = self.cmd(&["INFO"]);

@@ -10,7 +10,7 @@ use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
 use tenure_testkit::{Need, ServerKind, Value, needs, scale};
 
-use crate::forms::{BATCH_BY_MSETEX, BATCH_BY_SET, FORMS, FORMS_OF_SHARES, Forms};
+use crate::forms::{FORMS, FORMS_OF_SHARES, FREE_BATCH, Forms};
 use crate::listeners::{Listeners, Received};
 use crate::model::Model;
 use crate::node::{self, Command, Node};
@@ -81,10 +81,7 @@ fn does_as_the_model(kind: ServerKind) {
     }
     let forms = compare(kind, &sequences(), scale(3_334, 100_000));
     forms.assert_often(&FORMS, kind);
-    forms.assert_often(&[BATCH_BY_SET], kind);
-    if kind != ServerKind::Redis70 {
-        forms.assert_often(&[BATCH_BY_MSETEX], kind);
-    }
+    forms.assert_often(&[FREE_BATCH], kind);
 }
 
 /// The sequences are the same on every run, except in a soak.
@@ -176,8 +173,6 @@ impl<'a> Pair<'a> {
     /// Runs the steps on a new node and on a new model.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<(), String> {
         self.node.reset();
-        // A server with the command runs both ways to grant a batch.
-        self.node.permit_msetex(steps.len().is_multiple_of(2));
         self.model = Model::new(&self.locks, self.identity.clone());
         self.listeners.restore();
         for (number, step) in (1..).zip(steps) {

@@ -3,12 +3,10 @@
 -- Raises the TTL of a lock to at least this. The write also happens if it changes nothing, so that
 -- a replica refuses it, and so that a WAIT behind it has something to wait for.
 local function raise_lock(lock, ttl)
-  -- Since Redis 7, one command is enough if the TTL is shorter. Others return 0, as for no TTL.
-  if not redis.REDIS_VERSION_NUM or redis.call('PEXPIRE', KEYS[lock], ttl, 'GT') == 0 then
-    local has = redis.call('PTTL', KEYS[lock])
-    if has < 9007199254740992 then -- beyond 2^53 Lua would round it
-      redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
-    end
+  -- PEXPIRE's option GT would save this read, but a replica with Redis 6 rejects it.
+  local has = redis.call('PTTL', KEYS[lock])
+  if has < 9007199254740992 then -- beyond 2^53 Lua would round it
+    redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
   end
 end
 

@@ -85,31 +85,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "+ i], 'PX', fence_ttl)",
     ),
     Mutant(
-        "MSETEX gives all free locks to the first caller",
-        ACQUIRE,
-        "words[2 * i] = ARGV[TOKENS + i]",
-        "words[2 * i] = ARGV[TOKENS + 1]",
-    ),
-    Mutant(
-        "MSETEX knows the first proposal alone",
-        ACQUIRE,
-        "words[2 * i] = ARGV[PROPOSALS + i]",
-        "words[2 * i] = ARGV[PROPOSALS + 1]",
-    ),
-    Mutant("MSETEX writes no number", ACQUIRE, "set_all(fence_ttl)", ""),
-    Mutant(
-        "MSETEX gives locks the TTL of their numbers",
-        ACQUIRE,
-        "set_all(ttl)",
-        "set_all(fence_ttl)",
-    ),
-    Mutant(
-        "a batch calls MSETEX without permission",
-        ACQUIRE,
-        "return is_known and is_permitted",
-        "return is_known",
-    ),
-    Mutant(
         "a batch releases a lock twice",
         RELEASE,
         "1, count)) == count then",

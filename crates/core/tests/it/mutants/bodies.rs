@@ -65,13 +65,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant("renew reports only its first lease", &["renew"], "next(failures)", "failures[1]"),
     Mutant("renew lowers", &["renew"], RAISES, "redis.call('PEXPIRE', KEYS[lock], ttl)"),
     Mutant("renew raises nothing", &["renew"], RAISES, ""),
-    Mutant("renew lowers at once", &["renew"], "ttl, 'GT') == 0", "ttl) == 0"),
-    Mutant(
-        "renew raises no shorter TTL",
-        &["renew"],
-        "'PEXPIRE', KEYS[lock], ttl, 'GT'",
-        "'EXISTS', KEYS[lock]",
-    ),
     Mutant(
         "renew always keeps the number",
         &["renew"],

@@ -12,13 +12,6 @@ fn ask(node: &mut Node, ops: &[Op]) -> Vec<MemberReply> {
     read_batch(&batch, 7, node.pipeline(&[command]).remove(0)).unwrap()
 }
 
-fn at(name: &str, mut op: Op) -> Op {
-    if let Op::Acquire { key, .. } | Op::Release { key, .. } = &mut op {
-        *key = LockKey::new(name).unwrap();
-    }
-    op
-}
-
 #[test]
 fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
     for kind in Node::kinds() {
@@ -66,20 +59,9 @@ fn cycle(node: &mut Node) -> String {
 }
 
 #[test]
-fn two_commands_grant_a_batch_where_the_server_has_msetex() {
+fn a_user_without_mget_is_never_refused() {
     for kind in Node::kinds() {
         let mut node = Node::start(kind);
-        let expected = if node.knows("MSETEX") { "_msetex:calls=2," } else { "_set:calls=6," };
-        let statistics = cycle(&mut node);
-        assert!(statistics.contains(expected), "{kind}: {statistics}");
-    }
-}
-
-#[test]
-fn a_user_without_the_optional_commands_is_never_refused() {
-    for kind in Node::kinds() {
-        let mut node = Node::start(kind);
-        node.permit_msetex(false);
         assert!(node.cmd(&["ACL", "SETUSER", "default", "-mget"]).is_ok());
         assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
         assert_eq!(node.cmd(&["ACL", "LOG"]).array().len(), 0, "{kind}");
@@ -89,11 +71,7 @@ fn a_user_without_the_optional_commands_is_never_refused() {
 #[test]
 fn a_batch_does_without_renamed_commands() {
     for kind in Node::kinds() {
-        let mut arguments = vec!["--rename-command", "MGET", "other-mget"];
-        if Node::start(kind).knows("MSETEX") {
-            arguments.extend(["--rename-command", "MSETEX", "other-msetex"]);
-        }
-        let mut node = Node::start_with(kind, &arguments);
+        let mut node = Node::start_with(kind, &["--rename-command", "MGET", "other-mget"]);
         assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
     }
 }
@@ -105,7 +83,7 @@ fn a_batch_calls_no_optional_command_where_scripts_cannot_check_permissions() {
         let mut node = Node::start(kind);
         node.load(|script| format!("{AS_BEFORE_REDIS_7}{}", script.text));
         let statistics = cycle(&mut node);
-        assert!(!statistics.contains("_mget") && !statistics.contains("_msetex"), "{kind}");
+        assert!(!statistics.contains("_mget"), "{kind}");
     }
 }
 

@@ -17,7 +17,7 @@ local function wrapped(call)
   end
 end
 local redis = {call = wrapped(real.call), pcall = wrapped(real.pcall)}
-redis.error_reply, redis.REDIS_VERSION_NUM = real.error_reply, real.REDIS_VERSION_NUM
+redis.error_reply = real.error_reply
 ";
 
 #[test]

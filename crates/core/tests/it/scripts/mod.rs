@@ -6,6 +6,7 @@ mod batch;
 mod dialects;
 mod fence;
 mod notification;
+mod propagation;
 mod queue;
 mod quorum;
 mod records;
@@ -74,6 +75,14 @@ fn put(node: &mut Node, before: &[Seen]) {
 
 fn lock() -> LockKey {
     LockKey::new("order:7").unwrap()
+}
+
+/// The same acquisition or release for another lock.
+fn at(name: &str, mut op: Op) -> Op {
+    if let Op::Acquire { key, .. } | Op::Release { key, .. } = &mut op {
+        *key = LockKey::new(name).unwrap();
+    }
+    op
 }
 
 /// The token of the caller.

@@ -48,10 +48,6 @@ fn a_missing_permission_is_reported_before_the_work_or_worked_around() {
         let server = Server::builder(kind).tcp().start();
         thread::scope(|scope| {
             for command in commands() {
-                // An ACL cannot name a command that the server lacks.
-                if command == "msetex" && kind == ServerKind::Redis70 {
-                    continue;
-                }
                 let server = &server;
                 scope.spawn(move || without(kind, server, &command));
             }
