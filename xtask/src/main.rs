@@ -14,6 +14,7 @@ mod install;
 mod page;
 mod programs;
 mod python;
+mod readme;
 mod soak;
 mod test;
 mod tidy;
@@ -34,6 +35,7 @@ fn main() -> ExitCode {
         "compat" => programs::compat(rest),
         "python" => python::check(rest),
         "go" => go::check(rest),
+        "readme" => readme::check(rest),
         "fuzz" => fuzz::run(rest),
         "soak" => match rest.split_first() {
             Some((first, rest)) if first == "flakes" => flakes::run(rest),
@@ -67,7 +69,7 @@ const USAGE: &str = "\
 usage: cargo xtask TASK
 
   ci [--install]                 run all checks for a change, and print their times
-  check [--install]              the same without the tests, compat, python and go
+  check [--install]              the same without the tests, compat, python, go and readme
   cross [--install]              only its type checks for Windows and macOS
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
@@ -84,6 +86,8 @@ usage: cargo xtask TASK
   go [--install] [-- ARGS]       lint all Go, compile its snippets in the documents, and test the
                                  Go client under the race detector; ARGS are for `go test`
   go --write-scripts             write the assembled Lua scripts into go/scripts
+  readme                         run each install command of the README without optimization,
+                                 and hold a lock with the result
   fuzz [--seconds N] [--guided] [TARGET]
                                  fuzz the parsers (default: 60 s in total); --guided uses
                                  libFuzzer, which needs a C++ compiler
