@@ -10,6 +10,7 @@
 //! work, and writes back one less. Two workers that do this at the same moment read the same
 //! number, and both write the same number back: two pieces sold, one taken off. That is how shops
 //! oversell; `--without-lock` shows it. With the lock around the sale it does not happen.
+//! A customer waits for the lock for a second at most, and is then turned away.
 //!
 //! One more thing is shown, and it is the one that most tutorials leave out. A worker can be paused
 //! (by a full disk, a suspended machine, a long garbage collection) for longer than its lease, and

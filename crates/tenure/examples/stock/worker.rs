@@ -10,7 +10,7 @@ use std::{
 };
 
 use tenure::{
-    Lease, LockOptions, Renewal, RunError,
+    AcquireError, Lease, LockOptions, Renewal, RunError,
     blocking::{Client, Lock},
 };
 
@@ -21,6 +21,9 @@ pub(crate) const IN_A_CREW: u32 = 4;
 
 /// Customers of each worker: together they want more than there is.
 const CUSTOMERS: u32 = 10;
+
+/// How long a customer waits for the lock. Without a deadline, a rush would pile up requests.
+const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// What a worker does between read and write: wrapping the piece, say. It makes races show.
 const WORK: Duration = Duration::from_millis(1);
@@ -64,8 +67,8 @@ impl Crew {
     pub(crate) fn work(&self) -> Result<(), Box<dyn Error>> {
         // One client is enough for a process, whatever the number of threads and locks.
         let client = Client::connect(&self.server)?;
-        // The key names what is protected. By default waiting has no limit, and the lease
-        // is renewed in the background for as long as the work goes on.
+        // The key names what is protected. The lease is renewed in the background for as long as
+        // the work goes on.
         let lock = client
             .lock("stock:deduct:sku_1001")
             .with_options(LockOptions::new().ttl(Duration::from_secs(10)));
@@ -86,6 +89,7 @@ impl Crew {
 
     fn worker(&self, lock: &Lock) -> Result<(), Box<dyn Error>> {
         let mut keeper = Line::to(self)?;
+        let lock = lock.clone().max_wait(MAX_WAIT);
         for _ in 0..CUSTOMERS {
             if !self.locked {
                 keeper.sell(None, WORK)?;
@@ -94,6 +98,11 @@ impl Crew {
             // This is all: the work gets the lease, and the lock is released behind it.
             let sale = match lock.run(|lease| keeper.sell(Some(&lease), WORK)) {
                 Ok(sale) => sale,
+                // The work has not run, so the customer can safely try again.
+                Err(RunError::Acquire(AcquireError::TimedOut { .. })) => {
+                    println!("a customer was turned away after {MAX_WAIT:?}");
+                    continue;
+                }
                 // The keeper has the last word on a sale whose lease was lost on the way.
                 Err(RunError::Lost { output: Some(sale), .. }) => sale,
                 // The sale stands; the key ends with its TTL.
