@@ -13,6 +13,7 @@ mod pair;
 mod peers;
 mod program;
 mod python;
+mod sale;
 mod scenarios;
 mod toolchains;
 mod trouble;

@@ -21,6 +21,7 @@ use tokio::task::JoinHandle;
 
 use crate::Trouble;
 use crate::program::{Program, ports};
+use crate::sale::sell;
 use crate::turns::{Usage, take_turns};
 
 /// The name of the library in the arguments. A program that starts ours calls [`obey_orders`] when
@@ -133,6 +134,7 @@ impl OurState {
                 let locks = |key: &str| self.usage.locks(&self.client, key, &self.options);
                 return take_turns(locks, &self.servers, rest).await;
             }
+            ["sale", key, rest @ ..] => return sell(&self.lock(key), rest).await,
             ["block"] => block(),
             [order, key] => return self.obey_at(order, key).await,
             _ => return Err(format!("unknown order {}", words.join(" ")).into()),

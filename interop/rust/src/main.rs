@@ -1,6 +1,7 @@
 //! Holds locks with the lock libraries of Rust. `interop/README.md` describes the orders.
 
 mod libraries;
+mod sale;
 mod turns;
 
 use std::collections::HashMap;
@@ -9,6 +10,7 @@ use std::io::stdin;
 use std::time::Duration;
 
 use self::libraries::{Failure, Library, Lock, connect};
+use self::sale::sell;
 use self::turns::take_turns;
 
 #[tokio::main]
@@ -25,6 +27,7 @@ async fn main() -> Result<(), Failure> {
         let lock = locks.entry(words[1].to_owned()).or_insert_with(|| library.lock(words[1]));
         let answer = match words.as_slice() {
             ["loop", rest @ ..] => take_turns(|key| library.lock(key), &counters, rest).await,
+            ["sale", key, rest @ ..] => sell(|| library.lock(key), rest).await,
             _ => obey(lock, words[0]).await,
         };
         println!("{}", answer.unwrap_or_else(|e| format!("failed {e}").replace('\n', "; ")));

@@ -90,6 +90,6 @@ async fn count(
 }
 
 /// Sleeps without a timer of tokio, which would add up to a millisecond.
-fn sleep(hold: Duration) {
+pub fn sleep(hold: Duration) {
     block_in_place(|| thread::sleep(hold));
 }

@@ -30,6 +30,7 @@ impl Extent {
             BenchRow::CycleFar => (9, 100),
             BenchRow::CycleApart | BenchRow::FiveServers => (11, 100),
             BenchRow::HotKeyFar => (3, 1_500),
+            BenchRow::Sale => (3, 4_000),
             BenchRow::HotKey => (3, 1_000),
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (1, 6_000),
@@ -57,6 +58,7 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
+            BenchRow::Sale => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),
             BenchRow::Burst | BenchRow::Crash => (1, 0),

@@ -27,6 +27,8 @@ impl Load {
             BenchRow::HotKeyFar | BenchRow::HotKey => Self::at_one_lock(16),
             BenchRow::Semaphore | BenchRow::ReadWrite => Self::at_one_lock(50),
             BenchRow::Burst => Self::at_one_lock(100),
+            // Only for the warm-up, in which each process needs a worker.
+            BenchRow::Sale => Self::with_own_locks(HOT_PROCESSES as usize),
             _ => Self::with_own_locks(1),
         }
     }
@@ -78,4 +80,4 @@ pub(super) const HOT_PROCESSES: u32 = 4;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// As long as a short transaction.
-const HOLD_MS: u32 = 2;
+pub(super) const HOLD_MS: u32 = 2;

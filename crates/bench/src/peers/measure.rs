@@ -11,6 +11,7 @@ use super::load::{HOT_PROCESSES, Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
 use super::row::BenchRow;
+use super::sale;
 use super::side::Side;
 use super::stage::{Stage, server_name};
 use crate::Trouble;
@@ -60,7 +61,7 @@ impl Entrant {
     /// Starts the programs and warms them up.
     fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
         let count = match row {
-            BenchRow::HotKeyFar | BenchRow::HotKey => HOT_PROCESSES,
+            BenchRow::HotKeyFar | BenchRow::HotKey | BenchRow::Sale => HOT_PROCESSES,
             BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
             // Its client is in this process.
             BenchRow::Readers => 0,
@@ -108,6 +109,7 @@ impl Entrant {
             BenchRow::Burst => self.burst(),
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
+            BenchRow::Sale => sale::measure(&mut self.programs, stage.only()?, extent.time),
             BenchRow::Readers => readers::measure(stage.only()?, extent),
             BenchRow::Leases => self.leases(stage, extent),
             BenchRow::Crash => {

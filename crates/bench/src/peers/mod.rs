@@ -13,6 +13,7 @@ mod network;
 mod readers;
 mod record;
 mod row;
+mod sale;
 mod side;
 mod stage;
 mod summary;

@@ -18,6 +18,8 @@ pub(super) enum BenchRow {
     Burst,
     /// [`Self::HotKeyFar`] over loopback, like all rows below.
     HotKey,
+    /// Thousands of callers in four processes at one lock, most of which reach their deadlines.
+    Sale,
     /// [`Self::CycleFar`] over loopback.
     CycleApart,
     /// [`Self::PairsFar`] over loopback.
@@ -43,12 +45,13 @@ pub(super) enum BenchRow {
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 16] = [
+    pub(super) const ALL: [Self; 17] = [
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
         Self::Burst,
         Self::HotKey,
+        Self::Sale,
         Self::CycleApart,
         Self::Pairs,
         Self::PairsRedis88,
@@ -76,6 +79,7 @@ impl BenchRow {
             Self::PairsFar => "pairs-far",
             Self::Burst => "burst",
             Self::HotKey => "hot-key",
+            Self::Sale => "sale",
             Self::CycleApart => "cycle-apart",
             Self::Pairs => "pairs",
             Self::PairsRedis88 => "pairs-redis-8.8",
@@ -100,6 +104,7 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
+            Self::Sale => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &LEASES,
             Self::Crash => &[CRASH],
             Self::Semaphore | Self::ReadWrite => {
@@ -221,6 +226,15 @@ const HOT_KEY: [Measure; 7] = [
     only_in_table("share_max_percent", Better::Low, Bilingual("largest share, %", "最大份额，%")),
     SERVER_PER_HOLD,
 ];
+
+pub(super) const SERVER_PER_ROUND: Measure = only_in_table(
+    "server_s",
+    Better::Low,
+    Bilingual("server CPU per round, s", "每轮的服务器 CPU，s"),
+);
+
+pub(super) const UNKNOWN: Measure =
+    only_in_table("unknown", Better::Low, Bilingual("unknown outcomes", "结果未知的次数"));
 
 pub(super) const LONGEST_SCRIPT: Measure =
     only_in_table("script_max_us", Better::Low, Bilingual("longest script, µs", "最长的脚本，µs"));

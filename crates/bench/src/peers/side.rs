@@ -57,6 +57,7 @@ impl Side {
             BenchRow::HotKey | BenchRow::Crash => peer.is_rust(),
             BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => peer.is_rust(),
             BenchRow::FiveServers | BenchRow::FiveServersPairs => peer.kind == PeerKind::Quorum,
+            BenchRow::Sale => peer.name == BASELINE,
             BenchRow::Leases => peer.renews,
             BenchRow::Semaphore | BenchRow::ReadWrite => peer.has_shares,
             BenchRow::Readers => false,

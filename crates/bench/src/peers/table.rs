@@ -77,7 +77,9 @@ fn ahead(record: &RowRecord, measures: &[Measure], language: Language) -> String
     let mut lines = Vec::new();
     for measure in measures {
         let sides = record.ranking_of(measure, TENURE);
-        let better: Vec<&str> = sides.iter().copied().take_while(|side| *side != TENURE).collect();
+        let ours = record.median(measure, TENURE);
+        let differs = |side: &&str| record.median(measure, side).total_cmp(&ours).is_ne();
+        let better: Vec<&str> = sides.into_iter().take_while(differs).collect();
         let title = language.of(measure.title);
         let better = better.join(language.of(Bilingual(", ", "、")));
         lines.push(match language {
@@ -115,6 +117,16 @@ pub(super) fn shown(figure: f64) -> String {
 mod tests {
     use super::*;
     use crate::peers::side::TENURE_PYTHON;
+
+    #[test]
+    fn a_library_with_the_same_figure_is_not_ahead() {
+        let mut figures = RowRecord::default();
+        for side in [BASELINE, TENURE] {
+            figures.add(BenchRow::Sale, side, &[300.0, 1.0, 0.0]);
+        }
+        let table = table(BenchRow::Sale, &figures, Language::English);
+        assert!(table.ends_with("* None is ahead of tenure."), "{table}");
+    }
 
     #[test]
     fn our_packages_are_shown_but_are_not_ahead_of_tenure() {

@@ -1,0 +1,74 @@
+//! More callers than a lock can serve, each of which polls until its deadline.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+use crate::libraries::{Failure, Lock};
+use crate::turns::sleep;
+
+/// Returns the answer to a `sale`, when the last call has ended.
+pub async fn sell(lock: impl Fn() -> Lock, words: &[&str]) -> Result<String, Failure> {
+    let numbers: Vec<u32> = words.iter().map(|word| word.parse()).collect::<Result<_, _>>()?;
+    let [callers, times @ ..] = <[u32; 5]>::try_from(numbers).map_err(|_| "five numbers")?;
+    let [wait, hold, warm_up, time] = times.map(|millis| Duration::from_millis(millis.into()));
+    let start = Instant::now();
+    let measured = start + warm_up..start + warm_up + time;
+    let mut all = JoinSet::new();
+    for caller in 0..callers {
+        let first_call = start + wait * caller / callers;
+        all.spawn(call(lock(), first_call, wait, hold, measured.clone()));
+    }
+    let mut sum = Outcomes::default();
+    for outcomes in all.join_all().await {
+        sum.held += outcomes.held;
+        sum.unknown += outcomes.unknown;
+    }
+    Ok(format!("outcomes {} {}", sum.held, sum.unknown))
+}
+
+#[derive(Default)]
+struct Outcomes {
+    held: u32,
+    unknown: u32,
+}
+
+async fn call(
+    mut lock: Lock,
+    first_call: Instant,
+    wait: Duration,
+    hold: Duration,
+    measured: Range<Instant>,
+) -> Outcomes {
+    let mut outcomes = Outcomes::default();
+    sleep_until(first_call).await;
+    while Instant::now() < measured.end {
+        match buy(&mut lock, wait, hold).await {
+            Ok(true) if measured.contains(&Instant::now()) => outcomes.held += 1,
+            Ok(_) => {}
+            Err(_) => outcomes.unknown += 1,
+        }
+    }
+    outcomes
+}
+
+/// Returns false if the lock was busy for the whole wait.
+async fn buy(lock: &mut Lock, wait: Duration, hold: Duration) -> Result<bool, Failure> {
+    let deadline = Instant::now() + wait;
+    while !lock.try_acquire().await? {
+        tokio::time::sleep(RETRY).await;
+        if Instant::now() >= deadline {
+            return Ok(false);
+        }
+    }
+    sleep(hold);
+    if !lock.release().await? {
+        return Err("lost the lock".into());
+    }
+    Ok(true)
+}
+
+/// Thousands of callers keep the lock busy at this interval. A shorter one only loads the server.
+const RETRY: Duration = Duration::from_millis(200);
