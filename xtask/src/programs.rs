@@ -16,8 +16,10 @@ pub(crate) fn bench(args: &[String]) -> Result<(), CommandFailure> {
 pub(crate) fn compat(args: &[String]) -> Result<(), CommandFailure> {
     let (options, args) = InstallOptions::leading(args);
     test::prepare(options)?;
-    // Not optimized: it only starts other programs.
-    command::run(cargo(&["run", "--quiet", "--package", "tenure-compat", "--"]).args(args))
+    // With the features of `test --all`, as in `scenarios`, so that no library is compiled again.
+    let mut build = cargo(&["build", "--workspace", "--all-features", "--bin", "tenure-compat"]);
+    command::run(build.args(["--example", "threads"]))?;
+    command::run(Command::new(root().join("target/debug/tenure-compat")).args(args))
 }
 
 /// Runs the soak of this name with these arguments, except a leading `--install`.

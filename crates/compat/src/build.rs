@@ -7,7 +7,7 @@ use std::{env, fs};
 use serde_json::Value;
 use tenure_testkit::workspace_dir;
 
-use crate::releases::{RELEASES, Release, work_dir};
+use crate::releases::{Release, work_dir};
 use crate::tool::Tool;
 
 /// Builds a release's command, unless an earlier run has.
@@ -22,26 +22,24 @@ pub(crate) fn released(release: &Release) -> Result<Tool, String> {
     Ok(Tool::new(release.commit, program))
 }
 
-/// Builds the command of the working tree.
+/// Builds the command of the working tree. After `cargo xtask test --all`, this compiles nothing.
 pub(crate) fn today() -> Result<Tool, String> {
-    let [.., latest] = &RELEASES;
-    let mut build = cheapest_build(workspace_dir(), latest.features);
-    // Cargo gives the crates of all these workspaces the same file names, and would take a
-    // release's build for a fresh one of today's older files. Any setting of their own gives
-    // today's crates and build scripts other names.
-    for package in ["tenure-core", "tenure", "tenure-cli"] {
-        build.arg("--config").arg(format!("profile.dev.package.{package}.codegen-units=15"));
-    }
+    let mut build = cargo(workspace_dir());
+    build.args(["build", "--workspace", "--all-features", "--bin", "tenure"]);
+    // With an example, cargo turns on the features of dev-dependencies, as it does for the tests.
+    build.args(["--example", "threads"]);
     let program = work_dir().join("today/tenure");
     keep(&executable(build)?, &program)?;
     Ok(Tool::new("today", program))
 }
 
-/// A build of the command without optimization or debug information. All versions share one target
+/// A build of the command without optimization or debug information. All releases share one target
 /// directory and these settings, so that their common dependencies compile once.
 fn cheapest_build(workspace: &Path, features: &str) -> Command {
     let mut build = cargo(workspace);
     build.args(["build", "-p", "tenure-cli", "--no-default-features", "--features", features]);
+    // Later releases have this feature. Without it, rustix and clap would be compiled once more.
+    build.args(["--features", "rustix/use-libc-auxv"]);
     build.args(["--config", "profile.dev.debug=false"]);
     build.args(["--config", "profile.dev.incremental=false"]);
     build.args(["--config", "profile.dev.package.tenure-core.opt-level=0"]);
@@ -64,6 +62,14 @@ pub(crate) fn output(command: &mut Command) -> Result<String, String> {
         return Err(format!("{command:?}: {}\n{complaint}", output.status));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Extracts a release's files, unless an earlier run has.
+pub(crate) fn ensure_source(release: &Release) -> Result<(), String> {
+    if release.source().is_dir() {
+        return Ok(());
+    }
+    extract(release)
 }
 
 fn extract(release: &Release) -> Result<(), String> {
@@ -89,12 +95,15 @@ fn extract(release: &Release) -> Result<(), String> {
     fs::remove_file(&archive).map_err(|error| format!("{}: {error}", archive.display()))
 }
 
-/// Runs a build, and returns the program that it made.
+/// Runs a build, and returns the command that it made.
 fn executable(mut build: Command) -> Result<PathBuf, String> {
     build.args(["--quiet", "--message-format", "json-render-diagnostics"]);
     let messages = output(build.stderr(Stdio::inherit()))?;
-    let mut messages = messages.lines().filter_map(|line| serde_json::from_str(line).ok());
-    let path = messages.find_map(|message: Value| message["executable"].as_str().map(Into::into));
+    let path = messages
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+        .filter(|message| message["target"]["name"] == "tenure")
+        .find_map(|message| message["executable"].as_str().map(Into::into));
     path.ok_or_else(|| format!("{build:?} made no program"))
 }
 

@@ -8,9 +8,9 @@ use serde_json::Value;
 use tenure_testkit::workspace_dir;
 
 use crate::build::{cargo, output};
-use crate::releases::Release;
+use crate::releases::{Release, work_dir};
 
-/// A release's frozen programs, its examples and the programs in its documents.
+/// The frozen programs of releases, their examples and the programs in their documents.
 #[derive(Debug)]
 pub(crate) struct Package {
     dir: PathBuf,
@@ -18,20 +18,25 @@ pub(crate) struct Package {
 
 impl Package {
     /// Writes the package. It uses the library of the workspace at `root`, with all features that
-    /// the release has. `api` is the text of the frozen program.
-    pub(crate) fn write(release: &Release, root: &Path, api: &str) -> Self {
-        let dir = release.dir().join("programs");
+    /// the last of the releases has. `api` has their frozen lines.
+    pub(crate) fn write(releases: &[Release], root: &Path, api: &str) -> Self {
+        let dir = work_dir().join("programs");
+        // The examples of other releases must not be found.
+        drop(fs::remove_dir_all(&dir));
         fs::create_dir_all(dir.join("src")).expect("make a directory");
         let write = |name: &str, text: &str| fs::write(dir.join(name), text).expect("write a file");
-        write("Cargo.toml", &manifest(release, root));
-        write("src/api.rs", api);
-        write("src/lib.rs", &library(release));
-        let edits = if root == release.source() { &[] } else { release.edits_of_examples };
-        copy_programs(
-            &release.source().join("crates/tenure/examples"),
-            &dir.join("examples"),
-            edits,
-        );
+        write("Cargo.toml", &manifest(releases.last().expect("a release"), root));
+        write("src/api.rs", &format!("fn is_send(_: impl Send) {{}}\n{api}"));
+        let mut library = "mod api;\n".to_owned();
+        for release in releases {
+            let name = format!("release_{}", release.commit);
+            library += &format!("mod {name};\n");
+            write(&format!("src/{name}.rs"), &module(release));
+            let edits = if root == release.source() { &[] } else { release.edits_of_examples };
+            let examples = release.source().join("crates/tenure/examples");
+            copy_programs(&examples, &dir.join("examples"), &format!("{name}_"), edits);
+        }
+        write("src/lib.rs", &library);
         fs::copy(root.join("Cargo.lock"), dir.join("Cargo.lock")).expect("copy the lock file");
         Self { dir }
     }
@@ -99,7 +104,7 @@ fn manifest(release: &Release, root: &Path) -> String {
         r#"[workspace]
 
 [package]
-name = "programs-of-{commit}"
+name = "released-programs"
 edition = "2024"
 
 [dependencies]
@@ -128,18 +133,17 @@ unused = "allow"
 # As in the workspace, so that its builds of C libraries are used.
 [profile.dev]
 debug = "line-tables-only"
-"#,
-        commit = release.commit,
+"#
     )
 }
 
-/// Copies a directory of programs, and replaces texts in them.
-fn copy_programs(from: &Path, to: &Path, edits: &[(&str, &str)]) {
+/// Copies a directory of programs, puts a prefix before their names, and replaces texts in them.
+fn copy_programs(from: &Path, to: &Path, prefix: &str, edits: &[(&str, &str)]) {
     fs::create_dir_all(to).expect("make a directory");
     for entry in fs::read_dir(from).expect("list the examples").flatten() {
-        let copy = to.join(entry.file_name());
+        let copy = to.join(format!("{prefix}{}", entry.file_name().display()));
         if entry.path().is_dir() {
-            copy_programs(&entry.path(), &copy, edits);
+            copy_programs(&entry.path(), &copy, "", edits);
             continue;
         }
         let text = fs::read_to_string(entry.path()).expect("read an example");
@@ -148,10 +152,10 @@ fn copy_programs(from: &Path, to: &Path, edits: &[(&str, &str)]) {
     }
 }
 
-/// The root module: the frozen programs, and a function for each program in the documents.
-fn library(release: &Release) -> String {
+/// A release's module: its `by_hand.rs`, and a function for each program in the documents.
+fn module(release: &Release) -> String {
     let by_hand = release.frozen().join("by_hand.rs");
-    let mut library = format!("mod api;\n#[path = {by_hand:?}]\nmod by_hand;\nuse by_hand::*;\n");
+    let mut module = format!("#[path = {by_hand:?}]\nmod by_hand;\nuse by_hand::*;\n");
     let pages = fs::read_dir(release.source().join("docs")).expect("list the documents");
     let mut pages: Vec<_> = pages.flatten().map(|entry| entry.path()).collect();
     pages.retain(|page| page.extension().is_some_and(|extension| extension == "md"));
@@ -160,7 +164,7 @@ fn library(release: &Release) -> String {
     pages.insert(0, release.source().join("README.md"));
     for page in pages {
         for program in programs_in(&fs::read_to_string(&page).expect("read a document")) {
-            library += &format!(
+            module += &format!(
                 "\n// {}\nconst _: () = {{\n\
                  async fn program() -> Result<(), Box<dyn std::error::Error>> {{\n\
                  {program}Ok(())\n}}\n}};\n",
@@ -168,7 +172,7 @@ fn library(release: &Release) -> String {
             );
         }
     }
-    library
+    module
 }
 
 /// The blocks of Rust in a page, with the lines that rustdoc hides.

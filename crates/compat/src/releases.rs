@@ -1,11 +1,12 @@
 //! The list of releases. `docs/contributing/compatibility.md` says how to add one.
 
+use std::fs;
 use std::path::PathBuf;
 
 use tenure_testkit::workspace_dir;
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 3] = [
+pub(crate) const RELEASES: [Release; 4] = [
     Release {
         commit: "7f74ce7",
         features: "file",
@@ -60,6 +61,13 @@ pub(crate) const RELEASES: [Release; 3] = [
         withdrawn: &[],
         edits_of_examples: &[],
     },
+    Release {
+        commit: "a829bdd8",
+        features: "cron,dashboard,sqlite",
+        store_layout: 2,
+        withdrawn: &[],
+        edits_of_examples: &[],
+    },
 ];
 
 /// Today's clients share a store with those of this layout. They migrate an older one.
@@ -73,7 +81,7 @@ pub(crate) struct Release {
     /// to compile than all the rest.
     pub(crate) features: &'static str,
     store_layout: u32,
-    /// What today's version does not offer: items of the frozen program, metrics and events.
+    /// What today's version does not offer: items, which are not frozen, metrics and events.
     pub(crate) withdrawn: &'static [&'static str],
     /// The upgrade steps that its examples need for that: a text, and its replacement.
     pub(crate) edits_of_examples: &'static [(&'static str, &'static str)],
@@ -84,6 +92,11 @@ impl Release {
     pub(crate) fn is_at_least(&self, commit: &str) -> bool {
         let position = |commit| RELEASES.iter().position(|release| release.commit == commit);
         position(self.commit) >= Some(position(commit).expect("the commit of a release"))
+    }
+
+    pub(crate) fn is_latest(&self) -> bool {
+        let [.., latest] = &RELEASES;
+        self.commit == latest.commit
     }
 
     /// Whether it has `tenure once` and `tenure init`.
@@ -120,9 +133,17 @@ impl Release {
         self.dir().join("source")
     }
 
-    /// The programs in this repository that were written against it.
+    /// The directory of the programs that use what this release introduced.
     pub(crate) fn frozen(&self) -> PathBuf {
         workspace_dir().join("crates/compat/frozen").join(self.commit)
+    }
+
+    /// The text of its `api.rs`.
+    pub(crate) fn frozen_api(&self) -> Result<String, String> {
+        let path = self.frozen().join("api.rs");
+        fs::read_to_string(&path).map_err(|error| {
+            format!("{}: {error}; run `cargo xtask compat freeze {}`", path.display(), self.commit)
+        })
     }
 }
 

@@ -1,7 +1,5 @@
-// Uses each public item of the release 7f74ce7, one a line.
+// Uses each public item that the release 7f74ce7 introduced, one a line.
 // Written by `cargo xtask compat freeze 7f74ce7`; do not edit.
-
-fn is_send(_: impl Send) {}
 
 /* AcquireError: Debug */ const _: () = { fn g() where tenure::AcquireError: std::fmt::Debug {} fn f() { g(); } };
 /* AcquireError: Display */ const _: () = { fn g() where tenure::AcquireError: std::fmt::Display {} fn f() { g(); } };
@@ -9,16 +7,10 @@ fn is_send(_: impl Send) {}
 /* AcquireError: Send */ const _: () = { fn g() where tenure::AcquireError: std::marker::Send {} fn f() { g(); } };
 /* AcquireError: Sync */ const _: () = { fn g() where tenure::AcquireError: std::marker::Sync {} fn f() { g(); } };
 /* AcquireError: Unpin */ const _: () = { fn g() where tenure::AcquireError: std::marker::Unpin {} fn f() { g(); } };
-/* AcquireError::Config */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::Config { .. } = x {} } };
-/* AcquireError::Config can be built */ const _: () = { fn f(x0: tenure::ConfigError) -> tenure::AcquireError { tenure::AcquireError::Config(x0) } };
-/* AcquireError::Config::0 */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::Config { 0: ref y, .. } = x { let _: &tenure::ConfigError = y; } } };
-/* AcquireError::EngineStopped */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::EngineStopped = x {} } };
-/* AcquireError::EngineStopped can be built */ const _: () = { fn f() -> tenure::AcquireError { tenure::AcquireError::EngineStopped } };
 /* AcquireError::NoQuorum */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::NoQuorum { .. } = x {} } };
 /* AcquireError::NoQuorum can be built */ const _: () = { fn f(x0: tenure::NoQuorum) -> tenure::AcquireError { tenure::AcquireError::NoQuorum(x0) } };
 /* AcquireError::NoQuorum::0 */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::NoQuorum { 0: ref y, .. } = x { let _: &tenure::NoQuorum = y; } } };
 /* AcquireError::TimedOut */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::TimedOut { .. } = x {} } };
-/* AcquireError::TimedOut can be built */ const _: () = { fn f(waited: std::time::Duration, holder: tenure::Holder) -> tenure::AcquireError { tenure::AcquireError::TimedOut { waited, holder } } };
 /* AcquireError::TimedOut::holder */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::TimedOut { holder: ref y, .. } = x { let _: &tenure::Holder = y; } } };
 /* AcquireError::TimedOut::waited */ const _: () = { fn f(x: tenure::AcquireError) { if let tenure::AcquireError::TimedOut { waited: ref y, .. } = x { let _: &std::time::Duration = y; } } };
 /* Client */ const _: () = { fn f(x: tenure::Client) { if let tenure::Client { .. } = x {} } };
@@ -85,14 +77,6 @@ fn is_send(_: impl Send) {}
 /* ExtendError: Send */ const _: () = { fn g() where tenure::ExtendError: std::marker::Send {} fn f() { g(); } };
 /* ExtendError: Sync */ const _: () = { fn g() where tenure::ExtendError: std::marker::Sync {} fn f() { g(); } };
 /* ExtendError: Unpin */ const _: () = { fn g() where tenure::ExtendError: std::marker::Unpin {} fn f() { g(); } };
-/* ExtendError::Config */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::Config { .. } = x {} } };
-/* ExtendError::Config can be built */ const _: () = { fn f(x0: tenure::ConfigError) -> tenure::ExtendError { tenure::ExtendError::Config(x0) } };
-/* ExtendError::Config::0 */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::Config { 0: ref y, .. } = x { let _: &tenure::ConfigError = y; } } };
-/* ExtendError::EngineStopped */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::EngineStopped = x {} } };
-/* ExtendError::EngineStopped can be built */ const _: () = { fn f() -> tenure::ExtendError { tenure::ExtendError::EngineStopped } };
-/* ExtendError::NotHeld */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::NotHeld { .. } = x {} } };
-/* ExtendError::NotHeld can be built */ const _: () = { fn f(x0: tenure::LossReason) -> tenure::ExtendError { tenure::ExtendError::NotHeld(x0) } };
-/* ExtendError::NotHeld::0 */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::NotHeld { 0: ref y, .. } = x { let _: &tenure::LossReason = y; } } };
 /* ExtendError::Unconfirmed */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::Unconfirmed { .. } = x {} } };
 /* ExtendError::Unconfirmed can be built */ const _: () = { fn f(x0: tenure::NodeErrors) -> tenure::ExtendError { tenure::ExtendError::Unconfirmed(x0) } };
 /* ExtendError::Unconfirmed::0 */ const _: () = { fn f(x: tenure::ExtendError) { if let tenure::ExtendError::Unconfirmed { 0: ref y, .. } = x { let _: &tenure::NodeErrors = y; } } };
@@ -127,7 +111,6 @@ fn is_send(_: impl Send) {}
 /* FencingToken::get */ const _: () = { const fn f(x0: tenure::FencingToken) { let y: u64 = tenure::FencingToken::get(x0); std::mem::forget(y); } };
 /* FencingToken::new */ const _: () = { const fn f(x0: u64) { let y: std::option::Option<tenure::FencingToken> = tenure::FencingToken::new(x0); std::mem::forget(y); } };
 /* Held */ const _: () = { fn f(x: tenure::Held) { if let tenure::Held { .. } = x {} } };
-/* Held can be built */ const _: () = { fn f(holder: tenure::Holder, ttl_left: tenure::TtlLeft) -> tenure::Held { tenure::Held { holder, ttl_left } } };
 /* Held: Clone */ const _: () = { fn g() where tenure::Held: std::clone::Clone {} fn f() { g(); } };
 /* Held: Debug */ const _: () = { fn g() where tenure::Held: std::fmt::Debug {} fn f() { g(); } };
 /* Held: Eq */ const _: () = { fn g() where tenure::Held: std::cmp::Eq {} fn f() { g(); } };
@@ -184,16 +167,10 @@ fn is_send(_: impl Send) {}
 /* InspectError: Send */ const _: () = { fn g() where tenure::InspectError: std::marker::Send {} fn f() { g(); } };
 /* InspectError: Sync */ const _: () = { fn g() where tenure::InspectError: std::marker::Sync {} fn f() { g(); } };
 /* InspectError: Unpin */ const _: () = { fn g() where tenure::InspectError: std::marker::Unpin {} fn f() { g(); } };
-/* InspectError::Config */ const _: () = { fn f(x: tenure::InspectError) { if let tenure::InspectError::Config { .. } = x {} } };
-/* InspectError::Config can be built */ const _: () = { fn f(x0: tenure::ConfigError) -> tenure::InspectError { tenure::InspectError::Config(x0) } };
-/* InspectError::Config::0 */ const _: () = { fn f(x: tenure::InspectError) { if let tenure::InspectError::Config { 0: ref y, .. } = x { let _: &tenure::ConfigError = y; } } };
-/* InspectError::EngineStopped */ const _: () = { fn f(x: tenure::InspectError) { if let tenure::InspectError::EngineStopped = x {} } };
-/* InspectError::EngineStopped can be built */ const _: () = { fn f() -> tenure::InspectError { tenure::InspectError::EngineStopped } };
 /* InspectError::Unanswered */ const _: () = { fn f(x: tenure::InspectError) { if let tenure::InspectError::Unanswered { .. } = x {} } };
 /* InspectError::Unanswered can be built */ const _: () = { fn f(x0: tenure::NodeErrors) -> tenure::InspectError { tenure::InspectError::Unanswered(x0) } };
 /* InspectError::Unanswered::0 */ const _: () = { fn f(x: tenure::InspectError) { if let tenure::InspectError::Unanswered { 0: ref y, .. } = x { let _: &tenure::NodeErrors = y; } } };
 /* Inspection */ const _: () = { fn f(x: tenure::Inspection) { if let tenure::Inspection { .. } = x {} } };
-/* Inspection can be built */ const _: () = { fn f(held: std::option::Option<tenure::Held>, last_number: std::option::Option<tenure::FencingToken>, waiters: std::vec::Vec<tenure::Waiter>, waiting: u64) -> tenure::Inspection { tenure::Inspection { held, last_number, waiters, waiting } } };
 /* Inspection: Clone */ const _: () = { fn g() where tenure::Inspection: std::clone::Clone {} fn f() { g(); } };
 /* Inspection: Debug */ const _: () = { fn g() where tenure::Inspection: std::fmt::Debug {} fn f() { g(); } };
 /* Inspection: Eq */ const _: () = { fn g() where tenure::Inspection: std::cmp::Eq {} fn f() { g(); } };
@@ -207,7 +184,6 @@ fn is_send(_: impl Send) {}
 /* Inspection::held */ const _: () = { fn f(x: tenure::Inspection) { if let tenure::Inspection { held: ref y, .. } = x { let _: &std::option::Option<tenure::Held> = y; } } };
 /* Inspection::last_number */ const _: () = { fn f(x: tenure::Inspection) { if let tenure::Inspection { last_number: ref y, .. } = x { let _: &std::option::Option<tenure::FencingToken> = y; } } };
 /* Inspection::waiters */ const _: () = { fn f(x: tenure::Inspection) { if let tenure::Inspection { waiters: ref y, .. } = x { let _: &std::vec::Vec<tenure::Waiter> = y; } } };
-/* Inspection::waiting */ const _: () = { fn f(x: tenure::Inspection) { if let tenure::Inspection { waiting: ref y, .. } = x { let _: &u64 = y; } } };
 /* KeyError: Clone */ const _: () = { fn g() where tenure::KeyError: std::clone::Clone {} fn f() { g(); } };
 /* KeyError: Debug */ const _: () = { fn g() where tenure::KeyError: std::fmt::Debug {} fn f() { g(); } };
 /* KeyError: Display */ const _: () = { fn g() where tenure::KeyError: std::fmt::Display {} fn f() { g(); } };
@@ -222,9 +198,7 @@ fn is_send(_: impl Send) {}
 /* KeyError::Empty */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::Empty = x {} } };
 /* KeyError::Empty can be built */ const _: () = { fn f() -> tenure::KeyError { tenure::KeyError::Empty } };
 /* KeyError::Reserved */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::Reserved { .. } = x {} } };
-/* KeyError::Reserved can be built */ const _: () = { fn f(key: std::string::String, suffix: &'static str) -> tenure::KeyError { tenure::KeyError::Reserved { key, suffix } } };
 /* KeyError::Reserved::key */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::Reserved { key: ref y, .. } = x { let _: &std::string::String = y; } } };
-/* KeyError::Reserved::suffix */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::Reserved { suffix: ref y, .. } = x { let _: &&'static str = y; } } };
 /* KeyError::TooLong */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::TooLong { .. } = x {} } };
 /* KeyError::TooLong can be built */ const _: () = { fn f(bytes: usize) -> tenure::KeyError { tenure::KeyError::TooLong { bytes } } };
 /* KeyError::TooLong::bytes */ const _: () = { fn f(x: tenure::KeyError) { if let tenure::KeyError::TooLong { bytes: ref y, .. } = x { let _: &usize = y; } } };
@@ -249,7 +223,6 @@ fn is_send(_: impl Send) {}
 /* Lease: Sync */ const _: () = { fn g() where tenure::Lease: std::marker::Sync {} fn f() { g(); } };
 /* Lease: Unpin */ const _: () = { fn g() where tenure::Lease: std::marker::Unpin {} fn f() { g(); } };
 /* Lease: UnwindSafe */ const _: () = { fn g() where tenure::Lease: std::panic::UnwindSafe {} fn f() { g(); } };
-/* Lease::ensure_held */ const _: () = { fn f(x0: &tenure::Lease) { let _: std::result::Result<(), tenure::LossReason> = tenure::Lease::ensure_held(x0); } };
 /* Lease::fencing_token */ const _: () = { fn f(x0: &tenure::Lease) { let _: tenure::FencingToken = tenure::Lease::fencing_token(x0); } };
 /* Lease::key */ const _: () = { fn f(x0: &tenure::Lease) { let _: &tenure::LockKey = tenure::Lease::key(x0); } };
 /* Lease::lost */ const _: () = { async fn f(x0: &tenure::Lease) { let _: tenure::LossReason = tenure::Lease::lost(x0).await; } };
@@ -302,7 +275,6 @@ fn is_send(_: impl Send) {}
 /* LockGuard: Unpin */ const _: () = { fn g() where tenure::LockGuard: std::marker::Unpin {} fn f() { g(); } };
 /* LockGuard: UnwindSafe */ const _: () = { fn g() where tenure::LockGuard: std::panic::UnwindSafe {} fn f() { g(); } };
 /* LockGuard::detach */ const _: () = { fn f(x0: tenure::LockGuard) { let _: tenure::Token = tenure::LockGuard::detach(x0); } };
-/* LockGuard::ensure_held */ const _: () = { fn f(x0: &tenure::LockGuard) { let _: std::result::Result<(), tenure::LossReason> = tenure::LockGuard::ensure_held(x0); } };
 /* LockGuard::extend */ const _: () = { async fn f(x0: &tenure::LockGuard, x1: std::time::Duration) { let _: std::result::Result<(), tenure::ExtendError> = tenure::LockGuard::extend(x0, x1).await; } };
 /* LockGuard::extend is Send */ const _: () = { fn f(x0: &tenure::LockGuard, x1: std::time::Duration) { is_send(tenure::LockGuard::extend(x0, x1)); } };
 /* LockGuard::fencing_token */ const _: () = { fn f(x0: &tenure::LockGuard) { let _: tenure::FencingToken = tenure::LockGuard::fencing_token(x0); } };
@@ -460,14 +432,6 @@ fn is_send(_: impl Send) {}
 /* ReleaseError: Send */ const _: () = { fn g() where tenure::ReleaseError: std::marker::Send {} fn f() { g(); } };
 /* ReleaseError: Sync */ const _: () = { fn g() where tenure::ReleaseError: std::marker::Sync {} fn f() { g(); } };
 /* ReleaseError: Unpin */ const _: () = { fn g() where tenure::ReleaseError: std::marker::Unpin {} fn f() { g(); } };
-/* ReleaseError::Config */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::Config { .. } = x {} } };
-/* ReleaseError::Config can be built */ const _: () = { fn f(x0: tenure::ConfigError) -> tenure::ReleaseError { tenure::ReleaseError::Config(x0) } };
-/* ReleaseError::Config::0 */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::Config { 0: ref y, .. } = x { let _: &tenure::ConfigError = y; } } };
-/* ReleaseError::EngineStopped */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::EngineStopped = x {} } };
-/* ReleaseError::EngineStopped can be built */ const _: () = { fn f() -> tenure::ReleaseError { tenure::ReleaseError::EngineStopped } };
-/* ReleaseError::NotHeld */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::NotHeld { .. } = x {} } };
-/* ReleaseError::NotHeld can be built */ const _: () = { fn f(x0: tenure::LossReason) -> tenure::ReleaseError { tenure::ReleaseError::NotHeld(x0) } };
-/* ReleaseError::NotHeld::0 */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::NotHeld { 0: ref y, .. } = x { let _: &tenure::LossReason = y; } } };
 /* ReleaseError::Unconfirmed */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::Unconfirmed { .. } = x {} } };
 /* ReleaseError::Unconfirmed can be built */ const _: () = { fn f(x0: tenure::NodeErrors) -> tenure::ReleaseError { tenure::ReleaseError::Unconfirmed(x0) } };
 /* ReleaseError::Unconfirmed::0 */ const _: () = { fn f(x: tenure::ReleaseError) { if let tenure::ReleaseError::Unconfirmed { 0: ref y, .. } = x { let _: &tenure::NodeErrors = y; } } };
@@ -492,11 +456,6 @@ fn is_send(_: impl Send) {}
 /* RevalidateError: Send */ const _: () = { fn g() where tenure::RevalidateError: std::marker::Send {} fn f() { g(); } };
 /* RevalidateError: Sync */ const _: () = { fn g() where tenure::RevalidateError: std::marker::Sync {} fn f() { g(); } };
 /* RevalidateError: Unpin */ const _: () = { fn g() where tenure::RevalidateError: std::marker::Unpin {} fn f() { g(); } };
-/* RevalidateError::EngineStopped */ const _: () = { fn f(x: tenure::RevalidateError) { if let tenure::RevalidateError::EngineStopped = x {} } };
-/* RevalidateError::EngineStopped can be built */ const _: () = { fn f() -> tenure::RevalidateError { tenure::RevalidateError::EngineStopped } };
-/* RevalidateError::NotHeld */ const _: () = { fn f(x: tenure::RevalidateError) { if let tenure::RevalidateError::NotHeld { .. } = x {} } };
-/* RevalidateError::NotHeld can be built */ const _: () = { fn f(x0: tenure::LossReason) -> tenure::RevalidateError { tenure::RevalidateError::NotHeld(x0) } };
-/* RevalidateError::NotHeld::0 */ const _: () = { fn f(x: tenure::RevalidateError) { if let tenure::RevalidateError::NotHeld { 0: ref y, .. } = x { let _: &tenure::LossReason = y; } } };
 /* RevalidateError::Unconfirmed */ const _: () = { fn f(x: tenure::RevalidateError) { if let tenure::RevalidateError::Unconfirmed { .. } = x {} } };
 /* RevalidateError::Unconfirmed can be built */ const _: () = { fn f(x0: tenure::NodeErrors) -> tenure::RevalidateError { tenure::RevalidateError::Unconfirmed(x0) } };
 /* RevalidateError::Unconfirmed::0 */ const _: () = { fn f(x: tenure::RevalidateError) { if let tenure::RevalidateError::Unconfirmed { 0: ref y, .. } = x { let _: &tenure::NodeErrors = y; } } };
@@ -510,9 +469,7 @@ fn is_send(_: impl Send) {}
 /* RunError::Acquire can be built */ const _: () = { fn f<T>(x0: tenure::AcquireError) -> tenure::RunError<T> { tenure::RunError::Acquire(x0) } };
 /* RunError::Acquire::0 */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Acquire { 0: ref y, .. } = x { let _: &tenure::AcquireError = y; } } };
 /* RunError::Lost */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Lost { .. } = x {} } };
-/* RunError::Lost can be built */ const _: () = { fn f<T>(reason: tenure::LossReason, output: std::option::Option<T>) -> tenure::RunError<T> { tenure::RunError::Lost { reason, output } } };
 /* RunError::Lost::output */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Lost { output: ref y, .. } = x { let _: &std::option::Option<T> = y; } } };
-/* RunError::Lost::reason */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Lost { reason: ref y, .. } = x { let _: &tenure::LossReason = y; } } };
 /* RunError::Release */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Release { .. } = x {} } };
 /* RunError::Release can be built */ const _: () = { fn f<T>(error: tenure::ReleaseError, output: T) -> tenure::RunError<T> { tenure::RunError::Release { error, output } } };
 /* RunError::Release::error */ const _: () = { fn f<T>(x: tenure::RunError<T>) { if let tenure::RunError::Release { error: ref y, .. } = x { let _: &tenure::ReleaseError = y; } } };
@@ -628,7 +585,6 @@ fn is_send(_: impl Send) {}
 /* Wait::Within can be built */ const _: () = { fn f(x0: std::time::Duration) -> tenure::Wait { tenure::Wait::Within(x0) } };
 /* Wait::Within::0 */ const _: () = { fn f(x: tenure::Wait) { if let tenure::Wait::Within { 0: ref y, .. } = x { let _: &std::time::Duration = y; } } };
 /* Waiter */ const _: () = { fn f(x: tenure::Waiter) { if let tenure::Waiter { .. } = x {} } };
-/* Waiter can be built */ const _: () = { fn f(holder: tenure::Holder, ticket: tenure::Ticket) -> tenure::Waiter { tenure::Waiter { holder, ticket } } };
 /* Waiter: Clone */ const _: () = { fn g() where tenure::Waiter: std::clone::Clone {} fn f() { g(); } };
 /* Waiter: Debug */ const _: () = { fn g() where tenure::Waiter: std::fmt::Debug {} fn f() { g(); } };
 /* Waiter: Eq */ const _: () = { fn g() where tenure::Waiter: std::cmp::Eq {} fn f() { g(); } };
@@ -689,7 +645,6 @@ fn is_send(_: impl Send) {}
 /* blocking::LockGuard: Unpin */ const _: () = { fn g() where tenure::blocking::LockGuard: std::marker::Unpin {} fn f() { g(); } };
 /* blocking::LockGuard: UnwindSafe */ const _: () = { fn g() where tenure::blocking::LockGuard: std::panic::UnwindSafe {} fn f() { g(); } };
 /* blocking::LockGuard::detach */ const _: () = { fn f(x0: tenure::blocking::LockGuard) { let _: tenure::Token = tenure::blocking::LockGuard::detach(x0); } };
-/* blocking::LockGuard::ensure_held */ const _: () = { fn f(x0: &tenure::blocking::LockGuard) { let _: std::result::Result<(), tenure::LossReason> = tenure::blocking::LockGuard::ensure_held(x0); } };
 /* blocking::LockGuard::extend */ const _: () = { fn f(x0: &tenure::blocking::LockGuard, x1: std::time::Duration) { let _: std::result::Result<(), tenure::ExtendError> = tenure::blocking::LockGuard::extend(x0, x1); } };
 /* blocking::LockGuard::fencing_token */ const _: () = { fn f(x0: &tenure::blocking::LockGuard) { let _: tenure::FencingToken = tenure::blocking::LockGuard::fencing_token(x0); } };
 /* blocking::LockGuard::key */ const _: () = { fn f(x0: &tenure::blocking::LockGuard) { let _: &tenure::LockKey = tenure::blocking::LockGuard::key(x0); } };

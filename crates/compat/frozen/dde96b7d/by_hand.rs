@@ -2,20 +2,12 @@
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-fn work_under_a_lock_can_be_spawned(lock: tenure::Lock) {
-    tokio::spawn(async move { lock.run(async |lease| lease.fencing_token()).await });
-}
-
 fn fallible_work_under_a_lock_can_be_spawned(lock: tenure::Lock) {
     tokio::spawn(async move { lock.run_fallible(async |_| Ok(())).await });
 }
 
 fn typed_work_under_a_lock_can_be_spawned(lock: tenure::Lock) {
     tokio::spawn(async move { lock.run_typed(async |_| Ok::<(), AnyError>(())).await });
-}
-
-fn tried_work_under_a_lock_can_be_spawned(lock: tenure::Lock) {
-    tokio::spawn(async move { lock.try_run(async |_| Ok::<(), AnyError>(())).await });
 }
 
 fn work_under_a_set_can_be_spawned(set: tenure::LockSet) {

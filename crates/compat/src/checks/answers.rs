@@ -107,11 +107,23 @@ const SINCE_DDE96B7D: &[&str] = &[
      tenure status --json k",
 ];
 
+const SINCE_A829BDD8: &[&str] = &[
+    "tenure acquire --ttl 1m --prefix p: --json k",
+    "tenure status --json hash",
+    "once() { tenure once --report 1 --label ann \"$@\" k -- printenv TENURE_PERIOD; }
+     export CRON_TZ=UTC
+     once --cron @yearly; once --cron @yearly --cron '0 0 1 7 *' --was @yearly
+     tenure status --json k",
+];
+
 fn scripts(release: &Release) -> Vec<&'static str> {
     let mut scripts = FOR_ALL.to_vec();
     scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
     if release.is_at_least("dde96b7d") {
         scripts.extend(SINCE_DDE96B7D);
+    }
+    if release.is_at_least("a829bdd8") {
+        scripts.extend(SINCE_A829BDD8);
     }
     scripts
 }

@@ -7,26 +7,21 @@ use std::path::Path;
 
 use tenure_testkit::workspace_dir;
 
+use crate::build;
 use crate::package::{Package, described, features};
+use crate::releases::RELEASES;
 use crate::versions::Versions;
 
-pub(super) fn programs_compile(versions: &Versions) {
-    let release = versions.release;
-    let frozen = fs::read_to_string(release.frozen().join("api.rs")).unwrap_or_else(|error| {
-        panic!("no frozen program ({error}): run `cargo xtask compat freeze {}`", release.commit)
-    });
-    let is_withdrawn = |line: &str| release.withdrawn.iter().any(|name| is_about(line, name));
-    let lines = frozen.lines().filter(|line| !is_withdrawn(line));
-    let api = lines.collect::<Vec<_>>().join("\n");
-    if let Err(messages) = Package::write(release, workspace_dir(), &api).check() {
+/// One build serves all releases.
+pub(super) fn programs_compile(_: &Versions) {
+    let mut api = String::new();
+    for release in &RELEASES {
+        build::ensure_source(release).expect("extract a release");
+        api += &release.frozen_api().expect("read a frozen program");
+    }
+    if let Err(messages) = Package::write(&RELEASES, workspace_dir(), &api).check() {
         panic!("{messages}");
     }
-}
-
-/// Whether a line of a frozen program is about this item, or about a part of it.
-fn is_about(line: &str, name: &str) -> bool {
-    let rest = line.strip_prefix("/* ").and_then(|line| line.strip_prefix(name));
-    rest.is_some_and(|rest| rest.starts_with([' ', ':']))
 }
 
 pub(super) fn features_remain(versions: &Versions) {
@@ -62,19 +57,4 @@ fn metrics_and_events(root: &Path) -> BTreeSet<String> {
     // A macro of this name makes the event and the metric's label from the kind of a warning.
     let kinds = code.split("warn!(\"").skip(1).filter_map(|call| call.split('"').next());
     literals.map(str::to_owned).chain(kinds.map(|kind| format!("tenure.node.{kind}"))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_about;
-
-    #[test]
-    fn a_withdrawn_item_takes_its_parts_along_and_nothing_else() {
-        for line in ["/* Wait */ a", "/* Wait::No */ a", "/* Wait: Send */ a"] {
-            assert!(is_about(line, "Wait"), "{line}");
-        }
-        for line in ["/* Waiter */ a", "/* blocking::Wait */ a", "/* Lock */ Wait "] {
-            assert!(!is_about(line, "Wait"), "{line}");
-        }
-    }
 }

@@ -43,12 +43,13 @@ pub(super) fn a_calendar_disturbs_no_release(versions: &Versions) {
         assert_eq!(jobs.labels(), ["cron", "named", "every"]);
     }
     if versions.release.has_calendars() {
-        new_forms_repeat_no_run(release, today);
+        new_forms_repeat_no_run(versions);
     }
 }
 
 /// `--force` from another zone, and a record with two expressions, beside a release.
-fn new_forms_repeat_no_run(release: &Tool, today: &Tool) {
+fn new_forms_repeat_no_run(versions: &Versions) {
+    let Versions { old: release, today, .. } = versions;
     let place = Place::server(ServerKind::Redis70);
     let jobs = Jobs::at(&place.address);
     let once = |tool: &Tool, options: &str, label: &str| {
@@ -61,7 +62,9 @@ fn new_forms_repeat_no_run(release: &Tool, today: &Tool) {
     let two = "--cron @yearly --cron @annually --tz UTC";
     once(today, two, "the same schedule").code(0);
     once(today, &format!("{two} --force"), "two-lines").code(0);
-    once(release, yearly, "cannot read it").code(78);
+    // dde96b7d takes a record with two expressions for another schedule.
+    let code = if versions.release.is_at_least("a829bdd8") { 0 } else { 78 };
+    once(release, yearly, "after two lines").code(code);
     assert_eq!(jobs.labels(), ["first", "forced", "two-lines"]);
 }
 

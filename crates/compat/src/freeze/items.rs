@@ -1,22 +1,22 @@
 //! Writes a line for each public item, which compiles only while the item is as it was.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use super::syntax::{Syntax, definition, in_angles, list, tagged, text};
 
 /// The lines for all items of the first crate, sorted. Each begins with the item's name in a
-/// comment.
-pub(super) fn lines(crates: &[Value; 2]) -> Vec<String> {
+/// comment. `frozen` has the lines of earlier releases.
+pub(super) fn lines(crates: &[Value; 2], frozen: &BTreeSet<String>) -> Vec<String> {
     let [library, _] = crates;
     let mut exports = Vec::new();
     collect_exports(crates, item(library, &library["root"]), "tenure", &mut exports);
+    let mut lines = restore_frozen_paths(&mut exports, frozen);
     let paths =
         exports.iter().map(|one| (definition(one.krate, &one.item["id"]), one.path.clone()));
     let exported: BTreeMap<_, _> = paths.collect();
-    let mut lines = Vec::new();
     for export in &exports {
         let generics = Syntax::parameters(&tagged(&export.item["inner"]).1["generics"]);
         let syntax = Syntax {
@@ -29,6 +29,33 @@ pub(super) fn lines(crates: &[Value; 2]) -> Vec<String> {
     }
     lines.sort();
     lines.dedup();
+    lines
+}
+
+/// Names each type that has moved into a submodule by its earlier path, or else all lines that
+/// mention it would be stored again. Returns a line for each, which equates the two paths.
+fn restore_frozen_paths(exports: &mut [Export<'_>], frozen: &BTreeSet<String>) -> Vec<String> {
+    let documented: BTreeSet<_> = exports.iter().map(|export| export.path.clone()).collect();
+    // Each type has lines for its traits.
+    let is_frozen_type = |path: &str| {
+        let start = format!("/* {}: ", path.trim_start_matches("tenure::"));
+        frozen.iter().any(|line| line.starts_with(&start))
+    };
+    let mut lines = Vec::new();
+    for export in exports {
+        let new = &export.path;
+        let (module, name) = new.rsplit_once("::").expect("a path in the crate");
+        let Some((parent, _)) = module.rsplit_once("::") else { continue };
+        let old = format!("{parent}::{name}");
+        if is_frozen_type(new) || !is_frozen_type(&old) || documented.contains(&old) {
+            continue;
+        }
+        let generics = in_angles(&Syntax::parameters(&tagged(&export.item["inner"]).1["generics"]));
+        let code = format!("fn f{generics}(x: {new}{generics}) -> {old}{generics} {{ x }}");
+        let label = new.trim_start_matches("tenure::");
+        lines.push(format!("/* {label} */ const _: () = {{ {code} }};"));
+        export.path = old;
+    }
     lines
 }
 
@@ -228,7 +255,12 @@ impl ItemWriter<'_> {
         }
         let head = format!("fn f{}({})", in_angles(&parameters), inputs.join(", "));
         let head = head + &where_clause(&predicates);
-        let call = format!("{}{suffix}({})", self.path, arguments.join(", "));
+        // An `impl` for one instance of a generic type may share its names with that for another.
+        let is_for_instance =
+            !self.generics.is_empty() && !outer.is_null() && list(&outer["params"]).is_empty();
+        let owner =
+            if is_for_instance { &format!("<{}>", self.syntax.own_type) } else { self.path };
+        let call = format!("{owner}{suffix}({})", arguments.join(", "));
         let output = &function["sig"]["output"];
         let output = if output.is_null() { "()".to_owned() } else { self.syntax.ty(output) };
         let is_async = function["header"]["is_async"] == true;
