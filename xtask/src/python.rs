@@ -16,6 +16,7 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     install::python_packages(options, &root().join(ENVIRONMENT), &root().join(REQUIREMENTS))?;
     run(tool("ruff").args(["format", "--check"]))?;
     run(tool("ruff").arg("check"))?;
+    // This also checks the frozen programs of the releases against today's package.
     run(&mut tool("mypy"))?;
     let wheel = build_wheel()?;
     // Each build has the same version, which pip would take for installed.

@@ -2,6 +2,7 @@
 
 mod snippets;
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -25,15 +26,35 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
         run(tool("go", &directory).arg("vet").args(packages))?;
         run(tool(&staticcheck, &directory).args(packages))?;
     }
+    check_frozen_programs(&staticcheck)?;
     run(tool("go", &snippets::write_module()?).args(["vet", "./..."]))?;
     let mut driver = programs::scenarios("go")?;
     // Vet has run. `go test` would repeat it on all dependencies, as built for the race detector.
     run(driver.args(["--", "-vet=off"]).args(for_go_test))
 }
 
+/// Compiles the programs that were written against the releases.
+fn check_frozen_programs(staticcheck: &Path) -> Result<(), CommandFailure> {
+    let frozen = root().join(FROZEN);
+    let releases = fs::read_dir(&frozen).map_err(|error| CommandFailure::at(&frozen, &error))?;
+    let programs = releases.flatten().map(|release| release.path().join("api.go"));
+    let programs: Vec<_> = programs.filter(|program| program.is_file()).collect();
+    if programs.is_empty() {
+        return Err(CommandFailure::new(format!("no release in {FROZEN} has an api.go")));
+    }
+    // This module provides all their imports.
+    let module = root().join("go/gocron");
+    for program in &programs {
+        run(tool("go", &module).arg("vet").arg(program))?;
+        // They may use names that have been deprecated since.
+        run(tool(staticcheck, &module).arg("-checks=inherit,-SA1019").arg(program))?;
+    }
+    Ok(())
+}
+
 /// gofmt lists the files that it would change, and succeeds even so.
 fn check_format() -> Result<(), CommandFailure> {
-    let unformatted = run_quietly(tool("gofmt", root()).args(["-l", "go", "interop/go"]))?;
+    let unformatted = run_quietly(tool("gofmt", root()).args(["-l", "go", "interop/go", FROZEN]))?;
     if unformatted.is_empty() {
         return Ok(());
     }
@@ -64,6 +85,8 @@ fn tool(program: impl AsRef<Path>, directory: &Path) -> Command {
     command.env("CGO_ENABLED", "0").current_dir(directory);
     command
 }
+
+const FROZEN: &str = "crates/compat/frozen";
 
 /// Modules with their packages. The program for other libraries is left out, since checking it
 /// would compile go-zero and gRPC.
