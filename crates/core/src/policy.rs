@@ -6,7 +6,7 @@ use crate::{FencingToken, MAX_CLOCK_DISTANCE};
 
 /// The settings of a lock that a node applies. Each op brings its caller's, so the clients of one
 /// lock may differ.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_structs, reason = "every node must apply every setting")]
 pub struct Policy {
     /// How long the last fencing token is kept.
@@ -28,7 +28,7 @@ pub struct Policy {
 /// # use tenure_core as tenure;
 /// assert_eq!(tenure::OtherLibraries::default(), tenure::OtherLibraries::Unknown);
 /// ```
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum OtherLibraries {
     /// They get turns once a waiter has seen one of them hold the lock. Before that, they get one
@@ -46,7 +46,7 @@ pub enum OtherLibraries {
 ///
 /// Numbers follow the node's clock, so the key matters only if that clock steps back by more than
 /// the time between two holders.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Retention(u64);
 
 impl Retention {

@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use crate::Timestamp;
 
 /// The TTL of a lock's key: whole milliseconds, from 10 ms to 2^53 ms.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ttl(u64);
 
 impl Ttl {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{LossReason, Pause, Timestamp, Ttl, backoff::jittered, loss_margin};
 
 /// Settings of a lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_structs, reason = "plain settings, all needed")]
 pub struct LeaseSettings {
     /// The TTL of the grant and of each renewal.

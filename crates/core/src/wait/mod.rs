@@ -104,6 +104,12 @@ impl Waiting {
         }
     }
 
+    /// The same wait, which takes this place in the queue instead of the last.
+    #[must_use]
+    pub fn with_ticket(self, ticket: Option<Ticket>) -> Self {
+        Self { ticket, ..self }
+    }
+
     /// The ticket to send with the next try, if there is one.
     #[must_use]
     pub const fn ticket(&self) -> Option<Ticket> {

@@ -5,7 +5,8 @@ use std::{io, rc::Rc};
 use tokio::sync::Notify;
 
 use super::{
-    command::Command, contact::Contact, count::OpenCount, inbox::WeakInbox, release::Releases,
+    command::Command, contact::Contact, count::OpenCount, inbox::WeakInbox,
+    local_queue::LocalQueues, release::Releases,
 };
 use crate::{clock::Timers, runtime::calls::Calls};
 
@@ -17,6 +18,7 @@ pub(super) struct EngineContext {
     /// Runs acquisitions and releases.
     pub(super) calls: Calls,
     pub(super) releases: Releases,
+    pub(super) local_queues: LocalQueues,
     pub(super) contact: Contact,
     /// Where a dropped guard sends its release.
     pub(super) inbox: WeakInbox<Command>,
@@ -35,6 +37,7 @@ impl EngineContext {
             timers,
             calls: Calls::start(),
             releases,
+            local_queues: LocalQueues::default(),
             contact: Contact::default(),
             inbox,
             acquiring: Rc::default(),

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Ttl, Wait, Waiting, loss_margin};
+use tenure_core::{Ttl, Waiting, loss_margin};
 
 use super::request::AcquireRequest;
 use crate::{
@@ -50,11 +50,7 @@ impl Limit {
             Some(span) => Self { span, source: LimitSource::Setting },
             None => by_ttl(request, rule, round_trips),
         };
-        let deadline = match (request.deadline, request.wait) {
-            (Some(deadline), _) => deadline,
-            (None, Wait::Within(budget)) if !budget.is_zero() => waiting.deadline(),
-            (None, _) => return own,
-        };
+        let Some(deadline) = request.answer_by(waiting) else { return own };
         let left = deadline.since(clock::now()).max(LAST_TRY);
         if left < own.span { Self { span: left, source: LimitSource::Wait } } else { own }
     }

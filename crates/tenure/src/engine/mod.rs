@@ -39,6 +39,7 @@ mod exit;
 mod inbox;
 mod lease;
 mod limits;
+mod local_queue;
 mod marker_use;
 pub(crate) mod ops;
 mod primary;
@@ -49,6 +50,7 @@ mod release;
 mod request;
 mod run_loop;
 mod status;
+mod window;
 
 use std::{
     fmt, io,

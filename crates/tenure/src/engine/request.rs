@@ -1,10 +1,13 @@
 //! What to acquire, and how.
 
-use std::time::Duration;
+use std::{
+    hash::{Hash, Hasher},
+    time::Duration,
+};
 
 use tenure_core::{
     FencingToken, Held, HolderLabel, LeaseSettings, LockKey, Op, Policy, Share, Timestamp, Token,
-    Ttl, Wait,
+    Ttl, Wait, Waiting,
 };
 
 use super::ops;
@@ -13,8 +16,9 @@ use crate::event::Class;
 /// Without a wait, an acquisition neither queues nor needs a second connection.
 pub(crate) const ONE_ATTEMPT: Wait = Wait::Within(Duration::ZERO);
 
-/// What to acquire, and how.
-#[derive(Debug)]
+/// What to acquire, and how. Two requests are equal if a grant for one serves the other, however long
+/// each waits.
+#[derive(Clone, Debug)]
 pub(crate) struct AcquireRequest {
     pub(crate) key: LockKey,
     pub(crate) kind: AcquireKind,
@@ -41,6 +45,41 @@ pub(crate) struct AcquireRequest {
 }
 
 impl AcquireRequest {
+    /// Whether the caller waits while another client holds the lock.
+    pub(super) fn waits(&self) -> bool {
+        matches!(self.kind, AcquireKind::IfFree) && self.wait != ONE_ATTEMPT
+    }
+
+    /// When the caller stops waiting for answers. A single try has no such time of its own.
+    pub(super) fn answer_by(&self, waiting: &Waiting) -> Option<Timestamp> {
+        match self.wait {
+            Wait::Within(budget) if !budget.is_zero() => self.deadline.or(Some(waiting.deadline())),
+            _ => self.deadline,
+        }
+    }
+
+    /// Names each field, so that a new one cannot be forgotten.
+    fn terms(&self) -> impl Eq + Hash {
+        let Self {
+            key,
+            kind,
+            share,
+            settings,
+            policy,
+            min_hold,
+            wait: _,
+            deadline: _,
+            min_validity,
+            node_limit,
+            max_ttl,
+            repair,
+            label,
+            class,
+        } = self;
+        let limits = (min_hold, min_validity, node_limit, max_ttl);
+        (key, kind, share, settings, policy, limits, repair, label, class)
+    }
+
     pub(super) const fn is_resumption(&self) -> bool {
         matches!(self.kind, AcquireKind::Resume(_))
     }
@@ -65,8 +104,22 @@ impl AcquireRequest {
     }
 }
 
+impl PartialEq for AcquireRequest {
+    fn eq(&self, other: &Self) -> bool {
+        self.terms() == other.terms()
+    }
+}
+
+impl Eq for AcquireRequest {}
+
+impl Hash for AcquireRequest {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.terms().hash(state);
+    }
+}
+
 /// How to get the lease.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum AcquireKind {
     /// Acquire the lock if it is free.
     IfFree,

@@ -173,6 +173,11 @@ impl NoQuorum {
         Self { key: None, granted, needed, failed, step: FailedStep::Attempt }
     }
 
+    /// The same failure for another caller.
+    pub(crate) fn duplicate(&self) -> Self {
+        Self { key: self.key.clone(), failed: self.failed.clone(), ..*self }
+    }
+
     pub(crate) fn of_step(self, step: FailedStep) -> Self {
         Self { step, ..self }
     }

@@ -18,6 +18,7 @@ impl NodeError {
             Kind::Unreachable => "check that it is running, and that the address is right",
             Kind::NoResources => "raise the limits (ulimit -n, -u), or close unused connections",
             Kind::TimedOut | Kind::Disconnected => "try again, or check the server's load and log",
+            Kind::Overloaded => "wait longer, or make fewer calls at a time",
             Kind::TooFar => "use a longer TTL",
             Kind::TooManyClients => "raise its maxclients, or close unused connections",
             Kind::PasswordMissing => {

@@ -112,6 +112,9 @@ pub enum NodeErrorKind {
     /// Bad input: the lock's key has a `}` but no hash tag, so a cluster has no place for the other
     /// keys of the lock.
     KeyWithoutSlot,
+    /// The server answers, but was not asked: the wait ended while earlier attempts of this client
+    /// were still waiting to be sent.
+    Overloaded,
 }
 
 impl NodeErrorKind {

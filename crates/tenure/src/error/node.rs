@@ -199,6 +199,7 @@ impl fmt::Display for NodeError {
                 "cannot be reached: this process has run out of file descriptors, threads or memory"
             }
             Kind::TimedOut => "did not answer in time",
+            Kind::Overloaded => "works, but the wait ended behind earlier calls of this client",
             Kind::TooFar => "is too far away for this TTL",
             Kind::Disconnected => "closed the connection before it answered",
             Kind::PasswordMissing => "requires a password, but its address has none",

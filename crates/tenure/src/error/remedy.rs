@@ -32,6 +32,7 @@ impl Remedy {
             | Kind::TimedOut
             | Kind::Disconnected
             | Kind::Busy
+            | Kind::Overloaded
             | Kind::OutOfMemory
             | Kind::DiskFull
             | Kind::CannotSave

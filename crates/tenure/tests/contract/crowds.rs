@@ -1,11 +1,13 @@
 //! Many callers of one client at the same moment, whose requests may share scripts.
 
 use std::{
+    collections::BTreeSet,
     sync::{
         Barrier,
         atomic::{AtomicBool, Ordering},
     },
     thread,
+    time::Duration,
 };
 
 use tenure::OtherLibraries;
@@ -37,6 +39,27 @@ pub(super) fn callers_at_the_same_moment_each_get_their_own_answer(at: &Place) {
     };
     thread::scope(|scope| (0..CALLERS).for_each(|nth| drop(scope.spawn(move || call(nth)))));
     held.into_iter().for_each(|guard| guard.release().unwrap());
+}
+
+/// So many callers give up that the patient ones share entries.
+pub(super) fn patient_callers_are_served_after_a_crowd_has_given_up(at: &Place) {
+    let lock = at.client().lock(&at.key).with_options(patient());
+    let guard = lock.acquire().unwrap();
+    let hold = || {
+        let guard = lock.acquire().unwrap();
+        let number = guard.fencing_token();
+        guard.release().unwrap();
+        number
+    };
+    let give_up = || lock.acquire_within(Duration::from_millis(50)).unwrap_err();
+    let numbers: BTreeSet<_> = thread::scope(|scope| {
+        let patient: Vec<_> = (0..6).map(|_| scope.spawn(hold)).collect();
+        thread::scope(|crowd| (0..16).for_each(|_| drop(crowd.spawn(give_up))));
+        guard.release().unwrap();
+        patient.into_iter().map(|caller| caller.join().unwrap()).collect()
+    });
+    assert_eq!(numbers.len(), 6);
+    at.becomes_free();
 }
 
 pub(super) fn a_crowd_takes_turns_whatever_it_knows_of_other_libraries(at: &Place) {

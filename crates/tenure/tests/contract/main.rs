@@ -116,7 +116,8 @@ macro_rules! contract {
                     another_calendar_is_refused_unless_it_is_forced;
                 crowds:
                     callers_at_the_same_moment_each_get_their_own_answer,
-                    a_crowd_takes_turns_whatever_it_knows_of_other_libraries;
+                    a_crowd_takes_turns_whatever_it_knows_of_other_libraries,
+                    patient_callers_are_served_after_a_crowd_has_given_up;
                 doctor:
                     doctor_names_the_setup_and_its_guarantee_and_leaves_no_lock;
                 elections:

@@ -11,6 +11,7 @@ use crate::{
         context::EngineContext,
         lease::Leased,
         request::{AcquireKind, AcquireRequest},
+        window::{Priority, Window},
     },
     error::{AcquireError, ConfigError},
     platform::random,
@@ -37,6 +38,12 @@ pub(in crate::engine) trait Acquiring: 'static {
     /// Whether too many nodes have a full backlog of undos for an attempt at this lock to succeed.
     fn is_backlogged(&self, key: &LockKey) -> bool;
 
+    /// The window that the attempts at this lock pass.
+    fn window(&self, key: &LockKey) -> Rc<Window>;
+
+    /// Whether the nodes queue the waiters for this lock.
+    fn has_queue(&self, key: &LockKey) -> bool;
+
     fn quorum(&self) -> Quorum;
 
     /// The name in errors that concern the nodes as a whole.
@@ -57,6 +64,11 @@ pub(in crate::engine) trait Acquiring: 'static {
 pub(in crate::engine) trait Acquisition {
     /// Makes one attempt, and decides what follows.
     async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision;
+
+    /// The priority of the next attempt.
+    fn priority(&self) -> Priority {
+        Priority::Normal
+    }
 
     /// When the last attempt was sent.
     fn sent(&self) -> Timestamp;

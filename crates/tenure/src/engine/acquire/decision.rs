@@ -1,11 +1,18 @@
 //! What an acquisition does after an attempt, by the rules that both protocols share. Nothing here
 //! waits or sends.
 
-use tenure_core::{FencingToken, Held, Holder, Quorum, Timestamp, TtlLeft, Waiting};
+use std::rc::Rc;
+
+use tenure_core::{FencingToken, Held, Holder, Quorum, Ticket, Timestamp, TtlLeft, Waiting};
 
 use crate::{
     clock,
-    engine::{contact::Contact, limits::MAX_LIMIT, request::AcquireRequest},
+    engine::{
+        contact::Contact,
+        limits::MAX_LIMIT,
+        local_queue::{Join, LocalQueue, Observation},
+        request::AcquireRequest,
+    },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind, Remedy},
     event,
     platform::random,
@@ -51,20 +58,47 @@ pub(in crate::engine) struct Progress<'a> {
     contact: &'a Contact,
     pub(super) began: Timestamp,
     pub(in crate::engine) waiting: Waiting,
+    /// What the last attempt has shown, until the local queue has it.
+    pub(super) observation: Option<Rc<Observation>>,
     has_logged_endless_hold: bool,
     /// An attempt may have set the key, although its answer was lost.
     may_hold: bool,
 }
 
 impl<'a> Progress<'a> {
-    pub(super) fn begin(request: &'a AcquireRequest, contact: &'a Contact) -> Self {
-        let began = clock::now();
-        let waiting = Waiting::new(began, request.wait);
-        Self { request, contact, began, waiting, has_logged_endless_hold: false, may_hold: false }
+    pub(super) fn begin(
+        request: &'a AcquireRequest,
+        contact: &'a Contact,
+        began: Timestamp,
+        ticket: Option<Ticket>,
+    ) -> Self {
+        let waiting = Waiting::new(began, request.wait).with_ticket(ticket);
+        Self {
+            request,
+            contact,
+            began,
+            waiting,
+            observation: None,
+            has_logged_endless_hold: false,
+            may_hold: false,
+        }
     }
 
-    /// Records that another client holds the lock.
-    pub(in crate::engine) fn record_holder(&mut self, held: &Held) {
+    pub(super) fn has_failed(&self) -> bool {
+        self.observation.as_ref().is_some_and(|observation| observation.outcome.is_err())
+    }
+
+    /// Tells the other callers on the same terms what the last attempt has shown.
+    pub(super) fn report_to(&mut self, queue: &LocalQueue, has_queue: bool) {
+        if let Some(observation) = self.observation.take() {
+            queue.observe(observation, has_queue);
+        }
+    }
+
+    /// Records that another client holds the lock, and whether the attempt has joined the end of the
+    /// queue.
+    pub(in crate::engine) fn record_holder(&mut self, held: &Held, join: Option<Join>) {
+        self.observation = Some(Observation::now(Ok(held.clone()), join));
         self.contact.record_answer();
         let AcquireRequest { key, class, .. } = self.request;
         if held.ttl_left == TtlLeft::Never && !self.has_logged_endless_hold {
@@ -82,12 +116,18 @@ impl<'a> Progress<'a> {
     /// Records an attempt that leaves it unknown whether the lock is free.
     pub(in crate::engine) fn record_failure(&mut self, quorum: Quorum, failure: &NoQuorum) {
         self.contact.record_errors(quorum, &failure.failed);
-        for error in &failure.failed {
-            event::indeterminate(&self.request.key, &self.request.class, error);
-        }
+        self.record_unknown(failure);
         if !self.request.is_resumption() {
             self.may_hold |= failure.failed.iter().any(NodeError::may_be_applied);
         }
+    }
+
+    /// The same without a conclusion about the nodes, which may not have been asked.
+    pub(super) fn record_unknown(&mut self, failure: &NoQuorum) {
+        for error in &failure.failed {
+            event::indeterminate(&self.request.key, &self.request.class, error);
+        }
+        self.observation = Some(Observation::now(Err(failure.duplicate()), None));
     }
 
     /// How to go on after such an attempt; `None` if the wait is over. `ends_by_itself`: the

@@ -15,9 +15,11 @@ use crate::{
         context::EngineContext,
         lease::{Grant, Leased},
         limits::{self, Limit, LimitRule, MAX_LIMIT},
+        local_queue::Join,
         ops::{self, AcquireAnswer, PendingAnswer, Recipient as _},
         release::Backlog,
-        request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
+        request::{AcquireRequest, ONE_ATTEMPT},
+        window::{Priority, Window},
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
     node::{InUse, QueueWaiter, RetryContext},
@@ -41,6 +43,7 @@ impl Acquiring for PrimaryProtocol {
             request,
             waiter: QueueWaiter::new(token_for(request)?, grant_ttl),
             needs_undo: false,
+            is_in_queue: false,
             sent: Timestamp::default(),
             parking: None,
             notified: None,
@@ -62,6 +65,14 @@ impl Acquiring for PrimaryProtocol {
 
     fn is_backlogged(&self, key: &LockKey) -> bool {
         self.context.releases.backlog.is_full(|| self.link(key))
+    }
+
+    fn window(&self, key: &LockKey) -> Rc<Window> {
+        self.windows.of(&self.link(key))
+    }
+
+    fn has_queue(&self, key: &LockKey) -> bool {
+        self.link(key).notifies_waiters()
     }
 
     fn quorum(&self) -> Quorum {
@@ -87,6 +98,8 @@ pub(in crate::engine) struct PrimaryAcquisition<'a> {
     waiter: Rc<QueueWaiter>,
     /// The node may have a key or a queue entry for this token.
     needs_undo: bool,
+    /// The node has answered the last request with a place in its queue.
+    is_in_queue: bool,
     sent: Timestamp,
     /// Whether the queue poller polls for this waiter during the next pause.
     parking: Option<Parking>,
@@ -109,6 +122,7 @@ struct PrimaryGrant {
 impl Acquisition for PrimaryAcquisition<'_> {
     /// Sends no request after a provisional grant, if it is safe to rely on that.
     async fn attempt(&mut self, progress: &mut Progress<'_>) -> Decision {
+        self.is_in_queue = false;
         if let Some(fencing_token) = self.rely_on_hand_over() {
             return Decision::Hold(fencing_token);
         }
@@ -131,6 +145,13 @@ impl Acquisition for PrimaryAcquisition<'_> {
             Ok(()) => Decision::Hold(fencing_token),
             Err(error) => self.after_failure(error, progress),
         }
+    }
+
+    fn priority(&self) -> Priority {
+        if self.notified.is_some() {
+            return Priority::Urgent;
+        }
+        if self.needs_undo { Priority::Queued } else { Priority::Normal }
     }
 
     fn sent(&self) -> Timestamp {
@@ -173,7 +194,7 @@ impl PrimaryAcquisition<'_> {
     fn send(&self, waiting: &Waiting, limit: Duration) -> PendingAnswer<ops::Acquire> {
         let acquire = ops::Acquire(self.request.op(self.waiter.token().clone(), None));
         let node = &self.primary.node;
-        if !matches!(self.request.kind, AcquireKind::IfFree) || self.request.wait == ONE_ATTEMPT {
+        if !self.request.waits() {
             return node.ask(acquire, limit);
         }
         let suspect = if self.names_suspect(waiting) { waiting.suspect().cloned() } else { None };
@@ -242,7 +263,7 @@ impl PrimaryAcquisition<'_> {
         if self.request.kind.refuses(&held) {
             return Decision::NotALock(held.holder);
         }
-        progress.record_holder(&held);
+        progress.record_holder(&held, None);
         match progress.next_poll(&held) {
             Some(next) => Decision::Retry(Retry::anew_at(next)),
             None => Decision::GiveUp(held),
@@ -257,8 +278,10 @@ impl PrimaryAcquisition<'_> {
         progress: &mut Progress<'_>,
     ) -> Decision {
         let key = &self.request.key;
-        progress.record_holder(&held);
-        let is_notified = self.primary.link(key).notifies_waiters();
+        self.is_in_queue = true;
+        let join = Join { sent: self.sent, ticket, position };
+        progress.record_holder(&held, progress.waiting.ticket().is_none().then_some(join));
+        let is_notified = self.primary.has_queue(key);
         let next = if is_notified {
             progress.waiting.handle_queued(clock::now(), &held, ticket, position, random::jitter())
         } else {
@@ -363,7 +386,12 @@ impl Drop for PrimaryAcquisition<'_> {
             let AcquireRequest { key, policy, settings, .. } = self.request;
             let mut release = ops::Release::new(key.clone(), self.waiter.token().clone(), *policy);
             release.residue = self.waiter.residue();
-            self.primary.undo(release, self.sent + settings.ttl.get());
+            let expiry = self.sent + settings.ttl.get();
+            if self.is_in_queue {
+                self.primary.leave_queue(release, expiry);
+            } else {
+                self.primary.undo(release, expiry);
+            }
         }
     }
 }

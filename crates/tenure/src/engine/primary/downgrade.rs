@@ -11,7 +11,7 @@ use super::PrimaryProtocol;
 use crate::{
     clock,
     engine::{
-        acquire::{Acquiring as _, token_for, until_settled},
+        acquire::{Acquiring as _, Applicant, token_for, until_settled},
         command::{AcquireReply, Acquired, Holding},
         count::Counted,
         ops,
@@ -87,7 +87,7 @@ impl Downgrade {
     async fn until_answered(&self) -> Result<Acquired, AcquireError> {
         let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
         loop {
-            let result = until_settled(&self.primary, &self.request).await;
+            let result = until_settled(&self.primary, &self.request, self).await;
             let Err(AcquireError::NoQuorum(failure)) = &result else { return result };
             if !failure.failed.iter().any(NodeError::is_retryable) {
                 return result;
@@ -102,6 +102,13 @@ impl Downgrade {
                 return result;
             }
         }
+    }
+}
+
+impl Applicant for Downgrade {
+    /// Nothing renews the hold meanwhile.
+    fn is_urgent(&self) -> bool {
+        true
     }
 }
 

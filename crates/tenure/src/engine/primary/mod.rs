@@ -25,6 +25,7 @@ use super::{
     context::EngineContext,
     lease::{Leases, RenewalPace},
     protocol::Protocol,
+    window::Windows,
 };
 use crate::{
     address::Address,
@@ -38,6 +39,7 @@ pub(super) struct PrimaryProtocol {
     address: Address,
     leases: Leases<PrimaryLease>,
     pace: RenewalPace,
+    windows: Windows,
     to_watch: ToWatch,
     poller: Rc<QueuePoller>,
     recent: RecentReleases,
@@ -56,6 +58,7 @@ impl Protocol for PrimaryProtocol {
             address: Address::clone(address),
             leases: Leases::new(&context.inbox.status),
             pace: RenewalPace::default(),
+            windows: Windows::default(),
             to_watch: ToWatch::default(),
             poller: Rc::new(QueuePoller::new(node, &context.timers, &context.acquiring)),
             recent: RecentReleases::default(),

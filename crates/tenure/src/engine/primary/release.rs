@@ -18,6 +18,7 @@ use crate::{
             MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, release_of,
         },
         request::AcquireRequest,
+        window::{Priority, Reservation},
     },
     error::{NodeError, NodeErrors},
     event::{self, Class},
@@ -138,6 +139,34 @@ impl Releasing for PrimaryProtocol {
 impl PrimaryProtocol {
     /// Undoes an attempt whose key would expire at `expiry`, and takes its token out of the queue.
     pub(super) fn undo(self: &Rc<Self>, release: ops::Release, expiry: Timestamp) {
+        self.send_undo(release, expiry, None);
+    }
+
+    /// The same for a waiter without an unanswered request. Thousands may leave at once, so their
+    /// undos pass the window, as their attempts did.
+    pub(super) fn leave_queue(self: &Rc<Self>, release: ops::Release, expiry: Timestamp) {
+        let mut reservation = self.window(&release.key).reserve(Priority::Queued);
+        if reservation.has_entered() {
+            return self.send_undo(release, expiry, Some(reservation));
+        }
+        let in_progress = self.context.releases.begin();
+        let unsent = self.context.releases.begin_retrying();
+        let primary = Rc::clone(self);
+        self.context.calls.spawn(async move {
+            reservation.enter(&primary.context.timers).await;
+            primary.send_undo(release, expiry, Some(reservation));
+            drop(in_progress);
+            drop(unsent);
+        });
+    }
+
+    fn send_undo(
+        self: &Rc<Self>,
+        release: ops::Release,
+        expiry: Timestamp,
+        reservation: Option<Reservation>,
+    ) {
+        let sent = clock::now();
         let mut pending = Pending::undo(Rc::clone(&self.node), release, expiry);
         let moves = self.moves.get();
         let first = pending.send();
@@ -148,6 +177,11 @@ impl PrimaryProtocol {
             let _in_progress = in_progress;
             let releases = &primary.context.releases;
             let first = first.await;
+            if let Some(reservation) = reservation
+                && first.is_ok()
+            {
+                reservation.record_answer(sent);
+            }
             let Ok(answer) = releases.until_undone(&mut pending, first).await else { return };
             drop(in_backlog);
             primary.remember(&pending.release, pending.until, moves);

@@ -27,6 +27,7 @@ use crate::{
         limits::{Limit, LimitRule},
         ops,
         request::AcquireRequest,
+        window::Window,
     },
     error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind},
     platform::random,
@@ -69,6 +70,14 @@ impl Acquiring for QuorumProtocol {
         let backlog = &self.context.releases.backlog;
         let with_room = self.voters.ids().filter(|id| !backlog.is_full(|| self.voters.link(*id)));
         with_room.count() < self.quorum().needed()
+    }
+
+    fn window(&self, _key: &LockKey) -> Rc<Window> {
+        Rc::clone(&self.window)
+    }
+
+    fn has_queue(&self, _key: &LockKey) -> bool {
+        false
     }
 
     fn quorum(&self) -> Quorum {
@@ -123,7 +132,7 @@ impl Acquisition for QuorumAcquisition<'_> {
             AttemptResult::Free => Decision::Free,
             AttemptResult::NotALock(found) => Decision::NotALock(found),
             AttemptResult::Held(held) => {
-                progress.record_holder(&held);
+                progress.record_holder(&held, None);
                 match self.next_try(&held, progress) {
                     Some(next) => Decision::Retry(Retry::anew_at(next)),
                     None => Decision::GiveUp(held),

@@ -32,6 +32,7 @@ use super::{
     lease::{LeaseDetails, Leases, RenewalPace},
     protocol::Protocol,
     request::AcquireRequest,
+    window::Window,
 };
 use crate::{address::Address, error::ConfigError, node::Node, runtime::task};
 
@@ -40,6 +41,8 @@ pub(super) struct QuorumProtocol {
     voters: Rc<Voters>,
     leases: Leases<QuorumLease>,
     pace: RenewalPace,
+    /// One for all nodes, since an attempt is over once a majority has answered.
+    window: Rc<Window>,
 }
 
 /// What is known about a lease at a quorum.
@@ -63,6 +66,7 @@ impl Protocol for QuorumProtocol {
             voters: Voters::new(first, others),
             leases: Leases::new(&context.inbox.status),
             pace: RenewalPace::default(),
+            window: Window::new(),
             context,
         });
         task::spawn(Rc::clone(&quorum).renew_leases());

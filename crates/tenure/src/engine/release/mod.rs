@@ -39,6 +39,7 @@ pub(super) struct Releases {
 }
 
 /// Counts one release from the moment it is requested, before its task runs, until it is dropped.
+#[derive(Debug)]
 pub(super) struct ReleaseInProgress {
     _delays_close: Counted,
     _delays_exit: Option<OpenRelease>,

@@ -1,0 +1,210 @@
+//! The loop of an acquisition: attempts, until one succeeds or the wait ends.
+//!
+//! The protocol's `Acquisition` makes each attempt and decides what follows, and core's `Waiting`
+//! says when. It also undoes an attempt that is dropped, or whose result is unknown, by a release
+//! *behind* the attempt's own request.
+
+use std::{future::pending, iter, rc::Rc};
+
+use tenure_core::{Held, Ticket, Timestamp};
+
+use super::{
+    acquisition::{self, Acquiring, Acquisition},
+    decision::{Decision, Progress, Retry},
+    distance,
+};
+use crate::{
+    clock,
+    engine::{
+        command::Acquired,
+        limits::{LAST_TRY, Limit, LimitRule, MAX_LIMIT},
+        request::{AcquireRequest, ONE_ATTEMPT},
+        window::{Priority, Reservation},
+    },
+    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+    event,
+};
+
+/// For whom the attempts are made: a caller, or the callers of a local queue.
+pub(in crate::engine) trait Applicant {
+    /// When the caller began to wait.
+    fn began(&self) -> Timestamp {
+        clock::now()
+    }
+
+    /// A place in the server's queue to take over.
+    fn ticket(&self) -> Option<Ticket> {
+        None
+    }
+
+    /// Whether the attempts enter even a full window.
+    fn is_urgent(&self) -> bool;
+
+    /// The acquisition has not got the lock at once.
+    fn handle_delay(&self, _progress: &mut Progress<'_>) {}
+
+    /// The holder that the latest attempt on the same terms has found.
+    fn last_holder(&self) -> Option<Held> {
+        None
+    }
+
+    /// Resolves if a pause should end early.
+    fn hurried(&self) -> impl Future<Output = ()> {
+        pending()
+    }
+}
+
+/// Attempts, decides and pauses, until the lock is held or the wait is over.
+pub(in crate::engine) async fn until_settled<P: Acquiring>(
+    protocol: &Rc<P>,
+    request: &AcquireRequest,
+    applicant: &impl Applicant,
+) -> Result<Acquired, AcquireError> {
+    let contact = &protocol.context().contact;
+    let mut progress = Progress::begin(request, contact, applicant.began(), applicant.ticket());
+    let mut acquisition = protocol.begin(request)?;
+    loop {
+        let decision = 'attempt: {
+            let priority =
+                if applicant.is_urgent() { Priority::Urgent } else { acquisition.priority() };
+            let mut reservation = protocol.window(&request.key).reserve(priority);
+            let is_new = acquisition.priority() == Priority::Normal;
+            if !reservation.has_entered() || is_new && protocol.is_backlogged(&request.key) {
+                applicant.handle_delay(&mut progress);
+                // Boxed, since it is rare, and waiters must be small.
+                let room = await_room(&**protocol, request, &progress, &mut reservation, is_new);
+                if let Err(error) = Box::pin(room).await {
+                    break 'attempt without_attempt(&**protocol, applicant, &mut progress, error);
+                }
+            }
+            let decision = acquisition.attempt(&mut progress).await;
+            // An urgent attempt may have needed no request.
+            if priority != Priority::Urgent && !progress.has_failed() {
+                reservation.record_answer(acquisition.sent());
+            }
+            decision
+        };
+        let retry = match decision {
+            Decision::Hold(fencing_token) => {
+                contact.record_answer();
+                // Boxed, since it is rare, and waiters must be small.
+                let is_usable = !distance::may_be_too_far(&**protocol, request)
+                    || Box::pin(is_near(&**protocol, request, &progress, acquisition.sent()))
+                        .await?;
+                if is_usable {
+                    let waited = clock::now().since(applicant.began());
+                    event::acquired(&request.key, &request.class, fencing_token, waited);
+                    let lease = acquisition.hold(fencing_token);
+                    return acquisition::holding(protocol.context(), lease).map(Acquired::Yes);
+                }
+                Retry::ANEW
+            }
+            Decision::Retry(retry) => retry,
+            Decision::GiveUp(held) => {
+                applicant.handle_delay(&mut progress);
+                // Not for single tries, which are frequent, since this examines every lease.
+                let is_own = request.wait != ONE_ATTEMPT && protocol.holds(&request.key);
+                let waited = clock::now().since(progress.began);
+                return Ok(Acquired::Held { held, waited, is_own });
+            }
+            Decision::Free => {
+                contact.record_answer();
+                return Ok(Acquired::Free);
+            }
+            Decision::NotALock(found) => {
+                contact.record_answer();
+                return Ok(Acquired::NotALock(found));
+            }
+            Decision::Fail(error) => return Err(error),
+        };
+        applicant.handle_delay(&mut progress);
+        if retry.starts_over {
+            acquisition.start_over()?;
+        }
+        if let Some(until) = retry.pause_until {
+            tokio::select! {
+                biased;
+                () = acquisition.pause(&mut progress.waiting, until) => {}
+                () = applicant.hurried() => {}
+            }
+        }
+        if retry.connects_first {
+            let limit = progress.waiting.deadline().since(clock::now()).clamp(LAST_TRY, MAX_LIMIT);
+            Box::pin(protocol.probe(&request.key, limit)).await;
+        }
+    }
+}
+
+/// Waits until the window lets the attempt in. An attempt that `is_new` may need an undo, so it also
+/// waits until the nodes have answered enough undos; if they do not, it fails without a request.
+async fn await_room(
+    protocol: &impl Acquiring,
+    request: &AcquireRequest,
+    progress: &Progress<'_>,
+    reservation: &mut Reservation,
+    is_new: bool,
+) -> Result<(), NodeError> {
+    let context = protocol.context();
+    let round_trip = iter::once(protocol.round_trip(&request.key));
+    let limit = Limit::of(request, &progress.waiting, LimitRule::Command, round_trip);
+    let began = clock::now();
+    // A single try has no deadline: it waits for as long as the server answers.
+    let deadline = request.answer_by(&progress.waiting).unwrap_or(Timestamp::MAX);
+    let deadline = deadline.max(began + LAST_TRY);
+    while !reservation.has_entered() {
+        let silent_at = reservation.last_answer().max(began) + limit.span;
+        if clock::now() >= silent_at {
+            return Err(limit.explain(NodeError::new(protocol.name(), NodeErrorKind::TimedOut)));
+        }
+        if clock::now() >= deadline {
+            let answers = reservation.last_answer() + LAST_TRY > deadline;
+            let kind = if answers { NodeErrorKind::Overloaded } else { NodeErrorKind::TimedOut };
+            return Err(NodeError::new(protocol.name(), kind));
+        }
+        context
+            .timers
+            .timeout_at(silent_at.min(deadline), reservation.enter(&context.timers))
+            .await;
+    }
+    let end = deadline.min(clock::now() + limit.span);
+    while is_new && protocol.is_backlogged(&request.key) && clock::now() < end {
+        context.timers.timeout_at(end, context.releases.backlog.shrunk()).await;
+    }
+    Ok(())
+}
+
+/// Decides what follows if the window has not let an attempt in.
+fn without_attempt(
+    protocol: &impl Acquiring,
+    applicant: &impl Applicant,
+    progress: &mut Progress<'_>,
+    error: NodeError,
+) -> Decision {
+    if error.kind() == NodeErrorKind::Overloaded
+        && let Some(held) = applicant.last_holder()
+    {
+        return Decision::GiveUp(held);
+    }
+    let failure = NoQuorum::new(0, protocol.quorum().needed(), vec![error]);
+    progress.record_unknown(&failure);
+    match progress.retry_after(&failure, false) {
+        Some(_) => Decision::Retry(Retry::default()),
+        None => progress.fail(failure),
+    }
+}
+
+/// Whether a grant that was asked for at `sent` can be renewed in time. If not, another attempt may
+/// help; otherwise this returns an error.
+async fn is_near(
+    protocol: &impl Acquiring,
+    request: &AcquireRequest,
+    progress: &Progress<'_>,
+    sent: Timestamp,
+) -> Result<bool, AcquireError> {
+    let Err(error) = distance::measure(protocol, request, sent).await else { return Ok(true) };
+    if error.is_retryable() && clock::now() < progress.waiting.deadline() {
+        return Ok(false);
+    }
+    let needed = protocol.quorum().needed();
+    Err(AcquireError::NoQuorum(NoQuorum::new(needed, needed, vec![error])))
+}

@@ -1,0 +1,241 @@
+//! Limits the attempts that one server has yet to answer.
+//!
+//! A server answers a connection's requests in order. If every caller sent its attempt at once, a
+//! renewal or a release would wait behind all of them, and the last attempts would time out at a
+//! healthy server. So attempts wait here, where a cancellation costs nothing and the time limit for
+//! the answer has not begun. Renewals and releases pass no window.
+//!
+//! Like TCP's congestion window, the limit grows while answers are prompt, and shrinks when
+//! requests queue at the server. So a distant server gets many attempts at a time, and a slow one
+//! few.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    future::poll_fn,
+    rc::{Rc, Weak},
+    task::{Poll, Waker},
+    time::Duration,
+};
+
+use tenure_core::Timestamp;
+
+use crate::{
+    clock::{self, Timers},
+    node::Link,
+};
+
+/// A window for each link, so that a hung shard delays no attempt at another.
+#[derive(Debug, Default)]
+pub(super) struct Windows(RefCell<Vec<LinkWindow>>);
+
+type LinkWindow = (Weak<dyn Link>, Rc<Window>);
+
+impl Windows {
+    pub(super) fn of(&self, link: &Rc<dyn Link>) -> Rc<Window> {
+        let mut windows = self.0.borrow_mut();
+        let is_its = |(of, _): &&LinkWindow| std::ptr::addr_eq(of.as_ptr(), Rc::as_ptr(link));
+        if let Some((_, window)) = windows.iter().find(is_its) {
+            return Rc::clone(window);
+        }
+        windows.retain(|(of, _)| of.strong_count() > 0);
+        let window = Window::new();
+        windows.push((Rc::downgrade(link), Rc::clone(&window)));
+        window
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Window {
+    in_flight: Cell<usize>,
+    /// Requests of earlier epochs do not count as in flight.
+    epoch: Cell<u32>,
+    limit: Cell<usize>,
+    /// The shortest time to an answer since a request was alone: the round trip without a queue.
+    fastest: Cell<Duration>,
+    last_answer: Cell<Timestamp>,
+    last_prompt_answer: Cell<Timestamp>,
+    /// The first one enters when there is room, and wakes the next.
+    waiting: RefCell<BTreeMap<Place, Option<Waker>>>,
+    next_number: Cell<u64>,
+}
+
+/// Which requests enter first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Priority {
+    /// The lock would stay unused meanwhile, so the request enters even a full window.
+    Urgent,
+    /// The request concerns an entry in the server's queue, which may get the lock at any time.
+    Queued,
+    Normal,
+}
+
+type Place = (Priority, u64);
+
+/// Room for one request, or a place among those that wait for room, until it is dropped.
+#[derive(Debug)]
+pub(super) struct Reservation {
+    window: Rc<Window>,
+    waits_at: Option<Place>,
+    /// The requests in flight when this one entered, itself included.
+    depth: usize,
+    epoch: u32,
+    is_probe: bool,
+}
+
+impl Window {
+    pub(super) fn new() -> Rc<Self> {
+        Rc::new(Self {
+            in_flight: Cell::new(0),
+            epoch: Cell::new(0),
+            limit: Cell::new(FIRST_LIMIT),
+            fastest: Cell::new(Duration::MAX),
+            last_answer: Cell::default(),
+            last_prompt_answer: Cell::default(),
+            waiting: RefCell::default(),
+            next_number: Cell::new(0),
+        })
+    }
+
+    pub(super) fn reserve(self: Rc<Self>, priority: Priority) -> Reservation {
+        let mut waits_at = None;
+        if priority != Priority::Urgent && !(self.has_room() && self.waiting.borrow().is_empty()) {
+            let place = (priority, self.next_number.replace(self.next_number.get() + 1));
+            self.waiting.borrow_mut().insert(place, None);
+            waits_at = Some(place);
+        }
+        let mut reservation =
+            Reservation { window: self, waits_at, depth: 0, epoch: 0, is_probe: false };
+        if waits_at.is_none() {
+            reservation.admit();
+        }
+        reservation
+    }
+
+    fn has_room(&self) -> bool {
+        self.in_flight.get() < self.limit.get()
+    }
+
+    /// Waits until this place is the first, and the condition holds.
+    fn until_first(&self, place: Place, condition: impl Fn() -> bool) -> impl Future<Output = ()> {
+        poll_fn(move |cx| {
+            let mut waiting = self.waiting.borrow_mut();
+            if waiting.keys().next() == Some(&place) && condition() {
+                return Poll::Ready(());
+            }
+            waiting.insert(place, Some(cx.waker().clone()));
+            Poll::Pending
+        })
+    }
+
+    fn wake_first(&self) {
+        if let Some((_, Some(first))) = self.waiting.borrow().first_key_value() {
+            first.wake_by_ref();
+        }
+    }
+}
+
+impl Reservation {
+    pub(super) const fn has_entered(&self) -> bool {
+        self.waits_at.is_none()
+    }
+
+    /// Waits until the request may be sent. Dropping the future keeps the place.
+    ///
+    /// The requests in flight may be stuck elsewhere than in the server's queue, for example at a
+    /// slot that is being migrated. So if they are late, the first one that waits goes ahead as a probe.
+    pub(super) async fn enter(&mut self, timers: &Rc<Timers>) {
+        let Some(place) = self.waits_at else { return };
+        let window = &self.window;
+        window.until_first(place, || true).await;
+        let room = window.until_first(place, || window.has_room());
+        let round_trip = window.fastest.get().min(ROUTE_CHANGE);
+        self.is_probe =
+            timers.timeout_at(clock::now() + 2 * round_trip + MAX_QUEUEING, room).await.is_none();
+        window.waiting.borrow_mut().remove(&place);
+        self.admit();
+        self.window.wake_first();
+    }
+
+    fn admit(&mut self) {
+        self.waits_at = None;
+        self.window.in_flight.update(|count| count + 1);
+        self.depth = self.window.in_flight.get();
+        self.epoch = self.window.epoch.get();
+    }
+
+    /// When the server last answered a request of this window.
+    pub(super) fn last_answer(&self) -> Timestamp {
+        self.window.last_answer.get()
+    }
+
+    /// Moves the limit toward the depth at which this answer would just have been prompt.
+    pub(super) fn record_answer(&self, sent: Timestamp) {
+        let window = &self.window;
+        let now = clock::now();
+        let previous_answer = window.last_answer.replace(now);
+        if self.epoch != window.epoch.get() {
+            return;
+        }
+        // The probe has overtaken the others, so the server is not working on them.
+        if self.is_probe && previous_answer <= sent {
+            window.epoch.update(|epoch| epoch + 1);
+            window.in_flight.set(0);
+            return;
+        }
+        let took = now.since(sent);
+        let is_farther =
+            self.depth <= MIN_LIMIT && now.since(window.last_prompt_answer.get()) > ROUTE_CHANGE;
+        if took < window.fastest.get() || is_farther {
+            window.fastest.set(took);
+        }
+        let queueing = took - window.fastest.get();
+        let tolerated = window.fastest.get() + MAX_QUEUEING;
+        let limit = window.limit.get();
+        let fitting = || {
+            let depth = self.depth as u128 * tolerated.as_micros() / queueing.as_micros().max(1);
+            usize::try_from(depth).unwrap_or(usize::MAX)
+        };
+        if queueing > tolerated {
+            window.limit.set(fitting().clamp(MIN_LIMIT, limit));
+            return;
+        }
+        window.last_prompt_answer.set(now);
+        if self.depth == 1 {
+            window.fastest.set(took);
+        }
+        let most = (self.depth * MAX_GROWTH).clamp(FIRST_LIMIT, MAX_LIMIT);
+        if limit < most {
+            window.limit.set(fitting().clamp(limit, most));
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        if let Some(place) = self.waits_at {
+            self.window.waiting.borrow_mut().remove(&place);
+        } else if self.epoch == self.window.epoch.get() {
+            self.window.in_flight.update(|count| count - 1);
+        }
+        self.window.wake_first();
+    }
+}
+
+/// A server answers so many within a millisecond.
+const FIRST_LIMIT: usize = 32;
+
+/// Keeps a server busy, and is little even if it takes milliseconds for each.
+const MIN_LIMIT: usize = 4;
+
+/// Enough to keep a server busy that is 40 ms away, at 50 000 requests a second.
+const MAX_LIMIT: usize = 2_048;
+
+/// In one round trip. The attempts of a set of keys grow by the same factor.
+const MAX_GROWTH: usize = 8;
+
+/// Less than half of the shortest time limit of a renewal.
+const MAX_QUEUEING: Duration = Duration::from_millis(20);
+
+/// If answers stay slow for this long, even at the smallest limit, our queue is not the cause.
+const ROUTE_CHANGE: Duration = Duration::from_millis(500);
