@@ -22,6 +22,10 @@ pub(super) struct Claims {
     pub(super) foreign: Vec<(usize, u64)>,
     /// A client that got the lock later than its plan permits, and by how many milliseconds.
     pub(super) late: Option<(usize, u64)>,
+    /// The number of acquisitions in progress.
+    pub(super) waiting: usize,
+    /// Since when there has always been one.
+    pub(super) contended_since: Option<u64>,
     /// The number of clients that have made all their holds.
     pub(super) finished: usize,
     /// Whether the operator has checked the clients, or there is none.
@@ -35,6 +39,18 @@ pub(super) struct Claims {
 }
 
 impl Claims {
+    pub(super) fn begin_wait(&mut self, now: u64) {
+        self.waiting += 1;
+        self.contended_since.get_or_insert(now);
+    }
+
+    pub(super) const fn end_wait(&mut self) {
+        self.waiting -= 1;
+        if self.waiting == 0 {
+            self.contended_since = None;
+        }
+    }
+
     pub(super) fn notice(&mut self, rule: &'static str, words: String) {
         self.noticed.get_or_insert_with(|| Breach::new(rule, words));
     }

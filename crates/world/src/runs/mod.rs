@@ -2,7 +2,8 @@
 //!
 //! The network delays, cuts, drops and delivers late. Servers stop, restart with or without their
 //! data, and have their clocks stepped. Clients are stopped and killed, and callers give up at any
-//! time. In other plans, an operator works on a cluster, sentinels or a proxy (`operated.rs`).
+//! time. In other plans, an operator works on a cluster, sentinels or a proxy (`operated.rs`), or
+//! a crowd overloads a lock (`crowds.rs`).
 //!
 //! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
@@ -11,6 +12,7 @@ mod arrivals;
 mod breach;
 mod claims;
 mod crossings;
+mod crowds;
 mod faults;
 mod invariants;
 mod leftovers;

@@ -20,6 +20,8 @@ pub struct Plan {
     pub(super) faults: Vec<PlannedFault>,
     /// If there is any, its setup replaces `servers`.
     pub(super) maintenance: Option<Maintenance>,
+    /// The time that a server takes for a command. Only plans with a crowd have any.
+    pub(super) cost_us: u64,
     /// When all clients must have finished.
     pub(super) end_ms: u64,
 }
@@ -212,6 +214,7 @@ impl Plan {
             clients,
             faults,
             maintenance: None,
+            cost_us: 0,
             end_ms,
         }
     }
@@ -232,6 +235,7 @@ impl Plan {
             clients,
             faults: Vec::new(),
             maintenance: None,
+            cost_us: 0,
             end_ms: Self::LATEST_END_MS,
         }
     }
@@ -301,10 +305,16 @@ impl Plan {
         smaller
     }
 
+    /// Whether more callers want a lock than it can serve, each for a short time.
+    pub(super) const fn has_crowd(&self) -> bool {
+        self.cost_us > 0
+    }
+
     /// Whether waiters must be served in the order of their arrival. One that confirms its grant
-    /// too slowly is skipped once.
+    /// too slowly is skipped once, and an overloaded lock has no order across clients.
     pub(super) fn promises_order(&self) -> bool {
-        self.servers == 1 && self.faults.is_empty() && self.maintenance.is_none() && !self.is_slow
+        let is_calm = self.faults.is_empty() && self.maintenance.is_none() && !self.is_slow;
+        self.servers == 1 && is_calm && !self.has_crowd()
     }
 
     /// Whether no fault can give a lock to a second holder.
@@ -379,6 +389,7 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Plan {
         clients,
         faults,
         maintenance: None,
+        cost_us: 0,
         end_ms,
     }
 }
@@ -404,6 +415,7 @@ pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Plan {
         clients: vec![client(1, 1, 320), stopped, other, client(1, 100, 5)],
         faults: vec![PlannedFault { at_ms, kind: PlannedFaultKind::Pause { client: 1, ms } }],
         maintenance: None,
+        cost_us: 0,
         end_ms: at_ms + ms + 2_000,
     }
 }

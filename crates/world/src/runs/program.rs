@@ -120,10 +120,12 @@ impl ClientProgram {
         acquisition: impl Future<Output = Result<G, AcquireError>>,
     ) -> Option<G> {
         let acquisition = unless_dropped(hold.dropped_at, acquisition);
+        self.claims.borrow_mut().begin_wait(self.now());
         let acquired = match hold.cancelled_after_ms {
             Some(limit) => timeout(Duration::from_millis(limit), acquisition).await.flatten(),
             None => acquisition.await,
         };
+        self.claims.borrow_mut().end_wait();
         match acquired {
             Some(Ok(guard)) => return Some(guard),
             Some(Err(error)) if self.must_be_patient && hold.wait_ms.is_none() => {

@@ -183,7 +183,7 @@ fn tail(plan: &Plan) -> Tail {
     let mut holds = plan.clients.iter().flat_map(|client| &client.holds);
     match plan.is_slow {
         true => Tail::Heavy,
-        false if holds.any(|hold| hold.due_ms.is_some()) => Tail::Short,
+        false if plan.has_crowd() || holds.any(|hold| hold.due_ms.is_some()) => Tail::Short,
         false => Tail::Long,
     }
 }
@@ -194,6 +194,9 @@ fn configure(server: &Server, plan: &Plan, draw: &mut Draw) {
         settings.ahead_us = i64::try_from(draw.below(400_000)).expect("small") - 200_000;
         settings.drift_ppm = i64::try_from(draw.below(1_001)).expect("small") - 500;
     });
+    if plan.has_crowd() {
+        server.set_cost(Duration::from_micros(plan.cost_us));
+    }
     if !plan.permits_kill {
         server.deny("client|kill");
     }

@@ -6,7 +6,7 @@ use tenure_core::Share;
 use tenure_testkit::Suite;
 
 use super::{
-    Run, crossings,
+    Run, crossings, crowds,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
     sharing,
 };
@@ -65,6 +65,7 @@ fn stopped_at_a_grant(seed: u64) -> Plan {
         clients: vec![ClientPlan { drift_ppm: 0, tasks: 1, holds: vec![hold, given_up] }],
         faults: vec![PlannedFault { at_ms: 8 + seed % 4, kind }],
         maintenance: None,
+        cost_us: 0,
         end_ms: Plan::LATEST_END_MS,
     }
 }
@@ -148,6 +149,16 @@ fn a_server_that_lost_its_data_does_not_make_a_job_run_again() {
 #[test]
 fn one_of_the_hosts_that_start_together_runs_the_job() {
     none_breaks_a_rule(500, crossings::jobs_together);
+}
+
+#[test]
+fn a_lock_keeps_changing_hands_under_a_crowd() {
+    none_breaks_a_rule(12, crowds::crowd);
+}
+
+#[test]
+fn a_crowd_breaks_no_rule_under_faults() {
+    none_breaks_a_rule(12, crowds::crowd_under_faults);
 }
 
 #[test]

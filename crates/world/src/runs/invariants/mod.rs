@@ -10,6 +10,7 @@ mod numbers;
 mod order;
 mod own_keys;
 mod permits;
+mod progress;
 mod prompt;
 mod proof;
 mod queue;
@@ -32,11 +33,12 @@ const WITHOUT_LOST_WRITES: [Rule; 4] = [
 ];
 
 /// Checked after every event.
-const AT_EACH_MOMENT: [Rule; 6] = [
+const AT_EACH_MOMENT: [Rule; 7] = [
     (QUEUED_ONCE, queue::breach),
     ("only own keys", own_keys::breach),
     ("order", order::breach),
     ("proof", proof::breach),
+    ("progress", progress::breach),
     ("prompt", prompt::breach),
     ("at most one run", job::ran_twice),
 ];
