@@ -80,7 +80,7 @@ usage: cargo xtask TASK
   test --windows [--install] [-- ARGS]
                                  run the contract for Windows under Wine; ARGS are for the tests
   compat [--install] [FILTER]    check today's code against the releases
-  compat freeze COMMIT           write the program that uses each public item of a release
+  compat freeze COMMIT           write the program that uses the new public items of a release
   python [--install] [-- ARGS]   lint and type-check all Python, build the package's wheel, and
                                  test it as installed; ARGS are for pytest
   go [--install] [-- ARGS]       lint all Go, compile its snippets in the documents, and test the
