@@ -154,6 +154,13 @@ impl Server {
         self.administer(&words, |it| it.servers[self.id].pause_writes(until));
     }
 
+    /// Delays its replies and pushes to all clients by this time, also to future ones. Zero ends that.
+    pub fn set_slowness(&self, delay: Duration) {
+        self.administer(&format!("answers after {delay:?}"), |datacenter| {
+            datacenter.network.borrow_mut().slowness.insert(Peer::Server(self.id), nanos(delay));
+        });
+    }
+
     /// Cuts its host off from clients and servers. Nobody is told.
     pub fn unplug(&self) {
         let peer = Peer::Server(self.id);
@@ -196,6 +203,21 @@ impl Server {
     /// `REPLICAOF NO ONE`: it becomes a primary, with the writes that it has.
     pub fn promote(&self) {
         self.world.administer(|it| it.set_primary(self.id, None));
+    }
+
+    /// `FAILOVER` behind a load balancer or a DNS name: it swaps roles and addresses with its
+    /// replica, and no write is lost. Existing connections stay open, and now lead to a replica.
+    pub fn fail_over_to(&self, replica: &Self) {
+        self.administer(&format!("hands its role and address to {}", replica.name()), |it| {
+            it.catch_up(replica.id);
+            it.set_primary(replica.id, None);
+            it.set_primary(self.id, Some(replica.id));
+            let addresses = [self.id, replica.id].map(|id| it.servers[id].address.clone());
+            for (id, address) in [replica.id, self.id].into_iter().zip(addresses) {
+                it.network.borrow_mut().listeners.insert(address.clone(), Peer::Server(id));
+                it.servers[id].address = address;
+            }
+        });
     }
 
     /// Whether it takes itself for a primary.
@@ -246,9 +268,20 @@ impl Server {
         self.configure(&format!("denies {command}"), |it| _ = it.denied.insert(command.to_owned()));
     }
 
-    /// Gives the permission back.
+    /// Lets one command fail with the error of a trouble, also inside scripts. For example, Redis 8
+    /// refuses `subscribe` and `ssubscribe` while its memory is full.
+    pub fn refuse(&self, command: &str, trouble: Trouble) {
+        self.configure(&format!("refuses {command}: {trouble:?}"), |settings| {
+            settings.refused.insert(command.to_owned(), trouble);
+        });
+    }
+
+    /// Undoes [`Server::deny`] and [`Server::refuse`].
     pub fn permit(&self, command: &str) {
-        self.configure(&format!("permits {command}"), |it| _ = it.denied.remove(command));
+        self.configure(&format!("permits {command}"), |settings| {
+            settings.denied.remove(command);
+            settings.refused.remove(command);
+        });
     }
 
     /// Lets it not know a command. Without `hello`, clients speak RESP2.

@@ -81,6 +81,8 @@ pub(crate) struct Network {
     routes: BTreeMap<RouteId, RouteState>,
     /// The peers that nothing reaches or leaves.
     unplugged: BTreeSet<Peer>,
+    /// How late the replies and pushes of slow servers are, on all their routes.
+    pub(crate) slowness: BTreeMap<Peer, Nanos>,
 }
 
 #[derive(Debug, Default)]
@@ -98,6 +100,7 @@ impl Network {
             connections: Vec::new(),
             routes: BTreeMap::new(),
             unplugged: BTreeSet::new(),
+            slowness: BTreeMap::new(),
         }
     }
 
@@ -137,7 +140,11 @@ impl Network {
         let faults = &self.routes[&(connection.from, connection.to)].faults;
         let route = connection.from.number() * 1_000 + connection.to.number();
         let travel = self.latency.of([route, connection.nth, connection.packets]);
-        let delay = if packet.has_data() { faults.delay(direction) } else { 0 };
+        let slowness = match direction {
+            Direction::ToClient => self.slowness.get(&connection.to).copied().unwrap_or(0),
+            Direction::ToServer => 0,
+        };
+        let delay = if packet.has_data() { faults.delay(direction) + slowness } else { 0 };
         let pipe = connection.pipe(direction);
         // TCP keeps the order.
         let due = (sent.max(faults.stalled_until) + travel + delay)

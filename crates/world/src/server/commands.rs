@@ -152,6 +152,9 @@ impl Redis {
     ) -> Outcome<()> {
         if from != OPERATOR {
             self.check_user(from, name, full_name)?;
+            if let Some(trouble) = self.settings.refused.get(full_name) {
+                return Err(trouble.words().to_owned());
+            }
         }
         self.check_slot(from, name, args)?;
         if kind.writes() {

@@ -68,6 +68,8 @@ pub(crate) struct Settings {
     pub(crate) password: Option<String>,
     /// Commands and subcommands that the user may not call.
     pub(crate) denied: BTreeSet<String>,
+    /// Commands and subcommands that fail with the error of a trouble, while all others work.
+    pub(crate) refused: BTreeMap<String, Trouble>,
     /// Commands that the server does not know.
     pub(crate) removed: BTreeSet<String>,
     pub(crate) is_writable_replica: bool,

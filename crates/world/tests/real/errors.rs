@@ -72,6 +72,50 @@ fn a_server_without_memory_refuses_alike() {
 }
 
 #[test]
+fn a_subscription_without_memory_fails_and_recovers_alike() {
+    with_each_kind(|servers| {
+        let mut twins = servers.greet();
+        for command in ["subscribe", "ssubscribe"] {
+            servers.prepare("CONFIG SET maxmemory 1");
+            let is_refused = servers.real.raw().cmd(&[command, "c"]).error().is_some();
+            assert!(is_refused || !servers.real.log().contains("Redis version=8.8."));
+            if is_refused {
+                servers.simulated.refuse(command, Trouble::OutOfMemory);
+            }
+            twins.ask(&format!("{command} c"));
+
+            servers.prepare("CONFIG SET maxmemory 0");
+            servers.simulated.permit(command);
+            assert!(twins.ask(&format!("{command} c")).starts_with('>'));
+        }
+    });
+}
+
+#[test]
+fn a_write_pause_holds_back_scripts_and_what_follows_them_alike() {
+    with_each_kind(|servers| {
+        let mut writer = servers.greet();
+        servers.prepare("CLIENT PAUSE 900000 WRITE");
+        servers.simulated.pause_writes(LIMIT);
+        writer.send(&["EVAL", "return redis.call('SET', KEYS[1], 'v')", "1", "k"]);
+        writer.send(&["PING"]);
+        eventually(LIMIT, "the script waits", || {
+            servers.real.cmd(&["INFO", "clients"]).text().unwrap().contains("blocked_clients:1")
+        });
+
+        let mut reader = servers.greet();
+        assert_eq!(reader.ask("PING"), "+PONG");
+        assert_eq!(reader.ask("EXISTS k"), ":0");
+        reader.ask("SUBSCRIBE c");
+
+        servers.prepare("CLIENT UNPAUSE");
+        servers.world.advance(LIMIT);
+        assert_eq!(writer.receive(), "+OK");
+        assert_eq!(writer.receive(), "+PONG");
+    });
+}
+
+#[test]
 fn a_server_with_too_few_replicas_refuses_alike() {
     compare(Trouble::NoReplicas, |servers| servers.prepare("CONFIG SET min-replicas-to-write 1"));
 }

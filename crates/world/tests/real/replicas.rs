@@ -1,4 +1,4 @@
-//! `WAIT`, and sentinels.
+//! `WAIT`, `FAILOVER`, and sentinels.
 
 use std::net::TcpListener;
 
@@ -56,6 +56,40 @@ fn wait_counts_and_blocks_alike() {
         primary.replicate(&world.server());
         assert!(writer.receive().starts_with("-UNBLOCKED"));
         assert_eq!(writer.receive(), "closed");
+    }
+}
+
+#[test]
+fn a_demoted_primary_keeps_its_connections_alike() {
+    if !needs(Need::SeveralServers) {
+        return;
+    }
+    for kind in ServerKind::tested() {
+        let world = World::new();
+        let real = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
+        let port = real.port().unwrap().to_string();
+        let _replica =
+            Server::builder(kind).tcp().args(["--replicaof", "127.0.0.1", &port]).start();
+        let mut raw = real.raw();
+        raw.cmd(&["SET", "mark", ""]);
+        eventually(LIMIT, "the replica follows", || raw.cmd(&["WAIT", "1", "100"]).int() == 1);
+        let primary = world.server();
+        let mut twins = Twins::to(&world, &real, &primary);
+        twins.hello("HELLO 3");
+        twins.ask("SUBSCRIBE c");
+        twins.ask("SET k v");
+
+        assert!(raw.cmd(&["FAILOVER"]).is_ok());
+        eventually(LIMIT, "the roles are swapped", || {
+            raw.cmd(&["INFO", "replication"]).text().unwrap().contains("master_link_status:up")
+        });
+        primary.fail_over_to(&primary.add_replica());
+
+        assert_eq!(twins.ask("PING"), "+PONG");
+        assert!(twins.hello("HELLO 3").contains("replica"));
+        assert_eq!(twins.eval("return redis.call('GET', KEYS[1])", &["k"]), "$v");
+        assert!(twins.eval("return redis.call('DEL', KEYS[1])", &["k"]).starts_with("-READONLY"));
+        twins.ask("PUBSUB NUMSUB c");
     }
 }
 
