@@ -221,7 +221,7 @@ impl LinkHandle {
 
     /// The error of a request that has timed out before it was sent.
     pub(super) fn why_unsent(&self) -> NodeError {
-        if let Some(error) = self.read(|link| link.health().last_error().cloned()) {
+        if let Some(error) = self.read(|link| link.facts().last_error().cloned()) {
             return error;
         }
         match &self.server.address.login {
@@ -253,23 +253,23 @@ impl node::Link for LinkHandle {
     }
 
     fn eviction_policy(&self) -> Option<String> {
-        self.read(|link| link.features().eviction_policy())
+        self.read(|link| link.facts().eviction_policy())
     }
 
     fn notifies_waiters(&self) -> bool {
-        self.read(|link| link.features().notifications() != Feature::Unavailable)
+        self.read(|link| link.facts().notifications() != Feature::Unavailable)
     }
 
     fn round_trip(&self) -> Duration {
-        self.read(|link| link.health().round_trip())
+        self.read(|link| link.facts().round_trip())
     }
 
     fn last_error(&self) -> Option<NodeError> {
-        self.read(|link| link.health().last_error().cloned())
+        self.read(|link| link.facts().last_error().cloned())
     }
 
     fn instance(&self) -> Option<Rc<ServerInstance>> {
-        self.read(|link| link.health().instance().cloned())
+        self.read(|link| link.facts().instance().cloned())
     }
 
     fn is_out_of_reach(&self) -> bool {
@@ -290,14 +290,14 @@ impl node::Link for LinkHandle {
 
     fn reachable(self: Rc<Self>) -> Reach {
         let is_worth_a_request = |link: &Link| {
-            let may_recover = link.health().last_error().is_some_and(NodeError::is_retryable);
+            let may_recover = link.facts().last_error().is_some_and(NodeError::is_retryable);
             (link.is_retired() || !may_recover).then_some(())
         };
         Box::pin(async move { self.until_status(is_worth_a_request).await })
     }
 
     fn watch(&self, watch: &Rc<Watch>) -> Watched {
-        if self.read(|link| link.features().tracking() == Feature::Unavailable) {
+        if self.read(|link| link.facts().tracking() == Feature::Unavailable) {
             return Watched::Never;
         }
         if !self.watches.add(watch) {
@@ -311,7 +311,7 @@ impl node::Link for LinkHandle {
         self.command(LinkCommand::Probe(key));
         let end = clock::now() + limit;
         Box::pin(async move {
-            let level = self.until_status(|link| link.features().known_level());
+            let level = self.until_status(|link| link.facts().known_level());
             self.context.timers.timeout_at(end, level).await
         })
     }

@@ -41,7 +41,7 @@
 //!   role has not changed.
 //! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests behind it
 //!   are answered or undone. The next connection begins with `HELLO` alone and goes on in RESP2, or
-//!   begins with `PING`. A second connection then listens for waiters, and `features.rs` finds out
+//!   begins with `PING`. A second connection then listens for waiters, and the link finds out
 //!   what else is missing.
 //! * A proxy sends a script to the server of its first key, and a cluster refuses keys of two
 //!   slots. So every script names the lock's key first. A lease that a batch reports as gone, and

@@ -20,7 +20,7 @@ use crate::{
 
 /// Connects, and receives messages until the connection ends or fails.
 pub(super) async fn listen(link: Rc<LinkHandle>) {
-    let history = link.read(|link| link.health().history());
+    let history = link.read(|link| link.facts().history());
     let opened = Socket::open(&link.server, &link.context, history, Decoder::default()).await;
     let Ok(socket) = opened else { return };
     if link.drive_open(|open| open.begin_listening()).is_err() {

@@ -189,7 +189,7 @@ impl Connection<'_> {
         if let Ok(Some(refusal)) = self.link.drive_open(|open| open.final_refusal()) {
             return refusal;
         }
-        let history = self.link.read(|link| link.health().history());
+        let history = self.link.read(|link| link.facts().history());
         socket::disconnected(&self.link.server, history, error)
     }
 }

@@ -153,7 +153,7 @@ async fn until_answered(link: Rc<LinkHandle>) {
 
 async fn until_reached(link: &LinkHandle) {
     let timers = &link.context.timers;
-    if let Some(last) = link.read(|link| link.health().last_silence()) {
+    if let Some(last) = link.read(|link| link.facts().last_silence()) {
         timers.sleep_until(last + MIN_INTERVAL).await;
     }
     if !socket::answers(&link.server.address, timers).await {
@@ -163,7 +163,7 @@ async fn until_reached(link: &LinkHandle) {
 }
 
 fn round_trip(link: &LinkHandle) -> Duration {
-    link.read(|link| link.health().round_trip())
+    link.read(|link| link.facts().round_trip())
 }
 
 /// Healthy servers on the same continent answer sooner.

@@ -11,7 +11,10 @@ use tenure_core::{
 };
 use tenure_testkit::{check, fuzz};
 
-use super::{pubsub_channel::PubSubChannel, subscriptions, tracking};
+use super::{
+    notifications::{self, PubSubChannel},
+    tracking,
+};
 use crate::node::{
     instance::ServerInfo,
     redis::{
@@ -118,11 +121,11 @@ fn fuzz_pushes() {
         for message in &messages {
             let Incoming::Push(fields) = message else { continue };
             black_box(tracking::changed(fields));
-            black_box(subscriptions::read(fields));
+            black_box(notifications::read(fields));
             // The name of a connection's channel is secret, so random input cannot contain it.
             assert_eq!(
                 pubsub.receive(Default::default(), fields),
-                super::pubsub_channel::ChannelMessage::Noise
+                notifications::ChannelMessage::Noise
             );
         }
     });

@@ -2,48 +2,8 @@
 
 use std::collections::VecDeque;
 
-use tenure_core::{Channel, LockKey, Timestamp, Token};
-
-use super::{scripts::Form, tracking::TrackingCommand};
+use super::Expected;
 use crate::node::redis::request::Request;
-
-/// The request that the next reply answers.
-pub(super) enum Expected {
-    /// An op.
-    Op {
-        request: Request,
-        form: Form,
-        /// Whether the script also checks the user's permissions.
-        proves_rights: bool,
-        sent: Timestamp,
-    },
-    /// Ops that share the script with this request id.
-    Batch { requests: Vec<Request>, id: u64, sent: Timestamp },
-    /// A read of a lock's last fencing token, for the waiter with this lock token.
-    Fence { waiter: Token, sent: Timestamp },
-    /// The question whether the server is still a primary.
-    Role,
-    /// A login with new credentials.
-    Login,
-    /// The subscription to a channel for waiters. The server confirms it by a push message, and
-    /// refuses it by a reply.
-    Subscribed(Channel),
-    /// The start or end of another classic subscription. Confirmed and refused in the same way.
-    Listening(Channel),
-    /// The sharded subscription to the channel of a slot, likewise.
-    ShardSubscribed(Channel),
-    /// The end of both subscriptions to the channel of a slot. The server's own notice looks like
-    /// the answer to the first command, so only the answer to the second one ends this.
-    ShardUnsubscribed { channel: Channel, is_half_answered: bool },
-    /// The check that messages arrive on this channel, or on that of the listener.
-    Proof(Option<Channel>),
-    /// `ASKING`, before a request that follows an `ASK`.
-    Asking,
-    /// `WAIT`, behind a batch.
-    Acknowledgement,
-    /// A command that tracks keys.
-    Tracking(TrackingCommand),
-}
 
 /// The unanswered requests of a connection.
 #[derive(Default)]
@@ -77,44 +37,12 @@ impl InFlight {
         Some(expected)
     }
 
-    /// Removes the subscription command for this channel. The server has confirmed it by a push
-    /// message.
-    pub(super) fn settle(&mut self, channel: &[u8]) {
-        if let Some(
-            Expected::Subscribed(next)
-            | Expected::Listening(next)
-            | Expected::ShardUnsubscribed { channel: next, .. },
-        ) = self.queue.front()
-            && next.as_bytes() == channel
-        {
-            self.pop();
-        }
+    pub(super) fn front_mut(&mut self) -> Option<&mut Expected> {
+        self.queue.front_mut()
     }
 
-    /// The same for the start of a sharded subscription.
-    pub(super) fn settle_shard(&mut self, channel: &[u8]) {
-        if let Some(Expected::ShardSubscribed(next)) = self.queue.front()
-            && next.as_bytes() == channel
-        {
-            self.pop();
-        }
-    }
-
-    /// Records a push message that ends a sharded subscription.
-    pub(super) fn end_shard(&mut self, name: &[u8]) {
-        if let Some(Expected::ShardUnsubscribed { channel, is_half_answered }) =
-            self.queue.front_mut()
-        {
-            *is_half_answered |= channel.as_bytes() == name;
-        }
-    }
-
-    /// Whether a read of this tracked key is pending. Its answer will be newer than any message
-    /// already received.
-    pub(super) fn reads(&self, key: &LockKey) -> bool {
-        self.queue.iter().any(|expected| {
-            matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == key)
-        })
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Expected> {
+        self.queue.iter()
     }
 
     /// The pending ops.

@@ -6,52 +6,134 @@
 //!
 //! The ops of each lock are written in the order of the commands, and those queued together leave
 //! in one write.
+//!
+//! This file dispatches commands and replies. Each other file has one subject, with its private
+//! state and the methods of [`OpenLink`] that use that state.
 
-mod acknowledgement;
 mod batches;
-mod channels;
-mod features;
+mod facts;
 #[cfg(test)]
 mod fuzz;
 mod greeting;
-mod health;
 mod in_flight;
-mod listener;
-mod message;
-mod old_connections;
-mod open;
-mod pubsub_channel;
-mod scripts;
-mod session;
-mod state;
-mod subscriptions;
+mod notifications;
+mod replication;
+mod requests;
 #[cfg(test)]
 mod tests;
 mod tracking;
 
-use std::{collections::VecDeque, mem};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    mem,
+    time::Duration,
+};
 
 use bytes::BytesMut;
-use tenure_core::Timestamp;
+use tenure_core::{
+    Channel, Entry, LockKey, Notification, Reply, Timestamp, Token,
+    script::Answer,
+    topology::{Redirection, Slot},
+    wire,
+};
 
-pub(super) use self::{
-    acknowledgement::needs_acknowledgement,
-    features::{Feature, Features},
-    health::{Health, SETTLED},
-    message::{LinkCommand, LinkEvent, Notice},
-    open::{ConnectionEnd, OpenLink},
-    state::Purpose,
-};
 use self::{
-    greeting::{Accepted, Greeting},
-    session::Session,
-    state::LinkState,
+    batches::Batches,
+    facts::{Form, ServerFacts},
+    greeting::{Accepted, Greeting, OldConnections},
+    in_flight::InFlight,
+    notifications::{LockChannels, Notifications, PubSubCommand},
+    replication::Replication,
+    requests::Scripts,
+    tracking::{Tracking, TrackingCommand},
 };
+pub(super) use self::{facts::Feature, replication::needs_acknowledgement};
 use super::{
+    handshake::Opening,
     request::{LinkId, Request},
+    resp::{self, Incoming},
     server::Server,
 };
-use crate::error::NodeError;
+use crate::error::{NodeError, NodeErrorKind, Remedy};
+
+/// What a node asks of a link.
+#[derive(Debug)]
+pub(super) enum LinkCommand {
+    /// Send this request behind the earlier ones.
+    Send(Request),
+    /// A caller has given up a request that was sent. End the connection if that has happened this
+    /// often in a row.
+    TimeOut {
+        max_in_a_row: u32,
+    },
+    /// Read this key, and have the server report its next change.
+    Track(LockKey),
+    /// Read the last fencing token of a lock, for the waiter with this lock token.
+    ReadFence(LockKey, Token),
+    /// Subscribe to the releases of a lock, also on all later connections.
+    Subscribe(Channel),
+    Unsubscribe(Channel),
+    /// Of the channels of slots, keep only these.
+    KeepChannels(BTreeSet<Channel>),
+    /// Try the features that were not used yet, with a key that the user may access.
+    Probe(Option<LockKey>),
+    /// Fail the unsent requests, except those that the next connection can still serve.
+    FailUnsent(NodeError),
+    /// The server has no locks any longer, so open no further connection.
+    Retire,
+    /// End the connection, whatever is still unanswered.
+    HangUp,
+}
+
+/// What a link tells its node. Each request that went in comes out again, unless its caller has
+/// gone or the node has taken it back.
+#[derive(Debug)]
+pub(super) enum LinkEvent {
+    Answered(Request, Reply),
+    Failed(Request, NodeError),
+    /// A cluster node has refused the request with this error, and named another node.
+    Redirected(Request, Redirection, NodeError),
+    /// The server has failed, or has lost a slot, so another one may have its locks.
+    TopologyInDoubt,
+    /// The server says that it is a node of a cluster.
+    ClusterFound,
+    /// The server refuses scripts with the keys of several locks.
+    ShardsFound,
+    Notice(Notice),
+}
+
+/// News for those who wait at a link, or watch keys there.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Notice {
+    /// A request has gone out with this entry for the waiter with this token.
+    Placed(Token, Entry),
+    /// The server has sent a message to a waiter.
+    Notified(Notification),
+    /// The waiter with this token must ask the server what has become of it.
+    WakeWaiter(Box<str>),
+    /// Messages on this channel will not arrive.
+    ChannelLost(Channel),
+    /// Any message may have been lost.
+    MessagesLost,
+    /// The lock with this channel was released.
+    Released(Box<[u8]>),
+    /// The answer to [`LinkCommand::ReadFence`], which was sent at this time.
+    Fence { waiter: Token, sent: Timestamp, value: Vec<u8> },
+    /// The link asks for [`LinkCommand::KeepChannels`].
+    SweepDue,
+    /// The beginning of a tracked key's value; `None` if the key does not exist.
+    KeyRead(LockKey, Option<Vec<u8>>),
+    /// A key has changed, and is not tracked any longer.
+    KeyChanged(Box<[u8]>),
+    /// A tracked key is on its way to another server.
+    KeyMoving(LockKey),
+    /// No key is tracked any longer: the connection is new, or the database was flushed.
+    TrackingReset,
+    /// The server does not report changed keys.
+    TrackingRefused,
+    /// The link's last error or its level has changed.
+    StatusChanged,
+}
 
 pub(super) struct Link {
     state: LinkState,
@@ -78,13 +160,18 @@ impl Link {
                     session.is_given_up |= session.time_outs >= max_in_a_row;
                 }
             }
-            LinkCommand::Track(key) => drop(state.keys_to_track.insert(key)),
+            LinkCommand::Track(key) => {
+                // A new connection asks for all keys again.
+                if let Some(session) = &mut self.session {
+                    session.tracking.add(key);
+                }
+            }
             LinkCommand::ReadFence(key, waiter) => state.fences_to_read.push((key, waiter)),
             LinkCommand::Subscribe(channel) => state.lock_channels.set(channel, true),
             LinkCommand::Unsubscribe(channel) => state.lock_channels.set(channel, false),
             LinkCommand::KeepChannels(in_use) => {
-                if let Some(Session { channels, out, in_flight, .. }) = &mut self.session {
-                    channels.sweep(&in_use, out, in_flight);
+                if let Some(Session { notifications, out, in_flight, .. }) = &mut self.session {
+                    notifications.sweep(&in_use, out, in_flight);
                 }
             }
             LinkCommand::Probe(key) => state.probe = Some(key),
@@ -124,14 +211,19 @@ impl Link {
     /// until it has said what it is.
     pub(super) fn begin_connection(&mut self, now: Timestamp, expects_cluster: bool) {
         let state = &mut self.state;
-        state.features.reset();
+        state.facts.reset();
         state.lock_channels.repeat();
-        state.keys_to_track.clear();
         state.notify(Notice::TrackingReset);
         let accepted = Accepted { replica: state.accepts_replica, cluster: !state.purpose.is_vote };
         let mut out = BytesMut::new();
-        let greeting =
-            Greeting::begin(now, &state.server, state.opening, &state.old, accepted, &mut out);
+        let greeting = Greeting::begin(
+            now,
+            &state.server,
+            state.facts.opening(),
+            &state.old,
+            accepted,
+            &mut out,
+        );
         self.session = Some(Session::new(now, greeting.expecting(expects_cluster), out));
     }
 
@@ -155,7 +247,7 @@ impl Link {
 
     /// Records why no connection could be opened.
     pub(super) fn record_failure(&mut self, error: NodeError) {
-        self.state.health.record_failure(error);
+        self.state.facts.record_failure(error);
         self.state.notify(Notice::StatusChanged);
     }
 
@@ -174,11 +266,447 @@ impl Link {
         self.state.old_connections_are_closed
     }
 
-    pub(super) fn health(&self) -> &Health {
-        &self.state.health
-    }
-
-    pub(super) fn features(&self) -> &Features {
-        &self.state.features
+    pub(super) fn facts(&self) -> &ServerFacts {
+        &self.state.facts
     }
 }
+
+/// What a link is for.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Purpose {
+    /// It carries the ops that replicas must acknowledge, and no others.
+    pub(super) is_acknowledged: bool,
+    /// Its server is one of several that vote, and so must not be a node of a cluster.
+    pub(super) is_vote: bool,
+}
+
+/// What a link keeps from one connection to the next.
+struct LinkState {
+    id: LinkId,
+    server: Server,
+    purpose: Purpose,
+    /// Requests that were not written to any connection yet.
+    queue: VecDeque<Request>,
+    events: VecDeque<LinkEvent>,
+    /// Locks whose last fencing token must be read, each with the token of its waiter.
+    fences_to_read: Vec<(LockKey, Token)>,
+    lock_channels: LockChannels,
+    /// Set if features must be tried, with a key that the user may access.
+    #[expect(clippy::option_option, reason = "a probe may do without a key")]
+    probe: Option<Option<LockKey>>,
+    /// A caller has asked for a stale read.
+    accepts_replica: bool,
+    old: OldConnections,
+    old_connections_are_closed: bool,
+    facts: ServerFacts,
+    is_retired: bool,
+    must_hang_up: bool,
+}
+
+impl LinkState {
+    fn new(id: LinkId, server: Server, purpose: Purpose) -> Self {
+        Self {
+            id,
+            server,
+            purpose,
+            queue: VecDeque::new(),
+            events: VecDeque::new(),
+            fences_to_read: Vec::new(),
+            lock_channels: LockChannels::default(),
+            probe: None,
+            accepts_replica: false,
+            old: OldConnections::default(),
+            old_connections_are_closed: true,
+            facts: ServerFacts::default(),
+            is_retired: false,
+            must_hang_up: false,
+        }
+    }
+
+    fn emit(&mut self, event: LinkEvent) {
+        self.events.push_back(event);
+    }
+
+    fn fail(&mut self, request: Request, error: NodeError) {
+        self.emit(LinkEvent::Failed(request, error));
+    }
+
+    fn notify(&mut self, notice: Notice) {
+        self.emit(LinkEvent::Notice(notice));
+    }
+}
+
+/// What a link knows about one connection, and forgets when that ends.
+struct Session {
+    /// Commands that the socket has not taken yet.
+    out: BytesMut,
+    /// Whether the operating system has all that the socket has taken.
+    is_flushed: bool,
+    greeting: Greeting,
+    /// When the server accepted the connection.
+    accepted: Option<Timestamp>,
+    in_flight: InFlight,
+    /// The requests that have timed out since the last reply.
+    time_outs: u32,
+    /// Too many requests have timed out.
+    is_given_up: bool,
+    scripts: Scripts,
+    batches: Batches,
+    replication: Replication,
+    notifications: Notifications,
+    tracking: Tracking,
+    /// Why the server has refused new credentials.
+    refused_login: Option<NodeError>,
+}
+
+impl Session {
+    /// `out` has the commands of the greeting.
+    fn new(now: Timestamp, greeting: Greeting, out: BytesMut) -> Self {
+        Self {
+            out,
+            is_flushed: true,
+            greeting,
+            accepted: None,
+            in_flight: InFlight::default(),
+            time_outs: 0,
+            is_given_up: false,
+            scripts: Scripts::default(),
+            batches: Batches::default(),
+            replication: Replication::default(),
+            notifications: Notifications::new(now),
+            tracking: Tracking::default(),
+            refused_login: None,
+        }
+    }
+
+    /// Whether the server still executes all releases if the connection is closed now.
+    fn may_be_closed(&self) -> bool {
+        self.out.is_empty() && self.is_flushed && self.in_flight.may_be_closed()
+    }
+}
+
+/// The request that the next reply answers.
+enum Expected {
+    /// An op.
+    Op {
+        request: Request,
+        form: Form,
+        /// Whether the script also checks the user's permissions.
+        proves_rights: bool,
+        sent: Timestamp,
+    },
+    /// Ops that share the script with this request id.
+    Batch { requests: Vec<Request>, id: u64, sent: Timestamp },
+    /// A read of a lock's last fencing token, for the waiter with this lock token.
+    Fence { waiter: Token, sent: Timestamp },
+    /// The question whether the server is still a primary.
+    Role,
+    /// A login with new credentials.
+    Login,
+    /// A command about channels.
+    PubSub(PubSubCommand),
+    /// `ASKING`, before a request that follows an `ASK`.
+    Asking,
+    /// `WAIT`, behind a batch.
+    Acknowledgement,
+    /// A command that tracks keys.
+    Tracking(TrackingCommand),
+}
+
+/// A link with its connection, at one moment.
+pub(super) struct OpenLink<'a> {
+    now: Timestamp,
+    link: &'a mut LinkState,
+    session: &'a mut Session,
+}
+
+/// How a connection ended.
+#[derive(Debug)]
+pub(super) enum ConnectionEnd {
+    /// The server refused the first commands. The next connection starts at once, in another way.
+    Reopen,
+    /// The server could not be reached, or has refused the connection.
+    NotAccepted(NodeError),
+    /// It broke, this long after the server had accepted it.
+    Broken { error: NodeError, lasted: Duration },
+}
+
+impl<'a> OpenLink<'a> {
+    fn new(now: Timestamp, link: &'a mut LinkState, session: &'a mut Session) -> Self {
+        Self { now, link, session }
+    }
+
+    /// Lets the socket take commands. `send` returns whether the operating system has all of them.
+    pub(super) fn transmit<E>(
+        &mut self,
+        send: impl FnOnce(&mut BytesMut) -> Result<bool, E>,
+    ) -> Result<(), E> {
+        self.session.is_flushed = send(&mut self.session.out)?;
+        Ok(())
+    }
+
+    /// Fails if the node has asked for the end of the connection, or too many requests have timed
+    /// out.
+    pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
+        if self.session.is_given_up || self.link.must_hang_up {
+            return Err(self.link.server.error(NodeErrorKind::TimedOut));
+        }
+        Ok(())
+    }
+
+    /// Fails if the server has refused the connection. If it has refused only `HELLO`, the requests
+    /// behind that are answered first.
+    pub(super) fn check_not_refused(&self) -> Result<(), NodeError> {
+        let Session { greeting, in_flight, .. } = &*self.session;
+        let Some(refusal) = greeting.refusal() else { return Ok(()) };
+        if greeting.is_over() && (in_flight.is_empty() || greeting.final_refusal().is_some()) {
+            return Err(refusal.clone());
+        }
+        Ok(())
+    }
+
+    /// Whether the server has accepted the connection.
+    pub(super) fn is_accepted(&self) -> bool {
+        self.session.accepted.is_some()
+    }
+
+    /// Whether the server should reply soon. It need not while `WAIT` blocks the connection.
+    pub(super) fn is_reply_due(&self) -> bool {
+        !self.session.in_flight.is_empty() && !self.session.replication.is_waiting()
+    }
+
+    /// Whether notifications arrive on this connection, and not on a second one.
+    pub(super) fn receives_notifications(&self) -> bool {
+        self.session.greeting.has_resp3()
+    }
+
+    /// When the first caller of an unanswered request gives up.
+    pub(super) fn first_deadline(&self) -> Option<Timestamp> {
+        self.session.in_flight.requests().map(|request| request.deadline).min()
+    }
+
+    /// Tells the node that the server is silent, so another one may be about to replace it.
+    pub(super) fn report_silence(&mut self) {
+        self.link.emit(LinkEvent::TopologyInDoubt);
+    }
+
+    /// Records that the connection is dead although the server answers, and returns that error.
+    pub(super) fn declare_dead(&mut self) -> NodeError {
+        self.link.facts.record_silence(self.now);
+        let error = self.link.server.error(NodeErrorKind::TimedOut);
+        error.with_source("this connection delivers nothing, but the server answers a new one")
+    }
+
+    /// Logs in with new credentials, between two requests and without a pause.
+    pub(super) fn log_in_again(&mut self) {
+        if self.session.greeting.handshake().write_auth(&mut self.session.out) {
+            self.session.in_flight.push(Expected::Login);
+        }
+    }
+
+    /// Why the server has refused new credentials, if it has since the last call.
+    pub(super) fn take_refused_login(&mut self) -> Option<NodeError> {
+        self.session.refused_login.take()
+    }
+
+    /// Why the server has refused the connection. That says more than the end of the socket does.
+    pub(super) fn final_refusal(&self) -> Option<NodeError> {
+        self.session.greeting.final_refusal().cloned()
+    }
+
+    /// Whether the server has hung up on every way to start, as one does that expects TLS.
+    pub(super) fn is_hung_up_on(&self, error: &NodeError) -> bool {
+        let handshake = self.session.greeting.handshake();
+        error.kind() == NodeErrorKind::Disconnected
+            && !handshake.is_answered()
+            && handshake.other_way(error).is_none()
+    }
+
+    /// The error for a message that the server should not have sent.
+    pub(super) fn protocol_error(
+        &self,
+        cause: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+    ) -> NodeError {
+        let error = self.link.server.error(NodeErrorKind::Protocol).with_source(cause);
+        if self.session.greeting.is_over() { error.remedied_by(Remedy::Reconnect) } else { error }
+    }
+
+    /// Ends the connection, and decides how the next one starts.
+    fn end(mut self, error: NodeError) -> ConnectionEnd {
+        let handshake = self.session.greeting.handshake();
+        let other_way = handshake.other_way(&error);
+        let opening = match other_way {
+            Some(opening) => opening,
+            None if handshake.hello().is_some() => Opening::Eager,
+            None => Opening::Careful,
+        };
+        self.link.facts.set_opening(opening);
+        if !self.session.in_flight.is_empty() {
+            self.link.old.add(self.now, self.session.greeting.peer());
+            self.link.old_connections_are_closed = false;
+        }
+        self.give_up_requests(&error, other_way.is_some());
+        if other_way.is_some() {
+            return ConnectionEnd::Reopen;
+        }
+        match self.session.accepted {
+            Some(accepted) => ConnectionEnd::Broken { error, lasted: self.now.since(accepted) },
+            None => ConnectionEnd::NotAccepted(error),
+        }
+    }
+
+    fn is_cluster(&self) -> bool {
+        self.session.greeting.is_cluster()
+    }
+
+    /// Writes the queued requests, and what else the link has to ask. `has_shards`: the address is
+    /// known to lead to several servers.
+    pub(super) fn write_commands(&mut self, has_shards: bool) {
+        if !self.session.greeting.lets_ops_through() {
+            return;
+        }
+        if self.link.purpose.is_acknowledged {
+            return self.write_acknowledged();
+        }
+        self.verify_for_new_waiter();
+        let is_greeted = self.session.greeting.is_over();
+        let has_renewed = self.write_ops(has_shards);
+        if is_greeted && has_renewed {
+            self.ask_role();
+        }
+        self.track_keys();
+        self.update_subscriptions();
+        self.request_sweep();
+        if is_greeted {
+            self.read_fences();
+            self.probe();
+        }
+    }
+
+    /// Reads the last fencing tokens for waiters whose proof is stale. A server without RESP3 may be
+    /// a proxy that sends reads to a replica, whose value would prove nothing.
+    fn read_fences(&mut self) {
+        let wanted = mem::take(&mut self.link.fences_to_read);
+        if !self.session.greeting.has_resp3() {
+            return;
+        }
+        for (key, waiter) in wanted {
+            // A valid fencing token has at most 16 digits, and this reads one more.
+            resp::encode(
+                &mut self.session.out,
+                &[b"GETRANGE", &wire::fence_key(&key), b"0", b"16"],
+            );
+            self.session.in_flight.push(Expected::Fence { waiter, sent: self.now });
+        }
+    }
+
+    /// Tries features that were not used yet, if somebody needs the server's level.
+    fn probe(&mut self) {
+        let Some(key) = self.link.probe.take() else { return };
+        self.enable_tracking();
+        if !self.probe_notifications(key.as_ref()) {
+            self.link.probe = Some(key);
+        }
+    }
+
+    /// The slot whose channel serves the waiters for a lock; `None` for the connection's own.
+    fn slot_of(&self, key: Option<&LockKey>) -> Option<Slot> {
+        if self.is_cluster() { Some(Slot::of(key?.as_bytes())) } else { None }
+    }
+
+    /// Handles one message from the server.
+    ///
+    /// # Errors
+    ///
+    /// Why the connection must end.
+    pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
+        if let Incoming::Push(fields) = &incoming {
+            self.handle_invalidation(fields);
+            self.handle_pubsub_push(fields);
+            return Ok(());
+        }
+        let Session { greeting, out, time_outs, in_flight, .. } = &mut *self.session;
+        *time_outs = 0;
+        if !greeting.is_over() {
+            greeting.handle(self.now, incoming, &mut self.link.old, out);
+            if greeting.is_over() && greeting.refusal().is_none() {
+                self.accept();
+            }
+            return Ok(());
+        }
+        if let Some(refusal) = greeting.final_refusal() {
+            // A replica answers the requests, too, but its answers cannot be trusted.
+            return Err(refusal.clone());
+        }
+        if greeting.refusal().is_some() {
+            return self.handle_behind_refusal(incoming);
+        }
+        match in_flight.pop() {
+            Some(expected) => self.handle_reply(expected, incoming),
+            None => Err(self.protocol_error("a reply to no request")),
+        }
+    }
+
+    fn handle_reply(&mut self, expected: Expected, incoming: Incoming) -> Result<(), NodeError> {
+        match expected {
+            Expected::Op { request, form, proves_rights, sent } => {
+                self.check_test_message();
+                self.link.facts.record_round_trip(self.now.since(sent));
+                if proves_rights && matches!(incoming, Incoming::Reply(_)) {
+                    self.session.scripts.record_permitted(&request);
+                }
+                return self.handle_op_reply(request, form, incoming);
+            }
+            Expected::Batch { requests, id, sent } => {
+                self.link.facts.record_round_trip(self.now.since(sent));
+                return self.handle_batch_reply(requests, id, incoming);
+            }
+            Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
+            Expected::Tracking(command) => return self.handle_tracking(command, incoming),
+            Expected::Fence { waiter, sent } => match incoming {
+                // Kvrocks answers with nil if the key does not exist.
+                Incoming::Error(_) | Incoming::Reply(Answer::Other) => {}
+                Incoming::Reply(Answer::Bytes(value)) => {
+                    self.link.notify(Notice::Fence { waiter, sent, value });
+                }
+                _ => return Err(self.protocol_error(NO_VALUE)),
+            },
+            Expected::Role => return self.handle_role(&incoming),
+            Expected::Login => {
+                if let Incoming::Error(words) = incoming {
+                    self.session.refused_login = Some(self.link.server.refusal(&words));
+                }
+            }
+            Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
+            // If it is refused, so is the request behind it.
+            Expected::Asking => {}
+        }
+        Ok(())
+    }
+
+    /// Records that the server has accepted the connection.
+    fn accept(&mut self) {
+        let greeting = &self.session.greeting;
+        let info = greeting.server_info();
+        self.link.facts.record_instance(info);
+        let policy = info.eviction_policy.clone();
+        self.link.facts.set_eviction_policy(&self.link.server.name, policy);
+        self.link.old_connections_are_closed = greeting.has_cut_off();
+        self.link.notify(Notice::StatusChanged);
+        self.session.accepted = Some(self.now);
+        if !self.session.greeting.has_resp3() {
+            // The server reports changed keys by push messages, which need RESP3.
+            self.give_up_tracking();
+        }
+        if self.is_cluster() {
+            self.link.emit(LinkEvent::ClusterFound);
+            self.move_waiters_to_slots();
+        }
+    }
+}
+
+/// A server that refuses a connection ends it sooner than this.
+pub(super) const SETTLED: Duration = Duration::from_secs(1);
+
+const NO_VALUE: &str = "a reply of another kind than a key's value";
+const NO_SCRIPT_REPLY: &str = "a reply of another kind than a script's";

@@ -2,21 +2,32 @@
 //!
 //! It uses `CLIENT TRACKING` in opt-in mode, and one `EXISTS` after each batch of renewals.
 
-use std::iter;
+use std::{collections::BTreeSet, iter, mem};
 
-use bytes::BytesMut;
 use tenure_core::{LockKey, script::Answer};
 
-use crate::node::redis::resp;
+use super::{Expected, LinkEvent, NO_VALUE, Notice, OpenLink, facts::Feature};
+use crate::{
+    error::NodeError,
+    node::redis::{
+        fault,
+        resp::{self, Incoming},
+    },
+};
 
-/// Whether key tracking is enabled on this connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Tracking {
-    #[default]
-    Off,
-    On,
-    /// The server does not support it, or the user lacks the permission.
-    Refused,
+/// The key tracking of one connection.
+#[derive(Debug, Default)]
+pub(super) struct Tracking {
+    /// Whether the server was asked to enable it.
+    is_enabled: bool,
+    /// Keys that the server was not asked to track yet.
+    wanted: BTreeSet<LockKey>,
+}
+
+impl Tracking {
+    pub(super) fn add(&mut self, key: LockKey) {
+        self.wanted.insert(key);
+    }
 }
 
 /// A command that the server must answer.
@@ -31,59 +42,128 @@ pub(super) enum TrackingCommand {
     Count(Vec<LockKey>),
 }
 
-impl Tracking {
-    /// Tracks a key until it changes. Changes over this connection are not reported. Returns the
-    /// commands.
-    pub(super) fn track(&mut self, key: &LockKey, out: &mut BytesMut) -> Vec<TrackingCommand> {
-        let Some(mut commands) = self.track_next(out) else { return Vec::new() };
-        // A foreign value may have 512 MiB, so only its beginning is read.
-        resp::encode(out, &[b"GETRANGE", key.as_bytes(), b"0", b"255"]);
-        commands.push(TrackingCommand::Read(key.clone()));
-        commands
+impl OpenLink<'_> {
+    /// Tracks the wanted keys until they change. Changes over this connection are not reported.
+    pub(super) fn track_keys(&mut self) {
+        for key in mem::take(&mut self.session.tracking.wanted) {
+            if !self.is_reading(&key) && self.track_next() {
+                // A foreign value may have 512 MiB, so only its beginning is read.
+                resp::encode(&mut self.session.out, &[b"GETRANGE", key.as_bytes(), b"0", b"255"]);
+                self.expect_tracking(TrackingCommand::Read(key));
+            }
+        }
+    }
+
+    /// Whether a read of this key is pending. Its answer will be newer than any message already
+    /// received.
+    fn is_reading(&self, key: &LockKey) -> bool {
+        self.session.in_flight.iter().any(|expected| {
+matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == key)
+})
     }
 
     /// Continues to track keys that this connection has just renewed, since a server stops when a
     /// key changes. One command is enough for all: they very likely still have the values that the
     /// renewal found.
-    pub(super) fn track_renewed(
-        &mut self,
-        keys: Vec<LockKey>,
-        out: &mut BytesMut,
-    ) -> Vec<TrackingCommand> {
-        if keys.is_empty() {
-            return Vec::new();
+    pub(super) fn track_renewed(&mut self, keys: Vec<LockKey>) {
+        if keys.is_empty() || !self.track_next() {
+            return;
         }
-        let Some(mut commands) = self.track_next(out) else { return Vec::new() };
         let names = keys.iter().map(LockKey::as_bytes);
-        resp::encode(out, &iter::once(&b"EXISTS"[..]).chain(names).collect::<Vec<_>>());
-        commands.push(TrackingCommand::Count(keys));
-        commands
+        let command: Vec<_> = iter::once(&b"EXISTS"[..]).chain(names).collect();
+        resp::encode(&mut self.session.out, &command);
+        self.expect_tracking(TrackingCommand::Count(keys));
     }
 
-    /// Has the server track what the next command reads. Returns the commands, or `None` if
-    /// it cannot.
+    /// Has the server track what the next command reads. Returns whether it can.
     ///
     /// No other keys are tracked. If scripts tracked theirs, each change of a queue would be
     /// reported.
-    fn track_next(&mut self, out: &mut BytesMut) -> Option<Vec<TrackingCommand>> {
-        if *self == Self::Refused {
-            return None;
+    fn track_next(&mut self) -> bool {
+        if self.link.facts.tracking() == Feature::Unavailable {
+            return false;
         }
-        let mut commands = Vec::with_capacity(3);
-        commands.extend(self.switch_on(out));
-        resp::encode(out, &[b"CLIENT", b"CACHING", b"YES"]);
-        commands.push(TrackingCommand::TrackNext);
-        Some(commands)
+        self.enable_tracking();
+        resp::encode(&mut self.session.out, &[b"CLIENT", b"CACHING", b"YES"]);
+        self.expect_tracking(TrackingCommand::TrackNext);
+        true
     }
 
     /// Enables tracking, once. This alone tracks no key.
-    pub(super) fn switch_on(&mut self, out: &mut BytesMut) -> Option<TrackingCommand> {
-        if *self != Self::Off {
-            return None;
+    pub(super) fn enable_tracking(&mut self) {
+        if self.session.tracking.is_enabled || !self.session.greeting.has_resp3() {
+            return;
         }
-        *self = Self::On;
-        resp::encode(out, &[b"CLIENT", b"TRACKING", b"ON", b"OPTIN", b"NOLOOP"]);
-        Some(TrackingCommand::Enable)
+        self.session.tracking.is_enabled = true;
+        resp::encode(&mut self.session.out, &[b"CLIENT", b"TRACKING", b"ON", b"OPTIN", b"NOLOOP"]);
+        self.expect_tracking(TrackingCommand::Enable);
+    }
+
+    fn expect_tracking(&mut self, command: TrackingCommand) {
+        self.session.in_flight.push(Expected::Tracking(command));
+    }
+
+    /// Handles a push message, if it reports changed keys.
+    pub(super) fn handle_invalidation(&mut self, fields: &[Answer]) {
+        match changed(fields) {
+            Some(Changed::Keys(keys)) => {
+                keys.into_iter().for_each(|key| self.link.notify(Notice::KeyChanged(key.into())));
+            }
+            Some(Changed::Everything) => self.link.notify(Notice::TrackingReset),
+            None => {}
+        }
+    }
+
+    /// Handles the answer to one of the commands that track keys.
+    pub(super) fn handle_tracking(
+        &mut self,
+        command: TrackingCommand,
+        incoming: Incoming,
+    ) -> Result<(), NodeError> {
+        let is_ok = matches!(&incoming, Incoming::Reply(Answer::Bytes(word)) if word == b"OK");
+        match (command, incoming) {
+            (TrackingCommand::Enable, Incoming::Error(_)) => self.give_up_tracking(),
+            (TrackingCommand::Read(key), Incoming::Error(words)) if fault::is_of_slot(&words) => {
+                self.link.emit(LinkEvent::TopologyInDoubt);
+                self.link.notify(Notice::KeyMoving(key));
+            }
+            (_, Incoming::Error(_)) => {}
+            (TrackingCommand::Enable | TrackingCommand::TrackNext, _) if !is_ok => {
+                return Err(self.protocol_error("a reply of another kind than OK"));
+            }
+            (TrackingCommand::Enable, _) => self.set_tracking(Feature::Verified),
+            (TrackingCommand::TrackNext, _) => {}
+            (TrackingCommand::Read(key), Incoming::Reply(Answer::Bytes(value)))
+                if !value.is_empty() =>
+            {
+                self.link.notify(Notice::KeyRead(key, Some(value)));
+            }
+            // If the key does not exist, the value is empty, or nil at Kvrocks.
+            (TrackingCommand::Read(key), Incoming::Reply(Answer::Bytes(_) | Answer::Other)) => {
+                self.link.notify(Notice::KeyRead(key, None));
+            }
+            (TrackingCommand::Read(_), _) => return Err(self.protocol_error(NO_VALUE)),
+            (TrackingCommand::Count(keys), Incoming::Reply(Answer::Int(count))) => {
+                if usize::try_from(count) != Ok(keys.len()) {
+                    self.session.tracking.wanted.extend(keys);
+                }
+            }
+            (TrackingCommand::Count(_), _) => {
+                return Err(self.protocol_error("a reply of another kind than a count"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that the server does not report changed keys. Holders and waiters then poll.
+    pub(super) fn give_up_tracking(&mut self) {
+        self.set_tracking(Feature::Unavailable);
+        self.link.notify(Notice::TrackingRefused);
+    }
+
+    fn set_tracking(&mut self, feature: Feature) {
+        self.link.facts.set_tracking(&self.link.server.name, feature);
+        self.link.notify(Notice::StatusChanged);
     }
 }
 
@@ -107,7 +187,7 @@ pub(super) fn changed(fields: &[Answer]) -> Option<Changed<'_>> {
 }
 
 /// The string of an answer.
-pub(super) fn bytes(answer: &Answer) -> Option<&[u8]> {
+fn bytes(answer: &Answer) -> Option<&[u8]> {
     match answer {
         Answer::Bytes(bytes) => Some(bytes),
         _ => None,

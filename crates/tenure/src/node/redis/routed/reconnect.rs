@@ -50,7 +50,7 @@ impl RedisNode {
             if link.read(Link::is_retired) {
                 return;
             }
-            let has_worked = link.read(|link| link.health().last_error().is_none());
+            let has_worked = link.read(|link| link.facts().last_error().is_none());
             match end {
                 ConnectionEnd::Reopen => {}
                 // Unsent requests stay in the queue for the next connection.
@@ -76,7 +76,7 @@ impl RedisNode {
     }
 
     async fn connect(&self, link: &LinkHandle) -> Result<Socket, NodeError> {
-        let history = link.read(|link| link.health().history());
+        let history = link.read(|link| link.facts().history());
         // Both at once, since the link writes nothing before the connection is served.
         let verified = self.directory.verify(&link.server.address);
         let opened = Socket::open(&link.server, &self.context, history, Decoder::default());

@@ -1,0 +1,199 @@
+//! Replies that count only once the server has confirmed its role, or replicas have the write.
+//!
+//! `WAIT` covers only the writes of its own connection, and delays everything behind it. So one
+//! batch is under way at a time, with one `WAIT` behind it.
+//!
+//! With `?replicas=N`, each primary has such a second link, for renewals and records of runs. Every
+//! grant is renewed over it before its caller gets the lock.
+
+use std::{mem, time::Duration};
+
+use bytes::BytesMut;
+use tenure_core::{Op, Recorded, RenewalAnswer, Reply, script::Answer};
+
+use super::{Expected, OpenLink, Session};
+use crate::{
+    error::{NodeError, NodeErrorKind},
+    node::redis::{
+        fault,
+        handshake::Hello,
+        request::Request,
+        resp::{self, Incoming},
+        server::Server,
+    },
+};
+
+/// The replies of one connection that do not count yet.
+#[derive(Debug, Default)]
+pub(super) struct Replication {
+    unacknowledged: Unacknowledged,
+    /// The number of unanswered questions whether the server is still a primary.
+    role_questions: usize,
+    /// Replies to renewals, which count once the next of those is answered.
+    before_role: Vec<(Request, Reply)>,
+}
+
+impl Replication {
+    /// Whether `WAIT` blocks the connection.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.unacknowledged.is_waiting()
+    }
+}
+
+impl OpenLink<'_> {
+    /// Writes all queued requests with one `WAIT` behind them, once the last batch is answered.
+    pub(super) fn write_acknowledged(&mut self) {
+        if !self.session.greeting.is_over() || self.session.replication.unacknowledged.is_waiting()
+        {
+            return;
+        }
+        let mut batch = mem::take(&mut self.link.queue);
+        batch.retain(|request| !request.is_pointless());
+        let Some(deadline) = batch.iter().map(|request| request.deadline).min() else { return };
+        batch.into_iter().for_each(|request| self.send(request));
+        let Session { replication, out, in_flight, .. } = &mut *self.session;
+        replication.unacknowledged.wait(
+            self.link.server.address.replicas,
+            deadline.since(self.now),
+            out,
+        );
+        in_flight.push(Expected::Acknowledgement);
+    }
+
+    /// Asks whether the server is still a primary. A demoted one keeps its connections, and with
+    /// `replica-read-only no` it accepts renewals that the new primary never sees. In a cluster it
+    /// redirects them.
+    ///
+    /// The question follows the renewals, since `FAILOVER` holds them back until the demotion.
+    pub(super) fn ask_role(&mut self) {
+        if self.session.greeting.has_resp3() && !self.is_cluster() {
+            resp::encode(&mut self.session.out, &[b"HELLO", b"3"]);
+            self.session.in_flight.push(Expected::Role);
+            self.session.replication.role_questions += 1;
+        }
+    }
+
+    /// Delivers a reply, or keeps it until the role or the replicas have confirmed it.
+    pub(super) fn deliver_when_confirmed(&mut self, request: Request, reply: Reply) {
+        if self.session.replication.role_questions > 0
+            && matches!(request.op.unchecked(), Op::Renew(_))
+        {
+            self.session.replication.before_role.push((request, reply));
+        } else if let Some((request, reply)) =
+            self.session.replication.unacknowledged.keep(request, reply)
+        {
+            self.deliver(request, reply);
+        }
+    }
+
+    /// Handles the answer to the `WAIT` behind a batch.
+    pub(super) fn handle_acknowledgement(&mut self, answer: &Incoming) -> Result<(), NodeError> {
+        let replies = self.session.replication.unacknowledged.take();
+        if let Err(error) = read(answer, &self.link.server) {
+            let requests = replies.into_iter().map(|(mut request, _)| {
+                // The primary has the record. A longer TTL there is of no consequence.
+                request.route.may_have_run |= matches!(request.op, Op::WriteRecord { .. });
+                request
+            });
+            return self.fail_all(requests, error);
+        }
+        replies.into_iter().for_each(|(request, reply)| self.deliver(request, reply));
+        Ok(())
+    }
+
+    /// Lets the renewals count, unless the server denies that it is still a primary.
+    pub(super) fn handle_role(&mut self, incoming: &Incoming) -> Result<(), NodeError> {
+        if matches!(incoming, Incoming::Map(fields) if Hello::read(fields).is_replica) {
+            let error = fault::of_replica(&self.link.server.name, &self.link.server.address);
+            return Err(error.with_source("it was demoted"));
+        }
+        self.session.replication.role_questions -= 1;
+        for (request, reply) in mem::take(&mut self.session.replication.before_role) {
+            self.deliver(request, reply);
+        }
+        Ok(())
+    }
+
+    /// Fails the requests whose replies were kept, since the connection has ended.
+    pub(super) fn fail_unconfirmed(&mut self, error: &NodeError) {
+        let unacknowledged = self.session.replication.unacknowledged.take();
+        let before_role = mem::take(&mut self.session.replication.before_role);
+        for (request, _) in unacknowledged.into_iter().chain(before_role) {
+            self.link.fail(request, error.clone());
+        }
+    }
+}
+
+/// Whether an op counts only once replicas have acknowledged it.
+pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
+    matches!(op, Op::Renew(_) | Op::WriteRecord { .. })
+}
+
+/// The replies of one batch, until replicas have acknowledged it.
+#[derive(Debug, Default)]
+struct Unacknowledged {
+    replies: Vec<(Request, Reply)>,
+    is_waiting: bool,
+}
+
+impl Unacknowledged {
+    /// Whether the answer to a `WAIT` is still to come.
+    fn is_waiting(&self) -> bool {
+        self.is_waiting
+    }
+
+    /// Writes `WAIT` behind a batch whose first caller gives up after `time_left`.
+    fn wait(&mut self, replicas: u32, time_left: Duration, out: &mut BytesMut) {
+        // The server may overrun the limit by 100 ms, and the caller should learn the reason.
+        let limit = (time_left / 2).clamp(MIN_LIMIT, MAX_LIMIT);
+        let replicas = replicas.to_string();
+        let ms = limit.as_millis().to_string();
+        resp::encode(out, &[b"WAIT", replicas.as_bytes(), ms.as_bytes()]);
+        self.is_waiting = true;
+    }
+
+    /// Keeps a reply that reports a write. Returns any other, since a loss needs no confirmation.
+    fn keep(&mut self, request: Request, reply: Reply) -> Option<(Request, Reply)> {
+        let has_written = match &reply {
+            Reply::Renewed(answers) => answers.contains(&RenewalAnswer::Renewed),
+            reply => *reply == Reply::Recorded(Recorded::Written),
+        };
+        if self.is_waiting && has_written {
+            self.replies.push((request, reply));
+            return None;
+        }
+        Some((request, reply))
+    }
+
+    /// Ends the batch, and returns its replies.
+    fn take(&mut self) -> Vec<(Request, Reply)> {
+        self.is_waiting = false;
+        mem::take(&mut self.replies)
+    }
+}
+
+/// Evaluates the answer to `WAIT`.
+fn read(answer: &Incoming, server: &Server) -> Result<(), NodeError> {
+    let needed = server.address.replicas;
+    match answer {
+        Incoming::Reply(Answer::Int(count)) if *count >= i64::from(needed) => Ok(()),
+        Incoming::Reply(Answer::Int(count)) => {
+            let words = format!("{count} of the {needed} that its address asks for");
+            Err(server.error(NodeErrorKind::NotAcknowledged).with_source(words))
+        }
+        Incoming::Error(words) => {
+            let error = server.refusal(words);
+            Err(if error.is_retryable() { error } else { error.reworded(Some(REFUSES), ADVICE) })
+        }
+        _ => Err(server.error(NodeErrorKind::Protocol)),
+    }
+}
+
+const REFUSES: &str = "refuses WAIT, which ?replicas=N needs";
+const ADVICE: &str = "permit WAIT, or remove ?replicas=N from the address";
+
+/// A limit of zero would be none.
+const MIN_LIMIT: Duration = Duration::from_millis(10);
+
+/// The next batch waits for this one.
+const MAX_LIMIT: Duration = Duration::from_secs(1);

@@ -1,0 +1,306 @@
+//! Sends the script of a request, reads its reply, and repeats it if the server has not run it.
+
+use std::{collections::VecDeque, mem};
+
+use bytes::BytesMut;
+use tenure_core::{
+    LockKey, Op, Reply,
+    script::{self, Call},
+    topology::Redirection,
+};
+
+use super::{
+    Expected, LinkEvent, NO_SCRIPT_REPLY, OpenLink,
+    batches::Forming,
+    facts::{Form, ServerFacts},
+};
+use crate::{
+    error::{NodeError, NodeErrorKind, Remedy},
+    node::redis::{
+        fault,
+        request::{Request, SlotChannel},
+        resp::{self, Incoming},
+    },
+};
+
+/// What one connection knows about the server's scripts.
+#[derive(Debug, Default)]
+pub(super) struct Scripts {
+    /// The SHA-1 of each script that was sent as text.
+    loaded: Vec<&'static str>,
+    /// A lock for which the user has shown all permissions that a lease needs later.
+    permitted: Option<LockKey>,
+}
+
+impl Scripts {
+    /// Writes a script by its SHA-1, but as text the first time. Otherwise a server without the
+    /// script would answer out of order with the requests behind it.
+    fn write(&mut self, call: &Call<'_>, facts: &ServerFacts, out: &mut BytesMut) -> Form {
+        let script =
+            if facts.refuses_messages() { call.script.without_messages() } else { call.script };
+        let is_loaded = self.loaded.contains(&script.sha1);
+        let form = match facts.refused_form() {
+            Some(Form::Sha1) => Form::Text,
+            Some(Form::Text) => Form::Sha1,
+            None if is_loaded => Form::Sha1,
+            None => Form::Text,
+        };
+        if form == Form::Text && !is_loaded {
+            self.loaded.push(script.sha1);
+        }
+        match form {
+            Form::Text => resp::encode_call(out, ["EVAL", script.text], call),
+            Form::Sha1 => resp::encode_call(out, ["EVALSHA", script.sha1], call),
+        }
+        form
+    }
+
+    pub(super) fn permitted(&self) -> Option<&LockKey> {
+        self.permitted.as_ref()
+    }
+
+    pub(super) fn record_permitted(&mut self, request: &Request) {
+        self.permitted = request.op.first_key().cloned();
+    }
+
+    /// Records that the server has lost its scripts.
+    pub(super) fn forget(&mut self) {
+        self.loaded.clear();
+    }
+}
+
+impl OpenLink<'_> {
+    /// Writes the queued ops, those of each lock in order. Returns whether one is a renewal.
+    pub(super) fn write_ops(&mut self, has_shards: bool) -> bool {
+        self.link.queue.retain(|request| !request.is_pointless());
+        let may_batch = self.may_batch(has_shards);
+        let mut forming = Forming::with_capacity(if may_batch { self.link.queue.len() } else { 0 });
+        let mut held = VecDeque::new();
+        let mut has_renewed = false;
+        while self.link.queue.front().is_some_and(|request| self.may_go(request))
+            && let Some(mut request) = self.link.queue.pop_front()
+        {
+            self.give_place(&mut request);
+            let is_shared = may_batch && request.may_share_script();
+            let slot = if is_shared { self.slot_of(request.op.first_key()) } else { None };
+            let batch = if is_shared { forming.batch_for(&request, slot) } else { None };
+            if batch.is_none() {
+                self.send_formed(&mut forming);
+            }
+            if self.session.batches.holds_back(&request, &held) {
+                held.push_back(request);
+            } else if is_shared {
+                forming.add(batch.unwrap_or(0), request, slot);
+            } else {
+                has_renewed |= matches!(request.op.unchecked(), Op::Renew(_));
+                let watched = mem::take(&mut request.watched);
+                self.send(request);
+                self.track_renewed(watched);
+            }
+        }
+        self.send_formed(&mut forming);
+        held.into_iter().rev().for_each(|request| self.link.queue.push_front(request));
+        has_renewed
+    }
+
+    fn may_go(&self, request: &Request) -> bool {
+        self.session.greeting.is_over()
+            || request.may_follow_hello(self.session.in_flight.is_empty())
+    }
+
+    /// Sends an op in a script of its own. The first one that begins a lease on this connection
+    /// also checks the user's permissions.
+    pub(super) fn send(&mut self, request: Request) {
+        let mut call = Call::new(&request.op, request.id);
+        let proves_rights = self.session.scripts.permitted.is_none() && call.prove_rights();
+        if request.route.is_asking {
+            resp::encode(&mut self.session.out, &[b"ASKING"]);
+            self.session.in_flight.push(Expected::Asking);
+        }
+        let form = self.write_script(&call);
+        request.mark_sent(self.link.id);
+        let is_release = matches!(request.op, Op::Release { .. });
+        self.session.in_flight.push(Expected::Op { request, form, proves_rights, sent: self.now });
+        if is_release {
+            // The server may have evicted the script, or given the slot away.
+            let needs_answer = form == Form::Sha1 || self.is_cluster();
+            self.session.in_flight.mark_release(needs_answer);
+        }
+    }
+
+    pub(super) fn write_script(&mut self, call: &Call<'_>) -> Form {
+        self.session.scripts.write(call, &self.link.facts, &mut self.session.out)
+    }
+
+    /// Handles the answer to the script of one request, which was sent in this form.
+    pub(super) fn handle_op_reply(
+        &mut self,
+        request: Request,
+        form: Form,
+        incoming: Incoming,
+    ) -> Result<(), NodeError> {
+        let read = match incoming {
+            Incoming::Error(words) => return self.handle_script_error(request, form, words),
+            Incoming::Reply(answer) => script::read(&request.op, request.id, answer)
+                .map_err(|misread| self.protocol_error(misread)),
+            Incoming::Map(_) | Incoming::Push(_) => Err(self.protocol_error(NO_SCRIPT_REPLY)),
+        };
+        let reply = match read {
+            Ok(reply) => reply,
+            Err(error) => {
+                self.link.fail(request, error.clone().maybe_applied());
+                return Err(error);
+            }
+        };
+        self.deliver_when_confirmed(request, reply);
+        Ok(())
+    }
+
+    /// Sends the script once more in another form, if that may avoid the error.
+    fn handle_script_error(
+        &mut self,
+        request: Request,
+        form: Form,
+        words: String,
+    ) -> Result<(), NodeError> {
+        if form == Form::Sha1 && fault::is_noscript(&words) {
+            match self.link.facts.take_refused_form() {
+                None => self.send_again(request),
+                // Neither form works, so report the earlier refusal.
+                Some(earlier) => self.link.fail(request, self.link.server.refusal(&earlier)),
+            }
+            return Ok(());
+        }
+        // A service checked the script before it ran, so nothing was applied.
+        if self.refuses_messages(&request, &words) && self.link.facts.lose_messages() {
+            self.give_up_notifications();
+            self.send_again(request);
+            return Ok(());
+        }
+        // If the other form was refused too, the op fails, and the next one starts over.
+        if fault::refuses(&words, form.command()) && self.link.facts.take_refused_form().is_none() {
+            self.link.facts.refuse_form(form, words);
+            self.send_again(request);
+            return Ok(());
+        }
+        self.handle_refusal(request, &words)
+    }
+
+    /// Handles an error that another form of the script would not avoid.
+    pub(super) fn handle_refusal(
+        &mut self,
+        request: Request,
+        words: &str,
+    ) -> Result<(), NodeError> {
+        let server = &self.link.server;
+        let mut error = server.refusal(words);
+        if let Some(redirection) = Redirection::read(words, server.address.host()) {
+            // The name leads to a successor by now, but this connection still ends at the old node.
+            let is_outdated = matches!(&redirection, Redirection::Moved(_, owner)
+                if server.address.is_at(owner));
+            self.link.emit(LinkEvent::Redirected(request, redirection, error.clone()));
+            return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
+        }
+        if fault::is_cross_slot(words) {
+            if request.lacks_slot() {
+                error = server.error(NodeErrorKind::KeyWithoutSlot);
+            }
+            self.link.emit(LinkEvent::ShardsFound);
+        }
+        self.fail_all([request], error)
+    }
+
+    /// Fails requests. Returns the error if it also ends the connection.
+    pub(super) fn fail_all(
+        &mut self,
+        requests: impl IntoIterator<Item = Request>,
+        error: NodeError,
+    ) -> Result<(), NodeError> {
+        if error.is_retryable() {
+            self.link.emit(LinkEvent::TopologyInDoubt);
+        }
+        requests.into_iter().for_each(|request| self.link.fail(request, error.clone()));
+        if error.remedy().ends_connection() { Err(error) } else { Ok(()) }
+    }
+
+    /// Gives a reply to the node, unless the request must be sent once more.
+    pub(super) fn deliver(&mut self, mut request: Request, reply: Reply) {
+        match (&reply, &request.op) {
+            (Reply::Held(held), _)
+                if request.route.slot_channel == SlotChannel::Omitted && !held.is_data() =>
+            {
+                request.route.slot_channel = SlotChannel::Needed;
+                return self.link.queue.push_back(request);
+            }
+            (Reply::Queued { .. }, Op::Acquire { key, token, place: Some(place), .. }) => {
+                self.handle_queued(key, token, place);
+            }
+            _ => {}
+        }
+        self.link.emit(LinkEvent::Answered(request, reply));
+    }
+
+    /// Whether this error says that the request's script must not send messages.
+    fn refuses_messages(&self, request: &Request, words: &str) -> bool {
+        let (key, token) = match request.op.unchecked() {
+            Op::Acquire { key, token, .. }
+            | Op::Release { key, token, .. }
+            | Op::ForceRelease { key, token, .. } => (key, token),
+            Op::Resume { key, token, .. } if request.op.is_of_share() => (key, token),
+            _ => return false,
+        };
+        let login = self.link.server.address.credentials();
+        let user = login.as_ref().and_then(|login| login.user.as_ref());
+        let user = user.map_or("", |user| user.expose());
+        fault::refuses_messages(words, &[token.as_bytes(), key.as_bytes(), user.as_bytes()])
+    }
+
+    /// Queues an op again whose script the server did not run, and sends that script as text.
+    fn send_again(&mut self, request: Request) {
+        self.session.scripts.forget();
+        if self.is_still_wanted(&request) {
+            self.link.queue.push_back(request);
+        }
+    }
+
+    /// Whether to send a refused op again: not if its caller has gone, nor if it has an undo, since
+    /// it could arrive after that.
+    pub(super) fn is_still_wanted(&self, request: &Request) -> bool {
+        let mut later = self.session.in_flight.requests().chain(&self.link.queue);
+        !request.is_pointless() && !later.any(|later| later.undoes(request))
+    }
+
+    /// Handles a reply to a request that was sent behind a refused `HELLO`. If the op was refused as
+    /// well, the next connection sends it again. This connection cannot, since it may have
+    /// subscribed to a channel in RESP2, which permits no other commands.
+    pub(super) fn handle_behind_refusal(&mut self, incoming: Incoming) -> Result<(), NodeError> {
+        let Some(Expected::Op { mut request, form, .. }) = self.session.in_flight.pop() else {
+            return Ok(());
+        };
+        let Incoming::Error(words) = &incoming else {
+            return self.handle_op_reply(request, form, incoming);
+        };
+        request.route.may_have_run |= self.link.server.refusal(words).may_be_applied();
+        self.send_again(request);
+        Ok(())
+    }
+
+    /// Fails all unanswered requests, except those that the next connection can still serve. If it
+    /// is opened at once, all repeatable requests are queued again.
+    pub(super) fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
+        let error = error.clone().maybe_applied();
+        self.fail_unconfirmed(&error);
+        let mut again = VecDeque::new();
+        for request in self.session.in_flight.take_requests() {
+            if request.outlasts(&error) || is_reopened && request.is_repeatable() {
+                again.push_back(request);
+            } else if is_reopened {
+                self.link.fail(request, error.clone().remedied_by(Remedy::AskAgain));
+            } else {
+                self.link.fail(request, error.clone());
+            }
+        }
+        again.append(&mut self.link.queue);
+        self.link.queue = again;
+    }
+}
