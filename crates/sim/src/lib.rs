@@ -2,7 +2,8 @@
 //! connections and one server, in every possible order of events. Three further models have several
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
 //! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
-//! readers and permits. Migrations and failovers are in `crates/world`, with the real client.
+//! readers and permits, and `repair.rs` the keys that a holder restores on a quorum. Migrations and
+//! failovers are in `crates/world`, with the real client.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -89,6 +90,8 @@ mod proof;
 mod quorum;
 mod random;
 mod rank;
+#[cfg(test)]
+mod repair;
 mod report;
 mod search;
 mod server;

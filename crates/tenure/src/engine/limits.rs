@@ -153,7 +153,7 @@ pub(super) const MIN_LIMIT: Duration = Duration::from_millis(50);
 pub(super) const MAX_LIMIT: Duration = Duration::from_secs(2);
 
 /// Round trips vary. TCP allows for the mean plus four deviations (RFC 6298).
-const TRIPS: u32 = 4;
+pub(super) const TRIPS: u32 = 4;
 
 /// For a node without a measurement: two round trips to another continent, to connect and to ask.
 const UNMEASURED: Duration = Duration::from_millis(500);
@@ -161,3 +161,7 @@ const UNMEASURED: Duration = Duration::from_millis(500);
 /// The minimum limit of the last attempt of a wait. A healthy server on a busy machine answers
 /// within it, and a silent one delays the caller only a little.
 pub(super) const LAST_TRY: Duration = Duration::from_millis(250);
+
+/// How long a call waits for the other nodes once a majority has answered: a round trip to another
+/// continent.
+pub(super) const MINORITY_LIMIT: Duration = Duration::from_millis(250);

@@ -81,6 +81,8 @@ impl Lock {
     /// if it is a replica. Only an acquisition shows whether a server has room left, and permits
     /// this user what a lock needs: see [`Lock::try_nodes`].
     ///
+    /// Once a majority has answered, the other servers get about 250 ms more.
+    ///
     /// # Errors
     ///
     /// [`InspectError::Config`] for a bad key or setting. A server's failure is in its report.

@@ -169,7 +169,7 @@ impl LockOptions {
     /// Whether to set the key again, in the background, on a server that has lost it. Only with
     /// several servers; on unless set.
     ///
-    /// Each renewal finds these servers. Once the key is back, the lease survives the next loss;
+    /// Each grant or renewal finds them. Once the key is back, the lease survives the next loss;
     /// otherwise each loss brings the lease closer to losing its majority. A restored key says
     /// nothing about the time before, so it counts only after a renewal has proved that a majority
     /// kept theirs in the meantime. Turn this off if a key that an administrator deletes on some of

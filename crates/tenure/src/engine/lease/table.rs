@@ -64,7 +64,7 @@ pub(in crate::engine) enum Purpose {
     Extension(Ttl),
     /// The holder wants to know whether the key has existed since the grant.
     Proof,
-    /// The node reported a change of the key. This does not extend the lease: one that its holder
+    /// The key may have changed on a node. This does not extend the lease: one that its holder
     /// renews by hand must end on time.
     Check,
 }

@@ -12,7 +12,9 @@ use tenure_core::{
 use super::{
     QuorumLease, QuorumProtocol,
     attempt_result::AttemptResult,
+    check_times::CheckTimes,
     placement::{NodeHold, Placement},
+    refusers::Refusers,
     release_subscription::ReleaseSubscription,
     resume::resume,
     round::Round,
@@ -24,9 +26,9 @@ use crate::{
         acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
         context::EngineContext,
         lease::{Grant, Leased},
-        limits::{Limit, LimitRule},
+        limits::{LAST_TRY, Limit, LimitRule},
         ops,
-        request::AcquireRequest,
+        request::{AcquireRequest, ONE_ATTEMPT},
         window::Window,
     },
     error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind},
@@ -51,6 +53,7 @@ impl Acquiring for QuorumProtocol {
             sent: Timestamp::default(),
             largest_seen: None,
             round: None,
+            refusers: Refusers::default(),
             holds: Vec::new(),
             subscription: None,
             knows_roles: false,
@@ -112,6 +115,7 @@ pub(in crate::engine) struct QuorumAcquisition<'a> {
     largest_seen: Option<FencingToken>,
     /// The votes on this token.
     round: Option<Round<'a>>,
+    refusers: Refusers,
     /// What is known about the granted lease on each node.
     holds: Vec<NodeHold>,
     /// Begins with the first pause.
@@ -167,10 +171,20 @@ impl Acquisition for QuorumAcquisition<'_> {
         let token = self.token.clone();
         let grant = Grant { lease, token, fencing_token, slots: Box::default() };
         let placement = Placement::new(std::mem::take(&mut self.holds), clock::now());
-        let details = QuorumLease { placement, repairs: repair, max_ttl };
+        let voters = &self.protocol.voters;
+        let details = QuorumLease {
+            placement,
+            repairs: repair,
+            max_ttl,
+            checks: CheckTimes::new(settings.ttl),
+            _in_use: voters.ids().map(|id| voters.get(id).in_use()).collect(),
+        };
         let leased = self.protocol.leases.insert(self.request, grant, details);
         if let Some(round) = self.round.take() {
             round.follow(self.protocol, leased.0);
+        }
+        for node in voters.ids() {
+            self.protocol.plan_check(leased.0, node, CheckTimes::after_pause);
         }
         leased
     }
@@ -185,7 +199,13 @@ impl QuorumAcquisition<'_> {
             Round::begin(voters, context, self.request, self.token.clone(), proposal, limit);
         let round = self.round.insert(round);
         self.sent = round.attempt.sent();
-        let result = round.settle(&context.timers).await;
+        // Most of the wait must remain for the vote of a slow node.
+        let max_age = match waiting.left(self.sent) {
+            _ if self.request.wait == ONE_ATTEMPT => LAST_TRY / 4,
+            Some(left) => left.saturating_sub(LAST_TRY) / 4,
+            None => Duration::MAX,
+        };
+        let result = round.settle(&context.timers, &mut self.refusers, max_age).await;
         self.largest_seen = self.largest_seen.max(round.attempt.seen());
         match &result {
             AttemptResult::Acquired(_) => self.holds = round.placement(),
@@ -198,10 +218,11 @@ impl QuorumAcquisition<'_> {
     }
 
     async fn resume(&mut self, waiting: &Waiting) -> AttemptResult {
-        let voters = &self.protocol.voters;
+        let QuorumProtocol { voters, context, .. } = &**self.protocol;
         let limit = Limit::of(self.request, waiting, LimitRule::Command, voters.round_trips());
         self.sent = clock::now();
-        let (result, holds) = resume(voters, self.request, &self.token, limit).await;
+        let (result, holds) =
+            resume(voters, &context.timers, self.request, &self.token, limit).await;
         self.holds = holds;
         result
     }
@@ -271,11 +292,13 @@ impl QuorumAcquisition<'_> {
     fn undo(&mut self) {
         let Some(mut round) = self.round.take() else { return };
         let AcquireRequest { key, policy, settings, .. } = self.request;
+        let mut undos = Vec::new();
         while let Some((node, residue)) = round.poll_undo() {
             let mut release = ops::Release::new(key.clone(), self.token.clone(), *policy);
             release.residue = residue;
-            self.protocol.undo(node, release, self.sent + settings.ttl.get());
+            undos.push((node, release));
         }
+        self.protocol.undo(undos, self.sent + settings.ttl.get());
     }
 }
 

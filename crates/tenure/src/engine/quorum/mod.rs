@@ -7,11 +7,14 @@
 
 mod acquire;
 mod attempt_result;
+mod check_times;
 mod inspect;
 mod majority;
 mod node_request;
+mod open_release;
 mod placement;
 mod records;
+mod refusers;
 mod release;
 mod release_subscription;
 mod renew;
@@ -25,21 +28,29 @@ use std::rc::Rc;
 
 use tenure_core::Ttl;
 
+use self::{check_times::CheckTimes, placement::Placement, voters::Voters};
 pub(super) use self::{inspect::merge_inspections, report::prepare_voter};
-use self::{placement::Placement, voters::Voters};
 use super::{
     context::EngineContext,
-    lease::{LeaseDetails, Leases, RenewalPace},
+    due_times::DueTimes,
+    lease::{LeaseDetails, LeaseId, Leases, RenewalPace},
     protocol::Protocol,
     request::AcquireRequest,
     window::Window,
 };
-use crate::{address::Address, error::ConfigError, node::Node, runtime::task};
+use crate::{
+    address::Address,
+    error::ConfigError,
+    node::{InUse, Node},
+    runtime::task,
+};
 
 pub(super) struct QuorumProtocol {
     context: EngineContext,
     voters: Rc<Voters>,
     leases: Leases<QuorumLease>,
+    /// When to check which lease, for its repair.
+    checks: DueTimes<LeaseId>,
     pace: RenewalPace,
     /// One for all nodes, since an attempt is over once a majority has answered.
     window: Rc<Window>,
@@ -53,6 +64,9 @@ struct QuorumLease {
     repairs: bool,
     /// The longest TTL that any client uses for the lock.
     max_ttl: Ttl,
+    checks: CheckTimes,
+    /// Keeps each node connected.
+    _in_use: Box<[InUse]>,
 }
 
 impl LeaseDetails for QuorumLease {}
@@ -65,10 +79,20 @@ impl Protocol for QuorumProtocol {
         let quorum = Rc::new(Self {
             voters: Voters::new(first, others),
             leases: Leases::new(&context.inbox.status),
+            checks: DueTimes::new(),
             pace: RenewalPace::default(),
             window: Window::new(),
             context,
         });
+        for node in quorum.voters.ids() {
+            let follower = Rc::downgrade(&quorum);
+            quorum.voters.get(node).on_move(Box::new(move |is_affected| {
+                if let Some(quorum) = follower.upgrade() {
+                    quorum.handle_new_connection(node, is_affected);
+                }
+            }));
+        }
+        task::spawn(Rc::clone(&quorum).check_leases());
         task::spawn(Rc::clone(&quorum).renew_leases());
         Some(quorum)
     }

@@ -13,7 +13,11 @@ pub(super) struct NodeHold {
     since: Option<Timestamp>,
     /// A request for the key was not answered, so it may still arrive.
     pub(super) is_unsure: bool,
-    /// The node did not answer when the lease was resumed, so it may have the key.
+    /// The client still waits for the answer to such a request.
+    pub(super) is_awaited: bool,
+    /// The node has not answered since its connection was replaced, so it may have restarted.
+    is_doubted: bool,
+    /// The resumption of the lease left it open whether the node has the key.
     is_unanswered: bool,
     /// The lease was resumed, so requests of its earlier client may still arrive.
     is_resumed: bool,
@@ -54,10 +58,10 @@ impl NodeHold {
 
     /// The node was asked for the key, and has not answered yet.
     pub(super) fn asked() -> Self {
-        Self { is_unsure: true, ..Self::default() }
+        Self { is_unsure: true, is_awaited: true, ..Self::default() }
     }
 
-    /// The node did not answer when the lease was resumed.
+    /// The resumption of the lease left it open whether the node has the key.
     pub(super) fn unanswered() -> Self {
         Self { is_unanswered: true, is_resumed: true, ..Self::default() }
     }
@@ -66,8 +70,8 @@ impl NodeHold {
 /// Which nodes have the key of a lease, and which have had it without a gap.
 ///
 /// At every moment a majority of the nodes must have had the key; otherwise another client may have
-/// held the lock in between. So a node that got its key later does not count until the next
-/// renewal: by then, it already had the key when the last renewal with a majority was sent.
+/// held the lock in between. So a node that got its key later counts only once a majority
+/// has confirmed a renewal that was sent after that. `crates/sim/src/repair.rs` refutes simpler rules.
 ///
 /// A node that was asked along with the others, and granted after the outcome but within its time
 /// limit, counts like them. This assumes that the others kept their keys during that short time.
@@ -97,6 +101,7 @@ impl Placement {
         has_run_out: bool,
     ) -> KeyState {
         let Some(hold) = self.holds.get_mut(node.0) else { return state };
+        hold.is_doubted &= matches!(state, KeyState::Indeterminate(_));
         match state {
             KeyState::Ours => {
                 let since = *hold.since.get_or_insert(now);
@@ -116,10 +121,29 @@ impl Placement {
         self.proved_at = self.proved_at.max(sent);
     }
 
+    /// Whether the node is not known to have the key, and no answer that is awaited may change that.
+    pub(super) fn lacks_key(&self, node: NodeId) -> bool {
+        self.holds.get(node.0).is_some_and(|hold| hold.since.is_none() && !hold.is_awaited)
+    }
+
+    /// Whether the node had the key, but does not count yet or may have restarted since.
+    pub(super) fn is_unproved(&self, node: NodeId) -> bool {
+        let Some(hold) = self.holds.get(node.0) else { return false };
+        hold.since.is_some_and(|since| hold.is_doubted || since > self.proved_at)
+    }
+
+    /// Records that the node has a new connection.
+    pub(super) fn doubt(&mut self, node: NodeId) {
+        if let Some(hold) = self.holds.get_mut(node.0) {
+            hold.is_doubted = hold.since.is_some();
+        }
+    }
+
     /// Records that the node is asked for the key again.
     pub(super) fn request(&mut self, node: NodeId) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.is_unsure = true;
+            hold.is_awaited = true;
         }
     }
 
@@ -127,6 +151,7 @@ impl Placement {
     pub(super) fn reported(&mut self, now: Timestamp, node: NodeId, has_key: bool) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.is_unsure = false;
+            hold.is_awaited = false;
             if has_key {
                 hold.since.get_or_insert(now);
             }
@@ -142,6 +167,7 @@ impl Placement {
     pub(super) fn indeterminate(&mut self, node: NodeId) {
         if let Some(hold) = self.holds.get_mut(node.0) {
             hold.residue.ambiguous = true;
+            hold.is_awaited = false;
         }
     }
 }

@@ -8,6 +8,7 @@ use tenure_core::{FencingToken, LossReason, Next, NodeId, Quorum, Release, Times
 use super::{
     QuorumProtocol, check,
     majority::{MajorityCount, most_frequent},
+    open_release::OpenRelease,
     placement::NodeHold,
     voters::{Answers, Voter, each},
 };
@@ -20,7 +21,7 @@ use crate::{
         limits::MAX_LIMIT,
         ops::{self, Recipient, Released},
         protocol::{Answering, Releasing},
-        release::{PendingRelease, ReleaseOutcome, ReleaseReply, release_of},
+        release::{Backlog, PendingRelease, ReleaseOutcome, ReleaseReply, release_of},
         request::AcquireRequest,
     },
     error::{AcquireError, NodeError, NodeErrors},
@@ -55,7 +56,14 @@ impl Releasing for QuorumProtocol {
         release.fencing_token = Some(entry.cell.fencing_token());
         // First, since a table in memory frees the lock at once, and the guard may still exist.
         entry.cell.lose(LossReason::Released);
+        let open = OpenRelease::begin(self);
         for (node, hold) in self.voters.ids().zip(&entry.details.placement.holds) {
+            if hold.is_vacant() && self.context.releases.backlog.is_full(|| self.voters.link(node))
+            {
+                votes.borrow_mut().add(&Err(Backlog::refusal(self.voters.get(node).name())));
+                open.end(node, false);
+                continue;
+            }
             let release = ops::Release { residue: hold.residue_at_release(), ..release.clone() };
             let mut until = entry.latest_expiry();
             if hold.may_have_late_requests() {
@@ -63,7 +71,7 @@ impl Releasing for QuorumProtocol {
                 until = until.max(clock::now() + LATEST_ARRIVAL);
             }
             let pending = PendingRelease { recipient: self.voters.voter(node), release, until };
-            self.release_on_node(pending, hold, Rc::clone(&votes));
+            self.release_on_node(node, pending, hold, Rc::clone(&votes), Rc::clone(&open));
         }
     }
 
@@ -107,11 +115,10 @@ impl Releasing for QuorumProtocol {
         let protocol = Rc::clone(self);
         Box::pin(async move {
             let answers = each(answers).await;
-            for (node, answer) in protocol.voters.ids().zip(&answers) {
-                if answer.as_ref().is_err_and(NodeError::may_be_applied) {
-                    protocol.undo(node, force.undo(), clock::now());
-                }
-            }
+            let undos = protocol.voters.ids().zip(&answers).filter_map(|(node, answer)| {
+                answer.as_ref().is_err_and(NodeError::may_be_applied).then(|| (node, force.undo()))
+            });
+            protocol.undo(undos.collect(), clock::now());
             let merged = merge_forced(protocol.quorum(), &answers);
             merged.ok_or_else(|| protocol.voters.errors_of(answers))
         })
@@ -123,56 +130,70 @@ impl Releasing for QuorumProtocol {
 }
 
 impl QuorumProtocol {
-    /// Undoes an attempt at one node, where its key would expire at `expiry`.
-    pub(super) fn undo(self: &Rc<Self>, node: NodeId, release: ops::Release, expiry: Timestamp) {
-        // Directly to the node that got the attempt, even if that is a second address of a server.
-        let mut pending = PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
-        let first = pending.send();
-        let in_progress = self.context.releases.begin();
-        let in_backlog = self.context.releases.backlog.add(pending.link());
-        let protocol = Rc::clone(self);
-        self.context.calls.spawn(async move {
-            protocol.finish_undo(&mut pending, first.await).await;
-            drop(in_backlog);
-            drop(in_progress);
-        });
+    /// Undoes an attempt at these nodes, where its key would expire at `expiry`.
+    pub(super) fn undo(self: &Rc<Self>, undos: Vec<(NodeId, ops::Release)>, expiry: Timestamp) {
+        let open = OpenRelease::begin(self);
+        for node in self.voters.ids().filter(|id| undos.iter().all(|(node, _)| node != id)) {
+            open.end(node, true);
+        }
+        open.enter_backlogs();
+        for (node, release) in undos {
+            // Directly to the node that got the attempt, even if that is a second address of a server.
+            let mut pending =
+                PendingRelease::undo(Rc::clone(self.voters.get(node)), release, expiry);
+            let first = pending.send();
+            let in_progress = self.context.releases.begin_at_voter(true);
+            let open = Rc::clone(&open);
+            self.context.calls.spawn(async move {
+                let is_confirmed = open.protocol.finish_undo(&mut pending, first.await).await;
+                open.end(node, is_confirmed);
+                drop(in_progress);
+            });
+        }
     }
 
+    /// Returns whether the node has answered.
     async fn finish_undo(
         &self,
         pending: &mut PendingRelease<impl Recipient>,
         first: Result<Released, NodeError>,
-    ) {
-        if self.context.releases.until_undone(pending, first).await.is_ok() {
+    ) -> bool {
+        let is_answered = self.context.releases.until_undone(pending, first).await.is_ok();
+        if is_answered {
             self.context.releases.outlast_old_connections(pending).await;
         }
+        is_answered
     }
 
     fn release_on_node(
-        self: &Rc<Self>,
+        &self,
+        node: NodeId,
         mut pending: PendingRelease<Voter>,
         hold: &NodeHold,
         votes: Rc<RefCell<ReleaseVotes>>,
+        open: Rc<OpenRelease>,
     ) {
         let is_unsure = hold.is_unsure;
         let is_vacant = hold.is_vacant();
         let first = pending.send();
-        let releases = &self.context.releases;
-        let in_progress = if is_vacant { releases.begin_needless() } else { releases.begin() };
-        let protocol = Rc::clone(self);
+        let in_progress = self.context.releases.begin_at_voter(!is_vacant);
         // The rare steps are boxed, since a large task takes much longer to create.
         self.context.calls.spawn(async move {
             let _in_progress = in_progress;
             let first = first.await;
             votes.borrow_mut().add(&first);
             drop(votes);
+            let protocol = &open.protocol;
             let is_done = first.as_ref().is_ok_and(|answer| answer.next != Next::More);
-            if is_unsure {
-                Box::pin(protocol.finish_undo(&mut pending, first)).await;
-            } else if !is_done && !is_vacant {
+            let is_confirmed = if is_unsure {
+                Box::pin(protocol.finish_undo(&mut pending, first)).await
+            } else if is_done || is_vacant {
                 // A node that never had the key needs only one request, even if it is down.
-                _ = Box::pin(protocol.context.releases.until_answered(&pending, first)).await;
-            }
+                first.is_ok()
+            } else {
+                Box::pin(protocol.context.releases.until_answered(&pending, first)).await.is_ok()
+            };
+            open.end(node, is_confirmed);
         });
     }
 }

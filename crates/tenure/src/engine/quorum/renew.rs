@@ -13,7 +13,7 @@ use std::{
 use tenure_core::{LockKey, NodeId, Timestamp, Ttl};
 use tokio::sync::oneshot;
 
-use super::{QuorumProtocol, majority::MajorityCount, voters::Checked};
+use super::{QuorumProtocol, check_times::CheckTimes, majority::MajorityCount, voters::Checked};
 use crate::{
     clock,
     engine::{
@@ -57,23 +57,41 @@ impl QuorumProtocol {
     /// Renews leases and reports losses, for as long as the engine runs.
     pub(super) async fn renew_leases(self: Rc<Self>) {
         loop {
-            let mut due = self.leases.next_due(&self.context.timers).await;
-            let max_ttl = |(id, _): &LeaseRenewal| self.max_ttl(*id);
-            due.sort_by_cached_key(max_ttl);
-            let mut max_ttls = Vec::new();
-            for alike in due.chunk_by(|one, other| max_ttl(one) == max_ttl(other)) {
-                // Leases that were released during a pause have none.
-                let Some(max_ttl) = alike.iter().find_map(max_ttl) else { continue };
-                max_ttls.push(max_ttl);
-                for batch in alike.chunks(MAX_IN_A_BATCH) {
-                    drop(self.begin_round(batch, Purpose::Renewal, max_ttl));
-                    self.pace.pause(&self.context.timers).await;
-                }
-            }
+            let due = self.leases.next_due(&self.context.timers).await;
+            let max_ttls = self.begin_rounds(due, Purpose::Renewal).await;
             if !max_ttls.is_empty() {
                 self.watch_clocks(&max_ttls.into());
             }
         }
+    }
+
+    /// Sends the checks that repairs need, for as long as the engine runs.
+    pub(super) async fn check_leases(self: Rc<Self>) {
+        loop {
+            while !self.checks.sleep_until(&self.context.timers, self.checks.first()).await {}
+            self.begin_rounds(self.take_due_checks(), Purpose::Check).await;
+        }
+    }
+
+    /// Sends renewals in batches. Returns the different longest TTLs of their locks.
+    async fn begin_rounds(
+        self: &Rc<Self>,
+        mut due: Vec<LeaseRenewal>,
+        purpose: Purpose,
+    ) -> Vec<Ttl> {
+        let max_ttl = |(id, _): &LeaseRenewal| self.max_ttl(*id);
+        due.sort_by_cached_key(max_ttl);
+        let mut max_ttls = Vec::new();
+        for alike in due.chunk_by(|one, other| max_ttl(one) == max_ttl(other)) {
+            // Leases that were released during a pause have none.
+            let Some(max_ttl) = alike.iter().find_map(max_ttl) else { continue };
+            max_ttls.push(max_ttl);
+            for batch in alike.chunks(MAX_IN_A_BATCH) {
+                drop(self.begin_round(batch, purpose, max_ttl));
+                self.pace.pause(&self.context.timers).await;
+            }
+        }
+        max_ttls
     }
 
     fn max_ttl(&self, id: LeaseId) -> Option<Ttl> {
@@ -139,7 +157,8 @@ impl QuorumProtocol {
             KeyState::Indeterminate(error) if round.purpose == Purpose::Renewal => {
                 self.leases.log_failed_renewal(id, error);
             }
-            KeyState::Gone => votes.missing.push(node),
+            // Another client's key on a minority is usually a vote that is about to be undone.
+            KeyState::Gone | KeyState::Other(_) => votes.missing.push(node),
             _ => {}
         }
         let has_key = matches!(state, KeyState::Ours);
@@ -169,6 +188,7 @@ impl QuorumProtocol {
                 self.repair(id, node);
             }
         }
+        self.plan_check(id, node, CheckTimes::after_pause);
     }
 
     /// Raises the TTL of one lease now. `None` if it was released in the meantime.
@@ -225,6 +245,8 @@ impl Batch for RoundOnNode {
         let voters = &self.protocol.voters;
         let renewals: Vec<_> = batch.iter().map(|(_, renewal)| renewal.clone()).collect();
         let shortest = renewals.iter().map(|renewal| renewal.ttl).min();
+        // A check asks for the least TTL, which says nothing about the time that it may take.
+        let shortest = shortest.filter(|_| self.round.purpose != Purpose::Check);
         let round_trip = voters.link(self.node).round_trip();
         let limit = shortest.map_or(MAX_LIMIT, |ttl| op_limit(round_trip, ttl));
         let checked =

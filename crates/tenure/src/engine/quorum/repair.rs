@@ -1,14 +1,19 @@
 //! Nodes that join a lease later: after a late grant, or because they had lost the key.
+//!
+//! A lease with a bare majority ends with the next crash, so its repair does not wait for renewals.
+//! While a reachable node does not count, the lease gets *checks*: renewals that extend nothing. If
+//! a majority confirms one, the nodes without the key are asked to set it. A new key is followed
+//! by a check at once, which proves it, and a failure by a check after a growing pause.
 
-use std::rc::Rc;
+use std::{rc::Rc, time::Duration};
 
-use tenure_core::{FencingToken, NodeId, Op};
+use tenure_core::{FencingToken, LockKey, NodeId, Op, Timestamp, Ttl};
 
-use super::QuorumProtocol;
+use super::{QuorumLease, QuorumProtocol, check_times::CheckTimes};
 use crate::{
     clock,
     engine::{
-        lease::LeaseId,
+        lease::{LeaseId, LeaseRenewal, Purpose},
         limits::op_limit,
         ops::{self, AcquireAnswer, Ballot},
     },
@@ -16,21 +21,84 @@ use crate::{
     runtime::task,
 };
 
+impl QuorumLease {
+    fn needs_check(&self, node: NodeId) -> bool {
+        self.placement.is_unproved(node) || self.needs_repair(node)
+    }
+
+    fn needs_repair(&self, node: NodeId) -> bool {
+        self.repairs && self.placement.lacks_key(node)
+    }
+}
+
 impl QuorumProtocol {
+    /// Plans a check if this node needs one, unless an earlier one is planned.
+    pub(super) fn plan_check(
+        &self,
+        id: LeaseId,
+        node: NodeId,
+        when: fn(&mut CheckTimes) -> Timestamp,
+    ) {
+        self.leases.with(id, |entry| {
+            if entry.details.needs_check(node) {
+                let times = &mut entry.details.checks;
+                self.checks.remove(times.next, id);
+                times.next = when(times).min(times.next);
+                self.checks.insert(times.next, id);
+            }
+        });
+    }
+
+    /// The checks that are due and still needed. An unreachable node needs none before its next
+    /// connection.
+    pub(super) fn take_due_checks(&self) -> Vec<LeaseRenewal> {
+        let is_reachable = |node: &NodeId| self.voters.link(*node).last_error().is_none();
+        let reachable: Vec<_> = self.voters.ids().filter(is_reachable).collect();
+        let check = |(_, id)| {
+            let is_needed = self.leases.with(id, |entry| {
+                entry.details.checks.next = Timestamp::MAX;
+                !entry.has_run_out()
+                    && reachable.iter().any(|node| entry.details.needs_check(*node))
+            });
+            if !is_needed? {
+                return None;
+            }
+            Some((id, self.leases.renewal(id, Purpose::Check)?))
+        };
+        let due = self.checks.take_until(clock::now() + MAX_AHEAD, usize::MAX, |_, _| true);
+        due.into_iter().filter_map(check).collect()
+    }
+
+    /// The node may have missed renewals, or lost its keys. A check stands in for the renewal if
+    /// the holder renews by hand, or if one is still in flight.
+    pub(super) fn handle_new_connection(
+        &self,
+        node: NodeId,
+        is_affected: &dyn Fn(&LockKey) -> bool,
+    ) {
+        for id in self.leases.with_keys(is_affected) {
+            self.leases.renew_at_once(id);
+            self.leases.with(id, |entry| entry.details.placement.doubt(node));
+            self.plan_check(id, node, CheckTimes::soon);
+        }
+    }
+
     /// Asks a node that lost the lease's key to set it again, with the same token, unless the
     /// lock's settings forbid it. This helps to survive the next loss, and proves nothing about the
     /// time before.
     pub(super) fn repair(self: &Rc<Self>, id: LeaseId, node: NodeId) {
         let request = self.leases.with(id, |entry| {
-            if !entry.details.repairs || entry.lease.lost().is_some() {
+            if !entry.details.needs_repair(node) || entry.lease.lost().is_some() {
                 return None;
             }
             entry.details.placement.request(node);
+            // After an extension, the other keys last longer than the lease's own TTL.
+            let left = Ttl::new(entry.lease.deadline().since(clock::now()));
             let op = Op::Acquire {
                 key: entry.cell.key().clone(),
                 token: entry.cell.token().clone(),
                 policy: entry.policy,
-                ttl: entry.lease.ttl(),
+                ttl: left.unwrap_or(Ttl::MIN_TTL).max(entry.lease.ttl()),
                 proposal: Some(entry.cell.fencing_token()),
                 place: None,
             };
@@ -41,7 +109,6 @@ impl QuorumProtocol {
         let checked = self.voters.ask_checked(node, vote, max_ttl, limit);
         let protocol = Rc::clone(self);
         task::spawn(async move {
-            // The next renewals decide when the node counts.
             let ballot = checked.await.map(|checked| checked.answer);
             protocol.handle_late_ballot(id, node, ballot, false);
         });
@@ -72,6 +139,7 @@ impl QuorumProtocol {
                 entry.details.placement.indeterminate(node);
             }
         });
+        self.plan_check(id, node, CheckTimes::after_pause);
     }
 
     pub(super) fn handle_late_grant(
@@ -89,6 +157,7 @@ impl QuorumProtocol {
             }
         });
         self.raise_counter(id, node, granted);
+        self.plan_check(id, node, CheckTimes::at_once);
     }
 
     /// Raises the counter of a node that granted a smaller fencing token than the lease's. If the
@@ -111,3 +180,6 @@ impl QuorumProtocol {
         task::spawn(async move { drop(answer.await) });
     }
 }
+
+/// A check that is due this soon joins a batch. Less than the shortest pause between checks.
+const MAX_AHEAD: Duration = Duration::from_millis(10);

@@ -8,7 +8,7 @@ use tenure_core::{
 
 use super::{
     QuorumProtocol,
-    voters::{Checked, Voters},
+    voters::{Checked, Voters, each_with_grace},
 };
 use crate::{
     address::Address,
@@ -73,7 +73,33 @@ pub(super) fn examine(
             Examination { id, report, marker, lock: key.zip(inspection) }
         }
     };
-    judge_all(voters, max_ttl, voters.ids().map(examine).collect())
+    let examinations: Vec<_> = voters.ids().map(examine).collect();
+    // A question about one lock depends on a majority, and a check of the servers on each.
+    if key.is_some() && trial.is_none() {
+        return judge_all(voters, max_ttl, without_stragglers(Rc::clone(protocol), examinations));
+    }
+    judge_all(voters, max_ttl, task::all(examinations))
+}
+
+/// Reports the nodes as timed out that answer much later than a majority.
+async fn without_stragglers(
+    protocol: Rc<QuorumProtocol>,
+    examinations: Vec<impl Future<Output = Examination>>,
+) -> Vec<Examination> {
+    let QuorumProtocol { voters, context, .. } = &*protocol;
+    let are_enough = |so_far: &[Option<Examination>]| {
+        so_far.iter().flatten().filter(|it| it.marker.is_ok()).count() >= voters.quorum().needed()
+    };
+    let answered = each_with_grace(&context.timers, examinations, are_enough).await;
+    let complete = |(id, examination)| async move {
+        if let Some(examination) = examination {
+            return examination;
+        }
+        let report = blank_report(voters.get(id), None, false, MAX_LIMIT).await;
+        let error = voters.link(id).last_error().unwrap_or_else(|| voters.outpaced(id));
+        Examination { id, report, marker: Err(error), lock: None }
+    };
+    task::all(voters.ids().zip(answered).map(complete)).await
 }
 
 pub(super) fn open_markers(
@@ -90,7 +116,7 @@ pub(super) fn open_markers(
             Examination { id, report, marker, lock: None }
         }
     };
-    judge_all(voters, max_ttl, voters.ids().map(open).collect())
+    judge_all(voters, max_ttl, task::all(voters.ids().map(open).collect::<Vec<_>>()))
 }
 
 /// Opens the marker of one server that is to vote in a quorum later.
@@ -107,7 +133,7 @@ pub(in crate::engine) fn prepare_voter(
 fn judge_all(
     voters: &Rc<Voters>,
     max_ttl: Ttl,
-    examinations: Vec<impl Future<Output = Examination> + 'static>,
+    examinations: impl Future<Output = Vec<Examination>> + 'static,
 ) -> Answering<Vec<NodeReport>> {
     let voters = Rc::clone(voters);
     Box::pin(async move {
@@ -123,7 +149,7 @@ fn judge_all(
             report.trouble = as_voter.err().or(at_lock);
             report
         };
-        task::all(examinations).await.into_iter().map(judge).collect()
+        examinations.await.into_iter().map(judge).collect()
     })
 }
 
@@ -142,7 +168,7 @@ async fn end_trial(
         answer = protocol.voters.ask(id, notifying, MAX_LIMIT).await.and(answer);
     }
     if answer.as_ref().is_err_and(NodeError::may_be_applied) {
-        protocol.undo(id, release.with_tombstone(), expiry);
+        protocol.undo(vec![(id, release.with_tombstone())], expiry);
     }
     answer
 }

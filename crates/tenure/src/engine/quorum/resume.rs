@@ -2,16 +2,16 @@
 
 use std::rc::Rc;
 
-use tenure_core::{Confirmation, FencingToken, NodeId, Token};
+use tenure_core::{Confirmation, FencingToken, NodeId, Op, Token};
 
 use super::{
     attempt_result::AttemptResult,
     majority::MajorityCount,
     placement::NodeHold,
-    voters::{Voters, each},
+    voters::{Checked, Voters, each, each_with_grace},
 };
 use crate::{
-    clock,
+    clock::{self, Timers},
     engine::{
         lease::{KeyState, Verdict},
         limits::Limit,
@@ -22,8 +22,8 @@ use crate::{
     node::Residue,
 };
 
-/// Resumes a lease by its token. Asks every node and waits for all answers, since the fencing token
-/// depends on them.
+/// Resumes a lease by its token. Asks every node, and waits briefly for a minority too: the caller may
+/// exit next, and a key that is not extended would expire.
 ///
 /// As for an attempt, the fencing token is one that a majority has while the lease holds the lock
 /// there, so no other lease ever has it. It is the largest one reported, and the other nodes are
@@ -33,6 +33,7 @@ use crate::{
 /// Also returns what is known about the lease on each node.
 pub(super) async fn resume(
     voters: &Rc<Voters>,
+    timers: &Rc<Timers>,
     request: &AcquireRequest,
     token: &Token,
     limit: Limit,
@@ -40,7 +41,14 @@ pub(super) async fn resume(
     let quorum = voters.quorum();
     let op = ops::Acquire(request.op(token.clone(), None));
     let call = |id| voters.ask_checked(id, op.clone(), request.max_ttl, limit.span);
-    let answers = each(voters.ids().map(call)).await;
+    let answers = each_with_grace(timers, voters.ids().map(call), |so_far| {
+        let answers = || so_far.iter().flatten().flatten();
+        let has_key = |it: &&Checked<_>| matches!(it.answer, AcquireAnswer::Granted { .. });
+        let votes = answers().filter(has_key).filter(|it| it.ineligible.is_none()).count();
+        let against = answers().filter(|it| !has_key(it)).count();
+        votes >= quorum.needed() || against > quorum.nodes() - quorum.needed()
+    })
+    .await;
     let now = clock::now();
     let mut majority = MajorityCount::new(quorum);
     let mut counters = Vec::new();
@@ -49,6 +57,7 @@ pub(super) async fn resume(
     let mut others = None;
     for (id, answer) in voters.ids().zip(answers) {
         let mut hold = NodeHold::default().resumed();
+        let answer = answer.unwrap_or_else(|| Err(voters.outpaced(id)));
         // A grant proves nothing if the node may have forgotten other leases.
         let answer = answer.and_then(|checked| match (checked.answer, checked.ineligible) {
             (AcquireAnswer::Granted { .. }, Some(ineligible)) => Err(ineligible),
@@ -83,6 +92,19 @@ pub(super) async fn resume(
     let result = match (majority.verdict(), others) {
         (Some(Verdict::Ours), _) => {
             let fencing_token = agreed(voters, request, token, counters, &mut failed, limit).await;
+            if request.repair
+                && let Some(fencing_token) = fencing_token
+            {
+                let vote = ops::Vote(Op::Acquire {
+                    key: request.key.clone(),
+                    token: token.clone(),
+                    policy: request.policy,
+                    ttl: request.settings.ttl,
+                    proposal: Some(fencing_token),
+                    place: None,
+                });
+                restore_keys(voters, timers, &vote, &mut holds, limit).await;
+            }
             fencing_token.map(AttemptResult::Acquired)
         }
         (Some(Verdict::Indeterminate(_)) | None, _) => None,
@@ -91,6 +113,24 @@ pub(super) async fn resume(
     };
     let unknown = || AttemptResult::Indeterminate(NoQuorum::new(granted, needed, failed), None);
     (result.unwrap_or_else(unknown), holds)
+}
+
+/// Sets the key on the nodes that lack it. This cannot be left to the repair in the background,
+/// since the caller may detach the lease at once. That repair proves the new keys later.
+async fn restore_keys(
+    voters: &Rc<Voters>,
+    timers: &Rc<Timers>,
+    vote: &ops::Vote,
+    holds: &mut [NodeHold],
+    limit: Limit,
+) {
+    let vacant: Vec<_> = voters.ids().zip(holds).filter(|(_, hold)| hold.is_vacant()).collect();
+    let calls = vacant.iter().map(|(id, _)| voters.ask(*id, vote.clone(), limit.span));
+    let answers = each_with_grace(timers, calls, |_| true).await;
+    for ((_, hold), answer) in vacant.into_iter().zip(answers) {
+        *hold = NodeHold::unanswered();
+        hold.residue.ambiguous = !matches!(answer, Some(Ok(_)));
+    }
 }
 
 /// Makes a majority of the nodes that have the key agree on the largest of their fencing tokens.

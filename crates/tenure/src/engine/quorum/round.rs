@@ -1,6 +1,6 @@
 //! One attempt on several nodes at once.
 
-use std::rc::Rc;
+use std::{rc::Rc, time::Duration};
 
 use tenure_core::{
     Attempt, Confirmation, FenceFault, FencingToken, Held, NodeId, NodeState, Outcome, Timestamp,
@@ -13,6 +13,7 @@ use super::{
     attempt_result::AttemptResult,
     node_request::{NodeRequest, NodeResponse},
     placement::NodeHold,
+    refusers::Refusers,
     voters::{Checked, Voters},
 };
 use crate::{
@@ -20,7 +21,7 @@ use crate::{
     engine::{
         context::EngineContext,
         lease::LeaseId,
-        limits::{Limit, MIN_LIMIT},
+        limits::{Limit, MIN_LIMIT, TRIPS},
         ops::{self, AcquireAnswer, Ballot, Request},
         release::Backlog,
         request::AcquireRequest,
@@ -108,9 +109,16 @@ impl<'a> Round<'a> {
         self.calls.spawn(async move { _ = responses.send(response(node, answer.await)) });
     }
 
-    /// Waits until no further answer can change the outcome.
-    pub(super) async fn settle(&mut self, timers: &Rc<Timers>) -> AttemptResult {
-        let patience = self.attempt.sent() + MIN_LIMIT;
+    /// Waits until no further answer can change the outcome, or until only slow nodes can decide
+    /// between rivals. A key that has been seen for `max_age` is not taken for a rival's.
+    pub(super) async fn settle(
+        &mut self,
+        timers: &Rc<Timers>,
+        refusers: &mut Refusers,
+        max_age: Duration,
+    ) -> AttemptResult {
+        let patience = self.attempt.sent() + MIN_LIMIT.max(self.time_to_reconnect());
+        let mut split_end = None;
         loop {
             while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
                 let confirm = self.request.confirmation(self.token.clone(), fencing_token);
@@ -131,7 +139,17 @@ impl<'a> Round<'a> {
                 None => {}
             }
             let patience = if is_short { patience } else { Timestamp::MAX };
-            let timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
+            let mut timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
+            if let Some(held) = self.rival(refusers, max_age) {
+                // Another attempt would take about as long as this one has.
+                let now = clock::now();
+                let grace = now.since(self.attempt.sent()).max(MIN_GRACE);
+                let end = *split_end.get_or_insert(now + grace);
+                if now >= end {
+                    return AttemptResult::Held(held.clone());
+                }
+                timer = timer.min(end);
+            }
             match timers.timeout_at(timer.min(patience), self.responses.recv()).await.flatten() {
                 Some(NodeResponse::Vote(id, answer)) => self.handle_vote(id, answer),
                 Some(NodeResponse::Confirmation(id, answer)) => {
@@ -145,6 +163,35 @@ impl<'a> Round<'a> {
                 }
             }
         }
+    }
+
+    /// How long the nodes that were unreachable need for an answer, if they are back.
+    fn time_to_reconnect(&self) -> Duration {
+        let nodes = self.voters.ids().zip(&self.requests);
+        let unreachable = nodes.filter(|(_, node)| node.unreachable.is_some());
+        let trips = unreachable.map(|(id, _)| self.voters.link(id).round_trip() * TRIPS);
+        trips.max().unwrap_or_default()
+    }
+
+    /// A rival with which this attempt has split a majority, while the other nodes have yet to vote.
+    fn rival(&self, refusers: &mut Refusers, max_age: Duration) -> Option<&Held> {
+        let states = self.attempt.node_states();
+        let refusals = states.iter().filter_map(|state| match state.vote() {
+            Some(Vote::Refused { held, .. }) => Some(held),
+            _ => None,
+        });
+        let rival = refusals.clone().next()?;
+        let granted = self.voters.ids().filter(|id| self.attempt.holds(*id)).count();
+        let needed = self.voters.quorum().needed();
+        if granted >= needed || granted + refusals.count() < needed {
+            return None;
+        }
+        // A rival that waits for the slow nodes keeps its key for their round trip. If that made
+        // this attempt wait too, the contenders would never return to the prompt nodes' pace.
+        let open =
+            self.voters.round_trips().zip(states).filter(|(_, state)| state.vote().is_none());
+        let ages = open.map(|(trip, _)| if trip.is_zero() { self.limit.span } else { 2 * trip });
+        (refusers.record(&self.attempt) < ages.max()?.min(max_age)).then_some(rival)
     }
 
     /// The nodes that have not answered yet, and were not known to be unreachable.
@@ -184,11 +231,11 @@ impl<'a> Round<'a> {
                 Some(Vote::Refused { held, .. }) => refused.push(held.clone()),
                 Some(Vote::Granted(_)) => failed.extend(last_error),
                 Some(Vote::Unknown) | None => failed.push(last_error.unwrap_or_else(|| {
-                    let late = self.voters.error(id, NodeErrorKind::TimedOut);
                     if is_over {
+                        let late = self.voters.error(id, NodeErrorKind::TimedOut);
                         self.limit.explain(late.maybe_applied())
                     } else {
-                        late.with_source("the other servers had already decided")
+                        self.voters.outpaced(id)
                     }
                 })),
             }
@@ -331,6 +378,7 @@ impl<'a> Round<'a> {
             if node.answered && node.granted_while_ineligible.is_none() {
                 let last_error = node.last_error.as_ref();
                 hold.is_unsure = last_error.is_some_and(NodeError::may_be_applied);
+                hold.is_awaited = false;
                 hold.residue.ambiguous = hold.is_unsure;
             }
             hold
@@ -366,3 +414,6 @@ impl<'a> Round<'a> {
         });
     }
 }
+
+/// The votes of healthy nodes in one data centre arrive within this time of each other.
+const MIN_GRACE: Duration = Duration::from_millis(2);

@@ -3,6 +3,9 @@
 //! A cancelled attempt leaves an undo behind, and its caller may try again at once. If the server
 //! is slow or hangs, the undos would fill the memory. So a server with [`MAX_UNDOS`] of them gets
 //! no new attempt. Other servers of the client are not affected.
+//!
+//! On a quorum, a release counts like an undo once a majority has confirmed it, since its caller
+//! goes on as well.
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc};
 

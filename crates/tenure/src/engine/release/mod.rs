@@ -12,17 +12,20 @@ use std::{rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{Backoff, HolderLabel, Next, Timestamp, Token, wire};
 
 pub(crate) use self::outcome::ReleaseReply;
-pub(super) use self::{backlog::Backlog, outcome::ReleaseOutcome};
+pub(super) use self::{
+    backlog::{Backlog, OpenUndo},
+    outcome::ReleaseOutcome,
+};
 use crate::{
     clock::{self, Timers},
     engine::{
         count::{Counted, OpenCount},
         lease::{LeaseDetails, LeaseEntry},
-        limits::MAX_LIMIT,
+        limits::{MAX_LIMIT, MINORITY_LIMIT},
         ops::{self, PendingAnswer, Recipient, Released},
         status::{EngineStatus, OpenRelease},
     },
-    error::NodeError,
+    error::{NodeError, NodeErrorKind},
     node::{LATEST_ARRIVAL, Link},
     platform::random,
 };
@@ -32,7 +35,10 @@ use crate::{
 pub(super) struct Releases {
     timers: Rc<Timers>,
     status: Arc<EngineStatus>,
+    /// Releases without which a lock may stay blocked.
     unanswered: OpenCount,
+    /// Releases at single nodes of a quorum, whether or not a majority has confirmed them.
+    at_voters: OpenCount,
     /// Releases that failed at the last try and will be repeated.
     retrying: OpenCount,
     pub(super) backlog: Backlog,
@@ -76,6 +82,7 @@ impl Releases {
             timers: Rc::clone(timers),
             status: Arc::clone(status),
             unanswered: OpenCount::default(),
+            at_voters: OpenCount::default(),
             retrying: OpenCount::default(),
             backlog: Backlog::default(),
         }
@@ -87,9 +94,17 @@ impl Releases {
         ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit }
     }
 
-    /// Counts a release at a node that has nothing of the lease. The exit does not wait for it.
-    pub(super) fn begin_needless(&self) -> ReleaseInProgress {
-        ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit: None }
+    /// Counts a release at one node of a quorum. Closing the client waits only briefly for it, and
+    /// the exit only if the node `may_have_key`.
+    pub(super) fn begin_at_voter(&self, may_have_key: bool) -> ReleaseInProgress {
+        let _delays_exit = may_have_key.then(|| self.status.open_release());
+        ReleaseInProgress { _delays_close: self.at_voters.begin(), _delays_exit }
+    }
+
+    /// Also counts such a release until a majority has confirmed it, so that closing the client fails
+    /// without its answer.
+    pub(super) fn begin_unconfirmed(&self) -> Counted {
+        self.unanswered.begin()
     }
 
     /// Counts a request that may have to be sent again, so that the exit waits for its answer.
@@ -103,17 +118,22 @@ impl Releases {
     }
 
     /// Waits for the answers to all releases, at most as long as one request may take. Returns how
-    /// many are still open.
+    /// many are still open, except those that a majority has confirmed.
     pub(super) async fn await_answers(&self) -> usize {
         let end = clock::now() + MAX_LIMIT;
-        while self.unanswered.get() > 0 && clock::now() < end {
-            self.timers.timeout_at(end, self.unanswered.one_ended()).await;
-        }
+        self.await_all(&self.unanswered, end).await;
+        self.await_all(&self.at_voters, end.min(clock::now() + MINORITY_LIMIT)).await;
         self.unanswered.get()
     }
 
-    /// Repeats a release until it is answered, the key has expired, or the server refuses
-    /// permanently. Also repeats it while the server has more dead waiters to remove.
+    async fn await_all(&self, open: &OpenCount, end: Timestamp) {
+        while open.get() > 0 && clock::now() < end {
+            self.timers.timeout_at(end, open.one_ended()).await;
+        }
+    }
+
+    /// Repeats a release until it is answered or the key has expired. Also repeats it
+    /// while the server has more dead waiters to remove.
     pub(super) async fn until_answered(
         &self,
         pending: &PendingRelease<impl Recipient>,
@@ -124,7 +144,7 @@ impl Releases {
         loop {
             match &result {
                 Ok(Released { next: Next::More, .. }) if clock::now() < pending.until => {}
-                Err(error) if error.is_retryable() && clock::now() < pending.until => {
+                Err(error) if may_pass(error) && clock::now() < pending.until => {
                     let _retrying = self.begin_retrying();
                     let pause = backoff.next_delay(random::jitter());
                     self.timers.sleep_until(clock::now() + pause).await;
@@ -165,6 +185,12 @@ impl Releases {
         let again = pending.send().await;
         _ = self.until_answered(pending, again).await;
     }
+}
+
+/// Whether a release may succeed later. That includes refusals, such as a missing permission: no
+/// caller is left to try again once an operator has corrected the server.
+fn may_pass(error: &NodeError) -> bool {
+    !error.is_bad_input() && error.kind() != NodeErrorKind::SameServer
 }
 
 /// The release of a lease, without what its protocol adds for each node.

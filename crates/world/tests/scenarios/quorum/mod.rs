@@ -9,6 +9,7 @@ mod eligibility;
 mod errors;
 mod fencing;
 mod late;
+mod minority;
 mod outage;
 mod release;
 mod repair;

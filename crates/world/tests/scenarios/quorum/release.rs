@@ -47,8 +47,10 @@ fn a_release_is_repeated_only_for_a_server_that_may_have_the_key() {
 
         world.finish(guard.release()).unwrap();
 
-        let closed = world.finish(tenure::Client::clone(&alice).close());
-        assert_eq!(closed.err().map(|error| error.unanswered), has_key.then_some(1));
+        world.advance(secs(3));
+        servers[2].start_again();
+        world.advance(secs(3));
+        assert_eq!(servers[2].has_received(|it| it.runs("release")), has_key);
     }
 }
 

@@ -1,8 +1,15 @@
 //! Awaits the answers of several nodes at the same time.
 
-use std::{future::poll_fn, pin::Pin, task::Poll};
+use std::{future::poll_fn, pin::Pin, rc::Rc, task::Poll};
 
-use crate::error::NodeError;
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tenure_core::Timestamp;
+
+use crate::{
+    clock::{self, Timers},
+    engine::limits::MINORITY_LIMIT,
+    error::NodeError,
+};
 
 /// The answers of several nodes.
 pub(in crate::engine::quorum) type Answers<A> = [Result<A, NodeError>];
@@ -40,6 +47,32 @@ pub(in crate::engine::quorum) async fn each_until<F: Future<Output: Clone> + Unp
     })
     .await;
     answers.into_iter().flatten().collect()
+}
+
+/// Like [`each`], but once `are_enough` accepts the results so far, waits only briefly for the others.
+/// Those that are still missing then are `None`.
+pub(in crate::engine::quorum) async fn each_with_grace<F: Future>(
+    timers: &Rc<Timers>,
+    calls: impl IntoIterator<Item = F>,
+    are_enough: impl Fn(&[Option<F::Output>]) -> bool,
+) -> Vec<Option<F::Output>> {
+    let began = clock::now();
+    let numbered = |(index, call): (usize, F)| async move { (index, call.await) };
+    let mut calls: FuturesUnordered<_> = calls.into_iter().enumerate().map(numbered).collect();
+    let mut answers: Vec<_> = (0..calls.len()).map(|_| None).collect();
+    let mut end = Timestamp::MAX;
+    loop {
+        if end == Timestamp::MAX && are_enough(&answers) {
+            // If the first nodes are distant, the others probably are too.
+            end = clock::now() + clock::now().since(began) + MINORITY_LIMIT;
+        }
+        let Some((index, result)) = timers.timeout_at(end, calls.next()).await.flatten() else {
+            return answers;
+        };
+        if let Some(answer) = answers.get_mut(index) {
+            *answer = Some(result);
+        }
+    }
 }
 
 #[cfg(test)]

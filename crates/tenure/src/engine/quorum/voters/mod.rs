@@ -20,6 +20,6 @@ mod record;
 mod tests;
 
 pub(super) use self::{
-    gather::{Answers, each, each_until},
+    gather::{Answers, each, each_until, each_with_grace},
     nodes::{Checked, Voter, Voters},
 };

@@ -116,6 +116,11 @@ impl Voters {
         NodeError::new(self.get(id).name(), kind)
     }
 
+    /// Creates the error of a node whose answer was no longer awaited.
+    pub(in crate::engine::quorum) fn outpaced(&self, id: NodeId) -> NodeError {
+        self.error(id, NodeErrorKind::TimedOut).with_source("the other servers had already decided")
+    }
+
     /// Creates the error of a node on which a derived key of the lock holds a foreign value.
     pub(in crate::engine::quorum) fn of_fault(
         &self,

@@ -1,0 +1,56 @@
+//! The nodes that have yet to answer a release or an undo.
+//!
+//! Once a majority is rid of the key, the lock is free. The other nodes still get their releases,
+//! but `close` no longer depends on them. They enter each node's backlog instead, which stops
+//! further attempts there before they fill the memory.
+
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+};
+
+use tenure_core::NodeId;
+
+use super::QuorumProtocol;
+use crate::engine::{count::Counted, release::OpenUndo};
+
+pub(super) struct OpenRelease {
+    pub(super) protocol: Rc<QuorumProtocol>,
+    confirmed: Cell<usize>,
+    nodes: RefCell<Vec<OpenNode>>,
+}
+
+struct OpenNode {
+    id: NodeId,
+    unconfirmed: Option<Counted>,
+    in_backlog: Option<OpenUndo>,
+}
+
+impl OpenRelease {
+    /// Begins a release at all nodes.
+    pub(super) fn begin(protocol: &Rc<QuorumProtocol>) -> Rc<Self> {
+        let releases = &protocol.context.releases;
+        let open =
+            |id| OpenNode { id, unconfirmed: Some(releases.begin_unconfirmed()), in_backlog: None };
+        let nodes = RefCell::new(protocol.voters.ids().map(open).collect());
+        Rc::new(Self { protocol: Rc::clone(protocol), confirmed: Cell::new(0), nodes })
+    }
+
+    /// Ends the release at one node. `is_confirmed`: the node is known not to have the key.
+    pub(super) fn end(&self, id: NodeId, is_confirmed: bool) {
+        self.nodes.borrow_mut().retain(|node| node.id != id);
+        self.confirmed.update(|count| count + usize::from(is_confirmed));
+        if self.confirmed.get() >= self.protocol.voters.quorum().needed() {
+            self.nodes.borrow_mut().iter_mut().for_each(|node| node.unconfirmed = None);
+            self.enter_backlogs();
+        }
+    }
+
+    /// Counts the release in the backlog of each node that has not answered.
+    pub(super) fn enter_backlogs(&self) {
+        let QuorumProtocol { context, voters, .. } = &*self.protocol;
+        for OpenNode { id, in_backlog, .. } in self.nodes.borrow_mut().iter_mut() {
+            in_backlog.get_or_insert_with(|| context.releases.backlog.add(voters.link(*id)));
+        }
+    }
+}

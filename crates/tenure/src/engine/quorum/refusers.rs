@@ -1,0 +1,40 @@
+//! Tells the passing votes of rivals from keys that stay.
+//!
+//! If rivals have split the prompt nodes, a slow node would decide between them, and the lock would
+//! work at its pace. So they give up and try again, as they do if that node is dead. But a key
+//! that stays belongs to a holder or a dead client, and then only the slow node can decide.
+
+use std::time::Duration;
+
+use tenure_core::{Attempt, FencingToken, Holder, Timestamp, Vote};
+
+/// The last key for which each node has refused an attempt of one acquisition.
+#[derive(Debug, Default)]
+pub(super) struct Refusers(Vec<Option<Refuser>>);
+
+#[derive(Debug)]
+struct Refuser {
+    holder: Holder,
+    /// Tells the attempts of one client apart.
+    last_number: Option<FencingToken>,
+    since: Timestamp,
+}
+
+impl Refusers {
+    /// Records the refusals of an attempt. Returns for how long all of their keys have been seen.
+    pub(super) fn record(&mut self, attempt: &Attempt) -> Duration {
+        self.0.resize_with(attempt.node_states().len(), || None);
+        let mut newest = Timestamp::default();
+        for (known, state) in self.0.iter_mut().zip(attempt.node_states()) {
+            let Some(Vote::Refused { held, last_number }) = state.vote() else { continue };
+            known.take_if(|it| it.holder != held.holder || it.last_number != *last_number);
+            let refuser = known.get_or_insert_with(|| Refuser {
+                holder: held.holder.clone(),
+                last_number: *last_number,
+                since: attempt.sent(),
+            });
+            newest = newest.max(refuser.since);
+        }
+        attempt.sent().since(newest)
+    }
+}
