@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         CommandLine::Wait(wanted) => script::wait(&wanted),
         CommandLine::Steal(wanted) => script::steal(&wanted),
         CommandLine::Leader(wanted) => script::leader(&wanted),
-        CommandLine::Ping(wanted) => script::ping(&wanted),
+        CommandLine::Ping(wanted, all) => script::ping(&wanted, all),
         CommandLine::Doctor(wanted) => script::doctor(&wanted),
         #[cfg(feature = "dashboard")]
         CommandLine::Dashboard(wanted) => dashboard::dashboard(&wanted),

@@ -109,6 +109,8 @@ fn of(verb: &str) -> &'static str {
   tenure ping --server redis://127.0.0.1:6379
   # For a user who may only use keys that begin with app:
   tenure ping app:ping
+  # Before the next server of a quorum is restarted:
+  tenure ping --wait-all 2m
 "
         }
         "doctor" => {

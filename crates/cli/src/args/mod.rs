@@ -44,7 +44,7 @@ pub(crate) use self::{
     force::ForceArgs,
     list::ListArgs,
     options::ServerArgs,
-    ping::PingArgs,
+    ping::{PingArgs, WaitForAll},
     prefix::Prefix,
     run::{JobArgs, PeriodKind, RESERVE, ReportTarget, RunArgs, Timing},
     script::{
@@ -77,7 +77,7 @@ pub(crate) enum CommandLine {
     /// `tenure leader`.
     Leader(LeaderArgs),
     /// `tenure ping`.
-    Ping(PingArgs),
+    Ping(PingArgs, Option<WaitForAll>),
     /// `tenure doctor`.
     Doctor(DoctorArgs),
     /// `tenure dashboard`.
@@ -145,7 +145,9 @@ fn parse_with(defaults: &Defaults, line: &[OsString]) -> Result<CommandLine, Fai
         Some(("list", matches)) => ListArgs::read(matches).map(CommandLine::List),
         Some(("wait", matches)) => WaitArgs::read(matches).map(CommandLine::Wait),
         Some(("steal", matches)) => StealArgs::read(matches).map(CommandLine::Steal),
-        Some(("ping", matches)) => PingArgs::read(matches).map(CommandLine::Ping),
+        Some(("ping", matches)) => {
+            PingArgs::read(matches).map(|args| CommandLine::Ping(args, WaitForAll::read(matches)))
+        }
         Some(("doctor", matches)) => DoctorArgs::read(matches).map(CommandLine::Doctor),
         #[cfg(feature = "dashboard")]
         Some(("dashboard", matches)) => DashboardArgs::read(matches).map(CommandLine::Dashboard),

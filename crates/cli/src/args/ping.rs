@@ -1,10 +1,11 @@
 //! The command line of `tenure ping`.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::{
+    heading,
     options::{self, ServerArgs},
     prefix::{self, Prefix},
     script::json,
@@ -34,9 +35,27 @@ impl PingArgs {
     }
 }
 
+/// `tenure ping --wait-all`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WaitForAll {
+    pub(crate) limit: Duration,
+    /// The servers must grant locks with this TTL.
+    pub(crate) max_ttl: Option<Duration>,
+}
+
+impl WaitForAll {
+    pub(super) fn read(matches: &ArgMatches) -> Option<Self> {
+        Some(Self {
+            limit: *matches.get_one("wait-all")?,
+            max_ttl: matches.get_one("max-ttl").copied(),
+        })
+    }
+}
+
 pub(super) fn command() -> Command {
     Command::new("ping")
         .about("Check whether locks can be acquired at the servers now")
+        .after_help(options::DURATIONS)
         .after_long_help(format!(
             "Acquires a lock for a moment at each server, and prints a line for each. In a\n\
              quorum, a majority of the servers must grant locks, and the trial starts the wait of\n\
@@ -44,7 +63,8 @@ pub(super) fn command() -> Command {
              tag tries only its own. With ?replicas=N, that many replicas must acknowledge.\n\n\
              Name a KEY if this user may not use keys that begin with tenure:. It must be one\n\
              that nobody locks. A prefix is put only before such a KEY.\n\n\
-             {}",
+             {}\n{}",
+            options::DURATIONS,
             exit::table_of("ping")
         ))
         .disable_help_flag(true)
@@ -55,6 +75,23 @@ pub(super) fn command() -> Command {
                 .value_name("KEY")
                 .value_parser(value_parser!(OsString))
                 .help("Key of the lock to try (default: tenure:{ping})"),
+        )
+        .arg(
+            options::span("wait-all")
+                .help_heading(heading::WAITING)
+                .help("Require all servers to grant locks, and wait this long for that")
+                .long_help(
+                    "Require all servers of a quorum to grant locks, not only a majority, and wait \
+                     at most this long for that; 0 checks once",
+                ),
+        )
+        .arg(
+            options::max_ttl()
+                .help("For --wait-all: longest TTL that any client uses (default: 30s)")
+                .long_help(
+                    "For --wait-all: longest TTL that any client uses; a server that lost its data \
+                     grants such locks only after that time (default: 30s)",
+                ),
         )
         .arg(json("Print one line of JSON"))
         .arg(options::help())

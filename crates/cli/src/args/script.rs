@@ -316,14 +316,15 @@ pub(super) fn init() -> Command {
         .after_long_help(format!(
             "A server without its marker, tenure:marker, may have lost its data. In a\n\
              quorum, such a server grants no locks until the longest lock that it may have lost\n\
-             has expired. A server that never granted a lock need not wait: init writes its\n\
+             has expired. The servers of a new quorum need not wait: init writes their\n\
              marker. It reports what it did on each server; a server that has a marker stays\n\
              closed, or open, as it is.\n\n\
              A server that restarted or was a replica grants locks again by itself, or at once after\n\
              init --reopen. Use that only when every holder from before has ended, or if the\n\
              server has certainly kept all its keys.\n\n\
              Never put this into a script that starts servers: after a restart without data it\n\
-             would let a second client acquire a lock that is held.\n\n{}\n{}",
+             would let a second client acquire a lock that is held. Nor is it safe for a server\n\
+             that joins a quorum in use, or replaces one there: use ping --wait-all.\n\n{}\n{}",
             options::DURATIONS,
             exit::table_of("init")
         ))

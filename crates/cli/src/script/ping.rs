@@ -1,13 +1,18 @@
 //! `tenure ping`.
 
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
+
 use tenure::{
-    InspectError, NodeError, NodeErrorKind, NodeReport,
+    InspectError, NodeError, NodeErrorKind, NodeReport, Renewal,
     blocking::{Client, Lock},
 };
 
 use super::node;
 use crate::{
-    args::PingArgs,
+    args::{PingArgs, WaitForAll},
     client::connect,
     exit,
     failure::{Failure, indeterminate, of_config},
@@ -21,7 +26,7 @@ use crate::{
 /// # Errors
 ///
 /// A [`Failure`] if some locks cannot be acquired, or if the given key cannot be tried because it is held.
-pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
+pub(crate) fn ping(wanted: &PingArgs, all: Option<WaitForAll>) -> Result<u8, Failure> {
     let client = Client::from(connect(&wanted.server)?);
     let lock = trial_lock(&client, wanted, OWN_KEY);
     let key = wanted.key.as_deref();
@@ -32,7 +37,11 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
             format!("cannot try the lock {}: it is held by {holder}", wanted.prefix.shown(key));
         return Err(Failure::new(exit::BUSY, what).hint("name a key that nobody locks"));
     }
-    let reports = lock.try_primaries().map_err(|error| match error {
+    let reports = match all {
+        Some(all) => wait_for_all(lock, all),
+        None => lock.try_primaries(),
+    };
+    let reports = reports.map_err(|error| match error {
         InspectError::Config { error, .. } => of_config(&error),
         error => indeterminate("cannot check the servers", &error),
     })?;
@@ -48,7 +57,8 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     } else {
         reports.iter().map(node::lines).collect()
     })?;
-    if are_enough {
+    let needed = if all.is_some() { of } else { needed };
+    if granting >= needed {
         return Ok(0);
     }
     let what = match of {
@@ -67,6 +77,24 @@ pub(crate) fn ping(wanted: &PingArgs) -> Result<u8, Failure> {
     Err(failure)
 }
 
+/// Repeats the trial until every server grants locks or the time is over. Returns the last reports.
+fn wait_for_all(mut lock: Lock, all: WaitForAll) -> Result<Vec<NodeReport>, InspectError> {
+    if let Some(longest) = all.max_ttl {
+        lock = lock.renewal(Renewal::Manual).ttl(longest).max_ttl(longest);
+    }
+    let began = Instant::now();
+    loop {
+        let reports = lock.try_primaries()?;
+        let troubles = || reports.iter().filter_map(|report| report.trouble.as_ref());
+        let left = all.limit.saturating_sub(began.elapsed());
+        if troubles().next().is_none() || troubles().any(NodeError::is_bad_input) || left.is_zero()
+        {
+            return Ok(reports);
+        }
+        thread::sleep(left.min(TRIAL_PAUSE));
+    }
+}
+
 /// The lock with the user's key and prefix, or else with the subcommand's own key.
 pub(super) fn trial_lock(client: &Client, wanted: &PingArgs, own_key: &[u8]) -> Lock {
     match &wanted.key {
@@ -83,3 +111,6 @@ fn refuses_key(report: &NodeReport) -> bool {
 /// The key that is tried by default. Together with the keys that are derived from it, it matches
 /// the pattern `tenure:*`, which users of locks may access.
 const OWN_KEY: &[u8] = b"tenure:{ping}";
+
+/// As often as a waiter polls.
+const TRIAL_PAUSE: Duration = Duration::from_millis(250);

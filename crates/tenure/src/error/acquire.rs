@@ -1,6 +1,6 @@
 //! Why a lock was not acquired.
 
-use std::{error::Error, fmt, iter, time::Duration};
+use std::{error::Error, fmt, time::Duration};
 
 use tenure_core::{Holder, HolderLabel, LockKey, TtlLeft};
 
@@ -263,8 +263,8 @@ impl fmt::Display for NoQuorum {
                 failed.len()
             )?,
         }
-        for (error, between) in failed.iter().zip(iter::once(": ").chain(iter::repeat("; "))) {
-            write!(f, "{between}{}", error.with_causes())?;
+        if !failed.is_empty() {
+            write!(f, ": {}", super::nodes::in_one_line(failed))?;
         }
         self.aftermath().map_or(Ok(()), |aftermath| write!(f, "; {aftermath}"))
     }

@@ -1,6 +1,6 @@
 //! The errors of several servers.
 
-use std::{error::Error, fmt};
+use std::{error::Error, fmt, time::Duration};
 
 use tenure_core::LockKey;
 
@@ -45,8 +45,7 @@ impl NodeErrors {
 
     /// All errors with their causes, in one line.
     pub(super) fn in_one_line(&self) -> String {
-        let all: Vec<_> = self.iter().map(|error| error.with_causes()).collect();
-        all.join("; ")
+        in_one_line(self.iter())
     }
 
     /// The first failure that was reported.
@@ -59,6 +58,31 @@ impl NodeErrors {
     pub fn iter(&self) -> impl Iterator<Item = &NodeError> {
         std::iter::once(self.first()).chain(&self.others)
     }
+}
+
+/// These errors with their causes. The long explanation of a closed server is not repeated for the
+/// next ones, as it would be at the first use of a quorum.
+pub(super) fn in_one_line<'a>(errors: impl IntoIterator<Item = &'a NodeError>) -> String {
+    let mut parts = Vec::new();
+    let mut explained = None;
+    for error in errors {
+        if explained.is_some_and(|explained| are_closed_alike(explained, error)) {
+            parts.push(format!("likewise {}", error.node()));
+        } else {
+            parts.push(error.with_causes());
+            explained = Some(error);
+        }
+    }
+    parts.join("; ")
+}
+
+/// Whether two servers have no vote for the same reason, and for about the same time.
+fn are_closed_alike(one: &NodeError, other: &NodeError) -> bool {
+    let reason =
+        |error: &NodeError| Some(error.source()?.to_string().replace(char::is_numeric, ""));
+    let times = one.votes_in().zip(other.votes_in());
+    times.is_some_and(|(one, other)| one.abs_diff(other) < Duration::from_secs(1))
+        && reason(one) == reason(other)
 }
 
 impl From<NodeError> for NodeErrors {

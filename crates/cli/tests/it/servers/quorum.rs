@@ -56,3 +56,18 @@ fn a_signal_ends_a_wait_while_a_hung_server_is_inspected() {
     hold.signal(Signal::TERM);
     hold.wait().code(143);
 }
+
+#[test]
+fn ping_waits_until_a_server_that_lost_its_data_votes_again() {
+    let nodes = Nodes::start();
+    let ping = || Tenure::to("ping").env("TENURE_SERVERS", nodes.urls());
+    nodes.0[0].cmd(&["FLUSHALL"]);
+
+    ping().run().code(0);
+    let closed = ping().args(["--wait-all", "0", "--max-ttl", "1h"]).run().code(69);
+    assert!(closed.stderr.contains("4 of 5 servers grant locks, but 5 are needed"), "{closed:?}");
+
+    nodes.0[1].cmd(&["FLUSHALL"]);
+    let open = ping().args(["--wait-all", "1m", "--max-ttl", "200ms"]).run().code(0);
+    assert_eq!(open.stdout.matches(" grants locks\n").count(), 5, "{open:?}");
+}

@@ -11,6 +11,7 @@ mod fencing;
 mod late;
 mod minority;
 mod outage;
+mod procedures;
 mod release;
 mod repair;
 mod tombstones;
