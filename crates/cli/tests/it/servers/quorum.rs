@@ -60,7 +60,7 @@ fn a_signal_ends_a_wait_while_a_hung_server_is_inspected() {
 #[test]
 fn ping_waits_until_a_server_that_lost_its_data_votes_again() {
     let nodes = Nodes::start();
-    let ping = || Tenure::to("ping").env("TENURE_SERVERS", nodes.urls());
+    let ping = || Tenure::to("ping").env("TENURE_SERVERS", &nodes.urls());
     nodes.0[0].cmd(&["FLUSHALL"]);
 
     ping().run().code(0);
