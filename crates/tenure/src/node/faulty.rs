@@ -111,6 +111,10 @@ impl Node for FaultyNode {
         self.node.in_use()
     }
 
+    fn moves(&self) -> u64 {
+        self.node.moves()
+    }
+
     fn on_move(&self, callback: OnMove) {
         self.node.on_move(callback);
     }

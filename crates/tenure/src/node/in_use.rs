@@ -2,8 +2,8 @@
 
 use std::{cell::Cell, rc::Rc};
 
-/// A guard that keeps its node watching for failovers. The node cannot infer activity from
-/// requests, since a holder with a long TTL sends none for minutes.
+/// A guard that keeps its node connected, and watching for failovers. The node cannot infer
+/// activity from requests, since a holder with a long TTL sends none for minutes.
 #[derive(Debug, Default)]
 pub(crate) struct InUse(Option<InUseCount>);
 

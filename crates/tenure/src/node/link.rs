@@ -62,7 +62,7 @@ pub(crate) trait Link: fmt::Debug {
         Duration::ZERO
     }
 
-    /// The error of the last attempt to connect, unless it succeeded.
+    /// The error of the last attempt to connect, unless it succeeded or was several seconds ago.
     fn last_error(&self) -> Option<NodeError> {
         None
     }

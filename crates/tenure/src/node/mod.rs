@@ -52,7 +52,7 @@ use crate::{
 /// The pending answer of a node.
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
 
-/// Called after locks have come to another server, with a test for their keys.
+/// Called after locks have come to another server or connection, with a test for their keys.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
 
 /// One vote: it carries out ops, each at the server that has the op's lock. Used by the engine's
@@ -104,13 +104,19 @@ pub(crate) trait Node: fmt::Debug {
         false
     }
 
-    /// The caller keeps the result for as long as it holds a lease or acquires one.
+    /// The caller keeps the result for as long as it holds a lease or acquires one. Meanwhile the
+    /// node follows failovers, and replaces a connection that has ended.
     fn in_use(&self) -> InUse {
         InUse::default()
     }
 
-    /// Sets what to call after a failover or a migration.
+    /// Sets what to call after a failover, a migration or a reconnection.
     fn on_move(&self, _callback: OnMove) {}
+
+    /// How often locks have come to another server. A reconnection does not count.
+    fn moves(&self) -> u64 {
+        0
+    }
 
     /// Whether the program may exit: the operating system has every release, and nothing queued
     /// before a release can make the server discard it.

@@ -89,7 +89,7 @@ pub(crate) enum Watched {
     Yes,
     /// The node watches too many keys already.
     Full,
-    /// The node cannot watch keys.
+    /// The node cannot watch keys. If that changes while the watch exists, it begins to work.
     Never,
 }
 
@@ -121,6 +121,18 @@ impl Watches {
         let by_key = self.0.borrow();
         let watches = by_key.get(key.as_bytes());
         watches.is_some_and(|watches| watches.iter().any(|watch| watch.strong_count() > 0))
+    }
+
+    /// Whether any key is watched. Forgets the ended watches that it passes, so that it stays cheap.
+    pub(super) fn are_there_any(&self) -> bool {
+        let mut by_key = self.0.borrow_mut();
+        while let Some(first) = by_key.first_entry() {
+            if first.get().iter().any(|watch| watch.strong_count() > 0) {
+                return true;
+            }
+            first.remove();
+        }
+        false
     }
 
     /// All watched keys.

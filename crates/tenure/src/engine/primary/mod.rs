@@ -67,9 +67,13 @@ impl Protocol for PrimaryProtocol {
         });
         let follower = Rc::downgrade(&primary);
         node.on_move(Box::new(move |has_moved| {
-            if let Some(primary) = follower.upgrade() {
-                primary.moves.update(|moves| moves + 1);
-                primary.follow_leases(has_moved);
+            let Some(primary) = follower.upgrade() else { return };
+            let leases = primary.leases.with_keys(has_moved);
+            leases.iter().for_each(|id| primary.leases.renew_at_once(*id));
+            // A link that has only reconnected keeps its watches.
+            let moves = primary.node.moves();
+            if primary.moves.replace(moves) != moves {
+                leases.into_iter().for_each(|id| primary.watch_later(id));
                 primary.follow_releases(has_moved);
             }
         }));

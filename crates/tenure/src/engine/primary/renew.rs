@@ -129,14 +129,6 @@ impl PrimaryProtocol {
     pub(super) fn renewal_limit(&self, renewal: &RenewRequest) -> Duration {
         op_limit(self.link(&renewal.key).round_trip(), renewal.ttl)
     }
-
-    /// Renews the leases whose locks have come to another server, and watches them there.
-    pub(super) fn follow_leases(&self, has_moved: &dyn Fn(&LockKey) -> bool) {
-        for id in self.leases.with_keys(has_moved) {
-            self.leases.renew_at_once(id);
-            self.watch_later(id);
-        }
-    }
 }
 
 impl Renewing for PrimaryProtocol {

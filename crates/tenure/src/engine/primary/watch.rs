@@ -83,14 +83,16 @@ impl PrimaryProtocol {
             }
         };
         let watch = Watch::new(cell.key().clone(), Awaited::Loss(cell.token().clone()), check);
-        let is_watched = self.link(cell.key()).watch(&watch) == Watched::Yes;
-        self.leases.with(id, |entry| entry.details.watch = is_watched.then_some(watch));
+        let is_kept = self.link(cell.key()).watch(&watch) != Watched::Full;
+        self.leases.with(id, |entry| entry.details.watch = is_kept.then_some(watch));
     }
 
-    /// Checks whether a lease still has its key. Without an answer, the next renewal finds out.
+    /// Checks whether a lease still has its key. Without an answer, the next watch reads it again.
     async fn check_key(self: Rc<Self>, id: LeaseId) {
-        if let Some(Verdict::Ours) = self.renew_now(id, Purpose::Check).await {
-            self.watch(id);
+        match self.renew_now(id, Purpose::Check).await {
+            Some(Verdict::Ours) => self.watch(id),
+            Some(Verdict::Indeterminate(_)) => self.watch_later(id),
+            _ => {}
         }
     }
 }

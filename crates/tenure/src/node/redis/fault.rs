@@ -61,6 +61,12 @@ pub(super) fn of_replica(node: &Arc<str>, address: &ServerAddress) -> NodeError 
     }
 }
 
+/// Whether a server has refused a whole request because it is a replica: `READONLY` or `MASTERDOWN`.
+pub(super) fn is_of_replica(error: &NodeError) -> bool {
+    matches!(error.kind(), NodeErrorKind::ReadOnly | NodeErrorKind::Down)
+        && error.remedy() == Remedy::Reconnect
+}
+
 /// Whether the server does not have the script in its cache.
 ///
 /// Only the first word is compared, since the text differs between Redis and Valkey.

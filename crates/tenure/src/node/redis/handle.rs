@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 
 use super::{
     context::NodeContext,
-    link::{Feature, Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
+    link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
     request::{LinkId, Request},
     server::Server,
 };
@@ -177,6 +177,10 @@ impl LinkHandle {
         node::Link::notifies_waiters(self) && self.waiters.are_there_any()
     }
 
+    pub(super) fn has_watches(&self) -> bool {
+        self.watches.are_there_any()
+    }
+
     /// Has those waiters ask again whose channel is chosen.
     pub(super) fn wake_waiters_on(&self, is_chosen: impl Fn(&tenure_core::Channel) -> bool) {
         self.waiters.wake_if(is_chosen);
@@ -221,7 +225,7 @@ impl LinkHandle {
 
     /// The error of a request that has timed out before it was sent.
     pub(super) fn why_unsent(&self) -> NodeError {
-        if let Some(error) = self.read(|link| link.facts().last_error().cloned()) {
+        if let Some(error) = self.read(|link| link.facts().last_error(clock::now()).cloned()) {
             return error;
         }
         match &self.server.address.login {
@@ -257,7 +261,7 @@ impl node::Link for LinkHandle {
     }
 
     fn notifies_waiters(&self) -> bool {
-        self.read(|link| link.facts().notifications() != Feature::Unavailable)
+        self.read(|link| link.facts().notifications().is_usable())
     }
 
     fn round_trip(&self) -> Duration {
@@ -265,7 +269,7 @@ impl node::Link for LinkHandle {
     }
 
     fn last_error(&self) -> Option<NodeError> {
-        self.read(|link| link.facts().last_error().cloned())
+        self.read(|link| link.facts().last_error(clock::now()).cloned())
     }
 
     fn instance(&self) -> Option<Rc<ServerInstance>> {
@@ -290,17 +294,21 @@ impl node::Link for LinkHandle {
 
     fn reachable(self: Rc<Self>) -> Reach {
         let is_worth_a_request = |link: &Link| {
-            let may_recover = link.facts().last_error().is_some_and(NodeError::is_retryable);
+            let may_recover =
+                link.facts().last_error(clock::now()).is_some_and(NodeError::is_retryable);
             (link.is_retired() || !may_recover).then_some(())
         };
         Box::pin(async move { self.until_status(is_worth_a_request).await })
     }
 
     fn watch(&self, watch: &Rc<Watch>) -> Watched {
-        if self.read(|link| link.facts().tracking() == Feature::Unavailable) {
+        // Also without tracking, since the server may permit that later.
+        let is_added = self.watches.add(watch);
+        if !self.read(|link| link.facts().tracking().is_usable()) {
+            self.wake_task();
             return Watched::Never;
         }
-        if !self.watches.add(watch) {
+        if !is_added {
             return Watched::Full;
         }
         self.command(LinkCommand::Track(watch.key().clone()));
@@ -317,7 +325,7 @@ impl node::Link for LinkHandle {
     }
 
     fn old_connections_are_closed(&self) -> bool {
-        self.read(Link::old_connections_are_closed)
+        self.read(|link| link.old_connections_are_closed(clock::now()))
     }
 }
 

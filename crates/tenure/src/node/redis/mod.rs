@@ -38,7 +38,10 @@
 //! * A writable replica would run the scripts behind `HELLO`, so they read its role first
 //!   (`lib/role.lua`).
 //! * A demoted primary may accept writes. `HELLO` follows the renewals, which count only if the
-//!   role has not changed.
+//!   role has not changed. It is also the heartbeat of waiters and holders.
+//! * A demoted primary keeps its connections, while its address leads to the new one. After
+//!   `READONLY`, a new connection sends the refused requests again, once.
+//! * A server may refuse a feature only for a while. So every refusal expires (`link/facts.rs`).
 //! * A service or proxy may refuse `HELLO`, answer it in RESP2, or hang up. The requests behind it
 //!   are answered or undone. The next connection begins with `HELLO` alone and goes on in RESP2, or
 //!   begins with `PING`. A second connection then listens for waiters, and the link finds out

@@ -119,6 +119,8 @@ pub(super) struct Route {
     pub(super) may_have_run: bool,
     /// A batch with it was refused, so it gets a script of its own.
     pub(super) is_alone: bool,
+    /// A replica has refused it, and it was queued for the next connection.
+    pub(super) has_met_replica: bool,
     pub(super) slot_channel: SlotChannel,
 }
 

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use tenure::{LockOptions, LossReason, Renewal};
-use tenure_testkit::{Monitor, Server, eventually, unique_key};
+use tenure_testkit::{Monitor, Server, unique_key};
 
 use crate::{
-    LIMIT,
     results::when_lost,
     secs,
     servers::{connect, exists, private, with_each_kind},
@@ -98,14 +97,13 @@ fn a_lease_stays_watched_after_renewals_and_reconnects() {
         // Another client's change that does not affect the lock.
         server.cmd(&["PEXPIRE", &key, "3000000"]);
         until_watched(&mut monitor, &key);
-        let mut raw = server.raw();
-        raw.cmd(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]);
-        raw.cmd(&["CLIENT", "KILL", "TYPE", "pubsub"]);
-        // The next op opens a new connection, unless it was sent over the one that ended.
-        let another = client.lock(unique_key("another"));
-        eventually(LIMIT, "it is connected again", || another.inspect().is_ok());
-        let mut monitor = server.monitor();
-        guard.extend(TTL * 2).unwrap();
+        let clients = server.cmd(&["CLIENT", "LIST"]);
+        let ours =
+            clients.text().unwrap().lines().find(|line| line.contains("name=tenure ")).unwrap();
+        let id = ours.split(['=', ' ']).nth(1).unwrap();
+        assert_eq!(server.cmd(&["CLIENT", "KILL", "ID", id]).int(), 1);
+        // The client reconnects without any call.
+        monitor.lines_until(|line| line.contains("\"INFO\" \"server\""));
         until_watched(&mut monitor, &key);
         assert_eq!(guard.ensure_held().map_err(|loss| loss.reason), Ok(()));
         server.cmd(&["DEL", &key]);

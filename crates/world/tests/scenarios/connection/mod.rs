@@ -8,6 +8,7 @@ mod hostile;
 mod logins;
 mod messages;
 mod reconnection;
+mod recovery;
 mod redirections;
 mod refusals;
 mod replies;

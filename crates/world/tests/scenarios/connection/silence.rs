@@ -115,12 +115,13 @@ fn a_late_check_fails_no_try_that_follows_it() {
     let _held = world.finish(alice.lock("k").ttl(LONG).acquire()).unwrap();
     let waiter = bob.lock("k").ttl(LONG);
     let _waiting = bob.start(async move { waiter.acquire().await });
-    world.advance(secs(5));
+    // Before the first heartbeat of the holder, which is the same command.
+    world.advance(secs(2));
     let route = bob.route_to(&server);
 
     route.delay_replies(ms(300));
-    let checks = server.calls("unsubscribe");
-    world.until("he checks his connection", || server.calls("unsubscribe") > checks);
+    let checks = server.calls("hello");
+    world.until("he checks his connection", || server.calls("hello") > checks);
     route.delay_replies(ms(0));
     world.until("he looks for a silence", || route.connects() > 1);
     let tried = world.finish(bob.lock("free").try_acquire());

@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use super::silence::{Silence, SilenceWatch};
+use super::silence::{Silence, SilenceWatch, WAITER_HEARTBEAT};
 use crate::{
     clock::{self, Sleep},
     node::redis::{
@@ -74,8 +74,8 @@ impl Listening<'_> {
             if !is_listening && Pin::new(&mut self.limit).poll(cx).is_ready() {
                 return None;
             }
-            let listens = || link.expects_notifications();
-            match self.silence.poll(cx, link, self.is_checked, listens, || None) {
+            let heartbeat = || link.expects_notifications().then_some(WAITER_HEARTBEAT);
+            match self.silence.poll(cx, link, self.is_checked, heartbeat, || None) {
                 Poll::Pending => return Some(()),
                 Poll::Ready(Silence::Dead) => return None,
                 Poll::Ready(Silence::Check) => {

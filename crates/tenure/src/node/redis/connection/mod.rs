@@ -11,7 +11,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use self::silence::{Silence, SilenceWatch};
+use self::silence::{HOLDER_HEARTBEAT, Silence, SilenceWatch, WAITER_HEARTBEAT};
 use super::{
     credentials::LoginRenewal,
     handle::LinkHandle,
@@ -173,13 +173,19 @@ impl Connection<'_> {
     fn poll_silence(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
         let link = self.link;
         let is_due = link.drive_open(|open| open.is_reply_due())?;
-        let listens = || {
-            link.drive_open(|open| open.receives_notifications()).unwrap_or(false)
-                && link.expects_notifications()
+        let heartbeat = || {
+            let has_waiters = link.drive_open(|open| open.receives_notifications()).ok()?
+                && link.expects_notifications();
+            let interval = if has_waiters {
+                WAITER_HEARTBEAT
+            } else {
+                link.has_watches().then_some(HOLDER_HEARTBEAT)?
+            };
+            Some(interval.min(link.read(|link| link.facts().time_to_retry(clock::now()))))
         };
         let deadline = || link.drive_open(|open| open.first_deadline()).ok().flatten();
-        Poll::Ready(match ready!(self.silence.poll(cx, link, is_due, listens, deadline)) {
-            Silence::Check => link.drive_open(|open| open.check_connection()),
+        Poll::Ready(match ready!(self.silence.poll(cx, link, is_due, heartbeat, deadline)) {
+            Silence::Check => link.drive_open(|open| open.send_heartbeat()),
             Silence::Dead => Err(link.drive_open(|open| open.declare_dead())?),
         })
     }

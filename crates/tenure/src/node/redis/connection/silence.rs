@@ -7,6 +7,7 @@ use std::{
     future::pending,
     pin::Pin,
     rc::Rc,
+    sync::Arc,
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -15,9 +16,11 @@ use tenure_core::Timestamp;
 
 use crate::{
     clock::{self, Sleep},
+    error::NodeErrorKind,
     node::redis::{
         handle::LinkHandle,
-        socket::{self, Socket},
+        inquiry::{Inquiry, Pipeline},
+        socket::{self, CONNECT_LIMIT, Socket},
     },
 };
 
@@ -26,7 +29,7 @@ use crate::{
 /// A firewall that has forgotten a connection drops all its packets, and so does a container that
 /// has moved. TCP notices that after seconds, and a short lease would be lost. So if a reply is
 /// late, a second connection finds out whether the server answers there. A connection that only
-/// waits for notifications expects no reply, so it sends a command once a second.
+/// waits for notifications expects no reply, so it sends a heartbeat.
 ///
 /// Ending a connection fails its requests, and one lost packet or a busy host delays a reply, too.
 /// So a reply is late only once a quarter of the time of the most urgent request has passed.
@@ -70,14 +73,14 @@ impl SilenceWatch {
         self.heard = true;
     }
 
-    /// `is_due`: a reply is expected. `listens`: somebody waits for notifications. `deadline`:
-    /// when the first caller of an unanswered request gives up.
+    /// `is_due`: a reply is expected. `heartbeat`: its interval, if somebody waits for
+    /// notifications. `deadline`: when the first caller of an unanswered request gives up.
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
         link: &Rc<LinkHandle>,
         is_due: bool,
-        listens: impl Fn() -> bool,
+        heartbeat: impl Fn() -> Option<Duration>,
         deadline: impl Fn() -> Option<Timestamp>,
     ) -> Poll<Silence> {
         let timers = &link.context.timers;
@@ -90,14 +93,16 @@ impl SilenceWatch {
                     let limit = (3 * round_trip(link)).max(MIN_SILENCE);
                     WatchState::Waiting(timers.sleep_until(clock::now() + limit))
                 }
-                WatchState::Idle if listens() => {
-                    WatchState::Listening(timers.sleep_until(clock::now() + CHECK_INTERVAL))
-                }
-                WatchState::Idle => return Poll::Pending,
+                WatchState::Idle => match heartbeat() {
+                    Some(interval) => {
+                        WatchState::Listening(timers.sleep_until(clock::now() + interval))
+                    }
+                    None => return Poll::Pending,
+                },
                 WatchState::Listening(_) if is_due => WatchState::Idle,
                 WatchState::Listening(sleep) => {
                     ready!(Pin::new(sleep).poll(cx));
-                    if listens() {
+                    if heartbeat().is_some() {
                         self.state = WatchState::Idle;
                         return Poll::Ready(Silence::Check);
                     }
@@ -156,10 +161,32 @@ async fn until_reached(link: &LinkHandle) {
     if let Some(last) = link.read(|link| link.facts().last_silence()) {
         timers.sleep_until(last + MIN_INTERVAL).await;
     }
-    if !socket::answers(&link.server.address, timers).await {
-        pending::<()>().await;
+    while !answers(link).await {
+        // A request ends the connection by its timeouts, but a heartbeat has none.
+        if !link.has_watches() && !link.expects_notifications() {
+            pending::<()>().await;
+        }
+        timers.sleep_until(clock::now() + MIN_INTERVAL).await;
     }
+    while pauses_writes(link).await {}
     timers.sleep_until(clock::now() + round_trip(link).max(GRACE)).await;
+}
+
+async fn answers(link: &LinkHandle) -> bool {
+    let timers = &link.context.timers;
+    let answer = socket::answers(&link.server.address, timers);
+    timers.timeout_at(clock::now() + CONNECT_LIMIT, answer).await.unwrap_or(false)
+}
+
+/// Whether the server holds back a script on a new connection, too. During `CLIENT PAUSE WRITE` or
+/// `FAILOVER` it answers `PING`, and the old connection is as good as any.
+async fn pauses_writes(link: &LinkHandle) -> bool {
+    let Ok(Some(key)) = link.drive_open(|open| open.first_unanswered_key()) else { return false };
+    let opened = Inquiry::at_server(Arc::clone(&link.server.address), &link.context).await;
+    let Ok(mut inquiry) = opened else { return false };
+    let mut script = Pipeline::default();
+    script.push(&[b"EVAL", b"return 1", b"1", key.as_bytes()]);
+    inquiry.ask_all(script).await.is_err_and(|error| error.kind() == NodeErrorKind::TimedOut)
 }
 
 fn round_trip(link: &LinkHandle) -> Duration {
@@ -175,13 +202,17 @@ const MAX_PATIENCE: Duration = Duration::from_millis(500);
 
 /// A waiter may miss its turn for this long. For a server this is one small command per second and
 /// client, however many waiters the client has.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const WAITER_HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// A holder may miss a change of its key for this long. Every request restarts the interval, so
+/// with the default TTL this is one command between two renewals.
+pub(super) const HOLDER_HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// A server answers in the order of arrival, but the replies arrive over two connections.
 const GRACE: Duration = Duration::from_millis(20);
 
-/// A server that suspends scripts, as during a failover, still answers simple commands. Without a
-/// pause, the client would reconnect all the time.
+/// A proxy may answer new connections, and hang on each request. Without a pause, the client would
+/// reconnect all the time.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Waiters at a frozen primary send nothing else that would fail.

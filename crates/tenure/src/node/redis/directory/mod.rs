@@ -57,6 +57,10 @@ impl Directory {
         self.in_use.begin()
     }
 
+    pub(super) fn is_in_use(&self) -> bool {
+        self.in_use.is_in_use()
+    }
+
     /// Notes a request, and says whether the node may route it by the findings that it has read.
     /// If not, the node keeps the request until the next finding.
     pub(super) fn admit_request(&self) -> bool {

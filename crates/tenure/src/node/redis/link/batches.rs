@@ -128,11 +128,11 @@ impl OpenLink<'_> {
         if fault::is_noscript(words) {
             self.session.scripts.forget();
         } else if !batch::may_concern_some(&error) {
-            return self.fail_all(requests, error);
+            return self.fail_or_resend(requests, error);
         } else if fault::is_cross_slot(words) {
             self.link.emit(LinkEvent::ShardsFound);
         } else if matches!(error.kind(), NodeErrorKind::UnknownCommand | NodeErrorKind::Refused) {
-            self.link.facts.refuse_batches();
+            self.link.facts.refuse_batches(self.now);
         }
         let may_have_run = !fault::is_noscript(words) && error.may_be_applied();
         for mut request in requests.into_iter().rev() {

@@ -1,5 +1,12 @@
 //! What a link has learned about its server: the optional features, found out by trying them, and
 //! how well the connections have worked.
+//!
+//! Permissions, memory and the server behind an address all change, so **bad news expires**: after
+//! [`LIFETIME`], or after [`RETRY_PAUSE`] if the error was retryable. The link's next request or
+//! heartbeat then tries the refused features again, so an idle client sends nothing.
+//!
+//! Only the news that an address has shards is permanent, and the node keeps that (`Sharding`):
+//! forgetting it could send a batch to a server that does not have its locks.
 
 use std::{mem, rc::Rc, time::Duration};
 
@@ -24,6 +31,19 @@ pub(in crate::node::redis) enum Feature {
     Verified,
     /// The server does not know it, a proxy drops it, or the user lacks the permission.
     Unavailable,
+    /// It was unavailable, and is being tried again. Nobody relies on it yet.
+    Retrying,
+}
+
+impl Feature {
+    pub(in crate::node::redis) fn is_usable(self) -> bool {
+        matches!(self, Self::Assumed | Self::Verified)
+    }
+
+    /// Whether the link has yet to find out if it works.
+    pub(super) fn is_untested(self) -> bool {
+        matches!(self, Self::Assumed | Self::Retrying)
+    }
 }
 
 /// The form in which a script is sent.
@@ -59,12 +79,16 @@ pub(in crate::node::redis) struct ServerFacts {
     refuses_batches: bool,
     /// A form that the user may not use or that the server does not know, with the server's error.
     refused_form: Option<(Form, String)>,
+    /// When to try again what the server has refused.
+    retry_at: Option<Timestamp>,
+    /// Whether any connection has used RESP3.
+    had_resp3: bool,
     /// How the next connection starts.
     opening: Opening,
     /// The smoothed round-trip time.
     round_trip: Duration,
-    /// Why the last attempt to connect failed; `None` after a success.
-    last_error: Option<NodeError>,
+    /// Why the last attempt to connect failed, and when that expires; `None` after a success.
+    last_error: Option<(NodeError, Timestamp)>,
     /// The server instance of the last connection.
     instance: Option<Rc<ServerInstance>>,
     /// When a connection was last found dead although the server answered.
@@ -78,6 +102,50 @@ impl ServerFacts {
         self.tracking = Feature::Assumed;
         self.refuses_batches = false;
         self.refused_form = None;
+    }
+
+    /// Plans to try again what the server has just refused.
+    pub(super) fn record_refusal(&mut self, now: Timestamp) {
+        self.retry_by(now + LIFETIME);
+    }
+
+    /// The same for a refusal with this error. A retryable one says nothing about the feature.
+    pub(super) fn record_error(&mut self, now: Timestamp, error: &NodeError) {
+        self.retry_by(now + if error.is_retryable() { RETRY_PAUSE } else { LIFETIME });
+    }
+
+    fn retry_by(&mut self, time: Timestamp) {
+        self.retry_at = Some(self.retry_at.map_or(time, |planned| planned.min(time)));
+    }
+
+    /// How long a heartbeat may wait without delaying the next retry.
+    pub(in crate::node::redis) fn time_to_retry(&self, now: Timestamp) -> Duration {
+        self.retry_at.map_or(Duration::MAX, |time| time.since(now).max(RETRY_PAUSE))
+    }
+
+    /// Ends the refusals if their time is over, and returns whether it is.
+    pub(super) fn expire(&mut self, now: Timestamp) -> bool {
+        if self.retry_at.take_if(|time| *time <= now).is_none() {
+            return false;
+        }
+        self.refuses_batches = false;
+        self.refused_form = None;
+        if self.refuses_messages || !self.notifications.is_usable() {
+            self.notifications = Feature::Retrying;
+            // The try may end without a result, for example if its slot has moved.
+            self.record_refusal(now);
+        }
+        true
+    }
+
+    pub(super) fn record_resp3(&mut self) {
+        self.had_resp3 = true;
+    }
+
+    /// Whether to replace a connection that has used RESP2 for this long. Only a new connection can
+    /// try `HELLO` again, which is not worth it at a server that has never accepted it.
+    pub(super) fn should_retry_resp3(&self, age: Duration) -> bool {
+        self.had_resp3 && age >= LIFETIME
     }
 
     pub(in crate::node::redis) fn notifications(&self) -> Feature {
@@ -95,6 +163,10 @@ impl ServerFacts {
     /// Records that the server refuses scripts that send messages. Returns whether that is new.
     pub(super) fn lose_messages(&mut self) -> bool {
         !mem::replace(&mut self.refuses_messages, true)
+    }
+
+    pub(super) fn regain_messages(&mut self) {
+        self.refuses_messages = false;
     }
 
     pub(in crate::node::redis) fn eviction_policy(&self) -> Option<String> {
@@ -130,9 +202,9 @@ impl ServerFacts {
     }
 
     fn assumed_level(&self) -> Level {
-        match (self.notifications, self.tracking) {
-            (Feature::Unavailable, _) => Level::C,
-            (_, Feature::Unavailable) => Level::B,
+        match (self.notifications.is_usable(), self.tracking.is_usable()) {
+            (false, _) => Level::C,
+            (_, false) => Level::B,
             _ => Level::A,
         }
     }
@@ -150,7 +222,8 @@ impl ServerFacts {
         self.refuses_batches
     }
 
-    pub(super) fn refuse_batches(&mut self) {
+    pub(super) fn refuse_batches(&mut self, now: Timestamp) {
+        self.record_refusal(now);
         self.refuses_batches = true;
     }
 
@@ -163,7 +236,8 @@ impl ServerFacts {
         !matches!(self.refused_form, Some((Form::Text, _)))
     }
 
-    pub(super) fn refuse_form(&mut self, form: Form, words: String) {
+    pub(super) fn refuse_form(&mut self, now: Timestamp, form: Form, words: String) {
+        self.record_refusal(now);
         self.refused_form = Some((form, words));
     }
 
@@ -185,8 +259,14 @@ impl ServerFacts {
         self.round_trip
     }
 
-    pub(in crate::node::redis) fn last_error(&self) -> Option<&NodeError> {
-        self.last_error.as_ref()
+    pub(in crate::node::redis) fn last_error(&self, now: Timestamp) -> Option<&NodeError> {
+        let (error, expiry) = self.last_error.as_ref()?;
+        (now < *expiry).then_some(error)
+    }
+
+    /// Whether the last attempt to connect has failed, however long ago.
+    pub(in crate::node::redis) fn has_failed(&self) -> bool {
+        self.last_error.is_some()
     }
 
     pub(in crate::node::redis) fn instance(&self) -> Option<&Rc<ServerInstance>> {
@@ -198,7 +278,7 @@ impl ServerFacts {
     }
 
     pub(in crate::node::redis) fn history(&self) -> History {
-        let last_kind = self.last_error.as_ref().map(NodeError::kind);
+        let last_kind = self.last_error.as_ref().map(|(error, _)| error.kind());
         History {
             has_worked: self.instance.is_some(),
             has_denied: last_kind == Some(NodeErrorKind::Denied),
@@ -220,14 +300,21 @@ impl ServerFacts {
         self.instance = Some(ServerInstance::met(info, self.instance.as_ref()));
     }
 
-    pub(super) fn record_failure(&mut self, error: NodeError) {
-        self.last_error = Some(error);
+    pub(super) fn record_failure(&mut self, now: Timestamp, error: NodeError) {
+        self.last_error = Some((error, now + LIFETIME));
     }
 
     pub(super) fn record_silence(&mut self, now: Timestamp) {
         self.last_silence = Some(now);
     }
 }
+
+/// A server that lacks a feature for good refuses a few commands of each active client this often.
+/// It is longer than an attempt to connect, so the error of a lasting outage does not expire.
+pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
+
+/// About as often as a waiter without notifications polls.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {

@@ -50,8 +50,6 @@ pub(super) struct Greeting {
     wrong_kind: Option<NodeError>,
     peer: Option<Peer>,
     info: ServerInfo,
-    /// Whether every earlier connection is known to be closed on the server.
-    has_cut_off: bool,
     /// Whether ops may be written before the replies arrive.
     is_eager: bool,
 }
@@ -90,7 +88,6 @@ impl Greeting {
             wrong_kind: None,
             peer: None,
             info: ServerInfo::default(),
-            has_cut_off: !old.has_unknown(now),
             // A sent op that times out ends the connection. After a TLS handshake there is little
             // time left for the reply, so an op with a short limit might never succeed.
             is_eager: opening == Opening::Eager
@@ -98,10 +95,8 @@ impl Greeting {
                 && old.is_clear(now)
                 && !address.is_encrypted(),
         };
-        match opening {
-            Opening::Eager => greeting.ask_info(out),
-            Opening::Careful => {}
-            Opening::Plain | Opening::Subscriber => greeting.has_cut_off = old.is_clear(now),
+        if opening == Opening::Eager {
+            greeting.ask_info(out);
         }
         greeting
     }
@@ -165,11 +160,6 @@ impl Greeting {
         }
     }
 
-    /// Whether every earlier connection is known to be closed on the server.
-    pub(super) fn has_cut_off(&self) -> bool {
-        self.has_cut_off
-    }
-
     /// The server's id of this connection, if it has sent one.
     pub(super) fn peer(&self) -> Option<Peer> {
         self.peer.clone()
@@ -201,13 +191,12 @@ impl Greeting {
             return;
         }
         match step {
-            Step::Info => self.identify(now, &incoming, old, out),
+            Step::Info => self.identify(&incoming, old, out),
             Step::Memory => self.info.read_memory(text(&incoming).unwrap_or_default()),
             Step::Kill(client) => {
                 // Whatever the number is, the client is gone now.
                 let is_dead = matches!(incoming, Incoming::Reply(Answer::Int(_)));
                 old.settle(now, client, is_dead);
-                self.has_cut_off &= is_dead;
             }
         }
     }
@@ -229,17 +218,10 @@ impl Greeting {
     ///
     /// After a restart, the same client id may belong to another client, which must not be killed.
     /// In RESP2 the link does not ask for its id, since behind a proxy that may be another's, too.
-    fn identify(
-        &mut self,
-        now: Timestamp,
-        reply: &Incoming,
-        old: &mut OldConnections,
-        out: &mut BytesMut,
-    ) {
+    fn identify(&mut self, reply: &Incoming, old: &mut OldConnections, out: &mut BytesMut) {
         self.info = text(reply).map(ServerInfo::read).unwrap_or_default();
         let Some(instance) = self.info.id.clone() else {
             // The user may not call INFO, so no old connection can be killed.
-            self.has_cut_off = old.is_clear(now);
             return;
         };
         for client in old.of(&instance) {
@@ -276,8 +258,8 @@ impl OldConnections {
     }
 
     /// Whether no command of an earlier connection can arrive.
-    fn is_clear(&self, now: Timestamp) -> bool {
-        self.known.is_empty() && !self.has_unknown(now)
+    pub(super) fn is_clear(&self, now: Timestamp) -> bool {
+        self.known.is_empty() && now >= self.unknown_until
     }
 
     /// The client ids of earlier connections to this server instance. Connections to another
@@ -293,10 +275,6 @@ impl OldConnections {
         if !is_dead {
             self.add(now, None);
         }
-    }
-
-    fn has_unknown(&self, now: Timestamp) -> bool {
-        now < self.unknown_until
     }
 }
 

@@ -47,7 +47,7 @@ use self::{
     requests::Scripts,
     tracking::{Tracking, TrackingCommand},
 };
-pub(super) use self::{facts::Feature, replication::needs_acknowledgement};
+pub(super) use self::{facts::LIFETIME, replication::needs_acknowledgement};
 use super::{
     handshake::Opening,
     request::{LinkId, Request},
@@ -95,6 +95,8 @@ pub(super) enum LinkEvent {
     Redirected(Request, Redirection, NodeError),
     /// The server has failed, or has lost a slot, so another one may have its locks.
     TopologyInDoubt,
+    /// The server has accepted a connection, after an earlier one had ended or failed.
+    Reconnected,
     /// The server says that it is a node of a cluster.
     ClusterFound,
     /// The server refuses scripts with the keys of several locks.
@@ -240,14 +242,15 @@ impl Link {
             None => ConnectionEnd::NotAccepted(error),
         };
         self.session = None;
+        self.state.was_interrupted |= !matches!(end, ConnectionEnd::Reopen);
         // The waiters try again, which also opens the next connection.
         self.state.notify(Notice::MessagesLost);
         end
     }
 
     /// Records why no connection could be opened.
-    pub(super) fn record_failure(&mut self, error: NodeError) {
-        self.state.facts.record_failure(error);
+    pub(super) fn record_failure(&mut self, now: Timestamp, error: NodeError) {
+        self.state.facts.record_failure(now, error);
         self.state.notify(Notice::StatusChanged);
     }
 
@@ -257,13 +260,18 @@ impl Link {
             && self.state.queue.iter().all(Request::is_pointless)
     }
 
+    /// Whether it carries only the ops that replicas must acknowledge.
+    pub(super) fn is_acknowledged(&self) -> bool {
+        self.state.purpose.is_acknowledged
+    }
+
     pub(super) fn is_retired(&self) -> bool {
         self.state.is_retired
     }
 
     /// Whether no command of an earlier connection can arrive any longer.
-    pub(super) fn old_connections_are_closed(&self) -> bool {
-        self.state.old_connections_are_closed
+    pub(super) fn old_connections_are_closed(&self, now: Timestamp) -> bool {
+        self.state.old.is_clear(now)
     }
 
     pub(super) fn facts(&self) -> &ServerFacts {
@@ -297,8 +305,9 @@ struct LinkState {
     /// A caller has asked for a stale read.
     accepts_replica: bool,
     old: OldConnections,
-    old_connections_are_closed: bool,
     facts: ServerFacts,
+    /// A connection has ended, or an attempt to connect has failed.
+    was_interrupted: bool,
     is_retired: bool,
     must_hang_up: bool,
 }
@@ -316,8 +325,8 @@ impl LinkState {
             probe: None,
             accepts_replica: false,
             old: OldConnections::default(),
-            old_connections_are_closed: true,
             facts: ServerFacts::default(),
+            was_interrupted: false,
             is_retired: false,
             must_hang_up: false,
         }
@@ -445,19 +454,32 @@ impl<'a> OpenLink<'a> {
         Ok(())
     }
 
-    /// Fails if the node has asked for the end of the connection, or too many requests have timed
-    /// out.
+    /// Fails if the node has asked for the end of the connection, too many requests have timed out,
+    /// or a new connection may be a better one.
     pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
         if self.session.is_given_up || self.link.must_hang_up {
             return Err(self.link.server.error(NodeErrorKind::TimedOut));
         }
+        if !self.session.greeting.has_resp3()
+            && self.session.in_flight.is_empty()
+            && let Some(accepted) = self.session.accepted
+            && self.link.facts.should_retry_resp3(self.now.since(accepted))
+        {
+            let error = self.link.server.error(NodeErrorKind::Disconnected);
+            return Err(error.described_as("has refused RESP3, so a new connection tries it again"));
+        }
         Ok(())
     }
 
-    /// Fails if the server has refused the connection. If it has refused only `HELLO`, the requests
-    /// behind that are answered first.
+    /// Fails if the server has refused the connection. If it has refused only `HELLO`, or was
+    /// demoted, the requests in flight are answered first.
     pub(super) fn check_not_refused(&self) -> Result<(), NodeError> {
         let Session { greeting, in_flight, .. } = &*self.session;
+        if let Some(demotion) = self.session.replication.demotion()
+            && in_flight.is_empty()
+        {
+            return Err(demotion.clone());
+        }
         let Some(refusal) = greeting.refusal() else { return Ok(()) };
         if greeting.is_over() && (in_flight.is_empty() || greeting.final_refusal().is_some()) {
             return Err(refusal.clone());
@@ -483,6 +505,33 @@ impl<'a> OpenLink<'a> {
     /// When the first caller of an unanswered request gives up.
     pub(super) fn first_deadline(&self) -> Option<Timestamp> {
         self.session.in_flight.requests().map(|request| request.deadline).min()
+    }
+
+    /// The lock of the oldest unanswered request.
+    pub(super) fn first_unanswered_key(&self) -> Option<LockKey> {
+        self.session.in_flight.requests().find_map(|request| request.op.first_key()).cloned()
+    }
+
+    /// Sends a command whose answer shows that the connection still works, and leads to a primary. A
+    /// demoted cluster node says so unasked. With RESP2, the second connection has the heartbeat.
+    pub(super) fn send_heartbeat(&mut self) {
+        self.retry_refused();
+        if self.is_cluster() {
+            self.check_subscriptions();
+        } else {
+            self.ask_role();
+        }
+    }
+
+    /// Tries the features again whose refusals have expired.
+    fn retry_refused(&mut self) {
+        if self.is_accepted()
+            && self.link.facts.expire(self.now)
+            && !self.link.purpose.is_acknowledged
+        {
+            self.retry_tracking();
+            self.retry_notifications();
+        }
     }
 
     /// Tells the node that the server is silent, so another one may be about to replace it.
@@ -537,13 +586,14 @@ impl<'a> OpenLink<'a> {
         let other_way = handshake.other_way(&error);
         let opening = match other_way {
             Some(opening) => opening,
+            // If the address still leads to a replica, a request behind `HELLO` would end as unknown.
+            None if self.session.replication.demotion().is_some() => Opening::Careful,
             None if handshake.hello().is_some() => Opening::Eager,
             None => Opening::Careful,
         };
         self.link.facts.set_opening(opening);
         if !self.session.in_flight.is_empty() {
             self.link.old.add(self.now, self.session.greeting.peer());
-            self.link.old_connections_are_closed = false;
         }
         self.give_up_requests(&error, other_way.is_some());
         if other_way.is_some() {
@@ -562,8 +612,13 @@ impl<'a> OpenLink<'a> {
     /// Writes the queued requests, and what else the link has to ask. `has_shards`: the address is
     /// known to lead to several servers.
     pub(super) fn write_commands(&mut self, has_shards: bool) {
-        if !self.session.greeting.lets_ops_through() {
+        if !self.session.greeting.lets_ops_through()
+            || self.session.replication.demotion().is_some()
+        {
             return;
+        }
+        if !self.link.queue.is_empty() {
+            self.retry_refused();
         }
         if self.link.purpose.is_acknowledged {
             return self.write_acknowledged();
@@ -671,7 +726,10 @@ impl<'a> OpenLink<'a> {
                 }
                 _ => return Err(self.protocol_error(NO_VALUE)),
             },
-            Expected::Role => return self.handle_role(&incoming),
+            Expected::Role => {
+                self.check_test_message();
+                self.handle_role(&incoming);
+            }
             Expected::Login => {
                 if let Incoming::Error(words) = incoming {
                     self.session.refused_login = Some(self.link.server.refusal(&words));
@@ -691,10 +749,14 @@ impl<'a> OpenLink<'a> {
         self.link.facts.record_instance(info);
         let policy = info.eviction_policy.clone();
         self.link.facts.set_eviction_policy(&self.link.server.name, policy);
-        self.link.old_connections_are_closed = greeting.has_cut_off();
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
-        if !self.session.greeting.has_resp3() {
+        if self.link.was_interrupted && !self.link.purpose.is_acknowledged {
+            self.link.emit(LinkEvent::Reconnected);
+        }
+        if self.session.greeting.has_resp3() {
+            self.link.facts.record_resp3();
+        } else {
             // The server reports changed keys by push messages, which need RESP3.
             self.give_up_tracking();
         }

@@ -4,7 +4,7 @@
 //! that the server delivers messages and counts only real subscribers. If the first acquisition of
 //! a connection has to wait, it does that itself. Until then, notifications are assumed to work. If
 //! the check fails, waiters poll with growing, jittered pauses of up to 375 ms, and never later
-//! than the end of the lease that they read.
+//! than the end of the lease that they read. They join the queue again once a later check has passed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,6 +39,8 @@ pub(super) struct Notifications {
     channels: Channels,
     /// The lock for which a caller has just begun to wait, and so needs notifications.
     queued_for: Option<LockKey>,
+    /// The lock for which a caller last did so.
+    last_queued_for: Option<LockKey>,
     /// With RESP2, a second connection that receives the notifications.
     listener: Option<Listener>,
     subscriptions: Subscriptions,
@@ -49,6 +51,7 @@ impl Notifications {
         Self {
             channels: Channels::new(now),
             queued_for: None,
+            last_queued_for: None,
             listener: None,
             subscriptions: Subscriptions::default(),
         }
@@ -109,13 +112,17 @@ impl OpenLink<'_> {
         let Some((waiter, context)) = waiter else { return };
         let slot = self.slot_of(Some(key));
         let is_needed = route.slot_channel == SlotChannel::Needed || context.ticket.is_some();
-        if !is_needed && self.session.notifications.channels.get(slot).is_none() {
+        let lacks_channel = self.link.facts.notifications() == Feature::Retrying
+            || self.session.notifications.channels.get(slot).is_none();
+        if !is_needed && lacks_channel {
             route.slot_channel = SlotChannel::Omitted;
             *place = None;
             return;
         }
         route.slot_channel = SlotChannel::Needed;
-        *place = self.listen(slot).map(|channel| waiter.place_on(channel, context));
+        let channel =
+            if self.link.facts.notifications().is_usable() { self.listen(slot) } else { None };
+        *place = channel.map(|channel| waiter.place_on(channel, context));
         if let Some(place) = place {
             self.link.notify(Notice::Placed(token.clone(), place.entry.clone()));
         }
@@ -151,6 +158,27 @@ impl OpenLink<'_> {
         // Not at once, since the acquisition's own test message may follow its reply.
         if let Some(key) = self.session.notifications.queued_for.take() {
             self.verify(Some(&key));
+            self.session.notifications.last_queued_for = Some(key);
+        }
+    }
+
+    /// Repeats the subscriptions and the check that the server has refused.
+    pub(super) fn retry_notifications(&mut self) {
+        self.link.lock_channels.repeat();
+        if self.link.facts.notifications() != Feature::Retrying {
+            return;
+        }
+        let Notifications { channels, listener, .. } = &mut self.session.notifications;
+        channels.own.reset();
+        channels.of_slots.values_mut().for_each(PubSubChannel::reset);
+        if let Some(listener) = listener {
+            listener.pubsub.reset();
+        }
+        let key = self.link.queue.iter().find_map(|request| request.op.first_key());
+        // A proxy may hang up on a script without a key.
+        let Some(key) = key.or_else(|| self.session.scripts.permitted()).cloned() else { return };
+        if !self.probe_notifications(Some(&key)) {
+            self.link.probe = Some(Some(key));
         }
     }
 
@@ -168,19 +196,20 @@ impl OpenLink<'_> {
     /// Verifies once that notifications arrive on a subscribed channel. The key is one that the
     /// user may access.
     fn verify(&mut self, key: Option<&LockKey>) {
+        let script = if self.link.facts.refuses_messages() { VERIFY_ALL_MESSAGES } else { VERIFY };
         let slot = self.slot_of(key);
         let Session { notifications, out, in_flight, .. } = &mut *self.session;
         let Notifications { listener, channels, .. } = notifications;
         if let Some(listener) = listener {
-            if listener.pubsub.verify(key, out) {
+            if listener.pubsub.verify(script, key, out) {
                 in_flight.push(Expected::PubSub(PubSubCommand::Proof(None)));
             }
             return;
         }
-        if self.link.facts.notifications() == Feature::Assumed
+        if self.link.facts.notifications().is_untested()
             && let Some(pubsub) = channels.get(slot)
             && pubsub.is_subscribed()
-            && pubsub.verify(key, out)
+            && pubsub.verify(script, key, out)
         {
             in_flight.push(Expected::PubSub(PubSubCommand::Proof(Some(pubsub.channel().clone()))));
         }
@@ -211,6 +240,10 @@ impl OpenLink<'_> {
     }
 
     pub(super) fn request_sweep(&mut self) {
+        // The channel that is being tried has no waiter yet.
+        if self.link.facts.notifications() == Feature::Retrying {
+            return;
+        }
         if self.session.notifications.channels.take_due_sweep(self.now) {
             self.link.notify(Notice::SweepDue);
         }
@@ -231,8 +264,8 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Sends a command whose answer shows that the connection still works.
-    pub(in crate::node::redis) fn check_connection(&mut self) {
+    /// Sends a command that changes nothing, and that a waiter is permitted to send.
+    pub(super) fn check_subscriptions(&mut self) {
         let channel = check(&mut self.session.out);
         self.session.in_flight.push(Expected::PubSub(PubSubCommand::Listening(channel)));
     }
@@ -244,6 +277,11 @@ impl OpenLink<'_> {
         incoming: &Incoming,
     ) -> Result<(), NodeError> {
         let is_of_slot = matches!(incoming, Incoming::Error(words) if fault::is_of_slot(words));
+        if let Incoming::Error(words) = incoming
+            && !is_of_slot
+        {
+            self.link.facts.record_error(self.now, &self.link.server.refusal(words));
+        }
         match command {
             PubSubCommand::Subscribed(channel) => {
                 // A service may accept only the channels of slots.
@@ -269,7 +307,8 @@ impl OpenLink<'_> {
             PubSubCommand::Proof(_) if is_of_slot => {}
             PubSubCommand::Proof(channel) => self.handle_proof(channel.as_ref(), incoming),
             // If it is refused, there are no notifications, and waiters poll.
-            PubSubCommand::Listening(_) => {
+            PubSubCommand::Listening(channel) => {
+                self.session.notifications.subscriptions.0.remove(&channel);
                 if !matches!(incoming, Incoming::Error(_)) {
                     return Err(self.protocol_error("a reply to a subscription"));
                 }
@@ -281,6 +320,9 @@ impl OpenLink<'_> {
     /// Handles the answer to the check that messages arrive on a channel, or on the listener's.
     fn handle_proof(&mut self, channel: Option<&Channel>, incoming: &Incoming) {
         let Incoming::Reply(answer) = incoming else { return self.give_up_notifications() };
+        if self.link.facts.notifications() == Feature::Retrying {
+            self.link.facts.regain_messages();
+        }
         let pubsub = match channel {
             Some(channel) => self.session.notifications.channels.named(channel.as_bytes()),
             None => {
@@ -354,7 +396,7 @@ impl OpenLink<'_> {
 
     /// Gives up notifications if the test message has not arrived before a later answer.
     pub(in crate::node::redis) fn check_test_message(&mut self) {
-        if self.link.facts.notifications() != Feature::Assumed {
+        if !self.link.facts.notifications().is_untested() {
             return;
         }
         let is_mute = match &self.session.notifications.listener {
@@ -374,17 +416,21 @@ impl OpenLink<'_> {
 
     /// Records that the server notifies waiters, unless that was refuted before.
     fn confirm_notifications(&mut self) {
-        if self.link.facts.notifications() == Feature::Assumed {
+        if self.link.facts.notifications().is_untested() {
             self.link.facts.set_notifications(&self.link.server.name, Feature::Verified);
             self.link.notify(Notice::StatusChanged);
         }
     }
 
-    /// Records that the server does not notify waiters. From now on, they poll.
+    /// Records that the server does not notify waiters. Until it does, they poll.
     pub(super) fn give_up_notifications(&mut self) {
+        let was_usable = self.link.facts.notifications().is_usable();
         self.link.facts.set_notifications(&self.link.server.name, Feature::Unavailable);
-        self.link.notify(Notice::StatusChanged);
-        self.link.notify(Notice::MessagesLost);
+        self.link.facts.record_refusal(self.now);
+        if was_usable {
+            self.link.notify(Notice::StatusChanged);
+            self.link.notify(Notice::MessagesLost);
+        }
     }
 }
 
@@ -421,10 +467,16 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Sends a command whose answer shows that the second connection still works.
+    /// Sends a command whose answer shows that the second connection still works, and asks
+    /// for the role over the first.
     pub(in crate::node::redis) fn check_listener(&mut self) {
         if let Some(listener) = &mut self.session.notifications.listener {
             check(&mut listener.out);
+        }
+        if self.session.in_flight.is_empty()
+            && let Some(key) = self.session.notifications.last_queued_for.clone()
+        {
+            self.ask_role_by_write(&key);
         }
     }
 
@@ -457,6 +509,10 @@ impl OpenLink<'_> {
             Incoming::Reply(Answer::Array(fields)) => fields,
             // The reply to a new login. If it is refused, the connection keeps the last one.
             _ if mem::take(&mut listener.logs_in) => return ControlFlow::Continue(()),
+            Incoming::Error(words) => {
+                self.link.facts.record_error(self.now, &self.link.server.refusal(&words));
+                return ControlFlow::Break(());
+            }
             _ => return ControlFlow::Break(()),
         };
         if let Some(Message::Released(channel)) = read(&fields) {
@@ -478,13 +534,8 @@ impl OpenLink<'_> {
 
     /// Handles the end of the second connection.
     pub(in crate::node::redis) fn end_listening(&mut self) {
-        if self
-            .session
-            .notifications
-            .listener
-            .take_if(|listener| listener.has_lasted(self.now))
-            .is_some()
-        {
+        let listener = self.session.notifications.listener.take();
+        if listener.is_some_and(|listener| listener.has_lasted(self.now)) {
             // The next waiter opens a new one.
             self.link.lock_channels.repeat();
             self.link.notify(Notice::MessagesLost);
@@ -637,6 +688,11 @@ impl PubSubChannel {
         Self { channel, is_subscribed: false, is_verifying: false, receives: false, counted: None }
     }
 
+    /// Has the channel subscribed and verified anew.
+    fn reset(&mut self) {
+        *self = Self::new(self.channel.clone());
+    }
+
     fn channel(&self) -> &Channel {
         &self.channel
     }
@@ -660,10 +716,10 @@ impl PubSubChannel {
     ///
     /// The script does not access the key. It is sent because some proxies accept no script without
     /// a key.
-    fn verify(&mut self, key: Option<&LockKey>, out: &mut BytesMut) -> bool {
+    fn verify(&mut self, script: &str, key: Option<&LockKey>, out: &mut BytesMut) -> bool {
         let is_new = !mem::replace(&mut self.is_verifying, true);
         if is_new {
-            let eval = [&b"EVAL"[..], VERIFY.as_bytes()];
+            let eval = [&b"EVAL"[..], script.as_bytes()];
             let channel = self.channel.as_bytes();
             match key {
                 Some(key) => resp::encode(out, &[eval[0], eval[1], b"1", key.as_bytes(), channel]),
@@ -729,6 +785,11 @@ impl PubSubChannel {
 
 const VERIFY: &str = "local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
                      return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
+
+/// Names all commands that our scripts use for messages, for a service that checks a script's text.
+const VERIFY_ALL_MESSAGES: &str = "if false then redis.pcall('SPUBLISH', ARGV[1], '') end \
+    local n = redis.call('PUBSUB', 'NUMSUB', ARGV[1] .. ':nobody') \
+    return {redis.call('PUBLISH', ARGV[1], ''), n[2]}";
 
 /// The state of the second connection for notifications, which RESP2 needs: a subscribed connection
 /// accepts no other commands.
@@ -806,9 +867,10 @@ impl LockChannels {
         self.changed.push(channel);
     }
 
-    /// Has the next connection subscribe to all of them.
+    /// Has the connection subscribe to those that it lacks.
     pub(super) fn repeat(&mut self) {
-        self.changed = self.wanted.iter().cloned().collect();
+        self.changed.retain(|channel| !self.wanted.contains(channel));
+        self.changed.extend(self.wanted.iter().cloned());
     }
 
     fn has_changes(&self) -> bool {
@@ -922,7 +984,7 @@ mod tests {
             let mut pubsub = PubSubChannel::new(Channel::of_connection(7));
             let own = pubsub.channel().to_string();
             let message = ["message", &own, ""].map(|word| Answer::Bytes(word.into()));
-            assert!(pubsub.verify(None, &mut BytesMut::new()));
+            assert!(pubsub.verify(VERIFY, None, &mut BytesMut::new()));
             if message_first {
                 assert_eq!(pubsub.receive(now(), &message), ChannelMessage::Own);
             }

@@ -9,7 +9,7 @@
 use std::{mem, time::Duration};
 
 use bytes::BytesMut;
-use tenure_core::{Op, Recorded, RenewalAnswer, Reply, script::Answer};
+use tenure_core::{LockKey, Op, Recorded, RenewalAnswer, Reply, script::Answer, wire};
 
 use super::{Expected, OpenLink, Session};
 use crate::{
@@ -31,9 +31,20 @@ pub(super) struct Replication {
     role_questions: usize,
     /// Replies to renewals, which count once the next of those is answered.
     before_role: Vec<(Request, Reply)>,
+    /// How the server has said that it is a replica. The connection then sends nothing more, and
+    /// ends after its last reply, so that no outcome stays unknown.
+    demotion: Option<NodeError>,
 }
 
 impl Replication {
+    pub(super) fn demotion(&self) -> Option<&NodeError> {
+        self.demotion.as_ref()
+    }
+
+    pub(super) fn record_demotion(&mut self, error: NodeError) {
+        self.demotion.get_or_insert(error);
+    }
+
     /// Whether `WAIT` blocks the connection.
     pub(super) fn is_waiting(&self) -> bool {
         self.unacknowledged.is_waiting()
@@ -73,6 +84,16 @@ impl OpenLink<'_> {
         }
     }
 
+    /// Asks the same without `HELLO`, by a write to a lock's queue that changes nothing.
+    pub(super) fn ask_role_by_write(&mut self, key: &LockKey) {
+        resp::encode(
+            &mut self.session.out,
+            &[b"ZREMRANGEBYRANK", &wire::queue_key(key), b"1", b"0"],
+        );
+        self.session.in_flight.push(Expected::Role);
+        self.session.replication.role_questions += 1;
+    }
+
     /// Delivers a reply, or keeps it until the role or the replicas have confirmed it.
     pub(super) fn deliver_when_confirmed(&mut self, request: Request, reply: Reply) {
         if self.session.replication.role_questions > 0
@@ -102,16 +123,25 @@ impl OpenLink<'_> {
     }
 
     /// Lets the renewals count, unless the server denies that it is still a primary.
-    pub(super) fn handle_role(&mut self, incoming: &Incoming) -> Result<(), NodeError> {
-        if matches!(incoming, Incoming::Map(fields) if Hello::read(fields).is_replica) {
-            let error = fault::of_replica(&self.link.server.name, &self.link.server.address);
-            return Err(error.with_source("it was demoted"));
+    pub(super) fn handle_role(&mut self, incoming: &Incoming) {
+        let server = &self.link.server;
+        let is_replica = match incoming {
+            Incoming::Map(fields) => Hello::read(fields).is_replica,
+            Incoming::Error(words) => fault::is_of_replica(&server.refusal(words)),
+            _ => false,
+        };
+        let replication = &mut self.session.replication;
+        if is_replica {
+            let error = fault::of_replica(&server.name, &server.address);
+            replication.record_demotion(error.with_source("it was demoted"));
         }
-        self.session.replication.role_questions -= 1;
-        for (request, reply) in mem::take(&mut self.session.replication.before_role) {
+        if replication.demotion.is_some() {
+            return;
+        }
+        replication.role_questions -= 1;
+        for (request, reply) in mem::take(&mut replication.before_role) {
             self.deliver(request, reply);
         }
-        Ok(())
     }
 
     /// Fails the requests whose replies were kept, since the connection has ended.

@@ -179,7 +179,7 @@ impl OpenLink<'_> {
         }
         // If the other form was refused too, the op fails, and the next one starts over.
         if fault::refuses(&words, form.command()) && self.link.facts.take_refused_form().is_none() {
-            self.link.facts.refuse_form(form, words);
+            self.link.facts.refuse_form(self.now, form, words);
             self.send_again(request);
             return Ok(());
         }
@@ -207,7 +207,38 @@ impl OpenLink<'_> {
             }
             self.link.emit(LinkEvent::ShardsFound);
         }
-        self.fail_all([request], error)
+        self.fail_or_resend([request], error)
+    }
+
+    /// Fails refused requests, unless their server was demoted. Its address may lead to the new
+    /// primary by now, so the next connection sends them again, once.
+    pub(super) fn fail_or_resend(
+        &mut self,
+        requests: impl IntoIterator<Item = Request>,
+        error: NodeError,
+    ) -> Result<(), NodeError> {
+        if !fault::is_of_replica(&error) {
+            return self.fail_all(requests, error);
+        }
+        self.link.emit(LinkEvent::TopologyInDoubt);
+        for request in requests {
+            self.resend_to_primary(request, error.clone());
+        }
+        self.session.replication.record_demotion(error);
+        Ok(())
+    }
+
+    fn resend_to_primary(&mut self, mut request: Request, error: NodeError) {
+        if request.route.has_met_replica || !self.is_still_wanted(&request) {
+            return self.link.fail(request, error);
+        }
+        request.route.has_met_replica = true;
+        if !request.route.may_have_run {
+            request.mark_unsent();
+        }
+        // Behind those that were refused before it, and before those that were never sent.
+        let earlier = self.link.queue.iter().take_while(|it| it.route.has_met_replica).count();
+        self.link.queue.insert(earlier, request);
     }
 
     /// Fails requests. Returns the error if it also ends the connection.
@@ -225,6 +256,16 @@ impl OpenLink<'_> {
 
     /// Gives a reply to the node, unless the request must be sent once more.
     pub(super) fn deliver(&mut self, mut request: Request, reply: Reply) {
+        if let Some(demotion) = self.session.replication.demotion()
+            && !request.accepts_replica()
+        {
+            // A replica's answer proves nothing, and a writable one may have carried the op out.
+            let error = demotion.clone();
+            return match reply {
+                Reply::Held(_) => self.resend_to_primary(request, error),
+                _ => self.link.fail(request, error.maybe_applied()),
+            };
+        }
         match (&reply, &request.op) {
             (Reply::Held(held), _)
                 if request.route.slot_channel == SlotChannel::Omitted && !held.is_data() =>

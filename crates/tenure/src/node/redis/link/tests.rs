@@ -208,7 +208,7 @@ fn after_a_broken_connection_the_old_one_is_killed_before_the_undo_is_sent() {
     wire.sent();
     wire.hang_up();
     assert_eq!(wire.outcomes(), ["1 unknown"]);
-    assert!(!wire.link.old_connections_are_closed());
+    assert!(!wire.link.old_connections_are_closed(wire.now));
 
     wire.request(release("a"));
     assert_eq!(wire.sent(), GREETING);
@@ -216,7 +216,7 @@ fn after_a_broken_connection_the_old_one_is_killed_before_the_undo_is_sent() {
     assert_eq!(wire.sent(), ["CLIENT KILL ID 7"]);
     wire.receive(":1\r\n").unwrap();
     assert_eq!(wire.sent(), ["EVAL a"]);
-    assert!(wire.link.old_connections_are_closed());
+    assert!(wire.link.old_connections_are_closed(wire.now));
 }
 
 #[test]
@@ -272,6 +272,16 @@ fn a_renewal_counts_only_once_the_server_has_said_that_it_is_still_a_primary() {
         }
         assert_eq!(wire.outcomes(), [expected]);
     }
+}
+
+#[test]
+fn a_grant_behind_the_news_of_a_demotion_does_not_count() {
+    let mut wire = Wire::accepted();
+    wire.link.open(wire.now).unwrap().send_heartbeat();
+    wire.request(acquire("a"));
+    assert_eq!(wire.sent(), ["HELLO 3", "EVAL a"]);
+    wire.receive(&format!("{}+1 5\r\n", hello("replica"))).unwrap_err();
+    assert_eq!(wire.outcomes(), ["1 unknown"]);
 }
 
 #[test]

@@ -20,6 +20,8 @@ use crate::{
 pub(super) struct Tracking {
     /// Whether the server was asked to enable it.
     is_enabled: bool,
+    /// The server has refused a command, so it may not track all watched keys.
+    is_incomplete: bool,
     /// Keys that the server was not asked to track yet.
     wanted: BTreeSet<LockKey>,
 }
@@ -80,7 +82,7 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
     /// No other keys are tracked. If scripts tracked theirs, each change of a queue would be
     /// reported.
     fn track_next(&mut self) -> bool {
-        if self.link.facts.tracking() == Feature::Unavailable {
+        if !self.link.facts.tracking().is_usable() {
             return false;
         }
         self.enable_tracking();
@@ -97,6 +99,14 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
         self.session.tracking.is_enabled = true;
         resp::encode(&mut self.session.out, &[b"CLIENT", b"TRACKING", b"ON", b"OPTIN", b"NOLOOP"]);
         self.expect_tracking(TrackingCommand::Enable);
+    }
+
+    /// Enables tracking again after a refusal. If that succeeds, all watched keys are read again.
+    pub(super) fn retry_tracking(&mut self) {
+        if self.session.tracking.is_incomplete {
+            self.session.tracking.is_enabled = false;
+            self.enable_tracking();
+        }
     }
 
     fn expect_tracking(&mut self, command: TrackingCommand) {
@@ -121,6 +131,12 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
         incoming: Incoming,
     ) -> Result<(), NodeError> {
         let is_ok = matches!(&incoming, Incoming::Reply(Answer::Bytes(word)) if word == b"OK");
+        if let Incoming::Error(words) = &incoming
+            && !fault::is_of_slot(words)
+        {
+            self.session.tracking.is_incomplete = true;
+            self.link.facts.record_error(self.now, &self.link.server.refusal(words));
+        }
         match (command, incoming) {
             (TrackingCommand::Enable, Incoming::Error(_)) => self.give_up_tracking(),
             (TrackingCommand::Read(key), Incoming::Error(words)) if fault::is_of_slot(&words) => {
@@ -131,7 +147,12 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
             (TrackingCommand::Enable | TrackingCommand::TrackNext, _) if !is_ok => {
                 return Err(self.protocol_error("a reply of another kind than OK"));
             }
-            (TrackingCommand::Enable, _) => self.set_tracking(Feature::Verified),
+            (TrackingCommand::Enable, _) => {
+                self.set_tracking(Feature::Verified);
+                if mem::take(&mut self.session.tracking.is_incomplete) {
+                    self.link.notify(Notice::TrackingReset);
+                }
+            }
             (TrackingCommand::TrackNext, _) => {}
             (TrackingCommand::Read(key), Incoming::Reply(Answer::Bytes(value)))
                 if !value.is_empty() =>
@@ -157,6 +178,9 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
 
     /// Records that the server does not report changed keys. Holders and waiters then poll.
     pub(super) fn give_up_tracking(&mut self) {
+        if !self.link.facts.tracking().is_usable() {
+            return;
+        }
         self.set_tracking(Feature::Unavailable);
         self.link.notify(Notice::TrackingRefused);
     }

@@ -5,7 +5,7 @@ use std::{rc::Rc, time::Duration};
 use tenure_core::{Reply, topology::Redirection};
 
 use super::{
-    RedisNode,
+    Destination, RedisNode,
     links::Place,
     redirect::{self, Detour},
 };
@@ -46,6 +46,7 @@ impl RedisNode {
             }
             LinkEvent::Redirected(request, to, error) => self.redirect(request, to, error),
             LinkEvent::TopologyInDoubt => self.refresh_topology(),
+            LinkEvent::Reconnected => self.report_reconnection(link.id),
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
                 // The other nodes must be known before this one fails.
@@ -56,6 +57,15 @@ impl RedisNode {
             LinkEvent::ShardsFound => self.context.sharding.discover(),
             LinkEvent::Notice(notice) => link.deliver(notice),
         }
+    }
+
+    /// Tells the engine of the locks at this link: the server may have restarted, or be another one.
+    fn report_reconnection(&self, link: LinkId) {
+        let Some(on_move) = self.on_move.get() else { return };
+        on_move(&|key| {
+            let destination = Destination { slot: self.slot_of(Some(key)), is_acknowledged: false };
+            self.link_to(destination).is_some_and(|owner| owner.id == link)
+        });
     }
 
     /// Whether the server of this link still has the request's lock, as far as the node knows.

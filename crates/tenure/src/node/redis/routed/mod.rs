@@ -82,6 +82,7 @@ pub(in crate::node) struct RedisNode {
     /// Notified of each finding of the directory.
     learned: Notify,
     on_move: OnceCell<OnMove>,
+    moves: Cell<u64>,
 }
 
 /// What decides over which link an op goes.
@@ -117,6 +118,7 @@ impl RedisNode {
             is_following: Cell::new(false),
             learned: Notify::new(),
             on_move: OnceCell::new(),
+            moves: Cell::new(0),
         })
     }
 
@@ -262,6 +264,7 @@ impl RedisNode {
         }
         unsent.extend(self.held_back.take());
         unsent.into_iter().for_each(|request| self.dispatch(request));
+        self.moves.update(|moves| moves + 1);
         if let Some(on_move) = self.on_move.get() {
             on_move(&|key| has_moved(self.slot_of(Some(key))));
         }
@@ -312,6 +315,10 @@ impl Node for RedisNode {
 
     fn on_move(&self, callback: OnMove) {
         drop(self.on_move.set(callback));
+    }
+
+    fn moves(&self) -> u64 {
+        self.moves.get()
     }
 
     fn is_drained(&self) -> bool {

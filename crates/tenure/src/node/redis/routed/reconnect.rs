@@ -8,12 +8,12 @@ use tenure_core::Backoff;
 use super::RedisNode;
 use crate::{
     clock,
-    error::NodeError,
+    error::{NodeError, Remedy},
     event,
     node::redis::{
         connection,
         handle::LinkHandle,
-        link::{ConnectionEnd, Link, LinkCommand, SETTLED},
+        link::{ConnectionEnd, LIFETIME, Link, LinkCommand, SETTLED},
         resp::Decoder,
         socket::Socket,
     },
@@ -38,8 +38,8 @@ impl RedisNode {
 
     async fn keep_connected(&self, link: &Rc<LinkHandle>) {
         let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
+        link.until_needed().await;
         loop {
-            link.until_needed().await;
             if link.read(Link::is_retired) {
                 return;
             }
@@ -50,7 +50,7 @@ impl RedisNode {
             if link.read(Link::is_retired) {
                 return;
             }
-            let has_worked = link.read(|link| link.facts().last_error().is_none());
+            let has_worked = link.read(|link| !link.facts().has_failed());
             match end {
                 ConnectionEnd::Reopen => {}
                 // Unsent requests stay in the queue for the next connection.
@@ -65,13 +65,30 @@ impl RedisNode {
                 }
                 ConnectionEnd::NotAccepted(error) => {
                     event::node_lost(&error, has_worked);
-                    link.drive(|link| link.record_failure(error.clone()));
+                    link.drive(|link| link.record_failure(clock::now(), error.clone()));
                     // A successor may have the locks already, and then gets the requests.
                     self.next_map().await;
                     link.command(LinkCommand::FailUnsent(error));
                     link.pause_out_of_reach(backoff.next_delay(random::jitter())).await;
                 }
             }
+            self.until_needed_again(link).await;
+        }
+    }
+
+    /// Waits for a reason to reconnect. A lease is one, since its holder would not hear of a loss
+    /// before its next renewal.
+    async fn until_needed_again(&self, link: &LinkHandle) {
+        let needs_operator = link.read(|link| {
+            let error = link.facts().last_error(clock::now());
+            error.is_some_and(|error| !matches!(error.remedy(), Remedy::Wait | Remedy::Reconnect))
+        });
+        if needs_operator {
+            // Refused logins fill the server's log, and may raise an alarm.
+            self.context.timers.timeout_at(clock::now() + LIFETIME, link.until_needed()).await;
+        }
+        if !self.directory.is_in_use() || link.read(Link::is_acknowledged) {
+            link.until_needed().await;
         }
     }
 
