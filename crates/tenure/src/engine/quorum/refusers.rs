@@ -3,6 +3,9 @@
 //! If rivals have split the prompt nodes, a slow node would decide between them, and the lock would
 //! work at its pace. So they give up and try again, as they do if that node is dead. But a key
 //! that stays belongs to a holder or a dead client, and then only the slow node can decide.
+//!
+//! So an attempt waits for half as long as it has seen the keys that refuse it. Behind a key that
+//! stays, the waits grow until they are long enough. Behind a rival that waits itself, they shrink.
 
 use std::time::Duration;
 

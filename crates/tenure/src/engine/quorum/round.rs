@@ -140,10 +140,13 @@ impl<'a> Round<'a> {
             }
             let patience = if is_short { patience } else { Timestamp::MAX };
             let mut timer = self.attempt.poll_timer().unwrap_or(Timestamp::MAX);
-            if let Some(held) = self.rival(refusers, max_age) {
+            if let Some(held) = self.rival()
+                && let age = refusers.record(&self.attempt)
+                && age < max_age
+            {
                 // Another attempt would take about as long as this one has.
                 let now = clock::now();
-                let grace = now.since(self.attempt.sent()).max(MIN_GRACE);
+                let grace = now.since(self.attempt.sent()).max(MIN_GRACE).max(age / 2);
                 let end = *split_end.get_or_insert(now + grace);
                 if now >= end {
                     return AttemptResult::Held(held.clone());
@@ -174,7 +177,7 @@ impl<'a> Round<'a> {
     }
 
     /// A rival with which this attempt has split a majority, while the other nodes have yet to vote.
-    fn rival(&self, refusers: &mut Refusers, max_age: Duration) -> Option<&Held> {
+    fn rival(&self) -> Option<&Held> {
         let states = self.attempt.node_states();
         let refusals = states.iter().filter_map(|state| match state.vote() {
             Some(Vote::Refused { held, .. }) => Some(held),
@@ -186,12 +189,7 @@ impl<'a> Round<'a> {
         if granted >= needed || granted + refusals.count() < needed {
             return None;
         }
-        // A rival that waits for the slow nodes keeps its key for their round trip. If that made
-        // this attempt wait too, the contenders would never return to the prompt nodes' pace.
-        let open =
-            self.voters.round_trips().zip(states).filter(|(_, state)| state.vote().is_none());
-        let ages = open.map(|(trip, _)| if trip.is_zero() { self.limit.span } else { 2 * trip });
-        (refusers.record(&self.attempt) < ages.max()?.min(max_age)).then_some(rival)
+        states.iter().any(|state| state.vote().is_none()).then_some(rival)
     }
 
     /// The nodes that have not answered yet, and were not known to be unreachable.

@@ -3,7 +3,7 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use tenure::{NodeErrorKind, Renewal};
-use tenure_world::{Client, Server, World, sleep};
+use tenure_world::{Client, Server, Task, World, sleep};
 
 use super::{KEY, acquire_and_release, catch_up, copies, delete_key, set, warm_client};
 use crate::{LONG, ms, secs};
@@ -151,7 +151,8 @@ fn a_slow_server_decides_if_another_keeps_a_stale_key() {
         let guard = world.finish(alice.lock(KEY).ttl(secs(30)).acquire_within(wait)).unwrap();
 
         assert_eq!(copies(&servers, &guard), 2);
-        assert!(world.now() - began < secs(2), "{:?}", world.now() - began);
+        // The last attempt begins after about three round trips at most.
+        assert!(world.now() - began < 5 * ms(700), "{:?}", world.now() - began);
     }
 }
 
@@ -237,4 +238,31 @@ fn an_old_outage_of_distant_servers_fails_no_later_try() {
     world.advance(secs(10));
 
     assert!(world.finish(lock.try_acquire()).unwrap().is_some());
+}
+
+/// The measured round trip of a frozen server stays short. Contenders that all begin to wait for it
+/// behind one key must not keep each other waiting once that key is gone.
+#[test]
+fn contenders_return_to_the_pace_of_the_servers_that_answer() {
+    let world = World::new();
+    let servers = world.quorum(3);
+    let clients = ["a", "b", "c", "d", "e", "f"].map(|name| warm_client(&world, name, &servers));
+    servers[2].freeze();
+    set(&servers[0], KEY, "a stopped client's");
+    let contenders = clients.map(|client| {
+        let lock = client.lock(KEY);
+        client.start(async move {
+            for _ in 0..5 {
+                let guard = lock.acquire().await.unwrap();
+                sleep(ms(1)).await;
+                guard.release().await.unwrap();
+            }
+        })
+    });
+    world.advance(ms(100));
+
+    delete_key(&servers[0]);
+
+    // One wait for the frozen server's vote would take half a second.
+    world.within(ms(400), "all are done", || contenders.iter().all(Task::is_finished));
 }

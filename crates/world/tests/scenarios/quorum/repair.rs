@@ -1,6 +1,6 @@
 //! Nodes that lost the key of a lease get it again, and count from then on.
 
-use tenure::{ExtendError, LockGuard, Loss, LossReason};
+use tenure::{ExtendError, LockGuard, Loss, LossReason, Renewal};
 use tenure_world::{Quorum, Server, World};
 
 use super::{KEY, all_vote, becomes_free, catch_up, copies, delete_key, flush, set};
@@ -168,4 +168,21 @@ fn without_repair_the_loss_of_one_more_server_gives_the_lock_away() {
     drop(hers);
     world.throughout(secs(4), "he holds the lock", || his.ensure_held().is_ok());
     world.finish(his.release()).unwrap();
+}
+
+#[test]
+fn a_server_that_returns_empty_gets_the_key_long_before_the_next_renewal() {
+    for renewal in [Renewal::default(), Renewal::Manual] {
+        let world = World::new();
+        let servers = world.quorum(3);
+        let lock = world.client("alice", &servers.url()).lock(KEY).ttl(LONG).renewal(renewal);
+        let guard = world.finish(lock.acquire()).unwrap();
+        world.advance(secs(1));
+
+        servers[0].kill();
+        world.advance(secs(3));
+        servers[0].start_empty();
+
+        world.within(secs(1), "it has the key again", || copies(&servers, &guard) == 3);
+    }
 }
