@@ -12,7 +12,6 @@ mod minority;
 mod modules;
 mod names;
 mod packages;
-mod paths;
 mod platforms;
 mod promises;
 mod shown;
@@ -36,9 +35,8 @@ pub(crate) fn run() -> Result<(), CommandFailure> {
 }
 
 fn check(sources: &[SourceFile]) -> Vec<Finding> {
-    let one_file: [fn(&SourceFile) -> Vec<Finding>; 9] = [
+    let one_file: [fn(&SourceFile) -> Vec<Finding>; 8] = [
         leftovers::left_over,
-        paths::of_this_machine,
         crates::wrong_way,
         crates::features_of_tests,
         docs::silent_about_cancellation,
@@ -147,13 +145,13 @@ mod tests {
 
     #[test]
     fn findings_come_in_order_and_the_marker_excuses_a_line() {
-        let path = ["", "root", "file"].join("/");
-        let text = format!("//! Doc.\n// {path}\n// {path} {MARKER}\n// {path}\n");
+        let note = concat!("TO", "DO");
+        let text = format!("//! Doc.\n// {note}\n// {note} {MARKER}\n// {note}\n");
         let promise = source("SAFETY.md", "1. It holds: `proof`.\n");
         let proof = source("tests/a.rs", "fn proof() {}\n");
         let sources = [promise, source("b.rs", &text), proof, source("a.rs", &text)];
         let findings = check(&sources);
         assert_eq!(lines(&findings), [2, 4, 2, 4]);
-        assert_eq!(findings[0].to_string(), "a.rs:2: a path that exists on one machine only");
+        assert_eq!(findings[0].to_string(), format!("a.rs:2: {note:?} is left over"));
     }
 }
