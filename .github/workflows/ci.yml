@@ -11,6 +11,7 @@ concurrency:
   cancel-in-progress: true
 env:
   CARGO_INCREMENTAL: 0
+  CARGO_PROFILE_DEV_DEBUG: "false"
 jobs:
   linux:
     name: ${{ matrix.name }}
@@ -18,7 +19,15 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { name: linux, command: .ci/run }
+          # The steps of .ci/run.
+          - { name: check, command: cargo xtask check }
+          - { name: basic, command: cargo xtask test }
+          - { name: remaining, command: cargo xtask test --remaining --install }
+          # `python` needs a release that `compat` builds, and `go` needs the results of both.
+          - name: clients
+            command: cargo xtask compat && cargo xtask python && cargo xtask go
+          - { name: readme, command: cargo xtask readme }
+          # Not part of .ci/run.
           - { name: wine, command: cargo xtask test --windows --install }
     runs-on: ubuntu-latest
     timeout-minutes: 90
@@ -37,6 +46,12 @@ jobs:
           cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
+      - run: apt-get update && apt-get install --yes python3-dev python3-venv
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+      # The cache keeps only cargo's own files in target/, and leaves these directories incomplete.
+      - run: rm -rf target/compat target/python target/servers target/tools
       - run: ${{ matrix.command }}
 
   macos:

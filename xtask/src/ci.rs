@@ -60,9 +60,9 @@ const CHECKS: &[(&str, CiStep)] = &[
     WINDOWS,
     MACOS,
     ("doc", |_| {
-        let args =
-            ["doc", "--workspace", "--all-features", "--no-deps", "--document-private-items"];
-        complete(run_command(cargo(&args).env("RUSTDOCFLAGS", "-Dwarnings")))
+        let mut doc = cargo(&["doc", "--all-features", "--no-deps", "--document-private-items"]);
+        doc.args(["-p", "tenure-core", "-p", "tenure"]);
+        complete(run_command(doc.env("RUSTDOCFLAGS", "-Dwarnings")))
     }),
     ("deny", |args| dependencies::deny(InstallOptions::leading(args).0)),
     ("oldest", |args| dependencies::oldest_rust(InstallOptions::leading(args).0)),
@@ -74,7 +74,7 @@ const MACOS: (&str, CiStep) = ("macos", |args| cross::macos(InstallOptions::lead
 /// The tests have installed the servers when `compat` begins.
 const WITH_SERVERS: &[(&str, CiStep)] = &[
     ("test", |args| complete(test::run(args))),
-    ("all", |args| complete(test::all(args))),
+    ("all", |args| complete(test::remaining(args))),
     ("compat", |_| complete(programs::compat(&[]))),
     ("python", |args| complete(python::check(args))),
     ("go", |args| complete(go::check(args))),
@@ -87,7 +87,7 @@ fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFail
 
 fn clippy(what: &[&str]) -> Result<(), CommandFailure> {
     let mut command = cargo(&["clippy", "--all-targets"]);
-    run_command(command.args(what).args(["--", "-D", "warnings"]))
+    run_command(command.args(what).args(["--", "-D", "warnings", "-D", "clippy::unimplemented"]))
 }
 
 /// A line for each step, with its time and a remark.

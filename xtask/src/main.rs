@@ -76,6 +76,8 @@ usage: cargo xtask TASK
   test --all [--install] [-- ARGS]
                                  run all tests, and fail if one is skipped; ARGS are for
                                  `cargo test`
+  test --remaining [--install]   the same without the scenarios, which `test` runs in full
+  test --no-run                  only compile the basic tests
   test --portable [--install]    run the tests with the replacements for other Unix systems
   test --windows [--install] [-- ARGS]
                                  run the contract for Windows under Wine; ARGS are for the tests

@@ -6,6 +6,7 @@ mod portable;
 pub(crate) mod report;
 mod windows;
 
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::{env, thread};
 
@@ -23,6 +24,8 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     }
     match args.split_first() {
         Some((first, rest)) if first == "--all" => all(rest),
+        Some((first, rest)) if first == "--remaining" => remaining(rest),
+        Some((first, [])) if first == "--no-run" => basic::compile(),
         Some((first, rest)) if first == "--portable" => portable::run(rest),
         Some((first, rest)) if first == "--windows" => windows::run(rest),
         // These tests fetch their one server with or without `--install`.
@@ -31,19 +34,55 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
 }
 
 /// Runs all tests of the workspace. A test fails if the host lacks what it needs.
-pub(crate) fn all(args: &[String]) -> Result<(), CommandFailure> {
+fn all(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::parse(args)?;
     let mut report = Report::new()?;
-    report.phase("servers", || {
-        prepare(options)?;
-        install::programs(options, &[CRON, POSTGRES, SYSTEMD])
-    })?;
+    report.phase("servers", || prepare_all(options))?;
     // Cargo refuses `--no-run` beside `--doc`.
     if !rest.iter().any(|arg| arg == "--doc") {
         report.phase("compiling", || command::run(&mut of_workspace(&["--no-run"], rest)))?;
     }
     report.tests("tests", of_workspace(&[], rest).env(SUITE, "all"))?;
     report.finish("")
+}
+
+/// Runs all tests except [`COMPLETE_IN_BASIC`]. Cargo cannot exclude a target, so this names the
+/// others.
+pub(crate) fn remaining(args: &[String]) -> Result<(), CommandFailure> {
+    let (options, rest) = InstallOptions::parse(args)?;
+    let mut report = Report::new()?;
+    report.phase("servers", || prepare_all(options))?;
+    let metadata = metadata()?;
+    let mut targets = vec!["--lib", "--bins"];
+    targets.extend(remaining_targets(&metadata).into_iter().flat_map(|name| ["--test", name]));
+    report.phase("compiling", || {
+        command::run(of_workspace(&targets, &[]).arg("--no-run"))?;
+        command::run(&mut cargo(&["build", "--workspace", "--all-features", "--examples"]))
+    })?;
+    report.tests("tests", of_workspace(&targets, rest).env(SUITE, "all"))?;
+    // `--doc` overrides the testkit's `doctest = false`.
+    let docs = ["--doc", "--", "--skip", "testkit"];
+    report.tests("doc tests", of_workspace(&docs, &[]).env(SUITE, "all"))?;
+    report.finish("Not repeated: the scenarios, which `cargo xtask test` runs.")
+}
+
+/// The target whose tests depend on no feature, server or suite.
+const COMPLETE_IN_BASIC: &str = "scenarios";
+
+fn metadata() -> Result<String, CommandFailure> {
+    run_quietly(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"]))
+}
+
+/// The other integration tests. Cargo lists them, so that a new one cannot be forgotten.
+fn remaining_targets(metadata: &str) -> BTreeSet<&str> {
+    let targets = metadata.split(r#""kind":["test"],"crate_types":["bin"],"name":""#).skip(1);
+    let names = targets.filter_map(|target| target.split('"').next());
+    names.filter(|name| *name != COMPLETE_IN_BASIC).collect()
+}
+
+fn prepare_all(options: InstallOptions) -> Result<(), CommandFailure> {
+    prepare(options)?;
+    install::programs(options, &[CRON, POSTGRES, SYSTEMD])
 }
 
 /// The variable that tells the testkit which command runs the tests.
@@ -94,7 +133,17 @@ fn names_packages(args: &[String]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::names_packages;
+    use super::{metadata, names_packages, remaining_targets};
+
+    #[test]
+    fn only_the_scenarios_are_not_repeated() {
+        let metadata = metadata().unwrap();
+        let targets = remaining_targets(&metadata);
+        for name in ["alone", "contract", "it", "lua", "main_paths", "real"] {
+            assert!(targets.contains(name), "{name} is not in {targets:?}");
+        }
+        assert!(!targets.contains("scenarios"));
+    }
 
     #[test]
     fn only_cargo_gets_the_packages() {

@@ -41,6 +41,8 @@ fn cheapest_build(workspace: &Path, features: &str) -> Command {
     // Later releases have this feature. Without it, rustix and clap would be compiled once more.
     build.args(["--features", "rustix/use-libc-auxv"]);
     build.args(["--config", "profile.dev.debug=false"]);
+    // As users have it, and less code to generate.
+    build.args(["--config", "profile.dev.debug-assertions=false"]);
     build.args(["--config", "profile.dev.incremental=false"]);
     build.args(["--config", "profile.dev.package.tenure-core.opt-level=0"]);
     build.arg("--target-dir").arg(work_dir().join("build"));
