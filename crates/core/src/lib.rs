@@ -69,11 +69,15 @@ pub use marker::{
     Closure, Eligibility, MARKER_KEY, Marker, MarkerCause, MarkerCheck, MarkerFound, MarkerMode,
     MarkerVerdict, ReplicaHistory, ServerIdentity,
 };
-pub use op::{CoolDown, Op, Poll, RenewRequest};
+pub use op::{
+    Confirm, CoolDown, ForceRelease, Inspect, Op, Poll, ReadRecord, RenewRequest, WriteRecord,
+};
 pub use policy::{OtherLibraries, Policy, Retention};
 pub use queue::{Channel, Entry, Notification, Place, Ticket};
 pub use quorum::{NodeId, Quorum};
-pub use reply::{Confirmation, Next, PollAnswer, Release, RenewalAnswer, Reply};
+pub use reply::{
+    Confirmation, Next, PollAnswer, Release, Released, RenewalAnswer, Reply, StoredRecord,
+};
 pub use row::{Glance, GlanceError, NodeTime, Row, Sighting, Stored, StoredValue};
 pub use share::Share;
 pub use shown::Shown;

@@ -36,18 +36,7 @@ pub enum Op {
     },
     /// Raise the node's last number to this one if this token holds the lock, so that nodes which
     /// numbered an attempt differently agree. Creates no lock, and does not change its TTL.
-    Confirm {
-        /// The lock.
-        key: LockKey,
-        /// The attempt's token.
-        token: Token,
-        /// The settings of the caller's lock.
-        policy: Policy,
-        /// The TTL of the lease; the number is kept for longer.
-        ttl: Ttl,
-        /// The number.
-        number: FencingToken,
-    },
+    Confirm(Confirm),
     /// Raise the TTL of each lease that its token still holds. Never lowers a TTL, never creates a
     /// key.
     Renew(Vec<RenewRequest>),
@@ -98,50 +87,17 @@ pub enum Op {
     },
     /// Take the lock from any holder and hand it to the next waiter; with several nodes, notify all
     /// waiters on the lock's channel. Does nothing if a release of this token left a tombstone.
-    ForceRelease {
-        /// The lock.
-        key: LockKey,
-        /// A new token for this call, so that a late command can be refused.
-        token: Token,
-        /// The settings of the caller's lock.
-        policy: Policy,
-        /// Also delete a value that no lock library writes ([`crate::wire::may_be_lock`]).
-        any: bool,
-    },
+    ForceRelease(ForceRelease),
     /// Read the state of the lock. Changes nothing.
-    Inspect {
-        /// The lock.
-        key: LockKey,
-        /// Also answer if the node cannot prove that it is a primary: on a replica, or for a user
-        /// without write permission. [`Inspection::source`](crate::Inspection::source) says which.
-        allow_stale: bool,
-    },
+    Inspect(Inspect),
     /// Check for each of these waiters whether it should acquire now, and extend the life of its
     /// queue. Grants nothing, and adds nobody to a queue.
     Poll(Vec<Poll>),
     /// Read the record of a run of the job that the lock protects, and the node's wall clock.
-    ReadRecord {
-        /// The lock.
-        key: LockKey,
-        /// Which record.
-        name: RecordName,
-    },
+    ReadRecord(ReadRecord),
     /// Write the record of a run, if this very token holds the lock. It becomes the record of the
     /// last run too.
-    WriteRecord {
-        /// The lock.
-        key: LockKey,
-        /// The token of the run.
-        token: Token,
-        /// Where to keep the record.
-        name: RecordName,
-        /// The record.
-        record: JobRecord,
-        /// How long to keep it.
-        keep: Ttl,
-        /// How long to keep it as the record of the last run.
-        keep_last: Ttl,
-    },
+    WriteRecord(WriteRecord),
     /// Read the node's wall clock.
     Clock,
     /// Carry out an op, and report in the same atomic step whether the answer counts as a vote.
@@ -161,17 +117,17 @@ impl Op {
     pub fn checked(self, check: MarkerCheck) -> Self {
         match self {
             Self::Acquire { .. }
-            | Self::Confirm { .. }
+            | Self::Confirm(_)
             | Self::Renew(_)
             | Self::Resume { .. }
             | Self::Steal { .. }
             | Self::Clock => Self::Checked { check, op: Box::new(self) },
             Self::Release { .. }
-            | Self::ForceRelease { .. }
-            | Self::Inspect { .. }
+            | Self::ForceRelease(_)
+            | Self::Inspect(_)
             | Self::Poll(_)
-            | Self::ReadRecord { .. }
-            | Self::WriteRecord { .. }
+            | Self::ReadRecord(_)
+            | Self::WriteRecord(_)
             | Self::Checked { .. } => self,
         }
     }
@@ -201,14 +157,14 @@ impl Op {
     pub fn first_key(&self) -> Option<&LockKey> {
         match self {
             Self::Acquire { key, .. }
-            | Self::Confirm { key, .. }
+            | Self::Confirm(Confirm { key, .. })
             | Self::Release { key, .. }
             | Self::Resume { key, .. }
             | Self::Steal { key, .. }
-            | Self::ForceRelease { key, .. }
-            | Self::Inspect { key, .. }
-            | Self::ReadRecord { key, .. }
-            | Self::WriteRecord { key, .. } => Some(key),
+            | Self::ForceRelease(ForceRelease { key, .. })
+            | Self::Inspect(Inspect { key, .. })
+            | Self::ReadRecord(ReadRecord { key, .. })
+            | Self::WriteRecord(WriteRecord { key, .. }) => Some(key),
             Self::Renew(leases) => leases.first().map(|lease| &lease.key),
             Self::Poll(polls) => polls.first().map(|poll| &poll.key),
             Self::Clock => None,
@@ -235,11 +191,11 @@ impl Op {
     pub fn policy(&self) -> Policy {
         match self.unchecked() {
             Self::Acquire { policy, .. }
-            | Self::Confirm { policy, .. }
+            | Self::Confirm(Confirm { policy, .. })
             | Self::Release { policy, .. }
             | Self::Resume { policy, .. }
             | Self::Steal { policy, .. }
-            | Self::ForceRelease { policy, .. } => *policy,
+            | Self::ForceRelease(ForceRelease { policy, .. }) => *policy,
             _ => Policy::default(),
         }
     }
@@ -252,6 +208,75 @@ impl Op {
             _ => None,
         }
     }
+}
+
+/// See [`Op::Confirm`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct Confirm {
+    /// The lock.
+    pub key: LockKey,
+    /// The attempt's token.
+    pub token: Token,
+    /// The settings of the caller's lock.
+    pub policy: Policy,
+    /// The TTL of the lease; the number is kept for longer.
+    pub ttl: Ttl,
+    /// The number.
+    pub number: FencingToken,
+}
+
+/// See [`Op::ForceRelease`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct ForceRelease {
+    /// The lock.
+    pub key: LockKey,
+    /// A new token for this call, so that a late command can be refused.
+    pub token: Token,
+    /// The settings of the caller's lock.
+    pub policy: Policy,
+    /// Also delete a value that no lock library writes ([`crate::wire::may_be_lock`]).
+    pub any: bool,
+}
+
+/// See [`Op::Inspect`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct Inspect {
+    /// The lock.
+    pub key: LockKey,
+    /// Also answer if the node cannot prove that it is a primary: on a replica, or for a user
+    /// without write permission. [`Inspection::source`](crate::Inspection::source) says which.
+    pub allow_stale: bool,
+}
+
+/// See [`Op::ReadRecord`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct ReadRecord {
+    /// The lock.
+    pub key: LockKey,
+    /// Which record.
+    pub name: RecordName,
+}
+
+/// See [`Op::WriteRecord`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct WriteRecord {
+    /// The lock.
+    pub key: LockKey,
+    /// The token of the run.
+    pub token: Token,
+    /// Where to keep the record.
+    pub name: RecordName,
+    /// The record.
+    pub record: JobRecord,
+    /// How long to keep it.
+    pub keep: Ttl,
+    /// How long to keep it as the record of the last run.
+    pub keep_last: Ttl,
 }
 
 /// One lease to renew.

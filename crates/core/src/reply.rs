@@ -62,23 +62,13 @@ pub enum Reply {
         wall_us: u64,
     },
     /// The record of a run, and the node's wall clock, in microseconds since the epoch.
-    Record {
-        /// The record, if there is one.
-        record: Option<JobRecord>,
-        /// The time.
-        wall_us: u64,
-    },
+    Record(StoredRecord),
     /// What became of a record that was to be written.
     Recorded(Recorded),
     /// One answer per renewal, in order.
     Renewed(Vec<RenewalAnswer>),
     /// The answer to a release or a forced release.
-    Released {
-        /// What happened to the lock's key.
-        release: Release,
-        /// Who got the lock next.
-        next: Next,
-    },
+    Released(Released),
     /// The state of the lock.
     Inspected(Inspection),
     /// One answer per poll, in order.
@@ -102,6 +92,26 @@ impl Reply {
             reply => reply,
         }
     }
+}
+
+/// See [`Reply::Released`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node gives all of it")]
+pub struct Released {
+    /// What happened to the lock's key.
+    pub release: Release,
+    /// Who got the lock next.
+    pub next: Next,
+}
+
+/// See [`Reply::Record`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node gives all of it")]
+pub struct StoredRecord {
+    /// The record, if there is one.
+    pub record: Option<JobRecord>,
+    /// The time.
+    pub wall_us: u64,
 }
 
 /// The result of one renewal.

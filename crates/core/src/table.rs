@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, ops::Bound};
 
 use crate::{
-    Channel, Eligibility, LockKey, NodeTime, Notification, Op, Poll, Recorded, RenewRequest, Reply,
-    Row, wire,
+    Channel, Confirm, Eligibility, ForceRelease, Inspect, LockKey, NodeTime, Notification, Op,
+    Poll, ReadRecord, Recorded, RenewRequest, Reply, Row, WriteRecord, wire,
 };
 
 /// All locks of one node.
@@ -42,10 +42,10 @@ impl Table {
                 (Reply::Polled(polls.iter().map(poll).collect()), Vec::new())
             }
             Op::Clock => (Reply::Clock { wall_us: at.wall_us }, Vec::new()),
-            Op::ReadRecord { key, name } => {
+            Op::ReadRecord(ReadRecord { key, name }) => {
                 (self.step(&key.record(name), |row| row.read_record(at)), Vec::new())
             }
-            Op::WriteRecord { key, token, name, record, keep, keep_last } => {
+            Op::WriteRecord(WriteRecord { key, token, name, record, keep, keep_last }) => {
                 let recorded = self.step(key, |row| row.may_record(at, token));
                 if recorded == Recorded::Written {
                     for (key, record, keep) in wire::records(key, name, record, *keep, *keep_last) {
@@ -61,12 +61,12 @@ impl Table {
                 (Reply::Checked { eligibility, reply: Box::new(reply) }, notifications)
             }
             Op::Acquire { key, .. }
-            | Op::Confirm { key, .. }
+            | Op::Confirm(Confirm { key, .. })
             | Op::Resume { key, .. }
             | Op::Steal { key, .. }
             | Op::Release { key, .. }
-            | Op::ForceRelease { key, .. }
-            | Op::Inspect { key, .. } => self.step(key, |row| row.apply(at, present, op)),
+            | Op::ForceRelease(ForceRelease { key, .. })
+            | Op::Inspect(Inspect { key, .. }) => self.step(key, |row| row.apply(at, present, op)),
         }
     }
 

@@ -1,8 +1,8 @@
 //! The server: executes requests with the real row.
 
 use tenure_core::{
-    Channel, FencingToken, Next, Notification, Op, OtherLibraries, Place, Policy, Release,
-    RenewRequest, RenewalAnswer, Reply,
+    Channel, Confirm, FencingToken, ForceRelease, Inspect, Next, Notification, Op, OtherLibraries,
+    Place, Policy, Release, Released, RenewRequest, RenewalAnswer, Reply,
 };
 
 use crate::{
@@ -133,17 +133,19 @@ impl Model {
             Ask::Force(Force::Steal) => {
                 Op::Steal { key, token, policy, ttl: self.names.ttl, any: false }
             }
-            Ask::Force(Force::Release) => Op::ForceRelease { key, token, policy, any: false },
+            Ask::Force(Force::Release) => {
+                Op::ForceRelease(ForceRelease { key, token, policy, any: false })
+            }
             Ask::Keep(Keep::Resume) => Op::Resume { key, token, policy, ttl: lasting(RENEWED) },
             Ask::Keep(Keep::Confirm) => {
                 let number = self.names.least_number();
-                Op::Confirm { key, token, policy, ttl: self.names.ttl, number }
+                Op::Confirm(Confirm { key, token, policy, ttl: self.names.ttl, number })
             }
             Ask::Keep(Keep::Repair) => {
                 let proposal = Some(self.names.least_number());
                 Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, place: None }
             }
-            Ask::Number => Op::Inspect { key, allow_stale: false },
+            Ask::Number => Op::Inspect(Inspect { key, allow_stale: false }),
             Ask::Release { asked, leave_tombstone, waited: _ } => {
                 let epochs = (0..8).filter(|epoch| asked & (1 << epoch) != 0);
                 let entries = epochs.map(|epoch| self.names.entry(line(epoch))).collect();
@@ -297,11 +299,11 @@ fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Cont
             Some(RenewalAnswer::Renewed) => Content::Renewed { age },
             _ => Content::Lost,
         },
-        Reply::Released {
+        Reply::Released(Released {
             release:
                 Release::Released(_) | Release::Free | Release::Other(_) | Release::AlreadyReleased,
             next,
-        } => Content::Released { more: next == Next::More },
+        }) => Content::Released { more: next == Next::More },
         reply @ (Reply::Held(_)
         | Reply::Shared { .. }
         | Reply::Free
@@ -312,7 +314,7 @@ fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Cont
         | Reply::Confirmed { .. }
         | Reply::Clock { .. }
         | Reply::Inspected(_)
-        | Reply::Record { .. }
+        | Reply::Record(_)
         | Reply::Recorded(_)) => {
             return Err(Violation::new(Kind::Row, format!("the reply {reply:?}")));
         }

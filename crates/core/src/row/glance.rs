@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     Channel, Holder, Inspection, JobRecord, LockKey, RecordName, Reply, Shares, Source,
+    StoredRecord,
     queue::{OTHERS, TOMBSTONES},
     script::Answer,
     share::SHARED,
@@ -55,7 +56,7 @@ impl Sighting {
 
 fn record_in(mut row: Row, at: NodeTime) -> Option<JobRecord> {
     match row.read_record(at) {
-        Reply::Record { record, .. } => record,
+        Reply::Record(StoredRecord { record, .. }) => record,
         _ => None,
     }
 }

@@ -18,9 +18,10 @@ use self::{
     queue::{Outbox, Served},
 };
 use crate::{
-    Channel, Eligibility, FenceFault, FencingToken, Held, Holder, Inspection, Notification, Op,
-    OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest, RenewalAnswer, Reply, Retention,
-    Source, Ticket, Token, Ttl, TtlLeft, queue::MAX_SERVED,
+    Channel, Confirm, Eligibility, FenceFault, FencingToken, ForceRelease, Held, Holder,
+    Inspection, Notification, Op, OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest,
+    RenewalAnswer, Reply, Retention, Source, Ticket, Token, Ttl, TtlLeft, WriteRecord,
+    queue::MAX_SERVED,
 };
 
 /// The time of a node's two clocks during one op.
@@ -130,14 +131,16 @@ impl Row {
                     None => reply,
                 }
             }
-            Op::Confirm { token, ttl, number, .. } => {
+            Op::Confirm(Confirm { token, ttl, number, .. }) => {
                 let answer = self.confirm(at, token, *ttl, retention, *number);
                 Reply::Confirmed { answer, wall_us: at.wall_us }
             }
             Op::Clock => Reply::Clock { wall_us: at.wall_us },
-            Op::ReadRecord { .. } => self.read_record(at),
+            Op::ReadRecord(_) => self.read_record(at),
             // The records have rows of their own.
-            Op::WriteRecord { token, .. } => Reply::Recorded(self.may_record(at, token)),
+            Op::WriteRecord(WriteRecord { token, .. }) => {
+                Reply::Recorded(self.may_record(at, token))
+            }
             // The marker belongs to the node, not to a row.
             Op::Checked { op, .. } => {
                 let (reply, notifications) = self.apply_within(most, at, present, op);
@@ -167,12 +170,12 @@ impl Row {
                 }
                 reply
             }
-            Op::ForceRelease { key, token, any, .. } => {
+            Op::ForceRelease(ForceRelease { key, token, any, .. }) => {
                 let reply = self.force_release(at, token, *any, &mut outbox);
                 outbox.notify_all(key, &reply);
                 reply
             }
-            Op::Inspect { .. } => Reply::Inspected(self.inspect(at)),
+            Op::Inspect(_) => Reply::Inspected(self.inspect(at)),
             Op::Renew(leases) => {
                 Reply::Renewed(leases.iter().map(|lease| self.renew(at, lease)).collect())
             }

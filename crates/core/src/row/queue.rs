@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
-    Channel, Entry, FencingToken, LockKey, Next, Notification, Place, Policy, Release, Reply,
-    Ticket, Token, Ttl, Waiter,
+    Channel, Entry, FencingToken, LockKey, Next, Notification, Place, Policy, Release, Released,
+    Reply, Ticket, Token, Ttl, Waiter,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
         TOMBSTONES,
@@ -73,7 +73,7 @@ impl Outbox<'_> {
     /// Notifies the waiters of a lock of several nodes if the lock was released and no waiter got
     /// it.
     pub(super) fn notify_all(&mut self, key: &LockKey, reply: &Reply) {
-        if let Reply::Released { release: Release::Released(_), next } = reply
+        if let Reply::Released(Released { release: Release::Released(_), next }) = reply
             && *next != Next::Waiter
         {
             _ = self.notify(Notification::Free { to: Channel::of_lock(key) });

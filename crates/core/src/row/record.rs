@@ -1,7 +1,7 @@
 //! Job records. Each has a row of its own, whose key is derived from the lock's key.
 
 use super::{NodeTime, Row, Stored, StoredValue, holder, holds};
-use crate::{FenceFault, JobRecord, Recorded, Reply, Token, Ttl};
+use crate::{FenceFault, JobRecord, Recorded, Reply, StoredRecord, Token, Ttl};
 
 impl Row {
     /// Reads the record in this row.
@@ -14,7 +14,7 @@ impl Row {
             Some(_) => Err(()),
         };
         match record {
-            Ok(record) => Reply::Record { record, wall_us: at.wall_us },
+            Ok(record) => Reply::Record(StoredRecord { record, wall_us: at.wall_us }),
             Err(()) => Reply::Faulty(FenceFault::Record),
         }
     }

@@ -1,7 +1,7 @@
 //! Releasing a lock.
 
 use super::{NodeTime, Row, Stored, StoredValue, holder, holds, queue::Outbox};
-use crate::{Channel, CoolDown, Next, Release, Reply, Token};
+use crate::{Channel, CoolDown, Next, Release, Released, Reply, Token};
 
 impl Row {
     /// Takes the lock from any holder and hands it to the next waiter.
@@ -16,7 +16,9 @@ impl Row {
             return refusal;
         }
         match self.lock.as_ref().map(holder).filter(|holder| !any && !holder.may_be_lock()) {
-            Some(holder) => Reply::Released { release: Release::Other(holder), next: Next::Nobody },
+            Some(holder) => {
+                Reply::Released(Released { release: Release::Other(holder), next: Next::Nobody })
+            }
             None => self.release(at, None, None, outbox),
         }
     }
@@ -40,14 +42,14 @@ impl Row {
             Some(stored) => {
                 let others = || Release::Other(holder(stored));
                 let release = if was_released { Release::AlreadyReleased } else { others() };
-                return Reply::Released { release, next: Next::Nobody };
+                return Reply::Released(Released { release, next: Next::Nobody });
             }
         };
         let next = self.serve(at, None, own, None, None, outbox).next();
         if next != Next::Waiter {
             self.lock = None;
         }
-        Reply::Released { release, next }
+        Reply::Released(Released { release, next })
     }
 
     /// Keeps the lock for a while if the token holds it. `None` if it does not, and has not done
@@ -63,7 +65,10 @@ impl Row {
         let release = if holds(stored, token) {
             Release::Released(holder(stored))
         } else if holds(stored, cooling) {
-            return Some(Reply::Released { release: Release::AlreadyReleased, next: Next::Nobody });
+            return Some(Reply::Released(Released {
+                release: Release::AlreadyReleased,
+                next: Next::Nobody,
+            }));
         } else {
             return None;
         };
@@ -73,6 +78,6 @@ impl Row {
         };
         self.raise(at, *ms, Some(outbox.policy.retention));
         self.name_successor_watch(None, *ms, outbox);
-        Some(Reply::Released { release, next: Next::Nobody })
+        Some(Reply::Released(Released { release, next: Next::Nobody }))
     }
 }

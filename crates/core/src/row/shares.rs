@@ -7,8 +7,8 @@ use super::{
     raise,
 };
 use crate::{
-    Channel, Entry, FencingToken, Held, Holder, Next, Notification, Place, Release, RenewRequest,
-    RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, share::SHARED,
+    Channel, Entry, FencingToken, Held, Holder, Next, Notification, Place, Release, Released,
+    RenewRequest, RenewalAnswer, Reply, Share, Token, Ttl, TtlLeft, share::SHARED,
 };
 
 /// Waiters that one op examines. Each one that it admits goes on with the next.
@@ -219,7 +219,7 @@ impl Row {
         } else {
             Release::Free
         };
-        Some(Reply::Released { release, next })
+        Some(Reply::Released(Released { release, next }))
     }
 
     /// Whether the token already has its share, or has the whole lock: as a waiter that an

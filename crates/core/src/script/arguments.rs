@@ -2,8 +2,8 @@
 
 use super::word::CallWord::{self, Bytes, Fence, Member, Number, Queue, Shares};
 use crate::{
-    Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll, RecordName, RenewRequest,
-    ReplicaHistory, Retention, Ttl,
+    Confirm, ForceRelease, Inspect, Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Poll,
+    ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, Ttl, WriteRecord,
 };
 
 /// Receives the next words of a request.
@@ -17,7 +17,7 @@ pub(super) const KEYS_OF_CHECK: [CallWord<'static>; 2] =
 /// lock's key comes first, since a proxy sends a script to the server of its first key.
 pub(super) fn keys(op: &Op, add: WordSink<'_>) {
     match op {
-        _ if op.is_of_share() || matches!(op, Op::Inspect { .. }) => {
+        _ if op.is_of_share() || matches!(op, Op::Inspect(_)) => {
             if let Some(key) = op.first_key() {
                 add(&[key.into(), Fence(key), Queue(key), Shares(key)]);
             }
@@ -25,12 +25,12 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         Op::Acquire { key, .. }
         | Op::Resume { key, .. }
         | Op::Steal { key, .. }
-        | Op::Confirm { key, .. }
+        | Op::Confirm(Confirm { key, .. })
         | Op::Release { key, .. }
-        | Op::ForceRelease { key, .. }
-        | Op::Inspect { key, .. } => add(&[key.into(), Fence(key), Queue(key)]),
-        Op::ReadRecord { key, name } => add(&[key.into(), (&key.record(name)).into()]),
-        Op::WriteRecord { key, name, .. } => {
+        | Op::ForceRelease(ForceRelease { key, .. })
+        | Op::Inspect(Inspect { key, .. }) => add(&[key.into(), Fence(key), Queue(key)]),
+        Op::ReadRecord(ReadRecord { key, name }) => add(&[key.into(), (&key.record(name)).into()]),
+        Op::WriteRecord(WriteRecord { key, name, .. }) => {
             add(&[key, &key.record(name), &key.record(&RecordName::last())].map(CallWord::from));
         }
         // Some proxies accept no script without a key.
@@ -79,7 +79,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             let retention = policy.retention.into();
             add(without_empty_end(&[token.into(), ttl.into(), retention, any.into(), prove]));
         }
-        Op::Confirm { token, ttl, policy, number, .. } => {
+        Op::Confirm(Confirm { token, ttl, policy, number, .. }) => {
             add(&[token.into(), number.into(), ttl.into(), policy.retention.into()]);
         }
         Op::Release { token, policy, entries, leave_tombstone, cool_down, number, .. } => {
@@ -96,7 +96,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             add(if entries.is_empty() { without_empty_end(&words) } else { &words });
             entries.iter().for_each(|entry| add(&[Member(entry, token)]));
         }
-        Op::ForceRelease { token, policy, any, .. } => {
+        Op::ForceRelease(ForceRelease { token, policy, any, .. }) => {
             add(&[
                 token.into(),
                 any.into(),
@@ -104,16 +104,16 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 policy.other_libraries.into(),
             ]);
         }
-        Op::Inspect { allow_stale, .. } => {
+        Op::Inspect(Inspect { allow_stale, .. }) => {
             add(&[Number(Inspection::MAX_WAITERS as u64), allow_stale.into()]);
         }
-        Op::WriteRecord { token, record, keep, keep_last, .. } => {
+        Op::WriteRecord(WriteRecord { token, record, keep, keep_last, .. }) => {
             add(&[token.into(), Bytes(&record.to_bytes()), keep.into(), keep_last.into()]);
             if record.calendar.is_some() {
                 add(&[Bytes(&record.without_calendar().to_bytes())]);
             }
         }
-        Op::ReadRecord { .. } | Op::Clock => {}
+        Op::ReadRecord(_) | Op::Clock => {}
         Op::Renew(leases) if op.is_of_share() => {
             add(&[leases.iter().filter_map(|lease| lease.retention).max().into()]);
             leases

@@ -122,20 +122,20 @@ fn script_of(op: &Op) -> &'static Script {
         Op::Renew(_) if is_of_share => &SHARE_RENEW,
         Op::Release { .. } if is_of_share => &SHARE_RELEASE,
         Op::Acquire { .. } => &ACQUIRE,
-        Op::Confirm { .. } => &CONFIRM,
+        Op::Confirm(_) => &CONFIRM,
         Op::Clock => &CLOCK,
         Op::Renew(_) => &RENEW,
         Op::Release { .. } => &RELEASE,
         Op::Resume { .. } => &RESUME,
         Op::Steal { .. } => &STEAL,
-        Op::ForceRelease { .. } => &FORCE_RELEASE,
-        Op::Inspect { .. } => &INSPECT,
+        Op::ForceRelease(_) => &FORCE_RELEASE,
+        Op::Inspect(_) => &INSPECT,
         Op::Poll(_) => &POLL,
-        Op::ReadRecord { .. } => &READ_RECORD,
-        Op::WriteRecord { .. } => &WRITE_RECORD,
+        Op::ReadRecord(_) => &READ_RECORD,
+        Op::WriteRecord(_) => &WRITE_RECORD,
         Op::Checked { op, .. } => match **op {
             Op::Acquire { .. } => &CHECKED_ACQUIRE,
-            Op::Confirm { .. } => &CHECKED_CONFIRM,
+            Op::Confirm(_) => &CHECKED_CONFIRM,
             Op::Renew(_) => &CHECKED_RENEW,
             Op::Resume { .. } => &CHECKED_RESUME,
             Op::Steal { .. } => &CHECKED_STEAL,
@@ -150,8 +150,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        FencingToken, HolderLabel, JobRecord, LockKey, OtherLibraries, Policy, RecordName,
-        Retention, Token, Ttl,
+        Confirm, FencingToken, ForceRelease, HolderLabel, Inspect, JobRecord, LockKey,
+        OtherLibraries, Policy, ReadRecord, RecordName, Retention, Token, Ttl, WriteRecord,
     };
 
     /// The numbered items of a section in a script's header, such as `KEYS    1 lock, 2 fence`.
@@ -230,7 +230,7 @@ mod tests {
                 proposal: Some(number),
                 place: None,
             },
-            Op::Confirm { key: key(), token: token(), policy, ttl, number },
+            Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, number }),
             Op::Resume { key: key(), token: token(), policy, ttl },
             Op::Steal { key: key(), token: token(), policy, ttl, any: true },
             Op::Release {
@@ -242,17 +242,17 @@ mod tests {
                 cool_down: None,
                 number: Some(number),
             },
-            Op::ForceRelease { key: key(), token: token(), policy, any: true },
-            Op::Inspect { key: key(), allow_stale: true },
-            Op::ReadRecord { key: key(), name: name() },
-            Op::WriteRecord {
+            Op::ForceRelease(ForceRelease { key: key(), token: token(), policy, any: true }),
+            Op::Inspect(Inspect { key: key(), allow_stale: true }),
+            Op::ReadRecord(ReadRecord { key: key(), name: name() }),
+            Op::WriteRecord(WriteRecord {
                 key: key(),
                 token: token(),
                 name: name(),
                 record: record.clone(),
                 keep: ttl,
                 keep_last,
-            },
+            }),
         ] {
             let call = Call::new(&op, 7);
             let words = call.to_words();

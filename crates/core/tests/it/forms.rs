@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tenure_core::{
     Closure, Confirmation, Eligibility, FenceFault, Held, Holder, Inspection, MarkerCause, Next,
-    Notification, Op, PollAnswer, Release, RenewalAnswer, Reply, TtlLeft,
+    Notification, Op, PollAnswer, Release, Released, RenewalAnswer, Reply, TtlLeft,
 };
 use tenure_testkit::ServerKind;
 
@@ -85,8 +85,8 @@ impl Forms {
                 }
             }),
             // Records have keys and tests of their own.
-            Reply::Record { .. } | Reply::Recorded(_) => {}
-            Reply::Released { release, next } => self.add(released(release, *next)),
+            Reply::Record(_) | Reply::Recorded(_) => {}
+            Reply::Released(Released { release, next }) => self.add(released(release, *next)),
             Reply::Inspected(Inspection { held, last_number, waiters, shares, .. }) => {
                 if shares.as_ref().is_some_and(|shares| shares.count > 1) {
                     self.add("inspected: shares");

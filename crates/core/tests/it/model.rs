@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tenure_core::{
-    Channel, Eligibility, Entry, FencingToken, LockKey, MarkerCheck, MarkerFound, NodeTime,
-    Notification, Op, ReplicaHistory, Reply, Row, ServerIdentity, Stored, StoredValue, Table,
-    Ticket, Token,
+    Channel, Confirm, Eligibility, Entry, FencingToken, ForceRelease, Inspect, LockKey,
+    MarkerCheck, MarkerFound, NodeTime, Notification, Op, ReplicaHistory, Reply, Row,
+    ServerIdentity, Stored, StoredValue, Table, Ticket, Token,
 };
 
 use crate::fairness::Before;
@@ -51,16 +51,16 @@ impl Model {
         let present = |channel: &Channel| open.contains(channel);
         let (reply, notifications) = match op {
             Op::Clock => (Reply::Clock { wall_us: at.wall_us }, Vec::new()),
-            Op::Checked { .. } | Op::ReadRecord { .. } | Op::WriteRecord { .. } => {
+            Op::Checked { .. } | Op::ReadRecord(_) | Op::WriteRecord(_) => {
                 unreachable!("no sequence has it")
             }
             Op::Acquire { key, .. }
-            | Op::Confirm { key, .. }
+            | Op::Confirm(Confirm { key, .. })
             | Op::Resume { key, .. }
             | Op::Steal { key, .. }
             | Op::Release { key, .. }
-            | Op::ForceRelease { key, .. }
-            | Op::Inspect { key, .. } => self.row(key).apply(at, &present, op),
+            | Op::ForceRelease(ForceRelease { key, .. })
+            | Op::Inspect(Inspect { key, .. }) => self.row(key).apply(at, &present, op),
             Op::Renew(leases) if op.is_of_share() => {
                 self.row(&leases[0].key).apply(at, &present, op)
             }
@@ -163,7 +163,9 @@ impl Model {
         if op.is_of_share() {
             return None;
         }
-        let (Op::Acquire { key, .. } | Op::Release { key, .. } | Op::ForceRelease { key, .. }) = op
+        let (Op::Acquire { key, .. }
+        | Op::Release { key, .. }
+        | Op::ForceRelease(ForceRelease { key, .. })) = op
         else {
             return None;
         };
@@ -308,7 +310,7 @@ impl Model {
                 seen.push(key);
             }
             if let Some(table) = &mut self.table {
-                let inspect = Op::Inspect { key: lock.clone(), allow_stale: false };
+                let inspect = Op::Inspect(Inspect { key: lock.clone(), allow_stale: false });
                 let nobody = |_: &Channel| false;
                 assert_eq!(table.apply(at, &nobody, &inspect), row.apply(at, &nobody, &inspect));
             }

@@ -89,13 +89,13 @@ impl QuorumModel {
             node.last = node.last.max(least);
             return Ok(NodeReply::Ours(least));
         }
-        let op = Op::Confirm {
+        let op = Op::Confirm(tenure_core::Confirm {
             key: self.names.key.clone(),
             token: self.names.token(who),
             policy: Policy::default(),
             ttl: self.names.ttl,
             number: token(least),
-        };
+        });
         match self.names.carry_out(node, &op)? {
             Reply::Confirmed { answer: Confirmation::Ours(last), .. } => {
                 Ok(NodeReply::Ours(number(last)))

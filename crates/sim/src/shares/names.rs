@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, Entry, HolderLabel, LockKey, NodeTime, Op, OtherLibraries, Place, Policy,
-    RenewRequest, Share, Token, Ttl, wire,
+    Channel, Entry, ForceRelease, HolderLabel, Inspect, LockKey, NodeTime, Op, OtherLibraries,
+    Place, Policy, RenewRequest, Share, Token, Ttl, wire,
 };
 
 use super::config::SharesClient;
@@ -84,11 +84,11 @@ impl Requests {
 
 pub(super) fn force_release() -> Op {
     let token = wire::token(u128::MAX, &HolderLabel::default());
-    Op::ForceRelease { key: key(), token, policy: policy(), any: false }
+    Op::ForceRelease(ForceRelease { key: key(), token, policy: policy(), any: false })
 }
 
 pub(super) fn inspect() -> Op {
-    Op::Inspect { key: key(), allow_stale: false }
+    Op::Inspect(Inspect { key: key(), allow_stale: false })
 }
 
 /// Half a tick shorter, so that nothing ends at the very time of an op.

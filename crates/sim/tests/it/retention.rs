@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Confirmation, FencingToken, HolderLabel, LockKey, NodeTime, Op, Policy, Reply, Retention, Row,
-    Token, Ttl, agreeable, wire,
+    Confirm, Confirmation, FencingToken, HolderLabel, LockKey, NodeTime, Op, Policy, Reply,
+    Retention, Row, Token, Ttl, agreeable, wire,
 };
 
 #[test]
@@ -87,7 +87,7 @@ impl Servers {
             reply => panic!("{reply:?}"),
         });
         let number = agreeable(granted.into_iter(), majority.len())?;
-        let confirm = Op::Confirm { key: key(), token: token(), policy, ttl, number };
+        let confirm = Op::Confirm(Confirm { key: key(), token: token(), policy, ttl, number });
         let has_it = |server: &usize| {
             matches!(self.ask(*server, minute, &confirm),
                 Reply::Confirmed { answer: Confirmation::Ours(its), .. } if its == number)

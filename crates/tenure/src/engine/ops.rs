@@ -11,10 +11,13 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use tenure_core::{
+    Confirm, ForceRelease, Inspect, ReadRecord, Released, StoredRecord, WriteRecord,
+};
 use tenure_core::{
-    Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, JobRecord, LockKey, Next,
-    Op, Policy, PollAnswer, RecordName, Recorded, RenewRequest, RenewalAnswer, Reply, Ticket,
-    Timestamp, Token, Ttl,
+    Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, LockKey, Op, Policy,
+    PollAnswer, RecordName, Recorded, RenewRequest, RenewalAnswer, Reply, Ticket, Timestamp, Token,
+    Ttl,
 };
 
 use crate::{
@@ -206,22 +209,11 @@ impl Request for Vote {
     }
 }
 
-/// See [`Op::Confirm`].
-#[derive(Clone, Debug)]
-pub(super) struct Confirm {
-    pub(super) key: LockKey,
-    pub(super) token: Token,
-    pub(super) policy: Policy,
-    pub(super) ttl: Ttl,
-    pub(super) fencing_token: FencingToken,
-}
-
 impl Request for Confirm {
     type Answer = Confirmation;
 
     fn into_op(self) -> Op {
-        let Self { key, token, policy, ttl, fencing_token } = self;
-        Op::Confirm { key, token, policy, ttl, number: fencing_token }
+        Op::Confirm(self)
     }
 
     fn read(reply: Reply) -> Option<Confirmation> {
@@ -261,7 +253,7 @@ impl Request for RenewOne {
     }
 }
 
-/// See [`Op::Release`].
+/// An [`Op::Release`] that can be repeated: each request has what then remains of the cool-down.
 #[derive(Clone, Debug)]
 pub(crate) struct Release {
     pub(super) key: LockKey,
@@ -281,19 +273,16 @@ impl Release {
         Self { key, token, policy, residue, cool_down: None, fencing_token: None }
     }
 
+    /// Makes a node refuse a forced release: if it arrived late, it would delete the next holder's key.
+    pub(super) fn undoing(force: &ForceRelease) -> Self {
+        Self::new(force.key.clone(), force.token.clone(), force.policy).with_tombstone()
+    }
+
     /// Also makes the node refuse requests of the token that arrive later.
     pub(crate) fn with_tombstone(mut self) -> Self {
         self.residue.ambiguous = true;
         self
     }
-}
-
-/// A node's answer to [`Release`] or [`ForceRelease`].
-#[derive(Clone, Debug)]
-pub(super) struct Released {
-    pub(super) result: tenure_core::Release,
-    /// Who got the lock next.
-    pub(super) next: Next,
 }
 
 impl Request for Release {
@@ -311,24 +300,8 @@ impl Request for Release {
     }
 
     fn read(reply: Reply) -> Option<Released> {
-        let Reply::Released { release, next } = reply else { return None };
-        Some(Released { result: release, next })
-    }
-}
-
-/// See [`Op::ForceRelease`].
-#[derive(Clone, Debug)]
-pub(crate) struct ForceRelease {
-    pub(crate) key: LockKey,
-    pub(crate) token: Token,
-    pub(crate) policy: Policy,
-    pub(crate) any: bool,
-}
-
-impl ForceRelease {
-    /// Makes a node refuse this request: if it arrived late, it would delete the next holder's key.
-    pub(super) fn undo(&self) -> Release {
-        Release::new(self.key.clone(), self.token.clone(), self.policy).with_tombstone()
+        let Reply::Released(released) = reply else { return None };
+        Some(released)
     }
 }
 
@@ -336,8 +309,7 @@ impl Request for ForceRelease {
     type Answer = Released;
 
     fn into_op(self) -> Op {
-        let Self { key, token, policy, any } = self;
-        Op::ForceRelease { key, token, policy, any }
+        Op::ForceRelease(self)
     }
 
     fn read(reply: Reply) -> Option<Released> {
@@ -345,18 +317,11 @@ impl Request for ForceRelease {
     }
 }
 
-/// See [`Op::Inspect`].
-#[derive(Clone, Debug)]
-pub(crate) struct Inspect {
-    pub(crate) key: LockKey,
-    pub(crate) allow_stale: bool,
-}
-
 impl Request for Inspect {
     type Answer = Inspection;
 
     fn into_op(self) -> Op {
-        Op::Inspect { key: self.key, allow_stale: self.allow_stale }
+        Op::Inspect(self)
     }
 
     fn read(reply: Reply) -> Option<Inspection> {
@@ -381,49 +346,24 @@ impl Request for Poll {
     }
 }
 
-/// See [`Op::ReadRecord`].
-#[derive(Clone, Debug)]
-pub(crate) struct ReadRecord {
-    pub(crate) key: LockKey,
-    pub(crate) name: RecordName,
-}
-
-/// A node's answer to [`ReadRecord`].
-pub(super) struct StoredRecord {
-    pub(super) record: Option<JobRecord>,
-    pub(super) wall_us: u64,
-}
-
 impl Request for ReadRecord {
     type Answer = StoredRecord;
 
     fn into_op(self) -> Op {
-        Op::ReadRecord { key: self.key, name: self.name }
+        Op::ReadRecord(self)
     }
 
     fn read(reply: Reply) -> Option<StoredRecord> {
-        let Reply::Record { record, wall_us } = reply else { return None };
-        Some(StoredRecord { record, wall_us })
+        let Reply::Record(stored) = reply else { return None };
+        Some(stored)
     }
-}
-
-/// See [`Op::WriteRecord`].
-#[derive(Clone, Debug)]
-pub(crate) struct WriteRecord {
-    pub(crate) key: LockKey,
-    pub(crate) token: Token,
-    pub(crate) name: RecordName,
-    pub(crate) record: JobRecord,
-    pub(crate) keep: Ttl,
-    pub(crate) keep_last: Ttl,
 }
 
 impl Request for WriteRecord {
     type Answer = Recorded;
 
     fn into_op(self) -> Op {
-        let Self { key, token, name, record, keep, keep_last } = self;
-        Op::WriteRecord { key, token, name, record, keep, keep_last }
+        Op::WriteRecord(self)
     }
 
     fn read(reply: Reply) -> Option<Recorded> {
@@ -443,7 +383,7 @@ impl Probe {
     pub(super) fn toward(key: &LockKey, node: &dyn Node) -> Self {
         match node.sharding() {
             Some(sharding) if sharding.is_known() => {
-                Self(Op::ReadRecord { key: key.clone(), name: RecordName::last() })
+                Self(Op::ReadRecord(ReadRecord { key: key.clone(), name: RecordName::last() }))
             }
             _ => Self::CLOCK,
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::Answer;
 use crate::{
     Confirmation, FenceFault, FencingToken, Held, Holder, Inspection, JobRecord, Next, PollAnswer,
-    Recorded, Release, RenewRequest, RenewalAnswer, Reply, Share, ShareHolder, Shares, Source,
-    Ticket, Token, TtlLeft, Waiter, share::SHARED,
+    Recorded, Release, Released, RenewRequest, RenewalAnswer, Reply, Share, ShareHolder, Shares,
+    Source, StoredRecord, Ticket, Token, TtlLeft, Waiter, share::SHARED,
 };
 
 /// The remaining fields of a reply.
@@ -94,11 +94,11 @@ impl Fields {
             "already" => Release::AlreadyReleased,
             form => {
                 let release = Release::Other(self.holder(form, token)?);
-                return Some(Reply::Released { release, next: Next::Nobody });
+                return Some(Reply::Released(Released { release, next: Next::Nobody }));
             }
         };
         let next = self.next()?;
-        Some(Reply::Released { release, next })
+        Some(Reply::Released(Released { release, next }))
     }
 
     pub(super) fn forced(&mut self) -> Option<Reply> {
@@ -114,13 +114,13 @@ impl Fields {
                     "type" => self.foreign_type()?,
                     _ => return None,
                 };
-                return Some(Reply::Released {
+                return Some(Reply::Released(Released {
                     release: Release::Other(holder),
                     next: Next::Nobody,
-                });
+                }));
             }
         };
-        Some(Reply::Released { release, next: self.next()? })
+        Some(Reply::Released(Released { release, next: self.next()? }))
     }
 
     pub(super) fn inspection(&mut self, allow_stale: bool) -> Option<Inspection> {
@@ -216,7 +216,7 @@ impl Fields {
         let record = JobRecord::read(&bytes);
         Some(match record {
             None if !bytes.is_empty() => Reply::Faulty(FenceFault::Record),
-            record => Reply::Record { record, wall_us },
+            record => Reply::Record(StoredRecord { record, wall_us }),
         })
     }
 

@@ -12,7 +12,9 @@ mod tests;
 pub use self::batch::MemberReply;
 pub(super) use self::batch::read_batch;
 use self::fields::Fields;
-use crate::{FencingToken, Next, Op, Release, Reply, Token};
+use crate::{
+    Confirm, FencingToken, Inspect, Next, Op, Release, Released, Reply, Token, WriteRecord,
+};
 
 /// A reply of a server, independent of any protocol library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,13 +79,15 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         Op::Acquire { token, proposal: Some(_), place, .. } => fields.voted(token, place.is_some()),
         Op::Resume { token, .. } => fields.resumed(token),
         Op::Steal { token, .. } => fields.stolen(token),
-        Op::Confirm { token, number, .. } => fields.confirmed(token, *number),
+        Op::Confirm(Confirm { token, number, .. }) => fields.confirmed(token, *number),
         Op::Clock | Op::Checked { .. } => fields.whole().map(|wall_us| Reply::Clock { wall_us }),
         Op::Release { token, .. } => fields.released(token),
-        Op::ForceRelease { .. } => fields.forced(),
-        Op::Inspect { allow_stale, .. } => fields.inspection(*allow_stale).map(Reply::Inspected),
-        Op::ReadRecord { .. } => fields.record(),
-        Op::WriteRecord { token, .. } => fields.recorded(token).map(Reply::Recorded),
+        Op::ForceRelease(_) => fields.forced(),
+        Op::Inspect(Inspect { allow_stale, .. }) => {
+            fields.inspection(*allow_stale).map(Reply::Inspected)
+        }
+        Op::ReadRecord(_) => fields.record(),
+        Op::WriteRecord(WriteRecord { token, .. }) => fields.recorded(token).map(Reply::Recorded),
         Op::Renew(leases) => fields.renewals(leases).map(Reply::Renewed),
         Op::Poll(polls) => {
             let answers = fields.each(polls, |fields, poll| fields.poll(&poll.token));
@@ -108,5 +112,5 @@ fn common(op: &Op, rest: &[u8]) -> Option<Reply> {
 /// The token has released its lock, and nobody is next.
 fn released(token: &Token) -> Reply {
     let release = Release::Released(token.holder());
-    Reply::Released { release, next: Next::Nobody }
+    Reply::Released(Released { release, next: Next::Nobody })
 }

@@ -1,7 +1,10 @@
 use std::time::Duration;
 
 use super::*;
-use crate::{Entry, FencingToken, HolderLabel, LockKey, Place, Poll, RenewRequest, Token, Ttl};
+use crate::{
+    Confirm, Entry, FencingToken, ForceRelease, HolderLabel, Inspect, LockKey, Place, Poll,
+    RenewRequest, Token, Ttl,
+};
 
 const OURS: &str = "000000000000000000000000000000a1@h";
 
@@ -81,19 +84,19 @@ fn ops() -> Vec<Op> {
         ttl: ttl(),
         any: false,
     };
-    let confirm = Op::Confirm {
+    let confirm = Op::Confirm(Confirm {
         key: key(),
         token: token(),
         policy: crate::Policy::default(),
         ttl: ttl(),
         number: number(5),
-    };
-    let force = Op::ForceRelease {
+    });
+    let force = Op::ForceRelease(ForceRelease {
         key: key(),
         token: token(),
         policy: crate::Policy::default(),
         any: false,
-    };
+    });
     let renew =
         Op::Renew(vec![RenewRequest { key: key(), token: token(), ttl: ttl(), retention: None }]);
     let entry = Entry { channel: crate::Channel::new(7), grant_ttl: ttl() };
@@ -107,7 +110,7 @@ fn ops() -> Vec<Op> {
         confirm,
         release(),
         force,
-        Op::Inspect { key: key(), allow_stale: false },
+        Op::Inspect(Inspect { key: key(), allow_stale: false }),
         renew,
         poll,
         Op::Clock,
@@ -270,25 +273,25 @@ fn a_reply_that_contradicts_its_request_is_rejected() {
         (proposing(), "granted 5 6 9"),
         (proposing(), "granted 5 '' 9"),
         (
-            Op::Confirm {
+            Op::Confirm(Confirm {
                 key: key(),
                 token: token(),
                 policy: crate::Policy::default(),
                 ttl: ttl(),
                 number: number(5),
-            },
+            }),
             "9 ours 4",
         ),
     ] {
         assert!(read(&op, 7, answer(reply)).is_err(), "{reply}");
     }
-    let allow_stale = Op::Inspect { key: key(), allow_stale: true };
+    let allow_stale = Op::Inspect(Inspect { key: key(), allow_stale: true });
     for source in ["primary", "replica", "unverified"] {
         assert!(read(&allow_stale, 7, answer(&format!("9 {source} 5 '' :0 [ ] free"))).is_ok());
     }
     assert!(read(&allow_stale, 7, answer("9 master 5 '' :0 [ ] free")).is_err());
     // More listed than there are; an entry without a ticket.
-    let inspect = Op::Inspect { key: key(), allow_stale: false };
+    let inspect = Op::Inspect(Inspect { key: key(), allow_stale: false });
     assert!(read(&inspect, 7, answer("9 primary 5 '' :0 [ x 9 ] free")).is_err());
     assert!(read(&inspect, 7, answer("9 primary 5 '' :2 [ x ] free")).is_err());
     assert!(read(&inspect, 7, answer("9 primary 5 '' :1 [ x 9 ] free")).is_ok());

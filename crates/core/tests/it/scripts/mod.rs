@@ -18,8 +18,8 @@ mod wire;
 use std::time::Duration;
 
 use tenure_core::{
-    FencingToken, Held, Holder, HolderLabel, LockKey, Next, Op, OtherLibraries, Policy, Release,
-    RenewRequest, Reply, Retention, Token, Ttl, TtlLeft,
+    FencingToken, ForceRelease, Held, Holder, HolderLabel, Inspect, LockKey, Next, Op,
+    OtherLibraries, Policy, Release, Released, RenewRequest, Reply, Retention, Token, Ttl, TtlLeft,
 };
 
 use crate::node::{Node, START_US, Seen};
@@ -147,11 +147,11 @@ fn release_under(number: Option<FencingToken>) -> Op {
 }
 
 fn force_release() -> Op {
-    Op::ForceRelease { key: lock(), token: ours(), policy: POLICY, any: false }
+    Op::ForceRelease(ForceRelease { key: lock(), token: ours(), policy: POLICY, any: false })
 }
 
 fn inspect() -> Op {
-    Op::Inspect { key: lock(), allow_stale: false }
+    Op::Inspect(Inspect { key: lock(), allow_stale: false })
 }
 
 fn number(number: u64) -> FencingToken {
@@ -160,7 +160,7 @@ fn number(number: u64) -> FencingToken {
 
 /// The lock is released, and nobody waits.
 fn released(release: Release) -> Reply {
-    Reply::Released { release, next: Next::Nobody }
+    Reply::Released(Released { release, next: Next::Nobody })
 }
 
 fn granted(n: u64) -> Reply {

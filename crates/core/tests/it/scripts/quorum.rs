@@ -1,7 +1,7 @@
 //! What scripts do only on several nodes: proposals, confirmations, a release with its number, the
 //! clock.
 
-use tenure_core::{Confirmation, FenceFault};
+use tenure_core::{Confirm, Confirmation, FenceFault};
 
 use super::*;
 
@@ -11,7 +11,13 @@ fn propose(ms: u64, n: u64) -> Op {
 }
 
 fn confirm(n: u64) -> Op {
-    Op::Confirm { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), number: number(n) }
+    Op::Confirm(Confirm {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        ttl: ttl(1_000),
+        number: number(n),
+    })
 }
 
 fn release_at(n: u64) -> Op {

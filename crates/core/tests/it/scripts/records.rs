@@ -1,7 +1,8 @@
 //! The record of a run: only the holder writes it, and anybody reads it.
 
 use tenure_core::{
-    FenceFault, JobRecord, NodeTime, RecordName, Recorded, RecordedCalendar, Table, wire,
+    FenceFault, JobRecord, NodeTime, ReadRecord, RecordName, Recorded, RecordedCalendar,
+    StoredRecord, Table, WriteRecord, wire,
 };
 use tenure_testkit::{Need, ServerKind, needs};
 
@@ -12,7 +13,7 @@ fn name() -> RecordName {
 }
 
 fn read(name: &RecordName) -> Op {
-    Op::ReadRecord { key: lock(), name: name.clone() }
+    Op::ReadRecord(ReadRecord { key: lock(), name: name.clone() })
 }
 
 fn record() -> JobRecord {
@@ -32,11 +33,18 @@ fn write(token: Token) -> Op {
 }
 
 fn write_as(token: Token, name: RecordName, record: JobRecord) -> Op {
-    Op::WriteRecord { key: lock(), token, name, record, keep: ttl(60_000), keep_last: ttl(90_000) }
+    Op::WriteRecord(WriteRecord {
+        key: lock(),
+        token,
+        name,
+        record,
+        keep: ttl(60_000),
+        keep_last: ttl(90_000),
+    })
 }
 
 fn found(record: Option<JobRecord>) -> Reply {
-    Reply::Record { record, wall_us: NOW }
+    Reply::Record(StoredRecord { record, wall_us: NOW })
 }
 
 /// Each op, and its reply.

@@ -1,5 +1,6 @@
 //! What the scripts and the server refuse, and that a refusal leaves nothing behind.
 
+use tenure_core::Confirm;
 use tenure_core::RenewalAnswer;
 use tenure_core::script::Call;
 
@@ -69,7 +70,7 @@ fn a_server_out_of_memory_grants_nothing_and_still_renews() {
         let kept = [token(&ours(), 2_000), fence(7, DAY + 2_000)];
         assert_eq!(node.read_keys(&[lock()]).0, kept, "{kind}: nothing is stolen by half");
 
-        assert!(matches!(node.ask(&release()), Ok(Reply::Released { .. })), "{kind}");
+        assert!(matches!(node.ask(&release()), Ok(Reply::Released(_))), "{kind}");
         let refused = node.ask(&acquire(1_000)).unwrap_err();
         assert!(refused.contains("OOM"), "{kind}: {refused}");
         let left = (vec![nothing(), fence(7, DAY + 2_000)], 1);
@@ -216,7 +217,13 @@ fn a_demoted_primary_confirms_no_lease() {
 
 /// Requests more than the last number of these tables.
 fn confirm() -> Op {
-    Op::Confirm { key: lock(), token: ours(), policy: POLICY, ttl: ttl(1_000), number: number(9) }
+    Op::Confirm(Confirm {
+        key: lock(),
+        token: ours(),
+        policy: POLICY,
+        ttl: ttl(1_000),
+        number: number(9),
+    })
 }
 
 /// The command of an op whose first TTL is replaced by this text.

@@ -1,6 +1,6 @@
 //! Releasing and inspecting a lock: `release`, forced or not, and `inspect`.
 
-use tenure_core::{FenceFault, Source};
+use tenure_core::{FenceFault, ForceRelease, Source};
 
 use super::*;
 
@@ -32,7 +32,8 @@ fn force_release_deletes_any_lock_and_leaves_data_alone_unless_asked() {
         let keys = [before, kept()];
         Case(name, keys.clone(), force_release(), released(Release::Other(holder)), keys)
     };
-    let any = || Op::ForceRelease { key: lock(), token: ours(), policy: POLICY, any: true };
+    let any =
+        || Op::ForceRelease(ForceRelease { key: lock(), token: ours(), policy: POLICY, any: true });
     check(&[
         row("ours", token(&theirs(), 500), force_release(), Release::Released(bob())),
         row("others", text("1", NO_END), force_release(), Release::Released(foreign(b"1"))),

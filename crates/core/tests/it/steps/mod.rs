@@ -14,8 +14,8 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    FencingToken, HolderLabel, LockKey, Op, OtherLibraries, Policy, RenewRequest, Retention, Token,
-    Ttl, wire,
+    Confirm, FencingToken, ForceRelease, HolderLabel, Inspect, LockKey, Op, OtherLibraries, Policy,
+    RenewRequest, Retention, Token, Ttl, wire,
 };
 
 pub(crate) use self::marker::MarkerStep;
@@ -170,11 +170,11 @@ impl Step {
 fn set_policy(op: &mut Op, new: Policy) {
     match op {
         Op::Acquire { policy, .. }
-        | Op::Confirm { policy, .. }
+        | Op::Confirm(Confirm { policy, .. })
         | Op::Release { policy, .. }
         | Op::Resume { policy, .. }
         | Op::Steal { policy, .. }
-        | Op::ForceRelease { policy, .. } => *policy = new,
+        | Op::ForceRelease(ForceRelease { policy, .. }) => *policy = new,
         Op::Renew(leases) => {
             leases.iter_mut().for_each(|it| it.retention = it.retention.and(Some(new.retention)));
         }
@@ -196,7 +196,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => (lock(), token(), ttl(), any::<bool>())
             .prop_map(|(key, token, ttl, any)| Op::Steal { key, token, policy: Policy::default(), ttl, any }),
         1 => queue::force_release(lock()),
-        1 => lock().prop_map(|key| Op::Inspect { key, allow_stale: false }),
+        1 => lock().prop_map(|key| Op::Inspect(Inspect { key, allow_stale: false })),
         1 => queue::poll(),
     ]
 }
@@ -214,12 +214,8 @@ fn confirm() -> impl Strategy<Value = Op> {
     let whose = prop_oneof![(lock(), token()), Just((key, by))];
     // No grant has the number 0.
     let number = number().prop_map(|number| FencingToken::new(number.get().max(1)).unwrap());
-    let confirm = (whose, ttl(), number).prop_map(|((key, token), ttl, number)| Op::Confirm {
-        key,
-        token,
-        policy: Policy::default(),
-        ttl,
-        number,
+    let confirm = (whose, ttl(), number).prop_map(|((key, token), ttl, number)| {
+        Op::Confirm(Confirm { key, token, policy: Policy::default(), ttl, number })
     });
     prop_oneof![9 => confirm, 1 => Just(Op::Clock)]
 }

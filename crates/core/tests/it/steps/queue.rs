@@ -6,7 +6,10 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
-use tenure_core::{Channel, CoolDown, Entry, LockKey, Op, Place, Policy, Poll, Token, Ttl, wire};
+use tenure_core::{
+    Channel, CoolDown, Entry, ForceRelease, Inspect, LockKey, Op, Place, Policy, Poll, Token, Ttl,
+    wire,
+};
 
 use super::{
     FIRST_TICKET, Listen, Move, OTHERS, Part, Scored, Step, TOMBSTONE_MS, TOMBSTONES, Write, locks,
@@ -50,7 +53,7 @@ pub(super) fn op() -> impl Strategy<Value = Step> {
             place: None,
         }),
         1 => force_release(lock()).boxed(),
-        1 => lock().prop_map(|key| Op::Inspect { key, allow_stale: false }),
+        1 => lock().prop_map(|key| Op::Inspect(Inspect { key, allow_stale: false })),
         1 => poll().boxed(),
     ];
     let again = prop_oneof![1 => join().boxed(), 1 => poll().boxed()];
@@ -58,11 +61,8 @@ pub(super) fn op() -> impl Strategy<Value = Step> {
 }
 
 pub(super) fn force_release(lock: impl Strategy<Value = LockKey>) -> impl Strategy<Value = Op> {
-    (lock, token(), any::<bool>()).prop_map(|(key, token, any)| Op::ForceRelease {
-        key,
-        token,
-        policy: Policy::default(),
-        any,
+    (lock, token(), any::<bool>()).prop_map(|(key, token, any)| {
+        Op::ForceRelease(ForceRelease { key, token, policy: Policy::default(), any })
     })
 }
 

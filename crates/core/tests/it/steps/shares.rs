@@ -7,7 +7,7 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    HolderLabel, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl, wire,
+    HolderLabel, Inspect, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl, wire,
 };
 
 use super::{Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
@@ -27,7 +27,7 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
         4 => renew().prop_map(Step::Ask).boxed(),
         3 => resume().prop_map(Step::Ask).boxed(),
         6 => of_writer().prop_map(Step::Ask).boxed(),
-        2 => Just(Step::Ask(Op::Inspect { key: lock(), allow_stale: false })),
+        2 => Just(Step::Ask(Op::Inspect(Inspect { key: lock(), allow_stale: false }))),
         5 => clock().prop_map(Step::Clock).boxed(),
         2 => prop_oneof![ended_shares(), waiting_readers()].boxed(),
         2 => foreign_queue.boxed(),

@@ -37,7 +37,7 @@ impl KeyState {
     }
 
     pub(in crate::engine) fn of_release(answer: &Result<Released, NodeError>) -> Self {
-        match answer.as_ref().map(|answer| &answer.result) {
+        match answer.as_ref().map(|answer| &answer.release) {
             Ok(Release::Released(_)) => Self::Ours,
             Ok(Release::Free) => Self::Gone,
             Ok(Release::Other(holder)) => Self::Other(holder.clone()),

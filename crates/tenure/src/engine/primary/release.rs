@@ -108,7 +108,7 @@ impl Releasing for PrimaryProtocol {
             if answer.next == Next::More {
                 primary.serve_queue(&release).await;
             }
-            Ok(answer.result)
+            Ok(answer.release)
         })
     }
 
@@ -117,7 +117,7 @@ impl Releasing for PrimaryProtocol {
         mut force: ops::ForceRelease,
     ) -> Answering<Result<Release, NodeErrors>> {
         force.policy = self.adapt(force.policy);
-        let undo = force.undo();
+        let undo = ops::Release::undoing(&force);
         let answer = self.node.ask(force, MAX_LIMIT);
         let primary = Rc::clone(self);
         Box::pin(async move {
@@ -127,7 +127,7 @@ impl Releasing for PrimaryProtocol {
                 Err(error) if error.may_be_applied() => primary.undo(undo, clock::now()),
                 Ok(_) | Err(_) => {}
             }
-            Ok(answer?.result)
+            Ok(answer?.release)
         })
     }
 
@@ -187,7 +187,7 @@ impl PrimaryProtocol {
             primary.remember(&pending.release, pending.until, moves);
             let has_waited = !pending.release.residue.entries.is_empty();
             let group = Release::Other(wire::holder(wire::SHARED.as_bytes()));
-            if has_waited && answer.result == group {
+            if has_waited && answer.release == group {
                 primary.admit_shares(&pending.release).await;
             }
             releases.outlast_old_connections(&mut pending).await;

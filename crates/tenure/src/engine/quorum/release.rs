@@ -116,7 +116,10 @@ impl Releasing for QuorumProtocol {
         Box::pin(async move {
             let answers = each(answers).await;
             let undos = protocol.voters.ids().zip(&answers).filter_map(|(node, answer)| {
-                answer.as_ref().is_err_and(NodeError::may_be_applied).then(|| (node, force.undo()))
+                answer
+                    .as_ref()
+                    .is_err_and(NodeError::may_be_applied)
+                    .then(|| (node, ops::Release::undoing(&force)))
             });
             protocol.undo(undos.collect(), clock::now());
             let merged = merge_forced(protocol.quorum(), &answers);
@@ -206,7 +209,7 @@ fn merge_releases(quorum: Quorum, answers: &Answers<Released>) -> Option<Release
     }
     match majority.verdict()? {
         Verdict::Ours => {
-            let mut results = answers.iter().flatten().map(|answer| &answer.result);
+            let mut results = answers.iter().flatten().map(|answer| &answer.release);
             results.rfind(|result| matches!(result, Release::Released(_))).cloned()
         }
         Verdict::Gone => Some(Release::Free),
@@ -225,7 +228,7 @@ fn merge_forced(quorum: Quorum, answers: &Answers<Released>) -> Option<Release> 
     let mut deleted = Vec::new();
     let mut left_alone = Vec::new();
     for answer in answers.iter().flatten() {
-        match answer.result.clone() {
+        match answer.release.clone() {
             Release::Released(holder) => deleted.push(holder),
             Release::Other(holder) => left_alone.push(holder),
             Release::Free | Release::AlreadyReleased => {}
@@ -248,7 +251,7 @@ mod tests {
     #[test]
     fn two_equal_replies_are_enough_and_one_is_not() {
         let is_certain = |results: &[Release]| {
-            let answer = |result| Ok(Released { result, next: Next::Nobody });
+            let answer = |release| Ok(Released { release, next: Next::Nobody });
             let answers: Vec<_> = results.iter().cloned().map(answer).collect();
             merge_releases(Quorum::new(3).unwrap(), &answers).is_some()
         };

@@ -55,7 +55,7 @@ impl Drop for ReleaseSubscription {
 mod tests {
     use std::{sync::Arc, time::Duration};
 
-    use tenure_core::{Op, Wait};
+    use tenure_core::{ForceRelease, Op, Wait};
 
     use super::*;
     use crate::{address::Address, node, runtime::task};
@@ -76,8 +76,12 @@ mod tests {
         let [holder, token] =
             ["0", "1"].map(|digit| format!("{}@h", digit.repeat(32)).parse().unwrap());
         let ttl = tenure_core::Ttl::new(LIMIT).unwrap();
-        let force =
-            Op::ForceRelease { key: key.clone(), token, policy: Default::default(), any: false };
+        let force = Op::ForceRelease(ForceRelease {
+            key: key.clone(),
+            token,
+            policy: Default::default(),
+            any: false,
+        });
         for op in
             [Op::Steal { key, token: holder, policy: Default::default(), ttl, any: false }, force]
         {

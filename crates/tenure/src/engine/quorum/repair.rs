@@ -170,7 +170,7 @@ impl QuorumProtocol {
                 token: entry.cell.token().clone(),
                 policy: entry.policy,
                 ttl: entry.lease.ttl(),
-                fencing_token,
+                number: fencing_token,
             })
         });
         let Some(confirm) = confirm.flatten() else { return };

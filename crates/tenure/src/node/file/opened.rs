@@ -4,7 +4,8 @@ use std::{cell::Cell, os::unix::net::UnixDatagram, path::PathBuf, sync::OnceLock
 
 use rusqlite::{Connection, TransactionBehavior};
 use tenure_core::{
-    Channel, Eligibility, Notification, Op, Poll, Recorded, RenewRequest, Reply, wire,
+    Channel, Confirm, Eligibility, ForceRelease, Inspect, Notification, Op, Poll, ReadRecord,
+    Recorded, RenewRequest, Reply, StoredRecord, WriteRecord, wire,
 };
 
 use super::{
@@ -150,7 +151,10 @@ impl Opened {
             (Op::Checked { op, .. }, Reply::Checked { reply, .. }) => {
                 self.sync_records(op, reply)?;
             }
-            (Op::ReadRecord { key, name }, Reply::Record { record, wall_us }) => {
+            (
+                Op::ReadRecord(ReadRecord { key, name }),
+                Reply::Record(StoredRecord { record, wall_us }),
+            ) => {
                 if let Some(kept) = self.synced.record(&wire::record_key(key, name), *wall_us)?
                     && record.as_ref().is_none_or(|record| kept.is_newer_than(record))
                 {
@@ -158,7 +162,7 @@ impl Opened {
                 }
             }
             (
-                Op::WriteRecord { key, name, record, keep, keep_last, .. },
+                Op::WriteRecord(WriteRecord { key, name, record, keep, keep_last, .. }),
                 Reply::Recorded(Recorded::Written),
             ) => {
                 let records = wire::records(key, name, record, *keep, *keep_last);
@@ -263,11 +267,11 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             (Reply::Polled(answers), Vec::new())
         }
         Op::Clock => (Reply::Clock { wall_us: at.wall_us }, Vec::new()),
-        Op::ReadRecord { key, name } => {
+        Op::ReadRecord(ReadRecord { key, name }) => {
             let reply = table.with(&wire::record_key(key, name), |row| row.read_record(at))?;
             (reply, Vec::new())
         }
-        Op::WriteRecord { key, token, name, record, keep, keep_last } => {
+        Op::WriteRecord(WriteRecord { key, token, name, record, keep, keep_last }) => {
             let recorded = table.with(key, |row| row.may_record(at, token))?;
             if recorded == Recorded::Written {
                 for (key, record, keep) in wire::records(key, name, record, *keep, *keep_last) {
@@ -276,7 +280,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             }
             (Reply::Recorded(recorded), Vec::new())
         }
-        Op::Inspect { key, .. } => table.with(key, |row| {
+        Op::Inspect(Inspect { key, .. }) => table.with(key, |row| {
             // Waiters that are gone must not be listed.
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));
             row.apply(at, table.present, op)
@@ -287,10 +291,10 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
         }
         Op::Acquire { key, .. }
         | Op::Resume { key, .. }
-        | Op::Confirm { key, .. }
+        | Op::Confirm(Confirm { key, .. })
         | Op::Steal { key, .. }
         | Op::Release { key, .. }
-        | Op::ForceRelease { key, .. } => {
+        | Op::ForceRelease(ForceRelease { key, .. }) => {
             table.with_grant(key, |row| row.apply(at, table.present, op))?
         }
     })

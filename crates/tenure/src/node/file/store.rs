@@ -100,7 +100,7 @@ impl Store {
                 let file = opened.file().clone();
                 let mut error = self.error(fault, &file);
                 // It is written before it is synced.
-                if matches!(op, Op::WriteRecord { .. }) {
+                if matches!(op, Op::WriteRecord(_)) {
                     error = error.maybe_applied();
                 }
                 return Err(match stopped {
@@ -188,10 +188,10 @@ fn unopened(name: &Arc<str>, why: Unopened) -> NodeError {
 pub(super) fn patience(op: &Op) -> Duration {
     match op {
         Op::Release { .. }
-        | Op::ForceRelease { .. }
-        | Op::Inspect { .. }
-        | Op::ReadRecord { .. }
-        | Op::WriteRecord { .. } => MAX_LOAD,
+        | Op::ForceRelease(_)
+        | Op::Inspect(_)
+        | Op::ReadRecord(_)
+        | Op::WriteRecord(_) => MAX_LOAD,
         _ => Duration::ZERO,
     }
 }

@@ -75,7 +75,7 @@ impl Drop for Turn {
 /// behind it would stay asleep.
 pub(super) fn pauses(op: &Op) -> Backoff {
     let longest = match op {
-        Op::Acquire { .. } | Op::Poll(_) | Op::Inspect { .. } | Op::Clock => MAX_PAUSE,
+        Op::Acquire { .. } | Op::Poll(_) | Op::Inspect(_) | Op::Clock => MAX_PAUSE,
         _ => MAX_URGENT_PAUSE,
     };
     Backoff::new(FIRST_PAUSE, longest)

@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use tenure_core::{LockKey, Op, Place, Reply, Timestamp, script::Batch};
+use tenure_core::{ForceRelease, Inspect, LockKey, Op, Place, Reply, Timestamp, script::Batch};
 
 use crate::{
     error::{NodeError, NodeErrorKind},
@@ -179,7 +179,7 @@ impl Request {
     pub(super) fn is_repeatable(&self) -> bool {
         !matches!(
             self.op.unchecked(),
-            Op::Acquire { .. } | Op::Steal { .. } | Op::Release { .. } | Op::ForceRelease { .. }
+            Op::Acquire { .. } | Op::Steal { .. } | Op::Release { .. } | Op::ForceRelease(_)
         )
     }
 
@@ -190,7 +190,7 @@ impl Request {
     }
 
     pub(super) fn accepts_replica(&self) -> bool {
-        matches!(self.op, Op::Inspect { allow_stale: true, .. })
+        matches!(self.op, Op::Inspect(Inspect { allow_stale: true, .. }))
     }
 
     /// Whether the op may be sent before the server has accepted `HELLO`. A release may only follow
@@ -202,7 +202,7 @@ impl Request {
     /// Whether an answer counts only if its server still has the lock. A release is over in any
     /// case, and a second one would report the lock as lost.
     pub(super) fn needs_owner(&self) -> bool {
-        !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease { .. })
+        !self.route.is_asking && !matches!(self.op, Op::Release { .. } | Op::ForceRelease(_))
     }
 
     pub(super) fn has_several_locks(&self) -> bool {
@@ -220,7 +220,7 @@ impl Request {
         match other.op.unchecked() {
             Op::Acquire { token, .. }
             | Op::Steal { token, .. }
-            | Op::ForceRelease { token, .. } => token == released,
+            | Op::ForceRelease(ForceRelease { token, .. }) => token == released,
             _ => false,
         }
     }

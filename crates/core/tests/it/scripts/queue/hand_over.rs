@@ -3,6 +3,7 @@
 use std::slice::from_ref;
 
 use super::*;
+use tenure_core::{ForceRelease, Released};
 
 /// Alice holds the lock, and others wait for it.
 fn held_by_alice(members: &[(u64, Vec<u8>)]) -> [Seen; 3] {
@@ -11,7 +12,7 @@ fn held_by_alice(members: &[(u64, Vec<u8>)]) -> [Seen; 3] {
 }
 
 fn handed_over(release: Release) -> Reply {
-    Reply::Released { release, next: Next::Waiter }
+    Reply::Released(Released { release, next: Next::Waiter })
 }
 
 /// Carol has the lock, and these clients wait.
@@ -118,7 +119,8 @@ fn a_lock_that_is_free_or_released_by_force_is_handed_over_too() {
         Case(name, before, op, handed_over(release), now_carols(&[]), notified())
     };
     let bobs = || token(&theirs(), 500);
-    let any = Op::ForceRelease { key: lock(), token: ours(), policy: POLICY, any: true };
+    let any =
+        Op::ForceRelease(ForceRelease { key: lock(), token: ours(), policy: POLICY, any: true });
     check(&[
         row("free: the lease has ended", nothing(), release(), Release::Free),
         row("free, by force", nothing(), force_release(), Release::Free),
@@ -145,7 +147,7 @@ fn a_thousand_dead_waiters_are_skipped_in_small_steps() {
         let crowd: Vec<_> = crowd.chain([waits(5_000, &carol(), live(1))]).collect();
 
         put(&mut node, &held_by_alice(&crowd));
-        let more = |release| Ok(Reply::Released { release, next: Next::More });
+        let more = |release| Ok(Reply::Released(Released { release, next: Next::More }));
         assert_eq!(node.ask(&release()), more(Release::Released(alice())), "{kind}");
         assert_eq!(node.read_keys(&[lock()]).0[0], nothing(), "{kind}: free already");
         for _ in 1..15 {

@@ -3,6 +3,7 @@
 use std::slice::from_ref;
 
 use super::*;
+use tenure_core::Released;
 
 /// Alice leaves. Her token may be in the queue in these forms.
 fn leave(entries: &[Entry], leave_tombstone: bool) -> Op {
@@ -21,7 +22,7 @@ fn leave(entries: &[Entry], leave_tombstone: bool) -> Op {
 fn a_waiter_that_leaves_is_removed_from_the_queue() {
     let bobs = token(&theirs(), 500);
     let keys = |queue| [bobs.clone(), fence(7, 5_000), queue];
-    let others = Reply::Released { release: Release::Other(bob()), next: Next::Nobody };
+    let others = Reply::Released(Released { release: Release::Other(bob()), next: Next::Nobody });
     let alice = |ticket, connection| waits(ticket, &ours(), live(connection));
     let carol = waits(6, &carol(), live(1));
     let row = |name, before: &[_], entries: &[_], after: Seen| {
@@ -77,7 +78,7 @@ fn a_waiter_that_leaves_does_not_hand_the_lock_to_itself() {
         "free, and the first leaves: the second is served",
         [nothing(), fence(7, 5_000), queue(&waiting, 70_000)],
         leave(&[entry(live(0))], false),
-        Reply::Released { release: Release::Free, next: Next::Waiter },
+        Reply::Released(Released { release: Release::Free, next: Next::Waiter }),
         [lock, number, nothing()],
         vec![grant(1, &carol())],
     )]);
@@ -85,7 +86,7 @@ fn a_waiter_that_leaves_does_not_hand_the_lock_to_itself() {
 
 #[test]
 fn a_tombstone_is_left_when_a_command_may_still_arrive() {
-    let others = Reply::Released { release: Release::Other(bob()), next: Next::Nobody };
+    let others = Reply::Released(Released { release: Release::Other(bob()), next: Next::Nobody });
     let grave = |age| tombstone(&carol(), age);
     let mine = || tombstone(&ours(), 0);
     let row = |name, before: Seen, after: Seen| {
@@ -121,7 +122,8 @@ fn a_tombstone_is_left_when_a_command_may_still_arrive() {
 
 #[test]
 fn a_second_release_reports_already_released() {
-    let already = Reply::Released { release: Release::AlreadyReleased, next: Next::Nobody };
+    let already =
+        Reply::Released(Released { release: Release::AlreadyReleased, next: Next::Nobody });
     let mine = |age| tombstone(&ours(), age);
     let given_up = |age| released_by(&ours(), age);
     let row = |name, leave_tombstone, at_key: Seen, before: &[_], after: &[_]| {
@@ -164,7 +166,7 @@ fn a_second_release_reports_already_released() {
         "nobody has it, and another waits",
         [nothing(), fence(7, 5_000), queue(&[waiting, mine(5), given_up(5)], 70_000)],
         leave(&[], false),
-        Reply::Released { release: Release::AlreadyReleased, next: Next::Waiter },
+        Reply::Released(Released { release: Release::AlreadyReleased, next: Next::Waiter }),
         [lock, number, queue(&both, 70_000)],
         vec![grant(1, &carol())],
     )]);

@@ -1,6 +1,6 @@
 //! The turns of other libraries, whose clients poll and have no place in the queue.
 
-use tenure_core::{Poll, PollAnswer};
+use tenure_core::{Poll, PollAnswer, Released};
 
 use super::*;
 use crate::steps::OTHERS;
@@ -38,7 +38,8 @@ fn a_hand_over_plans_their_first_turn_as_the_setting_says() {
     let carol_ = || waits(NOW - 20, &carol(), live(1));
     let row = |name, setting, before: &[_], after: Seen| {
         let before = [token(&ours(), 500), fence(7, 5_000), queue(before, 70_000)];
-        let reply = Reply::Released { release: Release::Released(alice()), next: Next::Waiter };
+        let reply =
+            Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter });
         let [lock, fence] = served(&carol());
         let op = with(setting, release());
         Case(name, before, op, reply, [lock, fence, after], vec![grant(1, &carol())])
@@ -72,7 +73,7 @@ fn a_queue_that_has_stayed_busy_pauses_for_libraries_that_it_has_never_seen() {
         "the release of any client",
         [token(&ours(), 500), fence(7, 5_000), queue(&[others(NOW - 9), carol_()], 70_000)],
         release(),
-        Reply::Released { release: Release::Released(alice()), next: Next::Others },
+        Reply::Released(Released { release: Release::Released(alice()), next: Next::Others }),
         [nothing(), fence(7, 5_000), queue(&[others(TURN), carol_()], EXTRA)],
         vec![Notification::SuccessorWatch {
             to: live(1),
@@ -148,7 +149,7 @@ fn in_their_turn_the_lock_stays_free_for_them() {
     };
     let row = |name, before: [Seen; 2], op, release, notifications| {
         let [lock, queue_] = before;
-        let reply = Reply::Released { release, next: Next::Others };
+        let reply = Reply::Released(Released { release, next: Next::Others });
         let after = [nothing(), fence(7, 5_000), queue(&[others(TURN), carol_(), seen(9)], EXTRA)];
         Case(name, [lock, fence(7, 5_000), queue_], op, reply, after, notifications)
     };
@@ -286,7 +287,8 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
         number: None,
     };
     let row = |name, before: &[_], after: Seen| {
-        let others = Reply::Released { release: Release::Other(bob()), next: Next::Nobody };
+        let others =
+            Reply::Released(Released { release: Release::Other(bob()), next: Next::Nobody });
         Case(name, keys(queue(before, 70_000)), leave(), others, keys(after), vec![])
     };
     let begun = others(NOW / 1_000 + 10);

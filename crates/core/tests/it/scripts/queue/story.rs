@@ -2,6 +2,7 @@
 //! over its own connection.
 
 use super::*;
+use tenure_core::Released;
 
 /// A client that requests the lock over the connection with its number.
 struct Person {
@@ -47,7 +48,8 @@ impl Person {
             cool_down: None,
             number: None,
         };
-        let Ok(Reply::Released { release: Release::Released(_), next }) = node.ask(&op) else {
+        let Ok(Reply::Released(Released { release: Release::Released(_), next })) = node.ask(&op)
+        else {
             panic!("not released");
         };
         next

@@ -1,6 +1,6 @@
 //! A queue on a server that is full, that forbids a command, or with other data at the queue's key.
 
-use tenure_core::{CoolDown, FenceFault, RenewRequest, RenewalAnswer, Share};
+use tenure_core::{CoolDown, FenceFault, Released, RenewRequest, RenewalAnswer, Share};
 use tenure_testkit::{Need, ServerKind, needs};
 
 use super::*;
@@ -19,7 +19,8 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
         put(&mut node, &before());
         assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
 
-        let handed = Reply::Released { release: Release::Released(alice()), next: Next::Waiter };
+        let handed =
+            Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter });
         assert_eq!(node.ask(&release()), Ok(handed), "{kind}");
         let [lock_, number] = served(&carol());
         let keys = vec![lock_, number, nothing()];
@@ -39,7 +40,7 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
             cool_down: None,
             number: None,
         };
-        assert!(matches!(node.ask(&op), Ok(Reply::Released { .. })), "{kind}");
+        assert!(matches!(node.ask(&op), Ok(Reply::Released(_))), "{kind}");
         let grave = queue(&[tombstone(&ours(), 0)], EXTRA);
         assert_eq!(node.read_all_keys(&[lock()]).0[2], grave, "{kind}");
     }
@@ -66,7 +67,8 @@ fn a_server_out_of_memory_renews_shares_and_hands_them_over() {
         let lease = RenewRequest { key: lock(), token: permit(&ours()), ttl, retention: None };
         let renewed = Reply::Renewed(vec![RenewalAnswer::Renewed]);
         assert_eq!(node.ask(&Op::Renew(vec![lease])), Ok(renewed), "{kind}");
-        let handed = Reply::Released { release: Release::Released(alice()), next: Next::Waiter };
+        let handed =
+            Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter });
         assert_eq!(node.ask(&of_share(release())), Ok(handed), "{kind}");
     }
 }
@@ -83,7 +85,7 @@ fn other_data_at_the_queues_key_does_not_prevent_a_cool_down() {
     if let Op::Release { cool_down, .. } = &mut op {
         *cool_down = Some(CoolDown { token: carol(), ms: 200 });
     }
-    assert!(matches!(node.ask(&op), Ok(Reply::Released { .. })));
+    assert!(matches!(node.ask(&op), Ok(Reply::Released(_))));
     assert_eq!(node.read_keys(&[lock()]).0[0], token(&carol(), 200));
 }
 
@@ -113,7 +115,7 @@ fn a_user_without_a_queue_command_can_still_release() {
             assert!(node.cmd(&["AUTH", "poor", "x"]).is_ok());
             let actual = node.ask(&release());
             assert!(node.cmd(&["AUTH", "default", "x"]).is_ok());
-            let expected = Reply::Released { release: Release::Released(alice()), next };
+            let expected = Reply::Released(Released { release: Release::Released(alice()), next });
             assert_eq!(actual, Ok(expected), "{kind}: {rule}");
             assert_eq!(node.read_all_keys(&[lock()]).0, after, "{kind}: {rule}");
         }
@@ -157,7 +159,8 @@ fn a_holder_that_has_waited_releases_in_spite_of_refusals() {
             assert!(node.cmd(&["AUTH", "poor", "x"]).is_ok());
             let actual = node.ask(&release_after_waiting());
             assert!(node.cmd(&["AUTH", "default", "x"]).is_ok());
-            let expected = Reply::Released { release: Release::Released(alice()), next: *next };
+            let expected =
+                Reply::Released(Released { release: Release::Released(alice()), next: *next });
             assert_eq!(actual, Ok(expected), "{kind}: {trouble:?}");
             assert_eq!(node.read_all_keys(&[lock()]).0, after, "{kind}: {trouble:?}");
         }

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use bytes::BytesMut;
 use tenure_core::{
-    Channel, HolderLabel, LockKey, Op, Poll, RenewRequest, Shown, Ttl,
+    Channel, Confirm, HolderLabel, Inspect, LockKey, Op, Poll, RenewRequest, Shown, Ttl,
     script::{self, Answer},
     topology::{Monitored, Opinion, Slot, SlotMap},
     wire,
@@ -76,16 +76,16 @@ fn ops() -> Vec<Op> {
     vec![
         acquire(None),
         acquire(number),
-        Op::Confirm {
+        Op::Confirm(Confirm {
             key: key(),
             token: token.clone(),
             policy: Default::default(),
             ttl,
             number: number.unwrap(),
-        },
+        }),
         Op::Clock,
-        Op::Inspect { key: key(), allow_stale: false },
-        Op::Inspect { key: key(), allow_stale: true },
+        Op::Inspect(Inspect { key: key(), allow_stale: false }),
+        Op::Inspect(Inspect { key: key(), allow_stale: true }),
         Op::Renew(vec![renewal; 4]),
         Op::Poll(vec![poll; 3]),
         Op::Resume { key: key(), token, policy: Default::default(), ttl },
