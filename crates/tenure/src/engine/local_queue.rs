@@ -81,6 +81,8 @@ struct State {
     independent: BTreeMap<u64, Rc<Member>>,
     /// The callers that wait for a shared entry, by arrival.
     local: BTreeMap<u64, Rc<Member>>,
+    /// Of the callers that have become local, and do not know that yet.
+    recalled: Vec<Waker>,
     /// Oldest first.
     entries: Vec<Rc<SharedEntry>>,
     latest: Option<Rc<Observation>>,
@@ -267,9 +269,9 @@ impl LocalQueue {
     }
 
     /// What answers a local caller at its deadline without a request. Only under overload.
-    pub(super) fn recent(&self) -> Option<Rc<Observation>> {
+    pub(super) fn recent(&self, deadline: Timestamp) -> Option<Rc<Observation>> {
         let latest = self.latest()?;
-        (self.is_overloaded() && clock::now().since(latest.at) < RECENT).then_some(latest)
+        (self.is_overloaded() && deadline.since(latest.at) < RECENT).then_some(latest)
     }
 
     /// Has a shared entry make the last try of a caller, which accepts a grant until `end`.
@@ -298,6 +300,10 @@ impl LocalQueue {
 
 /// For shared entries.
 impl LocalQueue {
+    pub(super) fn take_recalled(&self) -> Vec<Waker> {
+        std::mem::take(&mut self.state.borrow_mut().recalled)
+    }
+
     /// Adds a shared entry, if the local callers need another one.
     pub(super) fn next_entry(&self) -> Option<Rc<SharedEntry>> {
         let mut state = self.state.borrow_mut();
@@ -444,7 +450,7 @@ impl State {
         }
         while let Some((arrival, member)) = self.independent.pop_first() {
             member.is_local.set(true);
-            member.wake();
+            self.recalled.extend(member.waker.take());
             self.local.insert(arrival, member);
         }
     }
@@ -503,8 +509,8 @@ const MIN_OVERLOAD: Duration = Duration::from_secs(1);
 /// way, and give the client a useful part of a short queue.
 const ENTRIES: usize = 4;
 
-/// For shares: as many as can hold at once, up to this.
-const MAX_ENTRIES: usize = 256;
+/// For shares: as many as can hold at once, up to this. A server admits so many in 10 ms.
+const MAX_ENTRIES: usize = 64;
 
 /// In a shorter queue, a client's shared entries get at least an eighth of the grants.
 const LONG_QUEUE: u64 = 8 * ENTRIES as u64;

@@ -58,6 +58,8 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
     if !caller.is_local() {
         let result = tokio::select! {
             biased;
+            // Before a last try of its own, and again below, since an attempt may join the queue.
+            () = poll_fn(|cx| caller.poll_local(cx)) => None,
             result = until_settled(&protocol, &request, &caller) => Some(result),
             () = reply.closed() => return,
             () = protocol.context().closing.notified() => return,
@@ -158,7 +160,7 @@ impl<'a, P: Acquiring> Caller<'a, P> {
     ) -> Result<Acquired, AcquireError> {
         let timers = &self.protocol.context().timers;
         timers.sleep_until(self.deadline()).await;
-        if let Some(recent) = queue.recent() {
+        if let Some(recent) = queue.recent(self.deadline()) {
             return self.give_up(&recent);
         }
         let end = clock::now() + LAST_TRY;

@@ -3,7 +3,7 @@
 //! To the nodes, a shared entry is an ordinary waiter with its own token. It ends with its grant, so
 //! each hold has its own lock token and fencing token.
 
-use std::{rc::Rc, sync::Arc, time::Duration};
+use std::{rc::Rc, sync::Arc, task::Waker, time::Duration};
 
 use tenure_core::{Backoff, Held, Holder, Ticket, Timestamp, TtlLeft, wire};
 
@@ -21,17 +21,38 @@ use crate::{
         local_queue::{LocalQueue, SharedEntry},
     },
     platform::random,
+    runtime::calls::Calls,
 };
 
 /// Starts and withdraws entries, until the queue has as many as its local callers need.
 pub(super) fn adjust<P: Acquiring>(protocol: &Rc<P>, queue: &Rc<LocalQueue>) {
     let context = protocol.context();
+    wake_gradually(queue.take_recalled(), &context.calls);
     queue.withdraw_surplus(&context.releases);
     while let Some(entry) = queue.next_entry() {
         let applicant = ForQueue { protocol: Rc::clone(protocol), queue: Rc::clone(queue), entry };
         context.calls.spawn(applicant.acquire(context.acquiring.begin()));
     }
 }
+
+/// Ending thousands of acquisitions at once would keep the thread from its sockets for so long that
+/// requests time out.
+fn wake_gradually(mut wakers: Vec<Waker>, calls: &Calls) {
+    let later = wakers.split_off(wakers.len().min(WOKEN_AT_ONCE));
+    wakers.into_iter().for_each(Waker::wake);
+    if later.is_empty() {
+        return;
+    }
+    calls.spawn(async move {
+        for some in later.chunks(WOKEN_AT_ONCE) {
+            tokio::task::yield_now().await;
+            some.iter().for_each(Waker::wake_by_ref);
+        }
+    });
+}
+
+/// About a millisecond of work.
+const WOKEN_AT_ONCE: usize = 128;
 
 struct ForQueue<P> {
     protocol: Rc<P>,
@@ -106,6 +127,7 @@ impl<P: Acquiring> Applicant for ForQueue<P> {
         progress.report_to(&self.queue, self.protocol.has_queue(&self.queue.request.key));
         if has_attempted {
             self.queue.withdraw_if_racing(&self.entry);
+            adjust(&self.protocol, &self.queue);
         }
     }
 
