@@ -59,6 +59,10 @@ impl LockGuard {
         self.holding.cell()
     }
 
+    pub(crate) fn lease_id(&self) -> LeaseId {
+        self.holding.id()
+    }
+
     /// For a command that takes over the lease. The caller must keep a handle of the engine.
     pub(crate) fn into_holding(self) -> Holding {
         self.holding

@@ -30,7 +30,8 @@ impl Admission {
     /// Waits until the engine has room for the command.
     pub(super) fn admit(&self, command: &Command) -> impl Future<Output = Permit> + use<'_> {
         let limit = match command {
-            Command::Close { .. } => None,
+            // A record must be sent even if its caller is cancelled. Each needs a lease.
+            Command::Close { .. } | Command::WriteRecord { .. } => None,
             Command::Acquire { .. } | Command::Sleep { .. } | Command::Survey(_) => {
                 Some(&self.not_begun)
             }

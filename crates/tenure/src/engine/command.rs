@@ -49,7 +49,7 @@ pub(crate) enum Command {
     /// written within this time.
     ReadRecord { read: ops::ReadRecord, since: Option<Ttl>, reply: NodesReply<RecordRead> },
     /// Write the record of a job.
-    WriteRecord { write: Box<ops::WriteRecord>, reply: NodesReply<Recorded> },
+    WriteRecord { lease: LeaseId, write: Box<ops::WriteRecord>, reply: NodesReply<Recorded> },
     /// Ask each node whether it would grant locks with at most this TTL, or this lock if one is
     /// named. With a token, also acquire and release the lock at each node.
     Report {
@@ -76,6 +76,20 @@ pub(crate) enum Command {
     CheckLeases { reply: oneshot::Sender<()> },
     /// Write what is queued, then stop.
     Stop,
+}
+
+impl Command {
+    /// The lock that the command names, unless it names a lease.
+    pub(super) fn key(&self) -> Option<&LockKey> {
+        match self {
+            Self::Acquire { request, .. } => Some(&request.key),
+            Self::ReleaseByToken { release, .. } => Some(&release.key),
+            Self::ForceRelease { force, .. } => Some(&force.key),
+            Self::Inspect { inspect, .. } => Some(&inspect.key),
+            Self::ReadRecord { read, .. } => Some(&read.key),
+            _ => None,
+        }
+    }
 }
 
 /// Receives what the nodes have answered, or why that is not enough.

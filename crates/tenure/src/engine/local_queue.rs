@@ -371,9 +371,11 @@ impl LocalQueue {
         Some(self.state.borrow().first_waiting()?.began)
     }
 
-    /// Gives the result of an entry to the oldest caller that still waits. Without one, this returns
-    /// false and drops the result, which releases a lease.
-    pub(super) fn deliver(&self, mut result: Result<Acquired, AcquireError>) -> bool {
+    /// Gives the result of an entry to the oldest caller that still waits. Without one, returns it.
+    pub(super) fn deliver(
+        &self,
+        mut result: Result<Acquired, AcquireError>,
+    ) -> Option<Result<Acquired, AcquireError>> {
         let mut state = self.state.borrow_mut();
         while let Some(member) = state.first_waiting()
             && let Some(reply) = member.take_reply()
@@ -381,11 +383,11 @@ impl LocalQueue {
             state.local.remove(&member.arrival);
             member.wake();
             match reply.send(result) {
-                Ok(()) => return true,
+                Ok(()) => return None,
                 Err(unwanted) => result = unwanted,
             }
         }
-        false
+        Some(result)
     }
 
     /// Records that a local caller has got a lease. `excludes`: the state of the lock, if that

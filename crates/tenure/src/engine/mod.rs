@@ -46,6 +46,7 @@ mod primary;
 mod protocol;
 mod protocol_kind;
 mod quorum;
+mod recording;
 mod release;
 mod request;
 mod run_loop;

@@ -53,7 +53,9 @@ impl AcquireRequest {
     /// When the caller stops waiting for answers. A single try has no such time of its own.
     pub(super) fn answer_by(&self, waiting: &Waiting) -> Option<Timestamp> {
         match self.wait {
-            Wait::Within(budget) if !budget.is_zero() => self.deadline.or(Some(waiting.deadline())),
+            Wait::Within(budget) if !budget.is_zero() => {
+                self.deadline.or_else(|| Some(waiting.deadline()))
+            }
             _ => self.deadline,
         }
     }

@@ -1,6 +1,9 @@
 //! The loop that hands commands to the client's protocol.
+//!
+//! What one client does to one lock reaches the nodes in the order of the calls. So before each
+//! command, earlier calls send their first requests, and cancelled ones their undos.
 
-use std::{io, rc::Rc, time::Duration};
+use std::{io, pin::pin, rc::Rc, time::Duration};
 
 use tenure_core::{Recorded, Timestamp};
 use tokio::sync::oneshot;
@@ -11,9 +14,11 @@ use super::{
     context::EngineContext,
     exit::{EXIT_FLUSH, FLUSH_POLL},
     inbox::{Commands, Permit, WeakInbox},
-    limits::MAX_LIMIT,
+    lease::LeaseId,
+    limits::{LAST_TRY, MAX_LIMIT},
     ops,
     protocol::{Answering, Protocol},
+    recording::Recordings,
 };
 use crate::{
     address::Address,
@@ -43,12 +48,15 @@ pub(super) fn start<P: Protocol>(
     let nodes: Vec<_> = addresses.iter().map(open).collect();
     let addressed: Vec<_> = nodes.iter().map(|it| Rc::clone(&it.node)).zip(addresses).collect();
     let protocol = P::start(context, &addressed).ok_or(io::ErrorKind::AddrNotAvailable)?;
-    Ok(Box::pin(Rc::new(RunLoop { protocol, nodes }).run(commands)))
+    Ok(Box::pin(
+        Rc::new(RunLoop { protocol, nodes, recordings: Recordings::default() }).run(commands),
+    ))
 }
 
 struct RunLoop<P> {
     protocol: Rc<P>,
     nodes: Vec<OpenedNode>,
+    recordings: Recordings,
 }
 
 impl<P: Protocol> RunLoop<P> {
@@ -69,6 +77,18 @@ impl<P: Protocol> RunLoop<P> {
     }
 
     fn handle(self: &Rc<Self>, command: Command, permit: Permit) {
+        let context = self.context();
+        context.calls.run_ready();
+        if self.recordings.is_empty() {
+            self.execute(command, permit);
+        } else if let Some((command, permit)) =
+            self.recordings.admit(command, permit, &context.releases)
+        {
+            self.execute(command, permit);
+        }
+    }
+
+    fn execute(self: &Rc<Self>, command: Command, permit: Permit) {
         let protocol = &self.protocol;
         match command {
             Command::Acquire { request, reply } => acquire::begin(protocol, request, reply, permit),
@@ -77,10 +97,10 @@ impl<P: Protocol> RunLoop<P> {
             }
             Command::LimitHold { lease, end } => protocol.limit_hold(lease, end),
             Command::Extend { lease, ttl, reply } => {
-                answer(reply, permit, Rc::clone(protocol).extend(lease, ttl));
+                self.answer(reply, permit, Rc::clone(protocol).extend(lease, ttl));
             }
             Command::Revalidate { lease, reply } => {
-                answer(reply, permit, Rc::clone(protocol).revalidate(lease));
+                self.answer(reply, permit, Rc::clone(protocol).revalidate(lease));
             }
             // `_open` counts the release until the protocol does, or an exit could miss it.
             Command::Release { lease, reply, open: _open } => protocol.release(lease, reply),
@@ -97,8 +117,9 @@ impl<P: Protocol> RunLoop<P> {
             Command::ReadRecord { read, since, reply } => {
                 self.pass_on(reply, permit, protocol.read_record(read, since));
             }
-            Command::WriteRecord { write, reply } => {
-                self.pass_on(reply, permit, Rc::clone(self).write_record(*write));
+            Command::WriteRecord { lease, write, reply } => {
+                self.recordings.begin(lease, write.key.clone());
+                self.pass_on(reply, permit, Rc::clone(self).record(lease, *write));
             }
             Command::Report { key, max_ttl, trial, reply } => {
                 self.pass_on_reports(reply, permit, protocol.report(key, max_ttl, trial));
@@ -113,7 +134,7 @@ impl<P: Protocol> RunLoop<P> {
             Command::Sleep { until, reply } => self.sleep(until, reply),
             Command::Flush { reply } => {
                 let this = Rc::clone(self);
-                answer(reply, permit, async move { this.flush(|| this.is_written()).await });
+                self.answer(reply, permit, async move { this.flush(|| this.is_written()).await });
             }
             #[cfg(feature = "testing")]
             Command::SetFault(fault) => node::set_fault(fault),
@@ -121,7 +142,7 @@ impl<P: Protocol> RunLoop<P> {
             Command::CheckLeases { reply } => {
                 let protocol = Rc::clone(protocol);
                 let leases = protocol.all_leases();
-                answer(reply, permit, async move {
+                self.answer(reply, permit, async move {
                     for lease in leases {
                         _ = Rc::clone(&protocol).revalidate(lease).await;
                     }
@@ -135,6 +156,20 @@ impl<P: Protocol> RunLoop<P> {
         self.protocol.context()
     }
 
+    /// Sends the result of a call to a caller.
+    fn answer<T: 'static>(
+        &self,
+        reply: oneshot::Sender<T>,
+        permit: Permit,
+        result: impl Future<Output = T> + 'static,
+    ) {
+        self.context().calls.spawn(async move {
+            // Sending fails if the caller has stopped waiting; the servers' changes remain.
+            _ = reply.send(result.await);
+            drop(permit);
+        });
+    }
+
     /// Sends the nodes' answer to a caller, and records whether they were reached.
     fn pass_on<T: 'static>(
         &self,
@@ -143,7 +178,7 @@ impl<P: Protocol> RunLoop<P> {
         result: impl Future<Output = Result<T, NodeErrors>> + 'static,
     ) {
         let protocol = Rc::clone(&self.protocol);
-        answer(reply, permit, async move {
+        self.answer(reply, permit, async move {
             let result = result.await;
             let contact = &protocol.context().contact;
             match &result {
@@ -162,7 +197,7 @@ impl<P: Protocol> RunLoop<P> {
         reports: Answering<Vec<NodeReport>>,
     ) {
         let protocol = Rc::clone(&self.protocol);
-        answer(reply, permit, async move {
+        self.answer(reply, permit, async move {
             let reports = reports.await;
             let errors = reports.iter().filter_map(|report| report.trouble.as_ref());
             protocol.context().contact.record_errors(protocol.quorum(), errors);
@@ -184,6 +219,7 @@ impl<P: Protocol> RunLoop<P> {
 
     /// Ends all acquisitions and leases. Returns the number of releases without an answer.
     async fn close(self: &Rc<Self>, held: HeldLeases, commands: &mut Commands<Command>) -> usize {
+        self.recordings.drop_later_commands();
         self.context().end_acquisitions().await;
         // A caller may have stopped waiting just when it got the lock. Its release was queued after
         // `Close`.
@@ -203,9 +239,36 @@ impl<P: Protocol> RunLoop<P> {
         unanswered
     }
 
+    /// Writes a record, and then executes the commands that have waited for it. In an outage only the
+    /// release keeps waiting, since other calls have time limits.
+    async fn record(
+        self: Rc<Self>,
+        lease: LeaseId,
+        write: ops::WriteRecord,
+    ) -> Result<Recorded, NodeErrors> {
+        let execute_all = |commands: Vec<_>| {
+            commands.into_iter().for_each(|(command, permit)| self.execute(command, permit));
+        };
+        let mut writing = pin!(self.write_record(write));
+        let prompt = self.context().timers.timeout_at(clock::now() + LAST_TRY, &mut writing).await;
+        let answer = match prompt {
+            Some(answer) => answer,
+            None => {
+                execute_all(self.recordings.take_later(lease));
+                writing.await
+            }
+        };
+        let later = self.recordings.take_later(lease);
+        if let Some(release) = self.recordings.end(lease) {
+            self.execute(release.command, None);
+        }
+        execute_all(later);
+        answer
+    }
+
     /// Writes a record. Repeats the request while a server restarts: without the record, a job that
     /// succeeded would run again.
-    async fn write_record(self: Rc<Self>, write: ops::WriteRecord) -> Result<Recorded, NodeErrors> {
+    async fn write_record(&self, write: ops::WriteRecord) -> Result<Recorded, NodeErrors> {
         let end = clock::now() + MAX_LIMIT;
         loop {
             let answer = self.protocol.write_record(write.clone()).await;
@@ -245,19 +308,6 @@ impl<P: Protocol> RunLoop<P> {
     fn is_written(&self) -> bool {
         !self.context().releases.is_retrying() && self.nodes.iter().all(|it| it.node.is_drained())
     }
-}
-
-/// Sends the result of a task to a caller.
-fn answer<T: 'static>(
-    reply: oneshot::Sender<T>,
-    permit: Permit,
-    result: impl Future<Output = T> + 'static,
-) {
-    task::spawn(async move {
-        // Sending fails if the caller has stopped waiting; the servers' changes remain.
-        _ = reply.send(result.await);
-        drop(permit);
-    });
 }
 
 /// Between two requests to write a record.

@@ -5,11 +5,11 @@
 //! still has its own waker, so a cancellation or a time limit is noticed as soon as in a task.
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::{OnceCell, RefCell},
     future::poll_fn,
-    pin::Pin,
+    pin::{Pin, pin},
     rc::{Rc, Weak},
-    task::{Poll, Waker},
+    task::{Context, Poll, Waker},
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
@@ -26,7 +26,22 @@ pub(crate) struct Calls(Weak<Arrivals>);
 struct Arrivals {
     /// The futures that the task has not seen yet.
     calls: RefCell<Vec<Call>>,
-    task: Cell<Option<Waker>>,
+    running: RefCell<FuturesUnordered<Call>>,
+    task: OnceCell<Waker>,
+}
+
+impl Arrivals {
+    /// Polls the futures that were woken, in that order, and then the new ones.
+    fn poll(&self, task: &Waker) {
+        let mut running = self.running.borrow_mut();
+        let run = poll_fn(|cx| {
+            running.extend(self.calls.borrow_mut().drain(..));
+            while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
+            Poll::Ready(())
+        });
+        // The runtime's budget is meant for one future, and not for thousands.
+        _ = pin!(tokio::task::unconstrained(run)).poll(&mut Context::from_waker(task));
+    }
 }
 
 impl Calls {
@@ -34,25 +49,28 @@ impl Calls {
     pub(crate) fn start() -> Self {
         let arrivals = Rc::new(Arrivals::default());
         let calls = Self(Rc::downgrade(&arrivals));
-        let mut running = FuturesUnordered::new();
-        let run = poll_fn(move |cx| {
-            arrivals.task.set(Some(cx.waker().clone()));
-            running.extend(arrivals.calls.borrow_mut().drain(..));
-            // Polls those that were woken, in that order.
-            while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
+        task::spawn(poll_fn(move |cx| {
+            arrivals.poll(arrivals.task.get_or_init(|| cx.waker().clone()));
             Poll::Pending
-        });
-        // The runtime's budget is meant for one future, and not for thousands.
-        task::spawn(tokio::task::unconstrained(run));
+        }));
         calls
+    }
+
+    /// Runs the futures that are ready now, without waiting for the turn of their task. None of them
+    /// may call this.
+    pub(crate) fn run_ready(&self) {
+        if let Some(arrivals) = self.0.upgrade() {
+            // Without a waker, the task has its first turn still to come.
+            arrivals.poll(arrivals.task.get().unwrap_or_else(|| Waker::noop()));
+        }
     }
 
     /// Runs a future, after those that are ready now. A panic in it ends the engine.
     pub(crate) fn spawn(&self, future: impl Future<Output = ()> + 'static) {
         let Some(arrivals) = self.0.upgrade() else { return };
         arrivals.calls.borrow_mut().push(Box::pin(future));
-        if let Some(task) = arrivals.task.take() {
-            task.wake();
+        if let Some(task) = arrivals.task.get() {
+            task.wake_by_ref();
         }
     }
 }

@@ -7,9 +7,9 @@ use tenure_core::{FencingToken, LockKey, Policy, Quorum, Timestamp, Token, Waiti
 use super::decision::{Decision, Progress};
 use crate::{
     engine::{
-        command::Holding,
+        command::{Acquired, Holding},
         context::EngineContext,
-        lease::Leased,
+        lease::{LeaseId, Leased},
         request::{AcquireKind, AcquireRequest},
         window::{Priority, Window},
     },
@@ -31,6 +31,9 @@ pub(in crate::engine) trait Acquiring: 'static {
 
     /// The settings of a lock as these nodes need them.
     fn adapt(&self, policy: Policy) -> Policy;
+
+    /// Releases a lease that no caller has received.
+    fn give_back(self: &Rc<Self>, lease: LeaseId);
 
     /// Whether this client holds the lock. Examines every lease.
     fn holds(&self, key: &LockKey) -> bool;
@@ -97,6 +100,17 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
         Some(share) => wire::share_token(&token, share),
         None => token,
     })
+}
+
+/// Disposes of a result whose caller is gone. A dropped lease would send its release through the
+/// inbox, behind that caller's next call.
+pub(in crate::engine) fn discard(
+    protocol: &Rc<impl Acquiring>,
+    unwanted: Result<Acquired, AcquireError>,
+) {
+    if let Ok(Acquired::Yes(mut holding)) = unwanted {
+        protocol.give_back(holding.disarm());
+    }
 }
 
 /// Wraps a new lease for its guard.

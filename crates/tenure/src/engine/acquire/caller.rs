@@ -11,7 +11,7 @@ use std::{
 use tenure_core::{Held, Timestamp, Wait};
 
 use super::{
-    acquisition::Acquiring,
+    acquisition::{Acquiring, discard},
     attempts::{Applicant, until_settled},
     decision::Progress,
     shared_entry,
@@ -67,8 +67,10 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
         };
         if let Some(result) = result {
             caller.is_served.set(matches!(result, Ok(Acquired::Yes(_))));
-            // If the caller is gone, this drops the holding, which releases the lock.
-            return drop(reply.send(result));
+            if let Err(unwanted) = reply.send(result) {
+                discard(&protocol, unwanted);
+            }
+            return;
         }
     }
     let answer = caller.wait_locally(reply).await;

@@ -16,7 +16,7 @@ mod shared_entry;
 #[cfg(test)]
 pub(super) use self::caller::acquire;
 pub(super) use self::{
-    acquisition::{Acquiring, Acquisition, token_for},
+    acquisition::{Acquiring, Acquisition, discard, token_for},
     attempts::{Applicant, until_settled},
     caller::begin,
     decision::{Decision, Progress, Retry, must_ask_again},

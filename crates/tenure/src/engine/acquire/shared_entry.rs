@@ -8,7 +8,7 @@ use std::{rc::Rc, sync::Arc, task::Waker, time::Duration};
 use tenure_core::{Backoff, Held, Holder, Ticket, Timestamp, TtlLeft, wire};
 
 use super::{
-    acquisition::Acquiring,
+    acquisition::{Acquiring, discard},
     attempts::{Applicant, until_settled},
     decision::Progress,
 };
@@ -76,9 +76,9 @@ impl<P: Acquiring> ForQueue<P> {
             Ok(Acquired::Yes(holding)) => Some(Arc::clone(holding.cell())),
             _ => None,
         };
-        if queue.deliver(result)
-            && let Some(lease) = &lease
-        {
+        if let Some(unwanted) = queue.deliver(result) {
+            discard(protocol, unwanted);
+        } else if let Some(lease) = &lease {
             queue.record_grant(self.held_by(lease));
         }
         adjust(protocol, queue);

@@ -13,10 +13,11 @@ use crate::{
     engine::{
         acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
         context::EngineContext,
-        lease::{Grant, Leased},
+        lease::{Grant, LeaseId, Leased},
         limits::{self, Limit, LimitRule, MAX_LIMIT},
         local_queue::Join,
         ops::{self, AcquireAnswer, PendingAnswer, Recipient as _},
+        protocol::Releasing as _,
         release::Backlog,
         request::{AcquireRequest, ONE_ATTEMPT},
         window::{Priority, Window},
@@ -57,6 +58,10 @@ impl Acquiring for PrimaryProtocol {
             policy.other_libraries = OtherLibraries::Absent;
         }
         policy
+    }
+
+    fn give_back(self: &Rc<Self>, lease: LeaseId) {
+        self.release(lease, None);
     }
 
     fn holds(&self, key: &LockKey) -> bool {

@@ -11,7 +11,7 @@ use super::PrimaryProtocol;
 use crate::{
     clock,
     engine::{
-        acquire::{Acquiring as _, Applicant, token_for, until_settled},
+        acquire::{Acquiring as _, Applicant, discard, token_for, until_settled},
         command::{AcquireReply, Acquired, Holding},
         count::Counted,
         ops,
@@ -77,10 +77,12 @@ impl Downgrade {
             self.undo = None;
             self.primary.leases.limit_hold(reader.id(), self.max_hold_end);
         }
+        let primary = Rc::clone(&self.primary);
         // The undo is counted before the caller can end its process.
         drop(self);
-        // If the caller is gone, this drops the holding, which releases the lock.
-        drop(reply.send(result));
+        if let Err(unwanted) = reply.send(result) {
+            discard(&primary, unwanted);
+        }
     }
 
     /// Repeats the request for as long as the writer's lease would have been valid.

@@ -25,7 +25,7 @@ use crate::{
     engine::{
         acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
         context::EngineContext,
-        lease::{Grant, Leased},
+        lease::{Grant, LeaseId, Leased}, protocol::Releasing as _,
         limits::{LAST_TRY, Limit, LimitRule},
         ops,
         request::{AcquireRequest, ONE_ATTEMPT},
@@ -63,6 +63,10 @@ impl Acquiring for QuorumProtocol {
     fn adapt(&self, mut policy: Policy) -> Policy {
         policy.retention = policy.retention.for_votes();
         policy
+    }
+
+    fn give_back(self: &Rc<Self>, lease: LeaseId) {
+        self.release(lease, None);
     }
 
     fn holds(&self, key: &LockKey) -> bool {

@@ -72,7 +72,8 @@ impl Lock {
             keep_last: Ttl::new(KEEP_RUN).map_or(keep, |least| keep.max(least)),
         };
         let write = Box::new(write);
-        self.ask_nodes(guard.key(), |reply| Command::WriteRecord { write, reply }).await
+        let lease = guard.lease_id();
+        self.ask_nodes(guard.key(), |reply| Command::WriteRecord { lease, write, reply }).await
     }
 
     /// Takes the lock for a moment, to give the record of a run to the servers that lack it.

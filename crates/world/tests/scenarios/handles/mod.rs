@@ -1,5 +1,6 @@
 //! Sets, shares, elections, owners and jobs.
 
+mod call_order;
 mod downgrades;
 mod dropped;
 mod elections;

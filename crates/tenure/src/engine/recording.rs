@@ -1,0 +1,90 @@
+//! Keeps the release of a lease behind the record of its job.
+//!
+//! A server writes a record only for the holder of the lock. If the caller is cancelled meanwhile,
+//! its guard is dropped at once, but the record may have to be repeated, or use the connection that
+//! waits for replicas. So the release waits here for the record, and later commands for the lock
+//! wait for the release.
+
+use std::cell::RefCell;
+
+use foldhash::HashMap;
+use tenure_core::LockKey;
+
+use super::{
+    command::Command,
+    count::Counted,
+    inbox::Permit,
+    lease::LeaseId,
+    release::{ReleaseInProgress, Releases},
+};
+
+#[derive(Default)]
+pub(super) struct Recordings {
+    by_lease: RefCell<HashMap<LeaseId, Recording>>,
+    behind_release: RefCell<HashMap<LockKey, Vec<(Command, Permit)>>>,
+}
+
+struct Recording {
+    /// `None` once the record is late, and no longer delays other calls.
+    key: Option<LockKey>,
+    release: Option<DelayedRelease>,
+}
+
+pub(super) struct DelayedRelease {
+    pub(super) command: Command,
+    _delays_close: ReleaseInProgress,
+    _delays_stop: Counted,
+}
+
+impl Recordings {
+    pub(super) fn begin(&self, lease: LeaseId, key: LockKey) {
+        self.by_lease.borrow_mut().insert(lease, Recording { key: Some(key), release: None });
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_lease.borrow().is_empty()
+    }
+
+    /// Returns the command unless it must wait.
+    pub(super) fn admit(
+        &self,
+        command: Command,
+        permit: Permit,
+        releases: &Releases,
+    ) -> Option<(Command, Permit)> {
+        let mut behind_release = self.behind_release.borrow_mut();
+        if let Command::Release { lease, .. } = &command
+            && let Some(recording) = self.by_lease.borrow_mut().get_mut(lease)
+        {
+            if let Some(key) = &recording.key {
+                behind_release.entry(key.clone()).or_default();
+            }
+            recording.release = Some(DelayedRelease {
+                command,
+                _delays_close: releases.begin(),
+                _delays_stop: releases.begin_retrying(),
+            });
+            return None;
+        }
+        let Some(waiting) = command.key().and_then(|key| behind_release.get_mut(key)) else {
+            return Some((command, permit));
+        };
+        waiting.push((command, permit));
+        None
+    }
+
+    /// Returns the commands that wait for this lease's release, and delays no further ones.
+    pub(super) fn take_later(&self, lease: LeaseId) -> Vec<(Command, Permit)> {
+        let key = self.by_lease.borrow_mut().get_mut(&lease).and_then(|it| it.key.take());
+        key.and_then(|key| self.behind_release.borrow_mut().remove(&key)).unwrap_or_default()
+    }
+
+    pub(super) fn end(&self, lease: LeaseId) -> Option<DelayedRelease> {
+        self.by_lease.borrow_mut().remove(&lease)?.release
+    }
+
+    /// Their callers get `EngineStopped`.
+    pub(super) fn drop_later_commands(&self) {
+        self.behind_release.take();
+    }
+}
