@@ -8,7 +8,10 @@ use std::{
 use tenure_core::{MARKER_KEY, MarkerCheck, MarkerFound, MarkerMode};
 
 use super::{Client, Cluster, Proxy, Route, SentinelGroup, Server};
-use crate::{ProxyKind, World};
+use crate::{
+    ProxyKind, World,
+    network::{Address, Peer},
+};
 
 /// Independent servers that vote. It dereferences to them.
 #[derive(Clone, Debug)]
@@ -124,6 +127,8 @@ pub struct Deployment {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Parts {
+    /// One address, with the first server that had it.
+    Address(Address, Server),
     /// Each of them has every lock.
     Servers(Vec<Server>),
     Proxy(Proxy),
@@ -148,7 +153,8 @@ impl World {
                 if setup == Setup::OldProtocol {
                     server.remove_command("hello");
                 }
-                (server.url(), Parts::Servers(vec![server]))
+                let address = server.state().address.clone();
+                (server.url(), Parts::Address(address, server))
             }
             Setup::Proxy => {
                 let proxy = self.proxy(ProxyKind::Twemproxy, &[(); 3].map(|()| self.server()));
@@ -190,6 +196,12 @@ impl Deployment {
     #[must_use]
     pub fn servers_of(&self, key: impl AsRef<[u8]>) -> Vec<Server> {
         match &self.parts {
+            Parts::Address(address, first) => {
+                match first.world.network.borrow().listeners.get(address) {
+                    Some(Peer::Server(id)) => vec![Server::of(&first.world, *id)],
+                    _ => vec![first.clone()],
+                }
+            }
             Parts::Servers(servers) => servers.clone(),
             Parts::Proxy(proxy) => vec![proxy.server_of(key)],
             Parts::Cluster(cluster) => vec![cluster.primary_of(key)],

@@ -73,7 +73,7 @@ impl fmt::Display for Address {
 #[derive(Debug)]
 pub(crate) struct Network {
     pub(crate) agenda: Agenda,
-    latency: Latency,
+    pub(crate) latency: Latency,
     /// Where new connections to each address lead.
     pub(crate) listeners: BTreeMap<Address, Peer>,
     /// All connections, including closed ones.

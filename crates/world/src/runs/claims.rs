@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use tenure::{Lease, Token};
+use tenure::{Lease, LossReason, Token};
 use tenure_core::Share;
 
 use super::breach::Breach;
@@ -11,6 +11,10 @@ use super::breach::Breach;
 #[derive(Debug, Default)]
 pub(super) struct Claims {
     pub(super) all: Vec<Claim>,
+    /// The leases that were lost, by their index in `all`.
+    pub(super) lost: Vec<(usize, LossReason)>,
+    /// The longest time that a caller has waited for the result of a release.
+    pub(super) longest_release: Duration,
     /// A client knows that one of its keys may remain until its TTL ends.
     pub(super) may_stay: bool,
     /// A release has gone to a quorum only once, so a minority of its servers may keep the key.

@@ -1,7 +1,7 @@
 //! Plans in which two features meet, which holds and faults at random would rarely produce.
 
 use super::{
-    crowds,
+    crowds, minority,
     plan::{
         ClientPlan, FREE_MS, HoldEnd, Plan, PlannedFault, PlannedFaultKind, PlannedHold, fault,
     },
@@ -22,6 +22,8 @@ impl Plan {
             7 | 57 => jobs_together(seed, draw),
             5 | 8 | 15 | 18 | 55 | 58 => jobs_under_faults(seed, draw),
             9 | 19 | 29 | 39 | 59 | 69 | 79 | 89 => sharing::shares_under_faults(seed, draw),
+            21 | 31 | 41 => minority::long_holds(seed, draw),
+            22 | 42 => minority::brief_holds(seed, draw),
             45 => crowds::crowd(seed, draw),
             47 => crowds::crowd_under_faults(seed, draw),
             49 => sharing::stopped_shares(seed, draw),

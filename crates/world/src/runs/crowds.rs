@@ -22,7 +22,9 @@ pub(super) fn crowd(seed: u64, draw: &mut Draw) -> Plan {
     let mut clients: Vec<_> = (0..hosts).map(|_| host(draw)).collect();
     let patient = PlannedHold { pause_ms: draw.between_ms(1, 2_000), ..PlannedHold::BRIEF };
     clients.push(ClientPlan::once(1, patient));
-    Plan { cost_us: draw.between_ms(150, 300), ..Plan::calm(seed, servers, clients, draw) }
+    // The scripts of shares call twice as many commands.
+    let cost_us = draw.between_ms(150, 300) / if shares == [None; 2] { 1 } else { 2 };
+    Plan { cost_us, ..Plan::calm(seed, servers, clients, draw) }
 }
 
 /// The same under faults at random.

@@ -47,6 +47,9 @@ impl Targets {
                 sleep(ms(length)).await;
                 servers[server].thaw();
             }
+            PlannedFaultKind::Impair { server, impairment, ms: length } => {
+                impairment.afflict(&servers[server], length).await;
+            }
             PlannedFaultKind::StepClock { server, ms: step } => servers[server].step_clock_ms(step),
             PlannedFaultKind::Pause { client, ms: length } => {
                 clients[client].stop();

@@ -1,6 +1,7 @@
 //! What operators and ordinary failures do to a deployment.
 
-use crate::{Setup, Trouble, random::Draw};
+use super::impairment::Impairment;
+use crate::{Setup, random::Draw};
 
 /// A deployment, and what is done to it.
 #[derive(Clone, Debug)]
@@ -11,6 +12,17 @@ pub(super) struct Maintenance {
     /// The lag of each server, for writes and for news.
     pub(super) lag_ms: u64,
     pub(super) steps: Vec<Step>,
+    pub(super) standby: Standby,
+}
+
+/// What clients do from before the first procedure until after the last, besides their holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standby {
+    Idle,
+    /// One holds a lock.
+    Holding,
+    /// One holds a lock, and another waits for it.
+    Waiting,
 }
 
 /// A procedure, for the servers of one lock.
@@ -45,10 +57,14 @@ pub(super) enum Procedure {
     Freeze {
         ms: u64,
     },
-    Refuse {
-        trouble: Trouble,
+    Impair {
+        impairment: Impairment,
         ms: u64,
+        /// The connections end at its beginning, so that new ones meet it in their handshakes.
+        kills_clients: bool,
     },
+    /// `FAILOVER` behind one address. The old primary keeps its connections.
+    Demote,
     KillClients,
     /// The next reply to each client is lost, with its connection.
     LoseReplies,
@@ -86,19 +102,20 @@ pub(super) enum Procedure {
 
 impl Procedure {
     pub(super) fn draw(draw: &mut Draw, setup: Setup) -> Self {
-        let trouble = draw.one_of(&[
-            Trouble::Busy,
-            Trouble::OutOfMemory,
-            Trouble::CannotSave,
-            Trouble::NoReplicas,
-        ]);
+        if draw.chance(35) {
+            let impairment = Impairment::draw(draw);
+            let ms = draw.between_ms(50, 4_000);
+            return Self::Impair { impairment, ms, kills_clients: draw.chance(50) };
+        }
         let mut choices = vec![
             Self::Restart { down_ms: draw.spread(4_000) },
             Self::Freeze { ms: draw.spread(6_000) },
-            Self::Refuse { trouble, ms: draw.spread(4_000) },
             Self::KillClients,
             Self::LoseReplies,
         ];
+        if matches!(setup, Setup::Server | Setup::OldProtocol) {
+            choices.extend([Self::Demote; 2]);
+        }
         let is_by_sentinels = matches!(setup, Setup::Sentinel | Setup::AcknowledgedSentinel);
         let is_cluster = matches!(setup, Setup::Cluster | Setup::AcknowledgedCluster);
         if is_by_sentinels || is_cluster {

@@ -1,9 +1,10 @@
 //! Random runs: callers, faults and administration that follow from a seed.
 //!
 //! The network delays, cuts, drops and delivers late. Servers stop, restart with or without their
-//! data, and have their clocks stepped. Clients are stopped and killed, and callers give up at any
-//! time. In other plans, an operator works on a cluster, sentinels or a proxy (`operated.rs`), or
-//! a crowd overloads a lock (`crowds.rs`).
+//! data, refuse commands, slow down, and have their clocks stepped. Clients are stopped and killed,
+//! and callers give up at any time. In other plans, an operator works on the servers
+//! (`operated.rs`), a crowd overloads a lock (`crowds.rs`), or a minority of a quorum fails
+//! (`minority.rs`).
 //!
 //! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
@@ -14,14 +15,17 @@ mod claims;
 mod crossings;
 mod crowds;
 mod faults;
+mod impairment;
 mod invariants;
 mod leftovers;
 mod maintenance;
 mod meeting;
+mod minority;
 mod operated;
 mod operator;
 mod plan;
 mod program;
+mod recovery;
 mod run;
 mod sharing;
 mod shrink;

@@ -2,17 +2,17 @@
 //! drop their futures at any await.
 //!
 //! Each procedure leaves the deployment healthy. After the last one, the callers must finish, no
-//! key may remain, and the first try of each client must get a free lock.
+//! key may remain, and each client must work as well as a new one (`recovery.rs`).
 
 use super::{
-    maintenance::{Maintenance, Procedure, Step},
+    maintenance::{Maintenance, Procedure, Standby, Step},
     plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
     sharing,
 };
 use crate::{Setup, random::Draw};
 
 /// A key that outlives its guard blocks its lock for longer than any plan permits.
-const LONG_TTL_MS: u64 = 600_000;
+pub(super) const LONG_TTL_MS: u64 = 600_000;
 
 impl Plan {
     /// Draws a plan with an operator.
@@ -21,6 +21,8 @@ impl Plan {
         let draw = &mut Draw::new(seed);
         let setup = draw.one_of(&[
             Setup::Server,
+            Setup::Server,
+            Setup::OldProtocol,
             Setup::Quorum(3),
             Setup::Proxy,
             Setup::Cluster,
@@ -41,6 +43,12 @@ impl Plan {
             has_one_seed: draw.chance(30),
             lag_ms: if draw.chance(50) { draw.spread(300) } else { 0 },
             steps: (0..draw.between(1, 3)).map(|_| step(draw)).collect(),
+            standby: draw.one_of(&[
+                Standby::Idle,
+                Standby::Idle,
+                Standby::Holding,
+                Standby::Waiting,
+            ]),
         };
         let ttl_ms = draw.one_of(&[3_000, 10_000, LONG_TTL_MS]);
         let client = |draw: &mut Draw| ClientPlan {

@@ -9,10 +9,15 @@ use super::{
     maintenance::{Maintenance, Procedure, Step},
     plan::Plan,
     program::key_name,
+    recovery::Examination,
 };
-use crate::{Client, Cluster, Deployment, SentinelGroup, Server, Trouble, handles::Parts, now};
+use crate::{
+    Client, Cluster, Deployment, SentinelGroup, Server, Setup, Trouble, handles::Parts,
+    network::Latency, now, world::WorldState,
+};
 
 pub(super) struct Operator {
+    pub(super) world: Rc<WorldState>,
     pub(super) deployment: Deployment,
     /// Another cluster, whose nodes get the addresses of dead ones.
     pub(super) stranger: Option<Cluster>,
@@ -26,6 +31,12 @@ async fn sleep(ms: u64) {
 
 impl Operator {
     pub(super) async fn run(self, plan: Plan, maintenance: Maintenance) {
+        let examination = Examination {
+            deployment: &self.deployment,
+            clients: &self.clients,
+            key: maintenance.steps.last().map_or(0, |step| step.key),
+        };
+        let witness = examination.prepare(maintenance.standby).await;
         // The clients meet their servers first.
         sleep(1_000).await;
         for Step { pause_ms, key, procedure } in maintenance.steps {
@@ -42,9 +53,12 @@ impl Operator {
             }
             sleep(500).await;
         }
+        self.calm_down();
         sleep(IDLE_MS).await;
         self.check_keys();
-        self.probe().await;
+        if let Err(breach) = examination.run(witness).await {
+            self.claims.borrow_mut().noticed.get_or_insert(breach);
+        }
         self.claims.borrow_mut().may_close = true;
     }
 
@@ -61,23 +75,11 @@ impl Operator {
         }
     }
 
-    /// The first try of each idle client must get a free lock, from the server that has its slot.
-    async fn probe(&self) {
-        for (index, client) in self.clients.iter().enumerate() {
-            for key in [0, 1].map(|key| format!("{{{}}}probe{index}", key_name(key))) {
-                let words = match client.lock(&key).try_acquire().await {
-                    Ok(Some(_))
-                        if self.deployment.servers_of(&key).iter().any(|it| it.exists(&key)) =>
-                    {
-                        continue;
-                    }
-                    Ok(Some(_)) => "it got the lock from the wrong server".to_owned(),
-                    Ok(None) => "it found the lock held".to_owned(),
-                    Err(error) => error.to_string(),
-                };
-                let words = format!("client{index} has tried {key} at healthy servers: {words}");
-                self.claims.borrow_mut().notice(RECOVERY, words);
-            }
+    /// Ends slow packets and the lag of replicas, so that delays measure the clients.
+    fn calm_down(&self) {
+        self.world.network.borrow_mut().latency = Latency::Even;
+        for server in &mut self.world.datacenter.borrow_mut().servers {
+            server.settings.lag = 0;
         }
     }
 
@@ -97,10 +99,18 @@ impl Operator {
                 sleep(ms).await;
                 primary.thaw();
             }
-            (Procedure::Refuse { trouble, ms }, _) => {
-                primary.set_trouble(Some(trouble));
-                sleep(ms).await;
-                primary.set_trouble(None);
+            (Procedure::Impair { impairment, ms, kills_clients }, _) => {
+                if kills_clients {
+                    primary.kill_clients();
+                }
+                impairment.afflict(&primary, ms).await;
+            }
+            (Procedure::Demote, _) => {
+                let successor = primary.add_replica();
+                if self.deployment.setup() == Setup::OldProtocol {
+                    successor.remove_command("hello");
+                }
+                primary.fail_over_to(&successor);
             }
             (Procedure::KillClients, _) => primary.kill_clients(),
             (Procedure::LoseReplies, _) => {
@@ -253,7 +263,7 @@ async fn replace_dead(cluster: &Cluster, dead: &Server, successor: &Server) {
     _ = cluster.add_replica(successor);
 }
 
-/// How long the clients are idle before they are probed. It is longer than their short TTLs.
+/// How long the clients are idle before they are examined. It is longer than their short TTLs.
 const IDLE_MS: u64 = 12_000;
 
 /// Each half of the replacement of a shard.

@@ -2,7 +2,10 @@
 
 use tenure_core::Share;
 
-use super::maintenance::Maintenance;
+use super::{
+    impairment::Impairment,
+    maintenance::{Maintenance, Procedure},
+};
 use crate::random::Draw;
 
 /// The plan of one run. Times are in milliseconds since its beginning.
@@ -22,6 +25,8 @@ pub struct Plan {
     pub(super) maintenance: Option<Maintenance>,
     /// The time that a server takes for a command. Only plans with a crowd have any.
     pub(super) cost_us: u64,
+    /// The faults hit only a minority of a quorum's servers, and no client or network.
+    pub(super) has_healthy_majority: bool,
     /// When all clients must have finished.
     pub(super) end_ms: u64,
 }
@@ -156,6 +161,11 @@ pub(super) enum PlannedFaultKind {
         server: usize,
         ms: u64,
     },
+    Impair {
+        server: usize,
+        impairment: Impairment,
+        ms: u64,
+    },
     StepClock {
         server: usize,
         ms: i64,
@@ -174,6 +184,23 @@ pub(super) enum PlannedFaultKind {
         key: usize,
         ttl_ms: u64,
     },
+}
+
+impl PlannedFaultKind {
+    /// The server that may not answer because of it.
+    pub(super) const fn hinders(self) -> Option<usize> {
+        match self {
+            Self::Cut { server, .. }
+            | Self::Silence { server, .. }
+            | Self::Restart { server, .. }
+            | Self::Freeze { server, .. }
+            | Self::Impair { server, .. } => Some(server),
+            Self::StepClock { .. }
+            | Self::Pause { .. }
+            | Self::Crash { .. }
+            | Self::Foreign { .. } => None,
+        }
+    }
 }
 
 /// When the holder of [`Plan::stopped_crowd`] leaves the lock.
@@ -215,6 +242,7 @@ impl Plan {
             faults,
             maintenance: None,
             cost_us: 0,
+            has_healthy_majority: false,
             end_ms,
         }
     }
@@ -236,6 +264,7 @@ impl Plan {
             faults: Vec::new(),
             maintenance: None,
             cost_us: 0,
+            has_healthy_majority: false,
             end_ms: Self::LATEST_END_MS,
         }
     }
@@ -303,6 +332,19 @@ impl Plan {
             }
         }
         smaller
+    }
+
+    /// The impairments among its faults and its procedures.
+    pub(super) fn impairments(&self) -> impl Iterator<Item = Impairment> {
+        let of_faults = self.faults.iter().filter_map(|fault| match fault.kind {
+            PlannedFaultKind::Impair { impairment, .. } => Some(impairment),
+            _ => None,
+        });
+        let steps = self.maintenance.iter().flat_map(|it| &it.steps);
+        of_faults.chain(steps.filter_map(|step| match step.procedure {
+            Procedure::Impair { impairment, .. } => Some(impairment),
+            _ => None,
+        }))
     }
 
     /// Whether more callers want a lock than it can serve, each for a short time.
@@ -390,6 +432,7 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Plan {
         faults,
         maintenance: None,
         cost_us: 0,
+        has_healthy_majority: false,
         end_ms,
     }
 }
@@ -416,6 +459,7 @@ pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Plan {
         faults: vec![PlannedFault { at_ms, kind: PlannedFaultKind::Pause { client: 1, ms } }],
         maintenance: None,
         cost_us: 0,
+        has_healthy_majority: false,
         end_ms: at_ms + ms + 2_000,
     }
 }
@@ -460,7 +504,12 @@ pub(super) fn fault(
     let client = draw.below(clients);
     let server = draw.below(servers);
     let kind = match draw.below(100) {
-        0..30 => PlannedFaultKind::Cut { client, server, late_ms: draw.spread(20_000) },
+        0..10 => PlannedFaultKind::Impair {
+            server,
+            impairment: Impairment::draw(draw),
+            ms: draw.spread(4_000),
+        },
+        10..30 => PlannedFaultKind::Cut { client, server, late_ms: draw.spread(20_000) },
         30..45 => PlannedFaultKind::Silence { client, server, ms: draw.spread(4_000) },
         45..60 => PlannedFaultKind::Restart {
             server,

@@ -3,8 +3,8 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use tenure::{
-    AcquireError, Client, Lease, Lock, LockGuard, LockOptions, LockSetGuard, LossReason, Once,
-    Owner, Period, ReleaseError, Renewal, Wait,
+    AcquireError, Client, Lease, Lock, LockGuard, LockOptions, LockSetGuard, LossReason,
+    NodeErrorKind, Once, Owner, Period, ReleaseError, Renewal, Wait,
 };
 use tenure_core::Share;
 use tokio::task::JoinSet;
@@ -35,6 +35,12 @@ pub(super) fn key_name(key: usize) -> String {
     format!("job{key}")
 }
 
+/// Whether the user lacks a permission. That ends even an unlimited wait (SAFETY 5.5).
+pub(super) fn is_denial(error: &AcquireError) -> bool {
+    let AcquireError::NoQuorum(unavailable) = error else { return false };
+    unavailable.failed.iter().any(|it| it.kind() == NodeErrorKind::NoPermission)
+}
+
 fn options(hold: &PlannedHold) -> LockOptions {
     let ms = Duration::from_millis;
     let wait = hold.wait_ms.map_or(Wait::Forever, |wait| Wait::Within(ms(wait)));
@@ -50,7 +56,7 @@ fn options(hold: &PlannedHold) -> LockOptions {
 impl ClientProgram {
     /// Holds all planned locks, and closes the client.
     pub(super) async fn run(self: Rc<Self>, plan: ClientPlan) {
-        if self.must_be_patient {
+        if self.must_be_patient && !self.claims.borrow().may_close {
             // A client that begins after its only seed has died could find no other server.
             _ = self.client.lock(key_name(0)).inspect().await;
         }
@@ -128,7 +134,7 @@ impl ClientProgram {
         self.claims.borrow_mut().end_wait();
         match acquired {
             Some(Ok(guard)) => return Some(guard),
-            Some(Err(error)) if self.must_be_patient && hold.wait_ms.is_none() => {
+            Some(Err(error)) if hold.wait_ms.is_none() && self.must_outlast(&error) => {
                 let words = format!("an unlimited wait of client{} has ended: {error}", self.index);
                 self.log(|| words.clone());
                 self.claims.borrow_mut().impatient.get_or_insert(words);
@@ -137,6 +143,11 @@ impl ClientProgram {
             None => self.log(|| "gives up".to_owned()),
         }
         None
+    }
+
+    /// In such plans, only a minority of a quorum denies a command.
+    fn must_outlast(&self, error: &AcquireError) -> bool {
+        self.must_be_patient && (self.has_quorum || !is_denial(error))
     }
 
     async fn held_set(&self, hold: &PlannedHold, guard: LockSetGuard, began: u64) {
@@ -220,6 +231,7 @@ impl ClientProgram {
         match (loss, hold.end) {
             (Some(reason), _) => {
                 self.log(|| format!("has lost it: {reason}"));
+                self.claims.borrow_mut().lost.push((claim, reason));
                 drop(guard);
             }
             (None, HoldEnd::Drop) => drop(guard),
@@ -271,7 +283,10 @@ impl ClientProgram {
 
     async fn released(&self, hold: &PlannedHold, guard: LockGuard) {
         self.log(|| "releases".to_owned());
+        let began = crate::now();
         let released = unless_dropped(hold.end_dropped_at, guard.release()).await;
+        let longest = self.claims.borrow().longest_release.max(crate::now() - began);
+        self.claims.borrow_mut().longest_release = longest;
         self.log(|| match released {
             Some(Ok(())) => "has released".to_owned(),
             Some(Err(error)) => format!("did not release it: {error}"),

@@ -23,28 +23,53 @@ pub struct Run {
     pub batches: usize,
     /// What happened; empty unless it was asked for.
     pub story: Vec<String>,
+    last_grant: Duration,
+    longest_release: Duration,
 }
 
 impl Plan {
     /// Runs the plan.
     #[must_use]
     pub fn run(&self) -> Run {
-        run(Stage::new(self, false))
+        self.run_and_compare(false)
     }
 
     /// Runs the plan, and tells its story.
     #[must_use]
     pub fn run_with_story(&self) -> Run {
-        run(Stage::new(self, true))
+        self.run_and_compare(true)
+    }
+
+    fn run_and_compare(&self, tells_story: bool) -> Run {
+        let mut result = run(Stage::new(self, tells_story));
+        if self.measures_throughput() && result.breach.is_none() {
+            let healthy = run(Stage::new(&Self { faults: Vec::new(), ..self.clone() }, false));
+            result.breach = invariants::throughput(
+                result.last_grant,
+                healthy.last_grant,
+                result.longest_release,
+            );
+        }
+        result
     }
 }
 
 fn run(mut stage: Stage) -> Run {
     let breach = first_breach(&mut stage);
     let holds = stage.claims.borrow().all.len();
+    let last_grant =
+        Duration::from_nanos(stage.claims.borrow().all.last().map_or(0, |it| it.acquired));
     let state = &stage.world.state;
     let fingerprint = state.fingerprint.get();
-    Run { breach, fingerprint, holds, batches: stage.batches, story: state.story.lines() }
+    Run {
+        breach,
+        fingerprint,
+        holds,
+        batches: stage.batches,
+        story: state.story.lines(),
+        last_grant,
+        longest_release: stage.claims.borrow().longest_release,
+    }
 }
 
 /// Runs until nothing is left to do, or an invariant is broken.

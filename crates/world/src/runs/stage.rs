@@ -68,7 +68,7 @@ impl Stage {
                 index,
                 client: tenure::Client::clone(&client),
                 story: world.state.story.clone(),
-                must_be_patient: deployment.is_some(),
+                must_be_patient: deployment.is_some() || plan.has_healthy_majority,
                 has_quorum: plan.servers > 1,
                 claims: Rc::clone(&claims),
             });
@@ -79,6 +79,7 @@ impl Stage {
         if let (Some(maintenance), Some(deployment)) = (&plan.maintenance, &deployment) {
             let reuses = maintenance.steps.iter().any(|it| it.procedure == Procedure::ReuseAddress);
             let operator = Operator {
+                world: Rc::clone(&world.state),
                 deployment: deployment.clone(),
                 stranger: reuses.then(|| world.cluster(1, 0)),
                 clients: targets.clients.clone(),
@@ -183,6 +184,7 @@ fn tail(plan: &Plan) -> Tail {
     let mut holds = plan.clients.iter().flat_map(|client| &client.holds);
     match plan.is_slow {
         true => Tail::Heavy,
+        false if plan.has_healthy_majority => Tail::Short,
         false if plan.has_crowd() || holds.any(|hold| hold.due_ms.is_some()) => Tail::Short,
         false => Tail::Long,
     }

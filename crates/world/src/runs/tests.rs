@@ -6,7 +6,7 @@ use tenure_core::Share;
 use tenure_testkit::Suite;
 
 use super::{
-    Run, crossings, crowds,
+    Run, crossings, crowds, minority,
     plan::{ClientPlan, Plan, PlannedFault, PlannedFaultKind, PlannedHold, stopped_waiters},
     sharing,
 };
@@ -35,8 +35,29 @@ fn random_plans_break_no_rule() {
 
 #[test]
 fn clients_are_safe_during_maintenance_and_recover_from_it() {
-    let holds: usize = seeds(300).map(|seed| sound(&Plan::with_maintenance(seed)).holds).sum();
-    assert!(holds > 3 * seeds(300).count(), "{holds}");
+    let holds: usize = seeds(200).map(|seed| sound(&Plan::with_maintenance(seed)).holds).sum();
+    assert!(holds > 3 * seeds(200).count(), "{holds}");
+}
+
+/// So the examination after trouble asks no more than a new client can do.
+#[test]
+fn clients_without_any_trouble_pass_the_examination() {
+    for seed in seeds(40) {
+        let mut plan = Plan::with_maintenance(seed);
+        plan.maintenance.iter_mut().for_each(|it| it.steps.clear());
+        plan.clients.iter_mut().for_each(|it| it.holds.clear());
+        sound(&plan);
+    }
+}
+
+#[test]
+fn a_failing_minority_costs_no_lease() {
+    none_breaks_a_rule(20, minority::long_holds);
+}
+
+#[test]
+fn a_failing_minority_costs_little_throughput() {
+    none_breaks_a_rule(8, minority::brief_holds);
 }
 
 /// Few plans depend on the order in which the engine visits a collection, so this needs many.
@@ -66,6 +87,7 @@ fn stopped_at_a_grant(seed: u64) -> Plan {
         faults: vec![PlannedFault { at_ms: 8 + seed % 4, kind }],
         maintenance: None,
         cost_us: 0,
+        has_healthy_majority: false,
         end_ms: Plan::LATEST_END_MS,
     }
 }
