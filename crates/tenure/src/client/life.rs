@@ -17,7 +17,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`CloseError`] if releases stay unanswered; their keys end with their TTL.
+    /// [`CloseError`] if releases stay unanswered or refused; their keys end with their TTL. On a
+    /// quorum, the answers of a majority are enough.
     ///
     /// # Cancel safety
     ///

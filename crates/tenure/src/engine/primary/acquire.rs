@@ -304,6 +304,12 @@ impl PrimaryAcquisition<'_> {
     /// It is unknown whether the lock is free, or its grant does not count.
     fn after_failure(&mut self, error: NodeError, progress: &mut Progress<'_>) -> Decision {
         let may_change = error.is_retryable();
+        // A server that has answered the handshake has the right address, even if it pauses writes.
+        if error.kind() == NodeErrorKind::TimedOut
+            && self.primary.link(&self.request.key).instance().is_some()
+        {
+            self.primary.context.contact.record_answer();
+        }
         // Other processes keep it busy. It is on this host, so an unlimited wait survives any load.
         let is_busy_store = error.is_store()
             && matches!(error.kind(), NodeErrorKind::Busy | NodeErrorKind::TimedOut);

@@ -15,7 +15,8 @@ use crate::{
         ops::{self, Recipient as _, Released},
         protocol::{Answering, Releasing},
         release::{
-            MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, release_of,
+            MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, may_pass,
+            release_of,
         },
         request::AcquireRequest,
         window::{Priority, Reservation},
@@ -246,7 +247,7 @@ impl PrimaryProtocol {
         self.context.calls.spawn(async move {
             while let Err(error) = answer.await {
                 event::renewal_failed(&renewal.key, &class, &error);
-                if !error.is_retryable() || clock::now() >= deadline {
+                if !may_pass(&error) || clock::now() >= deadline {
                     break;
                 }
                 primary.context.timers.sleep_until(clock::now() + MIN_PAUSE).await;

@@ -25,9 +25,10 @@ use crate::{
     engine::{
         acquire::{Acquiring, Acquisition, Decision, Progress, Retry, must_ask_again, token_for},
         context::EngineContext,
-        lease::{Grant, LeaseId, Leased}, protocol::Releasing as _,
+        lease::{Grant, LeaseId, Leased},
         limits::{LAST_TRY, Limit, LimitRule},
         ops,
+        protocol::Releasing as _,
         request::{AcquireRequest, ONE_ATTEMPT},
         window::Window,
     },

@@ -189,7 +189,7 @@ impl Releases {
 
 /// Whether a release may succeed later. That includes refusals, such as a missing permission: no
 /// caller is left to try again once an operator has corrected the server.
-fn may_pass(error: &NodeError) -> bool {
+pub(super) fn may_pass(error: &NodeError) -> bool {
     !error.is_bad_input() && error.kind() != NodeErrorKind::SameServer
 }
 

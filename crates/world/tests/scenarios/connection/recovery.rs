@@ -325,3 +325,14 @@ fn a_try_outlasts_a_write_pause_within_its_time_limit() {
         assert!(world.finish(alice.lock("k").try_acquire()).unwrap().is_some());
     });
 }
+
+#[test]
+fn the_first_wait_of_a_client_outlasts_a_long_write_pause() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+
+    server.pause_writes(secs(10));
+
+    world.finish(alice.lock("k").run(async |_| ())).unwrap();
+}

@@ -113,7 +113,7 @@ impl OpenLink<'_> {
         if let Err(error) = read(answer, &self.link.server) {
             let requests = replies.into_iter().map(|(mut request, _)| {
                 // The primary has the record. A longer TTL there is of no consequence.
-                request.route.may_have_run |= matches!(request.op, Op::WriteRecord { .. });
+                request.route.may_have_run |= matches!(request.op, Op::WriteRecord(_));
                 request
             });
             return self.fail_all(requests, error);
@@ -156,7 +156,7 @@ impl OpenLink<'_> {
 
 /// Whether an op counts only once replicas have acknowledged it.
 pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
-    matches!(op, Op::Renew(_) | Op::WriteRecord { .. })
+    matches!(op, Op::Renew(_) | Op::WriteRecord(_))
 }
 
 /// The replies of one batch, until replicas have acknowledged it.

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, mem};
 
 use bytes::BytesMut;
 use tenure_core::{
-    LockKey, Op, Reply,
+    ForceRelease, LockKey, Op, Reply,
     script::{self, Call},
     topology::Redirection,
 };
@@ -286,7 +286,7 @@ impl OpenLink<'_> {
         let (key, token) = match request.op.unchecked() {
             Op::Acquire { key, token, .. }
             | Op::Release { key, token, .. }
-            | Op::ForceRelease { key, token, .. } => (key, token),
+            | Op::ForceRelease(ForceRelease { key, token, .. }) => (key, token),
             Op::Resume { key, token, .. } if request.op.is_of_share() => (key, token),
             _ => return false,
         };
