@@ -145,8 +145,7 @@ mod tests {
     #[test]
     fn the_files_have_all_rows_and_counts() {
         let record = recorded().unwrap();
-        // The sale has no published figures yet.
-        for row in BenchRow::ALL.into_iter().filter(|row| *row != BenchRow::Sale) {
+        for row in BenchRow::ALL {
             let name = row.name();
             let has_ours = record.row(row).is_some_and(|row| !row.failures.contains_key(TENURE));
             assert!(has_ours, "run `cargo xtask bench peers --rows {name} --merge`");
