@@ -17,12 +17,13 @@ use crate::{
     LIMIT, LONG,
     nodes::{Nodes, name},
     results::without_late,
-    secs, servers,
+    secs,
 };
 
 /// A client holds the lock on the first two of three servers, and cannot reach the third.
 fn holder(nodes: &Nodes, key: &str) -> LockGuard {
-    let urls = format!("{},{}", servers::quorum(&nodes.0[..2]), unreachable(0));
+    // Not `?durable=yes`: a holder reconnects at once, and would vouch for a restored snapshot.
+    let urls = format!("{},{},{}", nodes.0[0].url(), nodes.0[1].url(), unreachable(0));
     let client = Client::connect(&urls).unwrap();
     let lock = client.lock(key).with_options(LockOptions::new().ttl(LONG));
     let guard = lock.acquire_within(LIMIT).unwrap();
