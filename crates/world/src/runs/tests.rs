@@ -39,6 +39,23 @@ fn clients_are_safe_during_maintenance_and_recover_from_it() {
     assert!(holds > 3 * seeds(200).count(), "{holds}");
 }
 
+/// Its renewals wait for replicas, so no request opens the connection that tracks keys.
+#[test]
+fn a_client_that_only_holds_tracks_its_key_at_a_new_primary() {
+    sound(&Plan::of(973));
+    sound(&Plan::with_maintenance(122));
+}
+
+#[test]
+fn key_tracking_follows_a_name_that_moves_to_a_successor() {
+    sound(&Plan::with_maintenance(352));
+}
+
+#[test]
+fn close_waits_for_a_slow_server_of_a_quorum() {
+    sound(&crossings::batches_under_faults(89, &mut Draw::new(89)));
+}
+
 /// So the examination after trouble asks no more than a new client can do.
 #[test]
 fn clients_without_any_trouble_pass_the_examination() {

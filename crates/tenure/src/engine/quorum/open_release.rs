@@ -1,7 +1,7 @@
 //! The nodes that have yet to answer a release or an undo.
 //!
 //! Once a majority is rid of the key, the lock is free. The other nodes still get their releases,
-//! but `close` no longer depends on them. They enter each node's backlog instead, which stops
+//! but `close` succeeds without them. They enter each node's backlog instead, which stops
 //! further attempts there before they fill the memory.
 
 use std::{

@@ -19,21 +19,27 @@ use crate::{
 pub(in crate::engine) struct Backlog {
     all: OpenCount,
     /// By the address of the link in memory.
-    by_link: Rc<RefCell<BTreeMap<usize, usize>>>,
+    by_link: Rc<RefCell<BTreeMap<usize, LinkUndos>>>,
+}
+
+#[derive(Debug)]
+struct LinkUndos {
+    link: Rc<dyn Link>,
+    count: usize,
 }
 
 /// Counts one undo until it is dropped.
 pub(in crate::engine) struct OpenUndo {
-    /// Kept, so that no other link gets its address.
-    link: Rc<dyn Link>,
-    by_link: Rc<RefCell<BTreeMap<usize, usize>>>,
+    address: usize,
+    by_link: Rc<RefCell<BTreeMap<usize, LinkUndos>>>,
     _counted: Counted,
 }
 
 impl Backlog {
     pub(in crate::engine) fn add(&self, link: Rc<dyn Link>) -> OpenUndo {
-        *self.by_link.borrow_mut().entry(address_of(&link)).or_default() += 1;
-        OpenUndo { link, by_link: Rc::clone(&self.by_link), _counted: self.all.begin() }
+        let address = address_of(&link);
+        self.by_link.borrow_mut().entry(address).or_insert(LinkUndos { link, count: 0 }).count += 1;
+        OpenUndo { address, by_link: Rc::clone(&self.by_link), _counted: self.all.begin() }
     }
 
     /// Whether this link may get no new attempt. Usually that is clear without the link.
@@ -42,7 +48,12 @@ impl Backlog {
             return false;
         }
         let address = address_of(&link());
-        self.by_link.borrow().get(&address).is_some_and(|count| *count >= MAX_UNDOS)
+        self.by_link.borrow().get(&address).is_some_and(|undos| undos.count >= MAX_UNDOS)
+    }
+
+    /// Whether an undo is open at a server that is not known to have failed.
+    pub(super) fn expects_answer(&self) -> bool {
+        self.by_link.borrow().values().any(|undos| undos.link.last_error().is_none())
     }
 
     /// Resolves when the next undo is over.
@@ -60,9 +71,10 @@ impl Backlog {
 impl Drop for OpenUndo {
     fn drop(&mut self) {
         let mut by_link = self.by_link.borrow_mut();
-        let address = address_of(&self.link);
-        if let Some(count @ 2..) = by_link.remove(&address) {
-            by_link.insert(address, count - 1);
+        let Some(undos) = by_link.get_mut(&self.address) else { return };
+        undos.count -= 1;
+        if undos.count == 0 {
+            by_link.remove(&self.address);
         }
     }
 }

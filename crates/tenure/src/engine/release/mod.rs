@@ -94,8 +94,8 @@ impl Releases {
         ReleaseInProgress { _delays_close: self.unanswered.begin(), _delays_exit }
     }
 
-    /// Counts a release at one node of a quorum. Closing the client waits only briefly for it, and
-    /// the exit only if the node `may_have_key`.
+    /// Counts a release at one node of a quorum. Closing the client waits for it without failing,
+    /// and the exit waits only if the node `may_have_key`.
     pub(super) fn begin_at_voter(&self, may_have_key: bool) -> ReleaseInProgress {
         let _delays_exit = may_have_key.then(|| self.status.open_release());
         ReleaseInProgress { _delays_close: self.at_voters.begin(), _delays_exit }
@@ -122,8 +122,13 @@ impl Releases {
     pub(super) async fn await_answers(&self) -> usize {
         let end = clock::now() + MAX_LIMIT;
         self.await_all(&self.unanswered, end).await;
-        self.await_all(&self.at_voters, end.min(clock::now() + MINORITY_LIMIT)).await;
-        self.unanswered.get()
+        // A slow server gets the whole limit, and an unreachable one only a moment to return.
+        loop {
+            self.await_all(&self.at_voters, end.min(clock::now() + MINORITY_LIMIT)).await;
+            if self.at_voters.get() == 0 || clock::now() >= end || !self.backlog.expects_answer() {
+                return self.unanswered.get();
+            }
+        }
     }
 
     async fn await_all(&self, open: &OpenCount, end: Timestamp) {

@@ -146,16 +146,21 @@ impl LinkHandle {
         }
     }
 
-    /// Waits until somebody needs a connection, or the link is retired.
+    /// Waits until a caller or a watch needs a connection, or the link is retired. A watch may be
+    /// alone here, since renewals that wait for replicas take another link.
     pub(super) async fn until_needed(&self) {
-        poll_fn(|_| {
-            let has_work = self.drive(|link| link.prune_unsent() || link.is_retired());
-            if has_work || self.callers_without_request.get() > 0 {
-                return Poll::Ready(());
-            }
-            Poll::Pending
-        })
-        .await;
+        let is_needed = || self.is_called() || self.has_watches();
+        poll_fn(|_| if is_needed() { Poll::Ready(()) } else { Poll::Pending }).await;
+    }
+
+    /// Like [`Self::until_needed`], but ignores watches.
+    pub(super) async fn until_called(&self) {
+        poll_fn(|_| if self.is_called() { Poll::Ready(()) } else { Poll::Pending }).await;
+    }
+
+    fn is_called(&self) -> bool {
+        self.drive(|link| link.prune_unsent() || link.is_retired())
+            || self.callers_without_request.get() > 0
     }
 
     /// Keeps the link connecting until the result is dropped.

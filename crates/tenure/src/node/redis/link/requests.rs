@@ -195,9 +195,7 @@ impl OpenLink<'_> {
         let server = &self.link.server;
         let mut error = server.refusal(words);
         if let Some(redirection) = Redirection::read(words, server.address.host()) {
-            // The name leads to a successor by now, but this connection still ends at the old node.
-            let is_outdated = matches!(&redirection, Redirection::Moved(_, owner)
-                if server.address.is_at(owner));
+            let is_outdated = self.is_outdated_by(&redirection);
             self.link.emit(LinkEvent::Redirected(request, redirection, error.clone()));
             return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
         }
@@ -208,6 +206,11 @@ impl OpenLink<'_> {
             self.link.emit(LinkEvent::ShardsFound);
         }
         self.fail_or_resend([request], error)
+    }
+
+    /// Whether the server's name leads to a successor, while this connection ends at the old node.
+    pub(super) fn is_outdated_by(&self, redirection: &Redirection) -> bool {
+        matches!(redirection, Redirection::Moved(_, owner) if self.link.server.address.is_at(owner))
     }
 
     /// Fails refused requests, unless their server was demoted. Its address may lead to the new

@@ -4,11 +4,11 @@
 
 use std::{collections::BTreeSet, iter, mem};
 
-use tenure_core::{LockKey, script::Answer};
+use tenure_core::{LockKey, script::Answer, topology::Redirection};
 
 use super::{Expected, LinkEvent, NO_VALUE, Notice, OpenLink, facts::Feature};
 use crate::{
-    error::NodeError,
+    error::{NodeError, Remedy},
     node::redis::{
         fault,
         resp::{self, Incoming},
@@ -60,8 +60,8 @@ impl OpenLink<'_> {
     /// received.
     fn is_reading(&self, key: &LockKey) -> bool {
         self.session.in_flight.iter().any(|expected| {
-matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == key)
-})
+            matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == key)
+        })
     }
 
     /// Continues to track keys that this connection has just renewed, since a server stops when a
@@ -142,6 +142,11 @@ matches!(expected, Expected::Tracking(TrackingCommand::Read(read)) if read == ke
             (TrackingCommand::Read(key), Incoming::Error(words)) if fault::is_of_slot(&words) => {
                 self.link.emit(LinkEvent::TopologyInDoubt);
                 self.link.notify(Notice::KeyMoving(key));
+                let server = &self.link.server;
+                let redirection = Redirection::read(&words, server.address.host());
+                if redirection.is_some_and(|it| self.is_outdated_by(&it)) {
+                    return Err(server.refusal(&words).remedied_by(Remedy::Reconnect));
+                }
             }
             (_, Incoming::Error(_)) => {}
             (TrackingCommand::Enable | TrackingCommand::TrackNext, _) if !is_ok => {

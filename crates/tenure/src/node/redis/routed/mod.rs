@@ -167,7 +167,7 @@ impl RedisNode {
         Some(self.link_at(place, destination.is_acknowledged))
     }
 
-    /// The link to a place. A new one connects when it gets a request.
+    /// The link to a place. A new one connects when it gets a request or a watch.
     fn link_at(&self, place: Place, is_acknowledged: bool) -> Rc<LinkHandle> {
         self.links.get_or_open(place, is_acknowledged, |id: LinkId, place: &Place| {
             let address = match place {

@@ -85,7 +85,7 @@ impl RedisNode {
         });
         if needs_operator {
             // Refused logins fill the server's log, and may raise an alarm.
-            self.context.timers.timeout_at(clock::now() + LIFETIME, link.until_needed()).await;
+            self.context.timers.timeout_at(clock::now() + LIFETIME, link.until_called()).await;
         }
         if !self.directory.is_in_use() || link.read(Link::is_acknowledged) {
             link.until_needed().await;
