@@ -83,6 +83,11 @@ impl Impairment {
         matches!(self, Self::Deny("client|kill") | Self::Refuse("client|kill", _))
     }
 
+    /// Whether a script can fail after its first write.
+    pub(super) fn interrupts_scripts(self) -> bool {
+        matches!(self, Self::Deny(command) if CALLED.contains(&command))
+    }
+
     /// Impairs a server for this many milliseconds.
     pub(super) async fn afflict(self, server: &Server, ms: u64) {
         let span = Duration::from_millis(ms);

@@ -18,3 +18,8 @@ pub(super) fn left_at(server: &Server, key: &str, stepped_back_ms: i64) -> Optio
     let waiter = server.waiters(key).into_iter().next()?;
     Some(format!("{waiter} waits for {key} at {name}"))
 }
+
+/// Whether the key of a group has outlived its last share.
+pub(super) fn is_empty_group(server: &Server, key: &str) -> bool {
+    server.get(key).as_deref() == Some(wire::SHARED) && server.shares(key).is_empty()
+}

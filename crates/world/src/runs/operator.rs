@@ -5,7 +5,7 @@ use std::{cell::RefCell, rc::Rc, time::Duration};
 use super::{
     breach::{NOTHING_LEFT, RECOVERY},
     claims::Claims,
-    leftovers::left_at,
+    leftovers::{is_empty_group, left_at},
     maintenance::{Maintenance, Procedure, Step},
     plan::Plan,
     program::key_name,
@@ -104,6 +104,9 @@ impl Operator {
                     primary.kill_clients();
                 }
                 impairment.afflict(&primary, ms).await;
+                if impairment.interrupts_scripts() {
+                    self.expire_empty_groups(&primary).await;
+                }
             }
             (Procedure::Demote, _) => {
                 let successor = primary.add_replica();
@@ -123,6 +126,22 @@ impl Operator {
             (_, Parts::Cluster(cluster)) => self.in_cluster(cluster, procedure, key).await,
             (_, Parts::Sentinels(group)) => under_sentinels(group, procedure).await,
             _ => unreachable!("{procedure:?} needs replicas"),
+        }
+    }
+
+    /// SAFETY.md lets a script that loses a permission leave a group's key until its TTL ends. That
+    /// would outlast the plan, so the key ends now, and its waiters get the time for one poll.
+    async fn expire_empty_groups(&self, server: &Server) {
+        const POLL_MS: u64 = 60_000;
+        let mut keys = [0, 1].map(key_name).to_vec();
+        keys.retain(|key| {
+            self.deployment.servers_of(key).contains(server) && is_empty_group(server, key)
+        });
+        for key in &keys {
+            server.cmd(&["DEL", key.as_str()]);
+        }
+        if !keys.is_empty() {
+            sleep(POLL_MS).await;
         }
     }
 

@@ -56,6 +56,21 @@ fn close_waits_for_a_slow_server_of_a_quorum() {
     sound(&crossings::batches_under_faults(89, &mut Draw::new(89)));
 }
 
+#[test]
+fn a_holder_with_two_numbers_is_not_taken_for_a_split_for_long() {
+    sound(&Plan::of(1_363));
+}
+
+#[test]
+fn an_attempt_waits_only_once_for_the_confirmation_of_a_hung_server() {
+    sound(&Plan::of(2_322));
+}
+
+#[test]
+fn clients_recover_once_the_key_of_a_half_released_group_has_ended() {
+    sound(&Plan::of(2_472));
+}
+
 /// So the examination after trouble asks no more than a new client can do.
 #[test]
 fn clients_without_any_trouble_pass_the_examination() {

@@ -233,9 +233,12 @@ impl QuorumAcquisition<'_> {
     }
 
     /// When to try again after a refusal; `None` to give up.
-    fn next_try(&self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
+    fn next_try(&mut self, held: &Held, progress: &mut Progress<'_>) -> Option<Timestamp> {
         // This token has some of the votes, and so have others: possibly nobody holds the lock.
-        if self.round.as_ref().is_some_and(|round| round.attempt.is_split()) {
+        if let Some(round) = &self.round
+            && round.attempt.is_split()
+            && !self.refusers.are_lasting(&round.attempt)
+        {
             return progress.waiting.handle_split(clock::now(), held.ttl_left, random::jitter());
         }
         progress.next_poll(held)

@@ -3,7 +3,10 @@
 use tenure_core::{Confirmation, FencingToken, NodeId};
 
 use super::voters::Checked;
-use crate::{engine::ops::Ballot, error::NodeError};
+use crate::{
+    engine::ops::Ballot,
+    error::{NodeError, NodeErrorKind},
+};
 
 /// The state of the requests to one node.
 #[derive(Debug, Default)]
@@ -20,6 +23,12 @@ pub(super) struct NodeRequest {
 }
 
 impl NodeRequest {
+    /// Whether the node was sent a request of this attempt, and has not answered in time.
+    pub(super) fn has_timed_out(&self) -> bool {
+        let error = self.last_error.as_ref();
+        error.is_some_and(|error| error.kind() == NodeErrorKind::TimedOut && error.may_be_applied())
+    }
+
     /// Records a failed request. An earlier one that may still arrive remains recorded.
     pub(super) fn failed(&mut self, error: NodeError) {
         if !self.last_error.as_ref().is_some_and(NodeError::may_be_applied) {
@@ -37,7 +46,6 @@ pub(super) enum NodeResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::NodeErrorKind;
 
     #[test]
     fn a_request_that_may_still_arrive_is_remembered() {

@@ -9,7 +9,9 @@
 
 use std::time::Duration;
 
-use tenure_core::{Attempt, FencingToken, Holder, Timestamp, Vote};
+use tenure_core::{Attempt, FencingToken, Holder, Outcome, Timestamp, Vote};
+
+use crate::engine::limits::MAX_LIMIT;
 
 /// The last key for which each node has refused an attempt of one acquisition.
 #[derive(Debug, Default)]
@@ -39,5 +41,11 @@ impl Refusers {
             newest = newest.max(refuser.since);
         }
         attempt.sent().since(newest)
+    }
+
+    /// Whether keys that are too old for votes rule out a majority. A holder's keys can look like a
+    /// split, since a late grant may have a larger number than the lease.
+    pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
+        matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > MAX_LIMIT
     }
 }

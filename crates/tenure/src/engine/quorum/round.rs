@@ -121,6 +121,11 @@ impl<'a> Round<'a> {
         let mut split_end = None;
         loop {
             while let Some((id, fencing_token)) = self.attempt.poll_confirm() {
+                if self.requests.get(id.0).is_some_and(NodeRequest::has_timed_out) {
+                    // The votes of the other nodes would block the lock for a second time limit.
+                    self.attempt.handle_confirmed(clock::now(), id, None);
+                    continue;
+                }
                 let confirm = self.request.confirmation(self.token.clone(), fencing_token);
                 self.send(id, confirm, NodeResponse::Confirmation);
             }
