@@ -321,7 +321,7 @@ impl Client {
     pub async fn nodes(&self) -> Result<Vec<NodeReport>, InspectError> {
         let max_ttl = self.options.checked_max_ttl();
         let max_ttl = max_ttl.map_err(|error| InspectError::Config { key: None, error })?;
-        self.engine.report(None, max_ttl, None).await
+        self.engine.report(None, max_ttl, None, true).await
     }
 
     /// Declares that servers without a marker have lost no lock, so that they vote at once, for

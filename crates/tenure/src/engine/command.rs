@@ -56,6 +56,8 @@ pub(crate) enum Command {
         key: Option<LockKey>,
         max_ttl: Ttl,
         trial: Option<Token>,
+        /// Whether to wait for nodes that answer much later than a majority.
+        awaits_all: bool,
         reply: oneshot::Sender<Vec<NodeReport>>,
     },
     /// Open the markers of the nodes for locks with at most this TTL.

@@ -224,9 +224,10 @@ impl Engine {
         key: Option<LockKey>,
         max_ttl: Ttl,
         trial: Option<Token>,
+        awaits_all: bool,
     ) -> Result<Vec<NodeReport>, InspectError> {
         let asked = key.clone();
-        let command = |reply| Command::Report { key: asked, max_ttl, trial, reply };
+        let command = |reply| Command::Report { key: asked, max_ttl, trial, awaits_all, reply };
         self.ask(command).await.ok_or(InspectError::EngineStopped { key })
     }
 }

@@ -105,6 +105,7 @@ pub(super) trait Inspecting {
         key: Option<LockKey>,
         max_ttl: Ttl,
         trial: Option<Token>,
+        awaits_all: bool,
     ) -> Answering<Vec<NodeReport>>;
 
     /// Opens the markers of the nodes for an operator.

@@ -121,8 +121,12 @@ impl<P: Protocol> RunLoop<P> {
                 self.recordings.begin(lease, write.key.clone());
                 self.pass_on(reply, permit, Rc::clone(self).record(lease, *write));
             }
-            Command::Report { key, max_ttl, trial, reply } => {
-                self.pass_on_reports(reply, permit, protocol.report(key, max_ttl, trial));
+            Command::Report { key, max_ttl, trial, awaits_all, reply } => {
+                self.pass_on_reports(
+                    reply,
+                    permit,
+                    protocol.report(key, max_ttl, trial, awaits_all),
+                );
             }
             Command::OpenMarkers { max_ttl, marker_use, reply } => {
                 self.pass_on_reports(reply, permit, protocol.open_markers(max_ttl, marker_use));

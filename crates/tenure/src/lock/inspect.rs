@@ -81,7 +81,8 @@ impl Lock {
     /// if it is a replica. Only an acquisition shows whether a server has room left, and permits
     /// this user what a lock needs: see [`Lock::try_nodes`].
     ///
-    /// Once a majority has answered, the other servers get about 250 ms more.
+    /// Once a majority has answered, the other servers get about 250 ms more, unless the lock
+    /// has a `node_limit`.
     ///
     /// # Errors
     ///
@@ -127,6 +128,8 @@ impl Lock {
         let key = self.inspected_key()?;
         let bad = |error| InspectError::Config { key: Some(key.clone()), error };
         let max_ttl = self.options.checked_max_ttl().map_err(bad)?;
-        self.engine.report(Some(key), max_ttl, trial).await
+        // A question about one lock depends on a majority, and a trial of the servers on each.
+        let awaits_all = trial.is_some() || self.options.node_limit.is_some();
+        self.engine.report(Some(key), max_ttl, trial, awaits_all).await
     }
 }

@@ -48,6 +48,7 @@ impl Inspecting for PrimaryProtocol {
         key: Option<LockKey>,
         _: Ttl,
         trial: Option<Token>,
+        _awaits_all: bool,
     ) -> Answering<Vec<NodeReport>> {
         let policy = self.adapt(Policy::default());
         let trial = key.clone().zip(trial).map(|(key, it)| ops::Release::new(key, it, policy));

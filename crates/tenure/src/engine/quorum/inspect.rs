@@ -49,8 +49,9 @@ impl Inspecting for QuorumProtocol {
         key: Option<LockKey>,
         max_ttl: Ttl,
         trial: Option<Token>,
+        awaits_all: bool,
     ) -> Answering<Vec<NodeReport>> {
-        report::examine(self, key, max_ttl, trial)
+        report::examine(self, key, max_ttl, trial, awaits_all)
     }
 
     fn open_markers(&self, max_ttl: Ttl, marker_use: MarkerUse) -> Answering<Vec<NodeReport>> {

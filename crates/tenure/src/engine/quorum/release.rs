@@ -115,13 +115,13 @@ impl Releasing for QuorumProtocol {
         let protocol = Rc::clone(self);
         Box::pin(async move {
             let answers = each(answers).await;
-            let undos = protocol.voters.ids().zip(&answers).filter_map(|(node, answer)| {
-                answer
-                    .as_ref()
-                    .is_err_and(NodeError::may_be_applied)
-                    .then(|| (node, ops::Release::undoing(&force)))
-            });
-            protocol.undo(undos.collect(), clock::now());
+            let mut undos = Vec::new();
+            for (node, answer) in protocol.voters.ids().zip(&answers) {
+                if answer.as_ref().is_err_and(NodeError::may_be_applied) {
+                    undos.push((node, ops::Release::undoing(&force)));
+                }
+            }
+            protocol.undo(undos, clock::now());
             let merged = merge_forced(protocol.quorum(), &answers);
             merged.ok_or_else(|| protocol.voters.errors_of(answers))
         })

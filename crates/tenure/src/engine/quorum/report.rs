@@ -42,6 +42,7 @@ pub(super) fn examine(
     key: Option<LockKey>,
     max_ttl: Ttl,
     trial: Option<Token>,
+    awaits_all: bool,
 ) -> Answering<Vec<NodeReport>> {
     let voters = &protocol.voters;
     let policy = protocol.adapt(Policy::default());
@@ -74,8 +75,7 @@ pub(super) fn examine(
         }
     };
     let examinations: Vec<_> = voters.ids().map(examine).collect();
-    // A question about one lock depends on a majority, and a check of the servers on each.
-    if key.is_some() && trial.is_none() {
+    if !awaits_all {
         return judge_all(voters, max_ttl, without_stragglers(Rc::clone(protocol), examinations));
     }
     judge_all(voters, max_ttl, task::all(examinations))

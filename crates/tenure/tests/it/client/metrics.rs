@@ -122,7 +122,7 @@ fn count() {
     lock.force_release().unwrap();
 
     let several = Client::connect(&program::setting("SERVERS")).unwrap();
-    several.lock("any").nodes().unwrap();
+    several.lock("any").node_limit(LIMIT).nodes().unwrap();
 
     let guard = lock.with_options(lock.options().clone().ttl(secs(6))).acquire().unwrap();
     program::print_line("held");

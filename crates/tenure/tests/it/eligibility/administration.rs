@@ -32,7 +32,7 @@ fn costs_nothing(nodes: &Nodes, events: &[fn(&Server)]) {
             event(server);
             assert_ne!(field(server, "master_replid:"), before, "event {index}");
         }
-        for report in lock.nodes().unwrap() {
+        for report in lock.clone().node_limit(LIMIT).nodes().unwrap() {
             assert!(report.trouble.is_none(), "event {index}: {report:?}");
         }
         guard.extend(secs(600)).unwrap();
@@ -77,7 +77,8 @@ fn restart_from_snapshots(nodes: &Nodes) {
 /// For how long each server is closed for locks of this TTL.
 fn closed_for(nodes: &Nodes, ttl: Duration) -> Vec<Option<Duration>> {
     let options = LockOptions::new().ttl(ttl).max_ttl(ttl);
-    let reports = client(nodes).lock("any").with_options(options).nodes().unwrap();
+    let reports =
+        client(nodes).lock("any").with_options(options).node_limit(LIMIT).nodes().unwrap();
     reports.iter().map(|report| Some(report.trouble.as_ref()?.votes_in().unwrap())).collect()
 }
 

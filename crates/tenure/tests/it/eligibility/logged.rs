@@ -26,7 +26,7 @@ pub(super) fn hold_and_print() {
     let guard = lock.acquire_within(LIMIT);
     program::print_line(if guard.is_ok() { "held" } else { "not held" });
     while program::read_command() == "look" {
-        lock.nodes().unwrap();
+        lock.clone().node_limit(LIMIT).nodes().unwrap();
         program::print_line("looked");
     }
 }
