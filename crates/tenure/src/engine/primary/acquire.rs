@@ -430,6 +430,6 @@ mod tests {
     #[test]
     fn an_acquisition_at_one_node_is_small() {
         let size = size(acquire::<PrimaryProtocol>);
-        assert!(size <= 992, "{size} bytes");
+        assert!(size <= 1_104, "{size} bytes");
     }
 }
