@@ -3,11 +3,10 @@
 use std::{
     pin::pin,
     task::{Context, Waker},
-    time::Duration,
 };
 
 use tenure::{Once, Period};
-use tenure_world::{Setup, World, timeout};
+use tenure_world::{Setup, World};
 
 use super::jobs::due;
 use crate::{in_each, lease::connected, ms, secs};
@@ -68,16 +67,20 @@ fn a_cancelled_success_is_repeated_before_the_release() {
 fn a_try_follows_the_undo_of_a_cancelled_call() {
     in_each(SETUPS, |world, at| {
         let alice = connected(world, "alice", at.url());
-        // One of these is the moment at which the grant arrives.
-        for micros in (0..400).step_by(25) {
-            let lock = alice.lock("k");
-            let retry = alice.start(async move {
-                drop(timeout(Duration::from_micros(micros), lock.acquire()).await);
-                lock.try_acquire().await.unwrap().is_some()
-            });
-            assert!(world.finish(retry), "cancelled after {micros} µs");
-            world.advance(ms(5));
-        }
+        let lock = alice.lock("k");
+        let mut context = Context::from_waker(Waker::noop());
+        let mut cancelled = Box::pin(lock.acquire());
+        assert!(cancelled.as_mut().poll(&mut context).is_pending());
+        world.until("it is granted", || at.servers_of("k").iter().all(|it| it.exists("k")));
+        // The engine finds the grant, the cancellation and the try together.
+        alice.stop();
+        world.advance(ms(5));
+        drop(cancelled);
+        let mut next = pin!(lock.try_acquire());
+        assert!(next.as_mut().poll(&mut context).is_pending());
+        alice.go_on();
+
+        assert!(world.finish(next).unwrap().is_some());
     });
 }
 
