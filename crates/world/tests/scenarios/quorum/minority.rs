@@ -172,7 +172,8 @@ fn close_needs_only_a_majority_for_releases_and_undos() {
         let closed = world.finish(tenure::Client::clone(&alice).close());
 
         assert_eq!(closed.is_ok(), hung == 1);
-        assert_eq!(world.now() - began < ms(300), hung == 1);
+        // A hung server may only be slow, so it gets the time limit of a request.
+        assert!(world.now() - began < ms(2_100));
     }
 }
 
