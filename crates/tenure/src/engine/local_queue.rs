@@ -20,7 +20,7 @@ use std::{
 };
 
 use foldhash::HashMap;
-use tenure_core::{Held, Ticket, Timestamp, Wait};
+use tenure_core::{Held, LockKey, Ticket, Timestamp, Wait};
 use tokio::sync::Notify;
 
 use super::{
@@ -38,6 +38,7 @@ use crate::{
 pub(super) struct LocalQueues {
     by_terms: Rc<ByTerms>,
     arrivals: Cell<u64>,
+    last_key: RefCell<Option<LockKey>>,
 }
 
 type ByTerms = RefCell<HashMap<Rc<AcquireRequest>, Weak<LocalQueue>>>;
@@ -48,7 +49,22 @@ impl LocalQueues {
         self.arrivals.replace(self.arrivals.get() + 1)
     }
 
-    pub(super) fn find(&self, request: &AcquireRequest) -> Option<Rc<LocalQueue>> {
+    /// The queue that a new caller joins before its first attempt. Callers that arrive together for one
+    /// key get one at once, since at a slow server they may give up before any answer.
+    pub(super) fn at_arrival(
+        &self,
+        request: &AcquireRequest,
+        others: usize,
+    ) -> Option<Rc<LocalQueue>> {
+        if others >= ENTRIES
+            && self.last_key.replace(Some(request.key.clone())).as_ref() == Some(&request.key)
+        {
+            return Some(self.find_or_add(request));
+        }
+        self.find(request)
+    }
+
+    fn find(&self, request: &AcquireRequest) -> Option<Rc<LocalQueue>> {
         self.by_terms.borrow().get(request)?.upgrade()
     }
 

@@ -223,7 +223,7 @@ impl Drop for Reservation {
 }
 
 /// A server answers so many within a millisecond.
-const FIRST_LIMIT: usize = 32;
+const FIRST_LIMIT: usize = 16;
 
 /// Keeps a server busy, and is little even if it takes milliseconds for each.
 const MIN_LIMIT: usize = 4;

@@ -275,3 +275,10 @@ fn a_share_that_confirms_its_grant_skips_no_waiter_of_a_client_that_runs() {
         sound(&Plan::calm(seed, 1, clients, &mut Draw::new(seed)));
     }
 }
+
+#[test]
+fn a_crowd_that_gives_up_before_any_answer_does_not_stall_the_lock() {
+    for seed in [2_245, 2_945] {
+        sound(&Plan::of(seed));
+    }
+}

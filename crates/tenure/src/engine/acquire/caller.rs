@@ -103,8 +103,9 @@ impl<'a, P: Acquiring> Caller<'a, P> {
             membership: OnceCell::new(),
             is_served: Cell::new(false),
         };
+        let others = protocol.context().acquiring.get() - 1;
         if request.waits()
-            && let Some(queue) = queues.find(request)
+            && let Some(queue) = queues.at_arrival(request, others)
         {
             caller.membership.get_or_init(|| caller.join(queue));
         }
