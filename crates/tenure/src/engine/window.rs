@@ -143,7 +143,7 @@ impl Reservation {
     /// Waits until the request may be sent. Dropping the future keeps the place.
     ///
     /// The requests in flight may be stuck elsewhere than in the server's queue, for example at a
-    /// slot that is being migrated. So if they are late, the first one that waits goes ahead as a probe.
+    /// slot that is being migrated. If they are late, the first waiting request is sent as a probe.
     pub(super) async fn enter(&mut self, timers: &Rc<Timers>) {
         let Some(place) = self.waits_at else { return };
         let window = &self.window;

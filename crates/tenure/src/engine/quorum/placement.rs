@@ -121,7 +121,7 @@ impl Placement {
         self.proved_at = self.proved_at.max(sent);
     }
 
-    /// Whether the node is not known to have the key, and no answer that is awaited may change that.
+    /// Whether the key is unconfirmed at this node, and no pending reply can confirm it.
     pub(super) fn lacks_key(&self, node: NodeId) -> bool {
         self.holds.get(node.0).is_some_and(|hold| hold.since.is_none() && !hold.is_awaited)
     }

@@ -309,7 +309,7 @@ impl ServerFacts {
     }
 }
 
-/// A server that lacks a feature for good refuses a few commands of each active client this often.
+/// A server that never offers a feature refuses a few commands of each active client this often.
 /// It is longer than an attempt to connect, so the error of a lasting outage does not expire.
 pub(in crate::node::redis) const LIFETIME: Duration = Duration::from_secs(5);
 
