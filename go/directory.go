@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -46,6 +47,8 @@ type source struct {
 	wake    chan struct{}
 	forget  context.CancelFunc
 	namedAt time.Time
+	// isAnnounced says that servers have named this address. Otherwise only the user has.
+	isAnnounced bool
 
 	isPending bool
 	// view or err is its latest answer.
@@ -188,12 +191,17 @@ func (d *directory) beginRound(unlessWithin time.Duration) {
 		return
 	}
 	d.askedAt = time.Now()
-	d.learn(d.seeds)
+	for _, address := range d.seeds {
+		d.remember(address)
+	}
 	takesSample := d.client.isCluster && d.adopted != nil && !d.isLost
-	ranks := rand.Perm(len(d.sources))
-	for _, s := range d.sources {
-		s.isPending = !takesSample || ranks[0] < clusterSample
-		ranks = ranks[1:]
+	sources := slices.Collect(maps.Values(d.sources))
+	// Announced and other addresses have a sample each, since their votes do not add up.
+	drawn := map[bool]int{}
+	for _, i := range rand.Perm(len(sources)) {
+		s := sources[i]
+		drawn[s.isAnnounced]++
+		s.isPending = !takesSample || drawn[s.isAnnounced] <= clusterSample
 		if s.isPending {
 			offer(s.wake, struct{}{})
 		} else {
@@ -203,22 +211,28 @@ func (d *directory) beginRound(unlessWithin time.Duration) {
 	}
 }
 
-// learn adds sources, and asks new sentinels at once. The caller holds d.mu.
+// learn adds the addresses that a source has announced. The caller holds d.mu.
 func (d *directory) learn(addresses []string) {
 	for _, address := range addresses {
-		s := d.sources[address]
-		if s == nil {
-			ctx, forget := context.WithCancel(d.client.closed)
-			s = &source{address: address, wake: make(chan struct{}, 1), forget: forget}
-			d.sources[address] = s
-			d.client.tasks.start(func() { d.consult(ctx, s) })
-			if d.masterName != "" {
-				s.isPending = true
-				offer(s.wake, struct{}{})
-			}
-		}
-		s.namedAt = time.Now()
+		d.remember(address).isAnnounced = true
 	}
+}
+
+// remember adds or renews a source, and asks a new sentinel at once. The caller holds d.mu.
+func (d *directory) remember(address string) *source {
+	s := d.sources[address]
+	if s == nil {
+		ctx, forget := context.WithCancel(d.client.closed)
+		s = &source{address: address, wake: make(chan struct{}, 1), forget: forget}
+		d.sources[address] = s
+		d.client.tasks.start(func() { d.consult(ctx, s) })
+		if d.masterName != "" {
+			s.isPending = true
+			offer(s.wake, struct{}{})
+		}
+	}
+	s.namedAt = time.Now()
+	return s
 }
 
 // consult asks one source whenever it is woken, so a silent source delays no other.

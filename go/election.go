@@ -3,7 +3,6 @@ package tenure
 // Whom the directory believes if its sources disagree.
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -77,7 +76,7 @@ func (d *directory) decide() (bool, error) {
 	}
 	fresh := d.countVotes(voters, func(s *source) bool { return !s.isPending && s.view.hasSamePrimaries(best) })
 	isDecided := fresh > size/2 || isComplete || d.isImpatient
-	hasMajority := d.countVotes(voters, func(*source) bool { return true }) > size/2
+	hasMajority := d.countServers(voters) > size/2
 	switch {
 	case d.adopted != nil && best.epoch > d.adopted.epoch:
 		d.adopt(best, voters)
@@ -100,13 +99,12 @@ func (d *directory) decide() (bool, error) {
 // electorate returns the sources whose views count, how many there could be, and whether all that
 // were asked have answered or failed.
 func (d *directory) electorate() (voters []*source, size int, isComplete bool) {
-	var strangers []*source
-	asked := 0
+	var asked, strangers []*source
 	isComplete = true
 	for _, s := range d.sources {
 		isComplete = isComplete && !s.isPending
 		if s.isPending || s.view != nil || s.err != nil {
-			asked++
+			asked = append(asked, s)
 		}
 		switch {
 		case s.view == nil:
@@ -117,9 +115,9 @@ func (d *directory) electorate() (voters []*source, size int, isComplete bool) {
 		}
 	}
 	// Strangers at most of the given addresses are the servers set up anew, if the known ones are gone.
-	known := d.countVotes(voters, func(*source) bool { return true })
+	known := d.countServers(voters)
 	areGone := known == 0 || d.masterName != "" && known < len(strangers)
-	if areGone && isComplete && asked == len(d.sources) && len(strangers) > len(d.seeds)/2 {
+	if areGone && isComplete && len(asked) == len(d.sources) && len(strangers) > len(d.seeds)/2 {
 		for _, s := range voters {
 			s.isTrusted = false
 		}
@@ -127,7 +125,7 @@ func (d *directory) electorate() (voters []*source, size int, isComplete bool) {
 		voters = strangers
 	}
 	if d.client.isCluster {
-		return voters, asked, isComplete
+		return voters, d.countServers(asked), isComplete
 	}
 	size = len(d.seeds)
 	for _, s := range voters {
@@ -158,32 +156,6 @@ func oneIf(holds bool) int64 {
 		return 1
 	}
 	return 0
-}
-
-// countVotes counts each sentinel once. One that lists no peers has no identity, and may answer at
-// both a given and an announced address, so those two kinds of address are not added up.
-func (d *directory) countVotes(voters []*source, counts func(*source) bool) int {
-	distinct := map[string]bool{}
-	given := 0
-	announced := 0
-	for _, s := range voters {
-		if !counts(s) {
-			continue
-		}
-		if d.masterName == "" || s.view.voter != "" {
-			distinct[cmp.Or(s.view.voter, s.address)] = true
-			continue
-		}
-		isGiven := slices.Contains(d.seeds, s.address)
-		if isGiven {
-			given++
-		}
-		announces := func(other *source) bool { return slices.Contains(other.view.peers, s.address) }
-		if !isGiven || slices.ContainsFunc(voters, announces) {
-			announced++
-		}
-	}
-	return len(distinct) + max(given, announced)
 }
 
 // knows reports whether a view is of the client's own servers. Servers that hide their ids pass.
