@@ -47,15 +47,21 @@ pub(super) fn winner<'a>(
     let are_comparable = votes.iter().all(|vote| standing(vote).is_some());
     let rank = |vote: &&Vote| {
         let standing = if are_comparable { standing(vote) } else { None };
-        // A node may have answered twice: under the user's name for it, and under its own.
-        let announced = faction_of(vote.faction).filter(|it| is_announced(it, sources)).count();
-        let by_other_names = faction_of(vote.faction).count() - announced;
-        (standing, announced.max(by_other_names), vote.map.is_complete(), is_preferred(&vote.map))
+        let nodes = count_nodes(faction_of(vote.faction).copied(), sources);
+        (standing, nodes, vote.map.is_complete(), is_preferred(&vote.map))
     };
     if votes.windows(2).all(|pair| matches!(pair, [a, b] if a.faction == b.faction)) {
         return votes.first().copied();
     }
     votes.iter().copied().rev().max_by_key(rank)
+}
+
+/// Counts no node twice, although one may have answered under the user's name for it, and under its
+/// own.
+pub(super) fn count_nodes<'a>(votes: impl Iterator<Item = &'a Vote>, sources: &Sources) -> usize {
+    let (announced, by_other_names): (Vec<_>, Vec<_>) =
+        votes.partition(|vote| is_announced(vote, sources));
+    announced.len().max(by_other_names.len())
 }
 
 fn is_announced(vote: &Vote, sources: &Sources) -> bool {

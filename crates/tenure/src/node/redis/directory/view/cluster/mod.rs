@@ -136,7 +136,9 @@ impl ClusterRules {
     }
 
     fn ask_more(&self, now: Timestamp, round: &mut Round, sources: &mut Sources) {
-        let answers = self.tally(round, sources).own.len();
+        let own = self.tally(round, sources).own;
+        let answers = own.len();
+        let nodes = election::count_nodes(own.into_iter(), sources);
         if round.next_widening.is_some_and(|at| now >= at) {
             round.size += 1;
         }
@@ -161,7 +163,7 @@ impl ClusterRules {
             }
             round.asked.push(source);
         }
-        if answers >= 2 || !is_any_left {
+        if nodes >= 2 || !is_any_left {
             round.next_widening = None;
         } else if round.next_widening.is_none_or(|at| now >= at) {
             round.next_widening = Some(now + HEAD_START);
@@ -277,7 +279,8 @@ impl Round {
 
     /// When to stop waiting for the nodes that have not answered.
     fn end(&self, sources: &Sources) -> Option<Timestamp> {
-        let is_agreed = self.votes.len() >= 2 && !self.is_disputed && !self.lacks_seeds(sources);
+        let nodes = election::count_nodes(self.votes.iter(), sources);
+        let is_agreed = nodes >= 2 && !self.is_disputed && !self.lacks_seeds(sources);
         Some(self.first_answer? + wait_for_others(is_agreed, sources))
     }
 

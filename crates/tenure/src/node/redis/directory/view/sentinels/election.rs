@@ -72,33 +72,27 @@ pub(super) fn count_listed(votes: &[Vote<'_>], sources: &Sources) -> usize {
     votes.iter().filter(|vote| sources.is_listed(vote.source)).count()
 }
 
-/// The votes of one group, one for each sentinel that answers.
+/// The votes of one group, counted once for each sentinel that answers.
 pub(super) struct Election<'a> {
     votes: Vec<Vote<'a>>,
+    sources: &'a Sources,
     /// More than half of the group, with the sentinels that do not answer.
     majority: usize,
 }
 
 impl<'a> Election<'a> {
-    pub(super) fn new(group: &[Vote<'a>], sources: &Sources) -> Self {
-        let mut votes: Vec<Vote<'a>> = Vec::new();
-        // A sentinel may answer under the user's name for it, and under the one that it announces.
-        for vote in group {
-            if !votes.iter().any(|counted| counted.is_same_sentinel(vote)) {
-                votes.push(*vote);
-            }
-        }
-        let sizes = votes.iter().map(|vote| vote.peers.all().len() + 1);
+    pub(super) fn new(group: &[Vote<'a>], sources: &'a Sources) -> Self {
+        let sizes = group.iter().map(|vote| vote.peers.all().len() + 1);
         let size = sizes.max().unwrap_or(0).max(sources.listed().len());
-        Self { votes, majority: size / 2 + 1 }
+        Self { votes: group.to_vec(), sources, majority: size / 2 + 1 }
     }
 
     pub(super) fn count(&self) -> usize {
-        self.votes.len()
+        self.count_sentinels(self.votes.iter())
     }
 
     pub(super) fn has_majority(&self) -> bool {
-        self.votes.len() >= self.majority
+        self.count() >= self.majority
     }
 
     /// Whether a majority has answered, and all of them agree.
@@ -114,7 +108,7 @@ impl<'a> Election<'a> {
 
     /// Whether a majority calls the primary of this vote down.
     pub(super) fn is_down_for_majority(&self, vote: &Vote<'a>) -> bool {
-        self.supporters(vote).filter(|it| it.report.health == Health::Down).count() >= self.majority
+        self.majority_reports(Health::Down, vote)
     }
 
     /// The highest epoch wins, and within it the primary that most sentinels name: `SENTINEL
@@ -125,21 +119,52 @@ impl<'a> Election<'a> {
             let opinion = &vote.report.opinion;
             let is_adopted = adopted.is_some_and(|adopted| adopted.primary == opinion.primary);
             let is_alive = self.health(vote) != Health::Down;
-            (opinion.epoch, self.supporters(vote).count(), is_alive, is_adopted, vote.report.health)
+            let supporters = self.count_sentinels(self.supporters(vote));
+            (opinion.epoch, supporters, is_alive, is_adopted, vote.report.health)
         };
         let newest = self.votes.iter().max_by_key(rank)?;
         if self.health(newest) != Health::Down {
             return Some(*newest);
         }
-        let is_up_for_majority = |vote: &&Vote<'a>| {
-            self.supporters(vote).filter(|it| it.report.health == Health::Up).count()
-                >= self.majority
-        };
+        let is_up_for_majority = |vote: &&Vote<'a>| self.majority_reports(Health::Up, vote);
         Some(*self.votes.iter().find(is_up_for_majority).unwrap_or(newest))
+    }
+
+    fn majority_reports(&self, health: Health, vote: &Vote<'a>) -> bool {
+        let agreeing = self.supporters(vote).filter(|it| it.report.health == health);
+        self.count_sentinels(agreeing) >= self.majority
+    }
+
+    /// Counts no sentinel twice, although one may answer both under the user's name for it and at
+    /// the address that it announces. The documented permissions do not let a client ask a sentinel
+    /// for its id, so this takes the larger of two sets whose members are certain to differ.
+    fn count_sentinels<'v>(&self, votes: impl Iterator<Item = &'v Vote<'v>>) -> usize {
+        let votes: Vec<_> = votes.copied().collect();
+        let (announced, aliases): (Vec<_>, Vec<_>) =
+            votes.iter().copied().partition(|vote| self.is_announced(vote.source));
+        let mut listed_and_their_peers = votes;
+        listed_and_their_peers.retain(|vote| {
+            self.sources.is_listed(vote.source) || aliases.iter().all(|it| it.lists(vote.source))
+        });
+        count_different(&announced).max(count_different(&listed_and_their_peers))
+    }
+
+    fn is_announced(&self, source: &Source) -> bool {
+        !self.sources.is_listed(source) || self.votes.iter().any(|vote| vote.lists(source))
     }
 
     fn supporters(&self, vote: &Vote<'a>) -> impl Iterator<Item = &Vote<'a>> {
         let opinion = &vote.report.opinion;
         self.votes.iter().filter(move |other| other.report.opinion == *opinion)
     }
+}
+
+fn count_different(votes: &[Vote<'_>]) -> usize {
+    let mut different: Vec<&Vote<'_>> = Vec::new();
+    for vote in votes {
+        if !different.iter().any(|counted| counted.is_same_sentinel(vote)) {
+            different.push(vote);
+        }
+    }
+    different.len()
 }

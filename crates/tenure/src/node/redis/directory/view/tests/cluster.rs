@@ -71,6 +71,17 @@ fn one_seed_is_checked_against_the_nodes_that_it_names() {
     assert_eq!(bench.take_reports(), ["a"], "they may be out of reach");
 }
 
+/// The user lists "a" as "by-name".
+#[test]
+fn a_node_with_two_addresses_does_not_confirm_its_own_map() {
+    let mut bench = new_client(&["by-name"]);
+    bench.answer("by-name", map(OLD));
+    bench.answer("a", map(OLD));
+    bench.pass_ms(399);
+    assert_eq!(bench.take_reports(), NOTHING);
+    assert_eq!(bench.asked(), ["b", "c"]);
+}
+
 #[test]
 fn the_newest_epoch_wins_and_at_equal_epochs_the_majority() {
     for (of_minority, winner) in

@@ -75,6 +75,18 @@ fn the_newest_epoch_wins_and_at_equal_epochs_the_majority() {
     }
 }
 
+/// The user lists "a" as "by-name", and "a" hears of another peer between its two answers. The other
+/// two have just switched, so the stale primary would win a tie.
+#[test]
+fn a_sentinel_has_one_vote_although_its_peers_change() {
+    let mut bench = new_client(&["by-name"]);
+    bench.answer("by-name", reply(1, "old", Health::Up, peers(&["c"])));
+    bench.answer("c", reply(1, "new", Health::Disconnected, peers_of("c")));
+    bench.names("a", 1, "old");
+    bench.answer("b", reply(1, "new", Health::Disconnected, peers_of("b")));
+    assert_eq!(bench.take_reports(), ["new"]);
+}
+
 #[test]
 fn in_a_tie_a_primary_that_is_up_wins() {
     for (down, up) in [("a", "b"), ("b", "a")] {
