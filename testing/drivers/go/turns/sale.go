@@ -46,6 +46,6 @@ func buy(l SaleLock, wait, hold time.Duration) (bool, error) {
 	if isHeld, err := l.AcquireWithin(wait); !isHeld {
 		return false, err
 	}
-	time.Sleep(hold)
+	sleep(hold)
 	return true, l.Release()
 }

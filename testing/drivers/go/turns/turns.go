@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -25,7 +26,7 @@ func Loop(newLock func(key string) Lock, server string, words []string) (string,
 	start := time.Now()
 	end := start.Add(Millis(words[4]))
 	use := func() error {
-		time.Sleep(hold)
+		sleep(hold)
 		return nil
 	}
 	if counter != "-" {
@@ -54,8 +55,19 @@ func count(client *redis.Client, counter string, hold time.Duration) error {
 	if err != nil && err != redis.Nil {
 		return err
 	}
-	time.Sleep(hold)
+	sleep(hold)
 	return client.Set(ctx, counter, number+1, 0).Err()
+}
+
+// sleep uses no timer of Go. That is up to a millisecond late if the process receives anything
+// meanwhile, so the holds of libraries that notify their waiters would be longer than the others'.
+func sleep(hold time.Duration) {
+	if hold == 0 {
+		return
+	}
+	left := syscall.NsecToTimespec(hold.Nanoseconds())
+	for syscall.Nanosleep(&left, &left) == syscall.EINTR {
+	}
 }
 
 // Returns three times for each hold. The last acquisition ended after the time.
