@@ -20,12 +20,12 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about a quarter of an hour. The speed of a machine changes within seconds, so
-    /// many short rounds give better ratios than a few long ones.
+    /// All rows together take about twenty minutes. The speed of a machine changes within seconds,
+    /// so many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
-            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => (11, 300),
-            BenchRow::PairsFar => (7, 300),
+            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => (21, 300),
+            BenchRow::PairsFar => (21, 300),
             BenchRow::FiveServersPairs => (7, 400),
             BenchRow::CycleFar => (15, 100),
             BenchRow::CycleApart | BenchRow::FiveServers => (11, 100),

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
-use tenure_testkit::{Monitor, Server};
+use tenure_testkit::{Monitor, Rng, Server};
 
 use super::extent::Extent;
 use super::load::{HOT_PROCESSES, Load, order_to_share};
@@ -12,7 +12,7 @@ use super::readers;
 use super::record::RowRecord;
 use super::row::BenchRow;
 use super::sale;
-use super::side::Side;
+use super::side::{Side, is_ours};
 use super::stage::{Stage, server_name};
 use crate::Trouble;
 use crate::figures::{median, quantile};
@@ -31,7 +31,10 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
             Err(trouble) => record.fail(side.name(), &trouble),
         }
     }
+    let mut rng = Rng::new(0);
     for _ in 0..extent.rounds {
+        // A side may slow the next one, so no side may always follow the same other.
+        entrants.sort_by_cached_key(|_| rng.next_u64());
         entrants.retain_mut(|entrant| {
             let figures = entrant.go(row, &stage, extent);
             entrant.settle();
@@ -44,9 +47,6 @@ pub(super) fn measure(row: BenchRow, sides: &[Side], extent: Extent) -> Result<R
         if let Some(network) = &stage.network {
             record.round_trip_us.push(micros(network.round_trip()).round());
         }
-        // Each round starts with another side, so that each has different neighbours.
-        let all = entrants.len().max(1);
-        entrants.rotate_left(1 % all);
     }
     Ok(record)
 }
@@ -244,11 +244,12 @@ impl Entrant {
         for server in servers {
             server.cmd(&["FLUSHALL"]);
         }
-        if held != keys.len() {
-            return Err(format!("{held} of {} leases were left", extent.leases).into());
+        let lost = keys.len().saturating_sub(held);
+        if lost > 0 && is_ours(self.side.name()) {
+            return Err(format!("{lost} of {} leases were lost", extent.leases).into());
         }
         let percent = used.as_secs_f64() / extent.time.as_secs_f64() * 100.0;
-        Ok(vec![percent, number(sent)? / LEASE_TTL.as_secs_f64()])
+        Ok(vec![percent, number(sent)? / LEASE_TTL.as_secs_f64(), number(lost)?])
     }
 }
 

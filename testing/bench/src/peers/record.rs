@@ -174,13 +174,18 @@ impl RowRecord {
         if self.median(measure, side).total_cmp(&self.median(measure, other)).is_eq() {
             return true;
         }
+        let Some(noise) = self.noise(measure) else { return false };
+        self.ratio_to(measure, side, other).is_some_and(|ratio| factor(ratio) <= noise)
+    }
+
+    /// The factor by which the baseline differs from itself in a typical round; `None` without a
+    /// control.
+    pub(super) fn noise(&self, measure: &Measure) -> Option<f64> {
         let [control, baseline] = [CONTROL, BASELINE].map(|side| self.series(measure, side));
         if control.is_empty() {
-            return false;
+            return None;
         }
-        let distance = |ratio: f64| ratio.ln().abs();
-        let error = median(control.iter().zip(baseline).map(|(of, to)| distance(of / to)));
-        self.ratio_to(measure, side, other).is_some_and(|ratio| distance(ratio) <= error)
+        Some(median(control.iter().zip(baseline).map(|(of, to)| factor(of / to))))
     }
 
     /// The ratio to the baseline.
@@ -195,6 +200,11 @@ impl RowRecord {
         let is_measured = !of.is_empty() && !to.is_empty();
         is_measured.then(|| median(of.iter().zip(to).map(|(of, to)| of / to)))
     }
+}
+
+/// The larger of two figures divided by the smaller, from their ratio.
+fn factor(ratio: f64) -> f64 {
+    ratio.max(ratio.recip())
 }
 
 /// Breaks lines in objects, but not in arrays.

@@ -109,7 +109,7 @@ impl BenchRow {
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
             Self::Sale => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
-            Self::Leases => &[SERVER_LOAD, COMMANDS],
+            Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
             Self::Crash => &[CRASH],
             Self::Semaphore | Self::ReadWrite => {
                 &[HOLDS, WAIT_P50, WAIT_P99, SCRIPTS, SERVER_PER_HOLD]
@@ -266,6 +266,8 @@ const SERVER_LOAD: Measure =
 
 pub(super) const COMMANDS: Measure =
     measure("commands_per_s", Better::Low, Bilingual("commands per second", "每秒命令数"));
+
+const LOST: Measure = only_in_table("lost", Better::Low, Bilingual("leases lost", "丢失的租约数"));
 
 const CRASH: Measure =
     measure("after_ttl_ms", Better::Low, Bilingual("takeover delay, ms", "接管延迟，ms"));

@@ -78,9 +78,18 @@ fn failures(record: &RowRecord, language: Language) -> Vec<String> {
 /// How much two equal sides differ.
 fn control(record: &RowRecord, measure: &Measure, language: Language) -> Option<String> {
     let ratio = shown(record.ratio(measure, CONTROL)?);
+    let noise = shown(record.noise(measure)?);
     Some(match language {
-        Language::English => format!("* Control, {BASELINE} against itself: {ratio}."),
-        Language::Chinese => format!("* 对照（{BASELINE} 两次测量之比）：{ratio}。"),
+        Language::English => {
+            format!(
+                "* Control, {BASELINE} against itself: {ratio}. A factor up to {noise} is a tie."
+            )
+        }
+        Language::Chinese => {
+            format!(
+                "* 对照（{BASELINE} 两次测量之比）：{ratio}。两者之比不超过 {noise} 时记为持平。"
+            )
+        }
     })
 }
 
@@ -116,5 +125,6 @@ mod tests {
         let table = table(row, &figures, Language::English);
         assert!(table.contains("| **tenure-python** | 3.00 | 3.00–3.00 | 1.50 |"), "{table}");
         assert!(table.contains("| **tenure** | 1.90 | 1.90–1.90 | tie |"), "{table}");
+        assert!(table.ends_with("A factor up to 1.10 is a tie."), "{table}");
     }
 }
