@@ -74,17 +74,17 @@ pub(super) fn count_listed(votes: &[Vote<'_>], sources: &Sources) -> usize {
 
 /// The votes of one group, counted once for each sentinel that answers.
 pub(super) struct Election<'a> {
-    votes: Vec<Vote<'a>>,
+    votes: &'a [Vote<'a>],
     sources: &'a Sources,
     /// More than half of the group, with the sentinels that do not answer.
     majority: usize,
 }
 
 impl<'a> Election<'a> {
-    pub(super) fn new(group: &[Vote<'a>], sources: &'a Sources) -> Self {
-        let sizes = group.iter().map(|vote| vote.peers.all().len() + 1);
+    pub(super) fn new(votes: &'a [Vote<'a>], sources: &'a Sources) -> Self {
+        let sizes = votes.iter().map(|vote| vote.peers.all().len() + 1);
         let size = sizes.max().unwrap_or(0).max(sources.listed().len());
-        Self { votes: group.to_vec(), sources, majority: size / 2 + 1 }
+        Self { votes, sources, majority: size / 2 + 1 }
     }
 
     pub(super) fn count(&self) -> usize {
