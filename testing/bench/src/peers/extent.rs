@@ -24,8 +24,10 @@ impl Extent {
     /// so many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
-            BenchRow::Pairs | BenchRow::PairsRedis88 | BenchRow::PairsRedis70 => (21, 300),
-            BenchRow::PairsFar => (21, 300),
+            BenchRow::Pairs
+            | BenchRow::PairsRedis88
+            | BenchRow::PairsRedis70
+            | BenchRow::PairsFar => (21, 300),
             BenchRow::FiveServersPairs => (7, 400),
             BenchRow::CycleFar => (15, 100),
             BenchRow::CycleApart | BenchRow::FiveServers => (11, 100),

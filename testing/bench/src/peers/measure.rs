@@ -244,7 +244,7 @@ impl Entrant {
         for server in servers {
             server.cmd(&["FLUSHALL"]);
         }
-        let lost = keys.len().saturating_sub(held);
+        let lost = keys.len().checked_sub(held).ok_or("the servers have more keys than leases")?;
         if lost > 0 && is_ours(self.side.name()) {
             return Err(format!("{lost} of {} leases were lost", extent.leases).into());
         }
