@@ -317,6 +317,6 @@ func (d *directory) recognize(ctx context.Context, c *connection) error {
 const (
 	// askPause is the least time between two questions to a source.
 	askPause = 50 * time.Millisecond
-	// clusterSample nodes are asked in a round, since a cluster may have hundreds.
+	// clusterSample addresses of each kind are asked in a round, since a cluster may have hundreds.
 	clusterSample = 5
 )
