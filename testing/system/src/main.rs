@@ -13,7 +13,7 @@
 //!
 //! `compare` is `cargo xtask interop faults`: other libraries and tenure under the same faults.
 //!
-//! `python` tests the Python package in the interpreter that `TENURE_PYTHON` names: with the shared
+//! `python` tests the Python package in `TENURE_PYTHON` or `target/python`: with the shared
 //! scenarios, and then with pytest. `cargo xtask python` installs the package and runs this.
 //!
 //! `go` tests the Go client: that it has the library's scripts, with the shared scenarios, and then

@@ -40,17 +40,16 @@ fn run_scenarios(python: &Path, filter: &str) -> Result<bool, Trouble> {
     scenarios::run(&cast, filter)
 }
 
-/// The interpreter that `TENURE_PYTHON` names, if it can import the package.
-pub(crate) fn interpreter() -> Result<PathBuf, Trouble> {
-    let python = env::var_os("TENURE_PYTHON");
-    let python = python.ok_or_else(|| format!("TENURE_PYTHON names no interpreter; {ADVICE}"))?;
-    with_package(python.as_ref())
+/// The interpreter that `TENURE_PYTHON` names, or else the one that `cargo xtask python` sets up.
+pub(crate) fn interpreter_path() -> PathBuf {
+    let installed = || workspace_dir().join("target/python/bin/python");
+    env::var_os("TENURE_PYTHON").map_or_else(installed, PathBuf::from)
 }
 
-/// The full path of an interpreter, if it can import the package.
-pub(crate) fn with_package(python: &Path) -> Result<PathBuf, Trouble> {
+/// The full path of the interpreter, if it can import the package.
+pub(crate) fn interpreter() -> Result<PathBuf, Trouble> {
     // Not canonical: the interpreter of a virtual environment is a link.
-    let python = path::absolute(python)?;
+    let python = path::absolute(interpreter_path())?;
     let shown = python.display();
     let status = Command::new(&python).args(["-c", "import tenure.asyncio"]).status();
     if !status.map_err(|e| format!("cannot run {shown}: {e}; {ADVICE}"))?.success() {
@@ -86,7 +85,7 @@ fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
     Ok(pytest.status()?.success())
 }
 
-const ADVICE: &str = "run `cargo xtask python`, which installs the package first";
+const ADVICE: &str = "install the package with `cargo xtask python`, or check TENURE_PYTHON";
 
 /// The tests look for it in messages.
 const PASSWORD: &str = "sesame";

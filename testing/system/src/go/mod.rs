@@ -4,7 +4,6 @@ mod peers;
 mod scripts;
 
 use std::env;
-use std::path::PathBuf;
 use std::process::Command;
 
 use tenure_testkit::{SentinelGroup, Server, Setup, workspace_dir};
@@ -43,9 +42,8 @@ pub fn run(words: &[String]) -> Result<bool, Trouble> {
 /// Python's clients join the common queue if their package is installed. In CI, it must be.
 fn run_scenarios(filter: &str) -> Result<bool, Trouble> {
     build_go_program()?;
-    let installed = || workspace_dir().join("target/python/bin/python");
-    let python = env::var_os("TENURE_PYTHON").map_or_else(installed, PathBuf::from);
-    let at_hand = match python::with_package(&python) {
+    let python = python::interpreter_path();
+    let at_hand = match python::interpreter() {
         Ok(_) => OwnClient::ALL,
         Err(trouble) if env::var_os("CI").is_some() => return Err(trouble),
         Err(trouble) => {

@@ -8,7 +8,7 @@ mod rust;
 mod workload;
 
 use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -17,16 +17,16 @@ use tenure_testkit::workspace_dir;
 pub use self::counters::Counters;
 use self::rust::Settings;
 pub use self::workload::{TAG, Workload};
-use crate::Trouble;
 use crate::history::micros;
 use crate::toolchains::{build_go_program, go_program};
+use crate::{Trouble, python};
 
 /// One of tenure's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Client {
     /// The library, or the program that `TENURE_HOLDER` names.
     Rust,
-    /// The package's API for asyncio, in the interpreter that `TENURE_PYTHON` names.
+    /// The package's API for asyncio, in `TENURE_PYTHON` or `target/python`.
     Python,
     /// The Go module.
     Go,
@@ -56,7 +56,7 @@ impl Client {
     pub fn prepare(self) -> Result<(), Trouble> {
         match self {
             Self::Go => build_go_program(),
-            Self::Python => python().map(drop),
+            Self::Python => python::interpreter().map(drop),
             Self::Rust | Self::Command => Ok(()),
         }
     }
@@ -83,12 +83,12 @@ impl Holder<'_> {
     /// The command that starts the process.
     ///
     /// # Errors
-    /// If its program is not found.
+    /// If this program does not know its own path, or the counters have no port.
     pub fn command(&self) -> Result<Command, Trouble> {
         let mut command = Command::new(match (self.client, env::var_os("TENURE_HOLDER")) {
             (Client::Rust, Some(program)) => program.into(),
             (Client::Rust | Client::Command, _) => env::current_exe()?,
-            (Client::Python, _) => python()?,
+            (Client::Python, _) => python::interpreter_path(),
             (Client::Go, _) => go_program(),
         });
         if self.client == Client::Python {
@@ -110,10 +110,4 @@ impl Holder<'_> {
 /// Makes this process the holder of the client with this name.
 pub fn hold(client: &str) {
     if client == Client::Command.name() { command::main() } else { rust::main() }
-}
-
-fn python() -> Result<PathBuf, Trouble> {
-    let installed = Some(workspace_dir().join("target/python/bin/python")).filter(|it| it.exists());
-    let python = env::var_os("TENURE_PYTHON").map(PathBuf::from).or(installed);
-    Ok(python.ok_or("no Python package: run `cargo xtask python`, or set TENURE_PYTHON")?)
 }
