@@ -20,13 +20,18 @@ func (d *directory) countVotes(voters []*source, counts func(*source) bool) int 
 // id, so this takes the larger of two sets whose members are certain to differ.
 func (d *directory) countServers(sources []*source) int {
 	announced := map[string]bool{}
-	givenAndTheirPeers := map[string]bool{}
+	var aliases []*source
 	for _, s := range sources {
 		if s.isAnnounced {
 			announced[s.identity()] = true
+		} else {
+			aliases = append(aliases, s)
 		}
-		mayBeItsAlias := func(other *source) bool { return !other.isAnnounced && !other.hasPeer(s) }
-		if slices.Contains(d.seeds, s.address) || !slices.ContainsFunc(sources, mayBeItsAlias) {
+	}
+	givenAndTheirPeers := map[string]bool{}
+	for _, s := range sources {
+		mayBeItsAlias := func(alias *source) bool { return !alias.hasPeer(s) }
+		if slices.Contains(d.seeds, s.address) || !slices.ContainsFunc(aliases, mayBeItsAlias) {
 			givenAndTheirPeers[s.identity()] = true
 		}
 	}
