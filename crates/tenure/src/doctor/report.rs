@@ -66,7 +66,8 @@ pub struct Server {
     pub clock_offset_ms: Option<i64>,
     /// The bytes of memory that it uses.
     pub used_memory: Option<u64>,
-    /// The number of its fence keys, estimated from a sample if it has many keys.
+    /// The number of its fence keys, estimated from a sample if it has many keys. The count runs
+    /// concurrently with the trial lock, so it may miss a key that the trial creates.
     pub fence_keys: Option<u64>,
 }
 

@@ -96,7 +96,8 @@ const SINCE_DDE96B7D: &[&str] = &[
      until tenure status --json k | grep -q bob; do :; done
      tenure list --json k; tenure release k && wait $!",
     "tenure list --json foreign",
-    "tenure doctor --json",
+    // The first trial lock creates a fence key while `fence_keys` is being counted.
+    "tenure doctor >/dev/null; tenure doctor --json",
     "once() { tenure once --report 1 --label ann --cron $1 --tz UTC k -- printenv TENURE_PERIOD; }
      once @yearly; tenure status --json k; tenure list --json k; once @monthly",
     // Only the job's host knows its zone.
@@ -133,7 +134,7 @@ pub(super) fn are_the_same(versions: &Versions) {
     let mut printed = String::new();
     for script in scripts(release) {
         let [old, today] = [&versions.old, &versions.today].map(|tool| run(versions, tool, script));
-        faults.extend(difference(&old, &today).map(|fault| format!("{fault}\n{old}\n{today}")));
+        faults.extend(difference(&old, &today).map(|fault| format!("{old}\n{today}\n{fault}")));
         codes.extend(old.code);
         printed += &old.stdout;
     }
