@@ -23,6 +23,7 @@ pub(crate) fn compat(args: &[String]) -> Result<(), CommandFailure> {
 pub(crate) fn faults(args: &[String]) -> Result<(), CommandFailure> {
     let (options, args) = InstallOptions::leading(args);
     install::servers::all(options)?;
+    install::sql_servers(options)?;
     // Not optimized: the clients mostly wait, and debug assertions may find more.
     let mut build = cargo(&["build", "--workspace", "--all-features", "--bin", "tenure"]);
     command::run(build.args(["--example", "threads"]))?;

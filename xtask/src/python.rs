@@ -13,10 +13,11 @@ use crate::programs;
 pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     let (options, for_pytest) = InstallOptions::parse(args)?;
     install::servers::all(options)?;
+    install::sql_servers(options)?;
     install::python_packages(options, &root().join(ENVIRONMENT), &root().join(REQUIREMENTS))?;
     run(tool("ruff").args(["format", "--check"]))?;
     run(tool("ruff").arg("check"))?;
-    // This also checks the frozen programs of the releases against today's package.
+    // This also checks the types in the frozen programs of the releases, which the driver runs.
     run(&mut tool("mypy"))?;
     let wheel = build_wheel()?;
     // Each build has the same version, which pip would take for installed.

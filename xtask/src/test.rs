@@ -12,7 +12,7 @@ use std::{env, thread};
 
 use self::report::Report;
 use crate::command::{self, CommandFailure, cargo, run_quietly};
-use crate::install::{self, BROWSER, CRON, InstallOptions, POSTGRES, PROMTOOL, SYSTEMD};
+use crate::install::{self, BROWSER, CRON, InstallOptions, PROMTOOL, SYSTEMD};
 
 /// Runs the tests that the arguments select.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
@@ -82,7 +82,8 @@ fn remaining_targets(metadata: &str) -> BTreeSet<&str> {
 
 fn prepare_all(options: InstallOptions) -> Result<(), CommandFailure> {
     prepare(options)?;
-    install::programs(options, &[CRON, POSTGRES, PROMTOOL, SYSTEMD])
+    install::sql_servers(options)?;
+    install::programs(options, &[CRON, PROMTOOL, SYSTEMD])
 }
 
 /// The variable that tells the testkit which command runs the tests.

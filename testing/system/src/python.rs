@@ -4,12 +4,13 @@ use std::env;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
 
-use tenure_testkit::{Authority, Server, ServerKind, Setup, workspace_dir};
+use tenure_testkit::{Authority, Server, ServerKind, Setup, SqlKind, SqlServer, workspace_dir};
 
 use crate::scenarios::{self, Cast, smallest};
-use crate::{OwnClient, Trouble};
+use crate::{OwnClient, Trouble, releases};
 
-/// Reads `[scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]`. Returns whether all passed.
+/// Reads `[scenarios [FILTER] | frozen | pytest] [-- ARGUMENTS OF PYTEST]`. Returns whether all
+/// passed.
 ///
 /// # Errors
 /// For other arguments, and if there is no interpreter with the package.
@@ -22,13 +23,15 @@ pub fn run(words: &[String]) -> Result<bool, Trouble> {
         [] => {
             let python = interpreter()?;
             let have_scenarios_passed = run_scenarios(&python, "")?;
+            let have_frozen_passed = releases::run_frozen_python(&python)?;
             let has_pytest_passed = pytest(&python, of_pytest)?;
-            Ok(have_scenarios_passed && has_pytest_passed)
+            Ok(have_scenarios_passed && have_frozen_passed && has_pytest_passed)
         }
         ["scenarios"] => run_scenarios(&interpreter()?, ""),
         ["scenarios", filter] => run_scenarios(&interpreter()?, filter),
+        ["frozen"] => releases::run_frozen_python(&interpreter()?),
         ["pytest"] => pytest(&interpreter()?, of_pytest),
-        _ => Err("usage: python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]".into()),
+        _ => Err(USAGE.into()),
     }
 }
 
@@ -69,6 +72,7 @@ fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
     let secure = server().tls(&authority.sign(&["127.0.0.1", "localhost"])).start();
     let tls_port = secure.tls_port().ok_or("no port for TLS")?;
     let ca = authority.ca();
+    let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
 
     let mut pytest = Command::new(python);
     // In the package's directory, `-m` would import the sources instead of what is installed.
@@ -81,9 +85,13 @@ fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
         ("TENURE_TEST_SENTINEL_URL", sentinels.url()),
         ("TENURE_TEST_QUORUM_URL", quorum.url()),
         ("TENURE_TEST_TLS_URL", format!("rediss://127.0.0.1:{tls_port}?ca={}", ca.display())),
+        ("TENURE_TEST_POSTGRES_URL", postgres.url()),
+        ("TENURE_TEST_MYSQL_URL", mariadb.url()),
     ]);
     Ok(pytest.status()?.success())
 }
+
+const USAGE: &str = "usage: python [scenarios [FILTER] | frozen | pytest] [-- ARGUMENTS OF PYTEST]";
 
 const ADVICE: &str = "install the package with `cargo xtask python`, or check TENURE_PYTHON";
 

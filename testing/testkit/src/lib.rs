@@ -10,6 +10,7 @@
 //! - [`Rng`]: random choices that a seed repeats.
 //! - [`Server`]: a private Redis or Valkey server that tests can freeze, kill and restart.
 //! - [`Cluster`], [`SentinelGroup`]: several such servers, with failovers and migrations.
+//! - [`SqlServer`]: a private PostgreSQL or MariaDB server.
 //! - [`Clock`]: the wall clock of such a server, controlled by the test.
 //! - [`Proxy`]: a network between client and server that delays, drops and cuts.
 //! - [`RefusingProxy`]: a proxy that refuses commands, as under a service's [`Restriction`].
@@ -81,6 +82,8 @@ mod session;
 mod shim;
 #[cfg(unix)]
 mod spawner;
+#[cfg(unix)]
+mod sql;
 mod suite;
 #[cfg(unix)]
 mod temp;
@@ -136,6 +139,8 @@ pub use rng::Rng;
 pub use rustix::process::Signal;
 #[cfg(unix)]
 pub use server::{Builder, Frozen, Server};
+#[cfg(unix)]
+pub use sql::{SqlKind, SqlServer};
 pub use suite::Suite;
 #[cfg(unix)]
 pub use temp::TempDir;

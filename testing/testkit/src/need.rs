@@ -42,6 +42,8 @@ pub enum Need {
     Systemd,
     /// The programs of a Postgres server.
     Postgres,
+    /// The programs of a MariaDB server.
+    MariaDb,
     /// The program `promtool` of Prometheus.
     Promtool,
 }
@@ -121,6 +123,9 @@ impl Need {
             Self::Cron => Path::new("/usr/sbin/cron").is_file(),
             Self::Systemd => is_installed("systemd-analyze"),
             Self::Postgres => postgres_dir().is_some(),
+            Self::MariaDb => {
+                ["mariadbd", "mariadb-install-db", "mariadb"].into_iter().all(is_installed)
+            }
             Self::Promtool => is_installed("promtool"),
         }
     }
@@ -141,6 +146,7 @@ impl fmt::Display for Need {
             Self::Cron => "cron (Debian's cron)",
             Self::Systemd => "systemd-analyze (Debian's systemd)",
             Self::Postgres => "PostgreSQL (Debian's postgresql)",
+            Self::MariaDb => "MariaDB (Debian's mariadb-server)",
             Self::Promtool => "promtool (Debian's prometheus)",
         })
     }
@@ -157,14 +163,18 @@ pub fn postgres_dir() -> Option<PathBuf> {
 }
 
 fn is_installed(program: &str) -> bool {
+    find_program(program).is_some()
+}
+
+pub(crate) fn find_program(program: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     // Debian's directory for daemons is not in everybody's `PATH`.
-    let mut dirs = env::split_paths(&path).chain(["/usr/sbin".into()]);
-    dirs.any(|dir| dir.join(program).is_file())
+    let dirs = env::split_paths(&path).chain(["/usr/sbin".into()]);
+    dirs.map(|dir| dir.join(program)).find(|path| path.is_file())
 }
 
 #[cfg(unix)]
-fn is_root() -> bool {
+pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 

@@ -4,11 +4,14 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::OpenOptions;
 use std::io;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
+
+use crate::need::is_root;
 
 /// The program to run.
 #[derive(Clone, Debug)]
@@ -18,7 +21,12 @@ pub(crate) struct Program {
     pub(crate) variables: Vec<(&'static str, OsString)>,
     pub(crate) dir: PathBuf,
     pub(crate) has_own_session: bool,
+    /// If so, root runs it as [`NOBODY`].
+    pub(crate) refuses_root: bool,
 }
+
+/// The user and group `nobody` on Linux.
+pub(crate) const NOBODY: u32 = 65_534;
 
 /// The file in the program's directory for its standard output and error.
 pub(crate) const OUTPUT: &str = "output";
@@ -66,6 +74,10 @@ fn command(program: &Program) -> Command {
         }
         None => Command::new(&program.binary),
     };
+    // Before `setpriv` runs, since a change of the user clears the signal.
+    if program.refuses_root && is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
     // For output before the log file exists, for example about invalid arguments.
     let output = || {
         let file = OpenOptions::new().create(true).append(true).open(program.dir.join(OUTPUT));

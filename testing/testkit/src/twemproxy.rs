@@ -1,12 +1,12 @@
 //! The proxy twemproxy, whose program is `nutcracker`.
 
-use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{self, Child};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use crate::need::find_program;
 use crate::spawner::{Program, spawn};
 use crate::{Server, ServerEndpoint, TempDir, eventually};
 
@@ -22,10 +22,7 @@ impl Twemproxy {
     /// Finds the program. Debian's package `nutcracker` has it.
     #[must_use]
     pub fn program() -> Option<PathBuf> {
-        let paths = env::var_os("PATH").unwrap_or_default();
-        // Debian's directory for it is not in everybody's `PATH`.
-        let dirs = env::split_paths(&paths).chain([PathBuf::from("/usr/sbin")]);
-        dirs.map(|dir| dir.join("nutcracker")).find(|path| path.is_file())
+        find_program("nutcracker")
     }
 
     /// Starts it in front of a server, which must listen on a Unix socket. Returns `None` where it
@@ -89,7 +86,15 @@ fn program(binary: PathBuf, dir: &Path) -> Program {
         format!("--stats-port={}", PORT.fetch_add(1, Ordering::Relaxed)),
     ];
     let args = args.map(Into::into).into();
-    Program { binary, args, variables: Vec::new(), dir: dir.to_owned(), has_own_session: false }
+    let dir = dir.to_owned();
+    Program {
+        binary,
+        args,
+        variables: Vec::new(),
+        dir,
+        has_own_session: false,
+        refuses_root: false,
+    }
 }
 
 /// Generous, since the machine may be compiling on all cores.

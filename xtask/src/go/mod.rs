@@ -19,6 +19,7 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     let (options, for_go_test) = InstallOptions::parse(args)?;
     install::go()?;
     install::servers::all(options)?;
+    install::sql_servers(options)?;
     let staticcheck = staticcheck(options)?;
     check_format()?;
     for module in MODULES {
@@ -35,7 +36,7 @@ pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
     run(driver.args(["--", "-vet=off"]).args(for_go_test))
 }
 
-/// Compiles the programs that were written against the releases.
+/// Lints the programs that were written against the releases. The driver runs them.
 fn check_frozen_programs(staticcheck: &Path) -> Result<(), CommandFailure> {
     let frozen = root().join(FROZEN);
     let releases = fs::read_dir(&frozen).map_err(|error| CommandFailure::at(&frozen, &error))?;
@@ -47,9 +48,10 @@ fn check_frozen_programs(staticcheck: &Path) -> Result<(), CommandFailure> {
     // This module provides all their imports.
     let module = root().join("go/gocron");
     for program in &programs {
-        run(tool("go", &module).arg("vet").arg(program))?;
+        let files = [program, &program.with_file_name("api_test.go")];
+        run(tool("go", &module).arg("vet").args(files))?;
         // They may use names that have been deprecated since.
-        run(tool(staticcheck, &module).arg("-checks=inherit,-SA1019").arg(program))?;
+        run(tool(staticcheck, &module).arg("-checks=inherit,-SA1019").args(files))?;
     }
     Ok(())
 }

@@ -50,9 +50,15 @@ const TWEMPROXY: Program = Program { name: "nutcracker", packages: &["nutcracker
 pub(crate) const BROWSER: Program =
     Program { name: "chromedriver", packages: &["chromium", "chromium-driver"] };
 pub(crate) const CRON: Program = Program { name: "cron", packages: &["cron"] };
-pub(crate) const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
 pub(crate) const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] };
 pub(crate) const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
+
+/// Checks that PostgreSQL and MariaDB are installed.
+pub(crate) fn sql_servers(options: InstallOptions) -> Result<(), CommandFailure> {
+    let postgres = Program { name: "initdb", packages: &["postgresql"] };
+    let mariadb = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
+    programs(options, &[postgres, mariadb])
+}
 
 /// Checks that the programs are installed.
 pub(crate) fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {

@@ -6,13 +6,13 @@ mod scripts;
 use std::env;
 use std::process::Command;
 
-use tenure_testkit::{SentinelGroup, Server, Setup, workspace_dir};
+use tenure_testkit::{SentinelGroup, Server, Setup, SqlKind, SqlServer, workspace_dir};
 
 use crate::scenarios::{self, Cast, smallest};
-use crate::{OwnClient, Trouble, build_go_program, ports, python};
+use crate::{OwnClient, Trouble, build_go_program, ports, python, releases};
 
-/// Reads `[scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]`. Returns whether
-/// all passed.
+/// Reads `[scenarios [FILTER] | frozen | test | peers | scripts] [-- ARGUMENTS OF GO TEST]`. Returns
+/// whether all passed.
 ///
 /// # Errors
 /// For other arguments, if the module's scripts are not the library's, and if Go is not installed.
@@ -28,11 +28,13 @@ pub fn run(words: &[String]) -> Result<bool, Trouble> {
     match ours {
         [] => {
             let have_scenarios_passed = run_scenarios("")?;
+            let have_frozen_passed = releases::run_frozen_go()?;
             let have_tests_passed = go_test(of_go_test)?;
-            Ok(have_scenarios_passed && have_tests_passed)
+            Ok(have_scenarios_passed && have_frozen_passed && have_tests_passed)
         }
         ["scenarios"] => run_scenarios(""),
         ["scenarios", filter] => run_scenarios(filter),
+        ["frozen"] => releases::run_frozen_go(),
         ["test"] => go_test(of_go_test),
         ["peers"] => peers::run(),
         _ => Err(USAGE.into()),
@@ -59,6 +61,7 @@ fn run_scenarios(filter: &str) -> Result<bool, Trouble> {
 fn go_test(arguments: &[&str]) -> Result<bool, Trouble> {
     let [plain, cluster, group] = SETUPS.map(|setup| smallest(setup).start());
     let group = group.sentinel_group().ok_or("no sentinels")?;
+    let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
 
     let mut have_all_passed = true;
     for (module, selection) in TESTED {
@@ -78,6 +81,8 @@ fn go_test(arguments: &[&str]) -> Result<bool, Trouble> {
             ("TENURE_TEST_CLUSTER_ADDRS", addresses(cluster.servers())),
             ("TENURE_TEST_SENTINEL_ADDRS", addresses(group.sentinels())),
             ("TENURE_TEST_MASTER_NAME", SentinelGroup::NAME.to_owned()),
+            ("TENURE_TEST_POSTGRES_URL", postgres.url()),
+            ("TENURE_TEST_MYSQL_URL", mariadb.url()),
         ]);
         let status = go.status().map_err(|e| format!("cannot run go: {e}; install Go"))?;
         have_all_passed &= status.success();
@@ -101,4 +106,4 @@ const TESTED: [(&str, [&str; 2]); 3] = [
 const SETUPS: [Setup; 3] = [Setup::Server, Setup::Cluster, Setup::Sentinel];
 
 const USAGE: &str =
-    "usage: go [scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]";
+    "usage: go [scenarios [FILTER] | frozen | test | peers | scripts] [-- ARGUMENTS OF GO TEST]";

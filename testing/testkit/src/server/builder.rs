@@ -163,6 +163,7 @@ impl Builder {
                 variables: self.variables(),
                 dir: dir.path().to_owned(),
                 has_own_session: self.has_own_session,
+                refuses_root: false,
             };
             let mut process = ServerProcess::new(program);
             process.start().unwrap_or_else(|e| panic!("cannot start {}: {e}", self.kind));
@@ -303,7 +304,7 @@ fn answering_process(address: &ServerEndpoint, password: Option<&str>) -> io::Re
     Ok(pid.and_then(|pid| pid.trim().parse().ok()))
 }
 
-fn free_port() -> u16 {
+pub(crate) fn free_port() -> u16 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("find a free port");
     listener.local_addr().expect("the address of a listener").port()
 }
@@ -321,4 +322,4 @@ const CONFIGURATION_FILE: &str = "server.conf";
 /// Generous, since the machine may be compiling on all cores.
 const START_LIMIT: Duration = Duration::from_secs(20);
 /// Another process takes the port about once in a thousand starts, but never five times in a row.
-const PORTS_TO_TRY: usize = 5;
+pub(crate) const PORTS_TO_TRY: usize = 5;

@@ -11,6 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 pub use self::builder::Builder;
+pub(crate) use self::builder::{PORTS_TO_TRY, free_port};
 pub use self::frozen::Frozen;
 use self::process::ServerProcess;
 use crate::{Clock, Monitor, Raw, ServerEndpoint, ServerKind, TempDir, Value};

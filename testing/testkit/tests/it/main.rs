@@ -11,6 +11,7 @@ mod fake;
 mod process;
 mod proxy;
 mod server;
+mod sql;
 mod topology;
 
 use std::time::Duration;
