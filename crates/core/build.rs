@@ -58,8 +58,14 @@ fn main() -> Result<(), Box<dyn Error>> {
             scripts.push((form, assemble(name, name, is_mute)?));
         }
     }
-    let path = Path::new(&env::var("OUT_DIR")?).join("scripts.rs");
-    fs::write(path, statics(&scripts)?)?;
+    let mut code = statics(&scripts)?;
+    writeln!(
+        code,
+        "/// The script of a guarded read or commit, which the user's own client sends."
+    )?;
+    let guarded = literal("guarded", &assemble("guarded", "guarded", false)?);
+    writeln!(code, "pub static GUARDED: Script = {guarded};")?;
+    fs::write(Path::new(&env::var("OUT_DIR")?).join("scripts.rs"), code)?;
     Ok(())
 }
 
@@ -122,12 +128,15 @@ fn statics(scripts: &[(String, String)]) -> Result<String, Box<dyn Error>> {
     let mut all = String::new();
     for (name, text) in scripts {
         let item = name.replace(' ', "_").to_uppercase();
-        let sha1 = sha1_smol::Sha1::from(text).digest().to_string();
-        let script = format!("Script {{ name: {name:?}, text: {text:?}, sha1: {sha1:?} }}");
-        writeln!(code, "pub(super) static {item}: Script = {script};")?;
+        writeln!(code, "pub(super) static {item}: Script = {};", literal(name, text))?;
         write!(all, "&{item}, ")?;
     }
-    writeln!(code, "/// Every script, for tests and audits.")?;
+    writeln!(code, "/// Every script of the engine, for tests and audits.")?;
     writeln!(code, "pub static ALL: [&Script; {}] = [{all}];", scripts.len())?;
     Ok(code)
+}
+
+fn literal(name: &str, text: &str) -> String {
+    let sha1 = sha1_smol::Sha1::from(text).digest().to_string();
+    format!("Script {{ name: {name:?}, text: {text:?}, sha1: {sha1:?} }}")
 }

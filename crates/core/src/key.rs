@@ -16,14 +16,16 @@ pub const RESERVED_SUFFIXES: [&str; 6] = [
     ":tenure.shares",
 ];
 
-/// The start of the suffixes of records' keys. A lock key must not contain it.
-const RESERVED_PARTS: [&str; 2] = [":tenure:run.", ":tenure.run."];
+/// How the suffixes of records and of the receipts of commits begin. A lock key must not contain it.
+const RESERVED_PARTS: [&str; 4] =
+    [":tenure:run.", ":tenure.run.", ":tenure:commit.", ":tenure.commit."];
 
 /// The Redis key of a lock, exactly as the user wrote it.
 ///
 /// It has 1 byte to 64 KiB and may contain any bytes: NUL, CRLF, spaces, emoji, invalid UTF-8. It
-/// must not end in one of [`RESERVED_SUFFIXES`], must not contain `:tenure:run.` or `:tenure.run.`,
-/// and must not be [`MARKER_KEY`] or `tenure:{tenure:marker}:receipt`. Cheap to clone.
+/// must not end in one of [`RESERVED_SUFFIXES`], must not contain `:tenure:run.`, `:tenure.run.`,
+/// `:tenure:commit.` or `:tenure.commit.`, and must not be [`MARKER_KEY`] or
+/// `tenure:{tenure:marker}:receipt`. Cheap to clone.
 ///
 /// ```
 /// # use tenure_core as tenure;

@@ -39,6 +39,8 @@ pub enum LossReason {
     /// The client was closed, its engine stopped, or this is a forked child, so nothing renews the
     /// lease.
     EngineStopped,
+    /// A fenced SQL transaction has found the fencing token of a later holder in its database.
+    Superseded,
 }
 
 impl LossReason {
@@ -50,7 +52,7 @@ impl LossReason {
             Self::Expired => "expired",
             Self::Paused { .. } => "paused",
             Self::Gone => "gone",
-            Self::Taken { .. } => "taken",
+            Self::Taken { .. } | Self::Superseded => "taken",
             Self::MaxHold => "max_hold",
             Self::Released => "released",
             Self::EngineStopped => "stopped",
@@ -79,6 +81,9 @@ impl fmt::Display for LossReason {
             ),
             Self::Gone => f.write_str("the key is gone from the server"),
             Self::Taken { holder } => write!(f, "another client holds the lock: {holder}"),
+            Self::Superseded => {
+                f.write_str("tenure_fences has the fencing token of a later holder")
+            }
             Self::MaxHold => f.write_str("the lock was held for the longest time allowed"),
             Self::Released => f.write_str("the lock was released"),
             Self::EngineStopped => {

@@ -22,6 +22,18 @@ pub fn queue_key(lock: &LockKey) -> Vec<u8> {
     lock.queue()
 }
 
+/// The key at which the commit with this random number leaves its outcome.
+#[must_use]
+pub fn receipt_key(lock: &LockKey, id: u64) -> Vec<u8> {
+    lock.derived(&format!("commit.{id:016x}")).concat()
+}
+
+/// The part of a key by which a cluster or a proxy chooses its server.
+#[must_use]
+pub fn hashed_part(key: &[u8]) -> &[u8] {
+    crate::key::hash_tag(key).unwrap_or(key)
+}
+
 /// The value at the key of a lock that a group of shares holds.
 pub const SHARED: &str = crate::share::SHARED;
 

@@ -14,9 +14,9 @@ use crate::{
 /// A held lock. Dropping the guard releases the lock in the background.
 ///
 /// A guard does not prove mutual exclusion: a paused process can outlive its lease, and only the
-/// resource can detect that. Pass [`fencing_token`](Self::fencing_token) to the resource that the
-/// lock protects (see [`FenceGate`](crate::FenceGate)), and stop the work when [`lost`](Self::lost)
-/// resolves.
+/// resource can detect that. So use `read` and `commit` for data in Redis, and [`fence`](Self::fence)
+/// for data in SQL. Pass [`fencing_token`](Self::fencing_token) to any other resource, and stop the
+/// work when [`lost`](Self::lost) resolves.
 ///
 /// Bind the guard to a name, such as `_guard`. `let _ = lock.acquire().await?;` and
 /// `lock.try_acquire().await?;` release the lock at once, and the compiler warns about them only
@@ -516,6 +516,14 @@ impl Lease {
         let lease = (self.id, Arc::clone(&self.cell));
         let result = self.engine.ask(|reply| Command::Revalidate { lease, reply }).await;
         result.unwrap_or_else(|| Err(RevalidateError::EngineStopped { key: self.key().clone() }))
+    }
+
+    pub(crate) fn cell(&self) -> &LeaseCell {
+        &self.cell
+    }
+
+    pub(crate) const fn engine(&self) -> &WeakEngine {
+        &self.engine
     }
 
     /// The error for a loss of this lease with this reason.

@@ -141,8 +141,9 @@
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
-//! write. Only the resource can refuse that write, by the [fencing token](Lease::fencing_token):
-//! each acquisition gets a larger one. [`fence`] has checks for resources in memory and in Redis.
+//! write. Only the resource can refuse that write. So use the lease's `read` and `commit` for data
+//! in Redis, and [`Lease::fence`] for data in SQL. Other resources can compare the
+//! [fencing token](Lease::fencing_token), since each acquisition gets a larger one.
 //! `SAFETY.md` in the repository lists each promise with the tests that prove it.
 //!
 //! # Features
@@ -164,7 +165,8 @@
 //! * `serde`: `Serialize` and `Deserialize` of [`serde`](https://docs.rs/serde/1) 1. A
 //!   [`FencingToken`] is a number; a [`Token`] is its text, which is a secret.
 //! * `redis-1`: [`options::ClientBuilder`] from the `ConnectionInfo` of the crate
-//!   [`redis`](https://docs.rs/redis/1) 1.x.
+//!   [`redis`](https://docs.rs/redis/1) 1.x, and `read` and `commit` over its blocking connections.
+//! * `redis-1-tokio`: `read` and `commit` over its async connections too.
 //! * `testing`: the module `testing`, which takes locks away and lets servers fail, to test what a
 //!   program does then.
 //!
@@ -248,6 +250,9 @@ mod event;
 pub mod fence;
 mod fence_gate;
 mod guard;
+// For the bindings of this workspace; `fence` has what users need of it.
+#[doc(hidden)]
+pub mod guarded;
 pub mod inspect;
 pub mod job;
 pub mod list;
@@ -272,6 +277,9 @@ pub use lock::{
 pub use tenure_core::{FencingToken, Token};
 
 // Released programs name these at the root. The documentation shows each in its module only.
+#[doc(hidden)]
+#[expect(deprecated, reason = "released programs name it")]
+pub use fence::FENCED_SET;
 #[cfg(feature = "cron")]
 #[doc(hidden)]
 pub use job::{Calendar, Schedule};
@@ -282,7 +290,7 @@ pub use {
         ListError, Loss, LossReason, NoQuorum, NodeError, NodeErrorKind, NodeErrors, ReleaseError,
         RenewalFailure, RevalidateError, RunError, TokenError, TtlError, WorkError,
     },
-    fence::{FENCED_SET, FenceGate, StaleToken},
+    fence::{FenceGate, StaleToken},
     inspect::{
         FenceFault, Held, Holder, HolderLabel, Inspection, Level, LockKey, NodeReport, Share,
         ShareHolder, Shares, Source, Ticket, TtlLeft, Waiter,

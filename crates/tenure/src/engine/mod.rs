@@ -55,7 +55,7 @@ mod window;
 
 use std::{
     fmt, io,
-    sync::{Arc, Mutex, PoisonError, Weak, mpsc as std_mpsc},
+    sync::{Arc, Mutex, OnceLock, PoisonError, Weak, mpsc as std_mpsc},
     thread::ThreadId,
 };
 
@@ -78,7 +78,7 @@ pub(crate) use self::{
 use crate::{
     address::Address,
     error::{ConfigError, InspectError},
-    node::{Survey, SurveyWork},
+    node::{KeySpace, Survey, SurveyWork},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
 };
@@ -95,6 +95,10 @@ struct Inner {
     /// The addresses of the servers, without user and password.
     servers: Vec<String>,
     protocol: ProtocolKind,
+    /// Whether each lock is on one Redis primary.
+    has_one_primary: bool,
+    /// What the primaries have, once they have proved not to be a sharding proxy.
+    key_space: OnceLock<KeySpace>,
     admission: Admission,
     inbox: Inbox<Command>,
     thread: ThreadId,
@@ -161,6 +165,29 @@ impl Engine {
 
     pub(crate) fn protocol(&self) -> ProtocolKind {
         self.0.protocol
+    }
+
+    pub(crate) fn has_one_primary(&self) -> bool {
+        self.0.has_one_primary
+    }
+
+    /// Which keys a script may use together with this lock's; `None` if its server does not answer,
+    /// or the engine has stopped.
+    pub(crate) async fn key_space(&self, key: &LockKey) -> Option<KeySpace> {
+        if let Some(known) = self.0.key_space.get() {
+            return Some(*known);
+        }
+        let key = key.clone();
+        let ask = async move |survey: Survey| {
+            let node = survey.nodes.into_iter().next()?.node;
+            node.link(Some(&key)).key_space(key, limits::MAX_LIMIT).await
+        };
+        let found = self.survey(ask).await??;
+        // The signs of a proxy may also be those of a permission that is granted later.
+        if found != KeySpace::MayBeSharded {
+            self.0.key_space.get_or_init(|| found);
+        }
+        Some(found)
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -233,12 +260,17 @@ impl Engine {
 }
 
 impl WeakEngine {
+    /// `None` if the engine's last handle is gone.
+    pub(crate) fn upgrade(&self) -> Option<Engine> {
+        self.0.upgrade().map(Engine)
+    }
+
     /// See [`Engine::ask`].
     pub(crate) async fn ask<T>(
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Option<T> {
-        Engine(self.0.upgrade()?).ask(command).await
+        self.upgrade()?.ask(command).await
     }
 }
 
@@ -251,11 +283,23 @@ impl Inner {
         let (reports, receiver) = std_mpsc::channel();
         let end = End { status, reports };
         let protocol = ProtocolKind::of(&nodes);
+        let has_one_primary = matches!(nodes.as_slice(), [Address::Server(_)]);
         let setup = Setup { nodes, protocol, commands, inbox: inbox.downgrade(), end };
         let thread = std::thread::current().id();
         let reports = Mutex::new(receiver);
         let admission = Admission::new();
-        (Self { servers, protocol, admission, inbox, thread, reports }, setup)
+        let key_space = OnceLock::new();
+        let inner = Self {
+            servers,
+            protocol,
+            has_one_primary,
+            key_space,
+            admission,
+            inbox,
+            thread,
+            reports,
+        };
+        (inner, setup)
     }
 
     fn reports(&mut self) -> &Reports {

@@ -1,7 +1,7 @@
 //! The five kinds of failure, for callers that treat all errors alike.
 
 use super::{
-    AcquireError, CloseError, ConfigError, ExtendError, InspectError, ListError, Loss,
+    AcquireError, CloseError, ConfigError, ExtendError, GuardError, InspectError, ListError, Loss,
     ReleaseError, RevalidateError, RunError, WorkError,
 };
 
@@ -118,6 +118,18 @@ impl ReleaseError {
             Self::NotHeld(_) | Self::AlreadyReleased { .. } => ErrorKind::Lost,
             Self::Unconfirmed(_) => ErrorKind::Unavailable,
             Self::EngineStopped { .. } => ErrorKind::Closed,
+        }
+    }
+}
+
+impl GuardError {
+    /// What this failure means for the caller.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Refused(_) => ErrorKind::Lost,
+            Self::Invalid { .. } | Self::CommandFailed { .. } => ErrorKind::Invalid,
+            Self::Unavailable { .. } => ErrorKind::Unavailable,
         }
     }
 }

@@ -26,21 +26,38 @@ pub struct Loss {
     pub failure: Option<Box<RenewalFailure>>,
     /// Whether the short TTL of a hand-over has run out.
     was_provisional: bool,
+    /// Whether a guarded call reports this loss instead of writing.
+    is_refusal: bool,
 }
 
 impl Loss {
     pub(crate) fn new(key: &LockKey, reason: LossReason, failure: Option<RenewalFailure>) -> Self {
         let failure = if reason == LossReason::Expired { failure.map(Box::new) } else { None };
-        Self { key: key.clone(), reason, failure, was_provisional: false }
+        Self { key: key.clone(), reason, failure, was_provisional: false, is_refusal: false }
     }
 
     pub(crate) fn provisional(self, was_provisional: bool) -> Self {
         Self { was_provisional, ..self }
     }
 
+    pub(crate) fn refusing(self) -> Self {
+        Self { is_refusal: true, ..self }
+    }
+
+    pub(super) const fn is_refusal(&self) -> bool {
+        self.is_refusal
+    }
+
     /// What to try.
     fn hint(&self) -> &'static str {
         match self.reason {
+            LossReason::Superseded => {
+                "acquire the lock again; if that is refused too, another server's lock with this \
+                 key uses the same table, or the server's clock was stepped back"
+            }
+            LossReason::Gone | LossReason::Taken { .. } if self.is_refusal => {
+                "acquire the lock again, and repeat the work from its first read"
+            }
             _ if self.failure.as_ref().is_some_and(|failure| failure.is_refusal()) => {
                 "renewals must be permitted for as long as a lock is held"
             }
@@ -69,6 +86,9 @@ impl Loss {
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_refusal {
+            f.write_str("nothing was written: ")?;
+        }
         write!(f, "the lock {} is no longer held: {}", named(Some(&self.key)), self.reason)?;
         if let Some(failure) = &self.failure {
             write!(f, "; {failure}")?;

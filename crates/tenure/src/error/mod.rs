@@ -14,6 +14,7 @@
 //!   one.
 //! * [`ExtendError`], [`ReleaseError`], [`RevalidateError`]: `NotHeld` contains a [`Loss`], which
 //!   says why the lease was lost; `Unconfirmed` says that too few servers confirmed the call.
+//! * [`GuardError`]: of `read`, `commit` and `fence`. `Refused` says that nothing was written.
 //! * [`InspectError`], [`ListError`], [`CloseError`], and [`ConfigError`] for bad addresses and
 //!   settings.
 //! * [`ErrorKind`]: what a failure means for the caller, from the method `kind` of these errors.
@@ -22,6 +23,7 @@
 mod acquire;
 mod category;
 mod config;
+mod guard;
 mod hint;
 mod inspect;
 mod kind;
@@ -39,6 +41,7 @@ pub(crate) use acquire::FailedStep;
 pub use acquire::{AcquireError, NoQuorum};
 pub use category::ErrorKind;
 pub use config::ConfigError;
+pub use guard::GuardError;
 pub use inspect::InspectError;
 pub use kind::NodeErrorKind;
 pub use lease::{ExtendError, Loss, ReleaseError, RevalidateError};
@@ -55,7 +58,7 @@ pub use work::WorkError;
 use tenure_core::{LockKey, Shown, debug_as_message};
 
 debug_as_message!(AcquireError, CloseError, ConfigError, InspectError, ListError);
-debug_as_message!(ExtendError, Loss, ReleaseError, RevalidateError);
+debug_as_message!(ExtendError, GuardError, Loss, ReleaseError, RevalidateError);
 
 /// Some releases were not answered before the client was closed.
 ///

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt, iter};
 
-use super::RunError;
+use super::{GuardError, RunError};
 
 /// Any error of the work. `?` converts every error into it, `anyhow::Error` too.
 pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
@@ -34,6 +34,28 @@ pub enum WorkError {
     /// [`Lock::run_typed`](crate::Lock::run_typed), never wraps it in this variant.
     #[error(transparent)]
     Failed(BoxError),
+}
+
+impl WorkError {
+    /// Whether the work has ended with [`GuardError::Refused`], so that its last `read`, `commit` or
+    /// `fence` has written nothing. After any other loss, a write may have been stored.
+    ///
+    /// Async work is dropped as soon as its lease is lost, often before such a call. To see each
+    /// refusal, hold a [`LockGuard`](crate::LockGuard) instead.
+    #[must_use]
+    pub fn is_refused(&self) -> bool {
+        matches!(self, Self::Lock(RunError::Lost { loss, .. }) if loss.is_refusal())
+    }
+
+    /// The error for work that has failed. A refusal is a loss, which handlers of a loss must see.
+    pub(crate) fn of_work(error: BoxError) -> Self {
+        match error.downcast_ref() {
+            Some(GuardError::Refused(loss)) => {
+                Self::Lock(RunError::Lost { loss: loss.clone(), output: None })
+            }
+            _ => Self::Failed(error),
+        }
+    }
 }
 
 /// Drops the work's output.

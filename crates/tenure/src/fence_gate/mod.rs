@@ -9,6 +9,11 @@ use tenure_core::{FencingToken, Token};
 /// `KEYS`: 1 the resource, 2 the key that stores its largest number with a digest of the token.
 /// `ARGV`: 1 the fencing token, 2 the token, 3 the value. Returns 1 if the value was set, 0 if the
 /// number was stale.
+///
+/// **It does not make a read followed by a write safe.** It has no step before the read, so a
+/// paused holder's write can land between its successor's read and write, and be lost. It also
+/// cannot tell a repeated request from a new one. The lease's `read` and `commit` do both.
+#[deprecated(note = "it can lose an update; use the lease's `read` and `commit`")]
 pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 
 /// Lets a resource reject holders whose lease has ended: it remembers the largest number it has
@@ -19,8 +24,8 @@ pub const FENCED_SET: &str = include_str!("fenced_set.lua");
 /// Check the number **before the first read**, not only before the write. Otherwise a stale write
 /// can slip in between the new holder's read and its write.
 ///
-/// This gate keeps the number in memory, for a resource that is one process. `docs/fencing.md` has
-/// the same check in SQL, and [`FENCED_SET`] in Redis.
+/// This gate keeps the number in memory, for a resource that is one process. For data in SQL, call
+/// [`Lease::fence`](crate::Lease::fence), and for data in Redis the lease's `read` and `commit`.
 ///
 /// ```
 /// # let client = tenure::blocking::Client::connect("memory://")?;

@@ -203,7 +203,7 @@ pub(crate) fn flatten_typed<T, E: From<WorkError>>(ran: Nested<T, E>) -> Result<
 
 /// The result of `run_fallible` and `lead_fallible`.
 pub(crate) fn flatten_boxed<T>(ran: Nested<T, BoxError>) -> Result<T, WorkError> {
-    work_error_first(ran)?.map_err(WorkError::Failed)
+    work_error_first(ran)?.map_err(WorkError::of_work)
 }
 
 #[cfg(test)]

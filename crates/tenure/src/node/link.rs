@@ -16,6 +16,20 @@ use crate::{error::NodeError, report::Level};
 /// What a link offers, once it was tried.
 pub(crate) type PendingLevel = Pin<Box<dyn Future<Output = Option<Level>>>>;
 
+/// Which keys a script may use together at a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeySpace {
+    /// Any: the server has all keys.
+    Whole,
+    /// Those of one slot of a cluster.
+    Slots,
+    /// Those with one hash tag. A proxy might run the script where another key does not belong.
+    MayBeSharded,
+}
+
+/// The answer to [`Link::key_space`].
+pub(crate) type PendingKeySpace = Pin<Box<dyn Future<Output = Option<KeySpace>>>>;
+
 /// Resolves when a link can be used.
 pub(crate) type Reach = Pin<Box<dyn Future<Output = ()>>>;
 
@@ -48,6 +62,12 @@ pub(crate) trait Link: fmt::Debug {
     /// Tries what the server offers to locks, by scripts of a user that may use this key; `None`
     /// when that is not known in time, or there is no server.
     fn level(self: Rc<Self>, _key: Option<LockKey>, _limit: Duration) -> PendingLevel {
+        Box::pin(ready(None))
+    }
+
+    /// Finds out which keys the server of this lock has, by the same signs that permit batches;
+    /// `None` when that is not known in time, or there is no server.
+    fn key_space(self: Rc<Self>, _key: LockKey, _limit: Duration) -> PendingKeySpace {
         Box::pin(ready(None))
     }
 

@@ -43,7 +43,12 @@ pub(crate) fn token() -> Result<u128, getrandom::Error> {
 
 /// A random number to spread delays. Without randomness it is constant, which is safe.
 pub(crate) fn jitter() -> u64 {
-    u64::try_from(token().unwrap_or_default() >> 64).unwrap_or_default()
+    id().unwrap_or_default()
+}
+
+/// 64 random bits.
+pub(crate) fn id() -> Result<u64, getrandom::Error> {
+    Ok(u64::try_from(token()? >> 64).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tenure_core::script::{ALL, Script};
+use tenure_core::script::{ALL, GUARDED, Script};
 use tenure_testkit::workspace_dir;
 
 use crate::Trouble;
@@ -30,7 +30,7 @@ pub(super) fn ensure_current() -> Result<(), Trouble> {
 }
 
 fn named(name: &str) -> Result<&'static Script, Trouble> {
-    let found = ALL.iter().copied().find(|script| script.name == name);
+    let found = ALL.iter().copied().chain([&GUARDED]).find(|script| script.name == name);
     found.ok_or_else(|| format!("the library has no script {name}").into())
 }
 
@@ -38,9 +38,10 @@ fn path_of(name: &str) -> PathBuf {
     workspace_dir().join(format!("go/scripts/{name}.lua"))
 }
 
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 11] = [
     "acquire",
     "acquire_batch",
+    "guarded",
     "release",
     "release_batch",
     "renew",

@@ -24,9 +24,10 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::{
-        self, PendingLevel, QueueWaiter, Reach, ReleaseListener, ServerInstance, Watch, Watched,
-        waiter::Waiters, watch::Watches,
+        self, KeySpace, PendingKeySpace, PendingLevel, QueueWaiter, Reach, ReleaseListener,
+        ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
     },
+    report::Level,
     runtime::task,
 };
 
@@ -326,6 +327,19 @@ impl node::Link for LinkHandle {
         Box::pin(async move {
             let level = self.until_status(|link| link.facts().known_level());
             self.context.timers.timeout_at(end, level).await
+        })
+    }
+
+    fn key_space(self: Rc<Self>, key: LockKey, limit: Duration) -> PendingKeySpace {
+        Box::pin(async move {
+            if self.context.is_cluster() {
+                return Some(KeySpace::Slots);
+            }
+            let level = Rc::clone(&self).level(Some(key), limit).await?;
+            let is_standalone = self.read(Link::is_standalone)?;
+            let has_shards = self.context.sharding.is_known() || !self.server.address.batches;
+            let is_whole = is_standalone && level == Level::A && !has_shards;
+            Some(if is_whole { KeySpace::Whole } else { KeySpace::MayBeSharded })
         })
     }
 

@@ -49,7 +49,7 @@ use self::{
 };
 pub(super) use self::{facts::LIFETIME, replication::needs_acknowledgement};
 use super::{
-    handshake::Opening,
+    handshake::{Mode, Opening},
     request::{LinkId, Request},
     resp::{self, Incoming},
     server::Server,
@@ -272,6 +272,11 @@ impl Link {
     /// Whether no command of an earlier connection can arrive any longer.
     pub(super) fn old_connections_are_closed(&self, now: Timestamp) -> bool {
         self.state.old.is_clear(now)
+    }
+
+    /// Whether the server says that it is a single one; `None` without a connection.
+    pub(super) fn is_standalone(&self) -> Option<bool> {
+        Some(self.session.as_ref()?.greeting.mode() == Some(Mode::Standalone))
     }
 
     pub(super) fn facts(&self) -> &ServerFacts {

@@ -1,0 +1,333 @@
+//! `read`, `commit` and `fence`, for every type that has exclusive leases.
+
+#[cfg(feature = "redis-1")]
+use redis::{Cmd, FromRedisValue, Pipeline};
+
+#[cfg(feature = "redis-1")]
+use super::redis_1;
+use super::{
+    leases::Leases,
+    sql_fence::{Dialect, SqlFence},
+};
+use crate::{
+    blocking,
+    error::{BoxError, GuardError},
+    guard::{Lease, LockGuard},
+    lock::{LockSetGuard, PeriodRun, ReentrantGuard, ReentrantSetGuard},
+};
+
+/// Data in Redis and in SQL. The manual's page on fencing has complete recipes.
+impl Lease {
+    /// Runs one command that reads one key, on a server that has this grant. So the reply includes
+    /// the commits of all earlier holders, and never comes from a former primary.
+    ///
+    /// The connection must lead to the lock's server and database. In a cluster or behind a proxy,
+    /// the key needs the lock's hash tag. The reply has the types of RESP2.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError::Refused`] if the lease has ended. [`GuardError::Invalid`] for a reader or a
+    /// permit, a lock that is not on one Redis primary, a key that may be elsewhere, and a command
+    /// that is no permitted read. [`GuardError::Unavailable`] if the server gives no answer.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: a read changes nothing.
+    ///
+    /// # Examples
+    ///
+    /// See [`commit`](Self::commit).
+    #[cfg(feature = "redis-1-tokio")]
+    pub async fn read<T: FromRedisValue>(
+        &self,
+        connection: &mut impl redis::aio::ConnectionLike,
+        command: &Cmd,
+    ) -> Result<T, GuardError> {
+        self.alone().read(connection, command).await
+    }
+
+    /// Runs the pipeline's commands in one step and at most once, if the server still has this
+    /// grant. Each command writes one key, and gets no reply.
+    ///
+    /// Read the data with [`read`](Self::read), whose conditions apply here too. A failover can
+    /// forget a commit, even the first of two, so commit once in each hold.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError::Refused`] if the lease has ended, and [`GuardError::Invalid`] as for a read;
+    /// then nothing was written. [`GuardError::CommandFailed`] if a command fails, for example at a
+    /// key of another type. [`GuardError::Unavailable`] if the outcome is unknown.
+    ///
+    /// # Cancel safety
+    ///
+    /// A commit that was sent may still be applied, but not after the release.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # async fn example(client: tenure::Client, mut con: redis::aio::MultiplexedConnection) -> anyhow::Result<()> {
+    /// client.lock("{stock:7}:lock").run_fallible(async |lease| {
+    ///     let left: i64 = lease.read(&mut con, redis::cmd("GET").arg("stock:7")).await?;
+    ///     if left > 0 {
+    ///         lease.commit(&mut con, redis::pipe().set("stock:7", left - 1)).await?;
+    ///     }
+    ///     Ok(())
+    /// }).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[cfg(feature = "redis-1-tokio")]
+    pub async fn commit(
+        &self,
+        connection: &mut impl redis::aio::ConnectionLike,
+        commands: &Pipeline,
+    ) -> Result<(), GuardError> {
+        self.alone().commit(connection, commands).await
+    }
+
+    /// Orders an open SQL transaction after those of all earlier holders, and before those of all
+    /// later ones, even if the lock is released before the commit. Call it before the transaction's
+    /// first read. The database needs [the table](crate::fence::FENCE_TABLE).
+    ///
+    /// `run` executes one statement in the transaction, and returns the integer in its first row if
+    /// there is a row. Send the statement as plain text: it differs for each lease, and MySQL
+    /// cannot prepare all of them.
+    ///
+    /// # Errors
+    ///
+    /// Roll the transaction back after each of these. [`GuardError::Refused`] if the lease has
+    /// ended. [`GuardError::Invalid`] for a reader or a permit, autocommit, a missing table or
+    /// permission, and in MySQL a transaction that has read too early. [`GuardError::Unavailable`]
+    /// has any other error of `run`.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the transaction is not fenced: roll it back.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use std::io::Result;
+    /// # struct Transaction;
+    /// # impl Transaction {
+    /// #     async fn first_value(&mut self, _: &str) -> Result<Option<i64>> { Ok(None) }
+    /// #     async fn commit(self) -> Result<()> { Ok(()) }
+    /// # }
+    /// use tenure::{Lease, fence::Dialect};
+    ///
+    /// async fn sell(lease: &Lease, mut tx: Transaction) -> anyhow::Result<()> {
+    ///     lease.fence(Dialect::PostgreSql, async |sql| tx.first_value(&sql).await).await?;
+    ///     // Read and write here.
+    ///     Ok(tx.commit().await?)
+    /// }
+    /// ```
+    pub async fn fence<E: Into<BoxError>>(
+        &self,
+        dialect: Dialect,
+        run: impl AsyncFnMut(String) -> Result<Option<i64>, E>,
+    ) -> Result<(), GuardError> {
+        self.alone().fence(dialect, run).await
+    }
+
+    fn alone(&self) -> Leases {
+        Leases::new(std::slice::from_ref(self))
+    }
+}
+
+impl Leases {
+    /// [`Lease::read`] under all leases.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    ///
+    /// # Cancel safety
+    ///
+    /// As there.
+    #[cfg(feature = "redis-1-tokio")]
+    pub async fn read<T: FromRedisValue>(
+        &self,
+        connection: &mut impl redis::aio::ConnectionLike,
+        command: &Cmd,
+    ) -> Result<T, GuardError> {
+        redis_1::read(self, redis_1::Async(connection), command).await
+    }
+
+    /// [`Lease::commit`] under all leases.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    ///
+    /// # Cancel safety
+    ///
+    /// As there.
+    #[cfg(feature = "redis-1-tokio")]
+    pub async fn commit(
+        &self,
+        connection: &mut impl redis::aio::ConnectionLike,
+        commands: &Pipeline,
+    ) -> Result<(), GuardError> {
+        redis_1::commit(self, redis_1::Async(connection), commands).await
+    }
+
+    /// [`Lease::fence`] for all leases.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    ///
+    /// # Cancel safety
+    ///
+    /// As there.
+    pub async fn fence<E: Into<BoxError>>(
+        &self,
+        dialect: Dialect,
+        mut run: impl AsyncFnMut(String) -> Result<Option<i64>, E>,
+    ) -> Result<(), GuardError> {
+        let mut fence = SqlFence::new(self.all(), dialect)?;
+        while let Some(statement) = fence.statement().map(str::to_owned) {
+            fence.take(run(statement).await)?;
+        }
+        Ok(())
+    }
+}
+
+/// Defines the async methods for a guard whose leases are `$leases`.
+macro_rules! async_methods {
+    ($guard:ty, |$this:ident| $leases:expr) => {
+        impl $guard {
+            /// Reads a key on a server that has the grant. See [`Lease::read`].
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            ///
+            /// # Cancel safety
+            ///
+            /// As there.
+            #[cfg(feature = "redis-1-tokio")]
+            pub async fn read<T: FromRedisValue>(
+                &self,
+                connection: &mut impl redis::aio::ConnectionLike,
+                command: &Cmd,
+            ) -> Result<T, GuardError> {
+                let $this = self;
+                Leases::new(&$leases).read(connection, command).await
+            }
+
+            /// Writes once, and only under the grant. See [`Lease::commit`].
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            ///
+            /// # Cancel safety
+            ///
+            /// As there.
+            #[cfg(feature = "redis-1-tokio")]
+            pub async fn commit(
+                &self,
+                connection: &mut impl redis::aio::ConnectionLike,
+                commands: &Pipeline,
+            ) -> Result<(), GuardError> {
+                let $this = self;
+                Leases::new(&$leases).commit(connection, commands).await
+            }
+
+            /// Orders a SQL transaction among those of other holders. See [`Lease::fence`].
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            ///
+            /// # Cancel safety
+            ///
+            /// As there.
+            pub async fn fence<E: Into<BoxError>>(
+                &self,
+                dialect: Dialect,
+                run: impl AsyncFnMut(String) -> Result<Option<i64>, E>,
+            ) -> Result<(), GuardError> {
+                let $this = self;
+                Leases::new(&$leases).fence(dialect, run).await
+            }
+        }
+    };
+}
+
+/// Defines the blocking methods under these names.
+macro_rules! blocking_methods {
+    ($guard:ty, |$this:ident| $leases:expr) => {
+        blocking_methods!($guard, |$this| $leases, read, commit, fence);
+    };
+    ($guard:ty, |$this:ident| $leases:expr, $read:ident, $commit:ident, $fence:ident) => {
+        impl $guard {
+            /// Reads a key on a server that has the grant: `Lease::read` over a blocking connection.
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            #[cfg(feature = "redis-1")]
+            pub fn $read<T: FromRedisValue>(
+                &self,
+                connection: &mut dyn redis::ConnectionLike,
+                command: &Cmd,
+            ) -> Result<T, GuardError> {
+                let $this = self;
+                let leases = Leases::new(&$leases);
+                blocking::block_on(redis_1::read(&leases, redis_1::Blocking(connection), command))
+            }
+
+            /// Writes once, and only under the grant: `Lease::commit` over a blocking connection.
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            #[cfg(feature = "redis-1")]
+            pub fn $commit(
+                &self,
+                connection: &mut dyn redis::ConnectionLike,
+                commands: &Pipeline,
+            ) -> Result<(), GuardError> {
+                let $this = self;
+                let leases = Leases::new(&$leases);
+                blocking::block_on(redis_1::commit(
+                    &leases,
+                    redis_1::Blocking(connection),
+                    commands,
+                ))
+            }
+
+            /// Orders a SQL transaction among those of other holders: [`Lease::fence`] with a
+            /// blocking driver.
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            pub fn $fence<E: Into<BoxError>>(
+                &self,
+                dialect: Dialect,
+                mut run: impl FnMut(&str) -> Result<Option<i64>, E>,
+            ) -> Result<(), GuardError> {
+                let $this = self;
+                blocking::block_on(Leases::new(&$leases).fence(dialect, async |sql| run(&sql)))
+            }
+        }
+    };
+}
+
+async_methods!(LockGuard, |guard| [guard.lease()]);
+async_methods!(PeriodRun, |run| [run.lease()]);
+async_methods!(ReentrantGuard, |guard| [guard.lease()]);
+async_methods!(LockSetGuard, |set| set.leases());
+async_methods!(ReentrantSetGuard, |set| set.leases());
+
+blocking_methods!(blocking::LockGuard, |guard| [guard.lease()]);
+blocking_methods!(blocking::PeriodRun, |run| [run.lease()]);
+blocking_methods!(blocking::ReentrantGuard, |guard| [guard.lease()]);
+blocking_methods!(blocking::LockSetGuard, |set| set.leases());
+blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());
+// Blocking work gets the same leases as async work.
+blocking_methods!(Lease, |lease| [lease.clone()], read_blocking, commit_blocking, fence_blocking);
+blocking_methods!(Leases, |leases| leases.all(), read_blocking, commit_blocking, fence_blocking);

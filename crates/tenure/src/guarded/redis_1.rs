@@ -1,0 +1,93 @@
+//! Sends reads and commits over the connections of the crate `redis` 1.x.
+
+use redis::{Arg, Cmd, FromRedisValue, Pipeline, RedisError, RedisResult, Value};
+
+use super::{
+    leases::{Leases, invalid},
+    redis_call::RedisCall,
+};
+use crate::error::GuardError;
+
+/// An async or a blocking connection.
+pub(super) trait Connection {
+    async fn query(&mut self, command: &Cmd) -> RedisResult<Value>;
+}
+
+#[cfg(feature = "redis-1-tokio")]
+pub(super) struct Async<'a, C>(pub(super) &'a mut C);
+
+#[cfg(feature = "redis-1-tokio")]
+impl<C: redis::aio::ConnectionLike> Connection for Async<'_, C> {
+    async fn query(&mut self, command: &Cmd) -> RedisResult<Value> {
+        command.query_async(self.0).await
+    }
+}
+
+pub(super) struct Blocking<'a>(pub(super) &'a mut dyn redis::ConnectionLike);
+
+impl Connection for Blocking<'_> {
+    async fn query(&mut self, command: &Cmd) -> RedisResult<Value> {
+        command.query(self.0)
+    }
+}
+
+pub(super) async fn read<T: FromRedisValue>(
+    leases: &Leases,
+    connection: impl Connection,
+    command: &Cmd,
+) -> Result<T, GuardError> {
+    let lock = leases.check()?;
+    let call = RedisCall::read(leases.all(), words(command)).await?;
+    let reply = send(&call, connection).await?;
+    let unfit =
+        |error| invalid(lock, format!("the reply does not fit the type of the read: {error}"));
+    T::from_redis_value(reply).map_err(unfit)
+}
+
+pub(super) async fn commit(
+    leases: &Leases,
+    connection: impl Connection,
+    commands: &Pipeline,
+) -> Result<(), GuardError> {
+    let commands = commands.cmd_iter().map(words).collect();
+    let call = RedisCall::commit(leases.all(), commands).await?;
+    match send(&call, connection).await? {
+        Value::BulkString(reply) => call.committed(&reply),
+        other => Err(call.failed(&format!("unexpected reply: {other:?}")).await),
+    }
+}
+
+async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value, GuardError> {
+    let script = RedisCall::script();
+    let mut result = connection.query(&evaluate("EVALSHA", script.sha1, call)).await;
+    if result.as_ref().is_err_and(|error| RedisCall::needs_text(&line(error))) {
+        result = connection.query(&evaluate("EVAL", script.text, call)).await;
+    }
+    match result {
+        Ok(reply) => Ok(reply),
+        Err(error) => Err(call.failed(&line(&error)).await.caused_by(error.into())),
+    }
+}
+
+fn evaluate(name: &str, script: &str, call: &RedisCall) -> Cmd {
+    let mut command = redis::cmd(name);
+    command.arg(script).arg(call.keys().len()).arg(call.keys()).arg(call.arguments());
+    command
+}
+
+fn words(command: &Cmd) -> Vec<Vec<u8>> {
+    let word = |argument: Arg<&[u8]>| match argument {
+        Arg::Simple(bytes) => bytes.to_vec(),
+        // The cursor of a scan, which the script refuses by its name.
+        _ => Vec::new(),
+    };
+    command.args_iter().map(word).collect()
+}
+
+/// A server's error as the server wrote it, or else the client's own message.
+fn line(error: &RedisError) -> String {
+    match error.code() {
+        Some(code) => format!("{code} {}", error.detail().unwrap_or_default()),
+        None => error.to_string(),
+    }
+}
