@@ -22,6 +22,8 @@ type Client struct {
 
 	requests, answers atomic.Uint64
 	isReached         atomic.Bool
+	// isOneServer says that the server has shown that it is no proxy.
+	isOneServer atomic.Bool
 
 	// closing ends all waits, and closed then ends all that runs in the background.
 	closing, closed      context.Context

@@ -72,12 +72,8 @@ func redirection(err error, origin string) (target string, isAsking bool) {
 
 // keySlot is the CRC16 of the cluster specification, which go-redis does not export.
 func keySlot(key string) int {
-	if hasHashTag(key) {
-		_, key, _ = strings.Cut(key, "{")
-		key, _, _ = strings.Cut(key, "}")
-	}
 	var sum uint16
-	for _, b := range []byte(key) {
+	for _, b := range []byte(hashedPart(key)) {
 		sum ^= uint16(b) << 8
 		for range 8 {
 			sum = sum<<1 ^ (sum>>15)*0x1021

@@ -8,5 +8,8 @@
 // Begin with [OpenURL] or [Open], [Client.Lock] and [Lock.Run]. [Lock.Reader] and [Lock.Permits] share
 // a lock, [Client.LockAll] takes several keys, and [Guard.Detach] passes a lease to another process.
 //
+// A paused holder can write after its lease has ended. [Guard.Read] and [Guard.Commit] prevent that for
+// data in Redis, and [Guard.Fence] for SQL transactions.
+//
 // It works on one primary, a cluster, or the primary that sentinels name. It has no quorum.
 package tenure

@@ -23,6 +23,30 @@ var (
 	ErrClosed = errors.New("the client is closed")
 )
 
+// ErrRefused says that this call of [Guard.Read], [Guard.Commit] or [Guard.Fence] has written nothing,
+// since the lease has ended. So it is safe to acquire the lock again and repeat the call.
+//
+// It is a kind of [ErrLost], and also matches that. ErrLost alone says nothing about a write, since the
+// lease may have ended after it.
+var ErrRefused error = &subkind{text: "nothing was written", kind: ErrLost}
+
+// These match [ErrUnavailable], whose own text is about the lock and not about data.
+var (
+	errMaybeApplied = &subkind{text: "the commit may have been applied", kind: ErrUnavailable}
+	errNoAnswer     = &subkind{text: "there is no usable answer", kind: ErrUnavailable}
+	errRolledBack   = &subkind{text: "the transaction was rolled back", kind: ErrUnavailable}
+)
+
+// subkind matches a kind of error, and has a more exact text.
+type subkind struct {
+	text string
+	kind error
+}
+
+func (s *subkind) Error() string { return s.text }
+
+func (s *subkind) Unwrap() error { return s.kind }
+
 // errNotSent marks the failure of a request that has never left this process.
 var errNotSent = errors.New("the request was not sent")
 
@@ -71,6 +95,15 @@ func isPermanent(err error) bool {
 		}
 	}
 	return isMisconfigured(err)
+}
+
+// withoutArguments shortens the error of a server that lacks a command. It quotes the arguments, such as
+// a token or a password.
+func withoutArguments(err error) error {
+	if words, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && wasAnswered(err) {
+		return refusal(words)
+	}
+	return err
 }
 
 // wasAnswered reports whether the server has refused the request, so that it cannot arrive later.

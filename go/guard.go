@@ -86,8 +86,9 @@ func (g *Guard) beginHolds(options Options) {
 	}
 }
 
-// FencingToken is larger than that of every earlier holder of this lock, in any language. Let the
-// resource refuse writes with a smaller one than it has seen.
+// FencingToken is larger than that of every earlier holder of this lock, in any language. Data in
+// Redis or SQL needs only [Guard.Commit] or [Guard.Fence]. Let any other resource refuse writes with a
+// smaller token than it has seen.
 func (g *Guard) FencingToken() int64 { return g.fencingToken }
 
 // Context ends when the lease does, before its key can expire. [context.Cause] then returns an error

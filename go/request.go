@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -142,10 +141,7 @@ func (r *request) settle(answer reply, err error) {
 
 // explain turns an error of go-redis into one for the caller.
 func (r *request) explain(err error) error {
-	if words, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && wasAnswered(err) {
-		// A server that lacks a command quotes its arguments, such as a token or a password.
-		err = refusal(words)
-	}
+	err = withoutArguments(err)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, os.ErrDeadlineExceeded) {
 		// Callers must not take the end of the request's context for that of their own.
 		err = fmt.Errorf("no answer within %v", r.limit)

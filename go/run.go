@@ -10,8 +10,9 @@ import (
 // Run acquires the lock, runs the work, and releases the lock, even if the work panics. The work's
 // context ends with ctx, and when the lease is lost; [context.Cause] says why.
 //
-// It returns the work's error, joined with [ErrLost] if the lease was lost. A release that is not
-// confirmed is only logged, since the client repeats it.
+// It returns the work's error, joined with [ErrLost] if the lease was lost. So the error matches
+// [ErrRefused] only if the work's does. A release that is not confirmed is only logged, since the client
+// repeats it.
 func (l *Lock) Run(ctx context.Context, work func(context.Context, *Guard) error) error {
 	return runLocked(ctx, l.Acquire, work)
 }

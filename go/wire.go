@@ -4,6 +4,8 @@ package tenure
 
 import (
 	"crypto/rand"
+	"crypto/sha1"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"net/url"
@@ -24,9 +26,21 @@ func hasHashTag(key string) bool {
 	return strings.Index(rest, "}") > 0
 }
 
+// hashedPart is what a cluster or a proxy chooses the key's server by.
+func hashedPart(key string) string {
+	if hasHashTag(key) {
+		_, key, _ = strings.Cut(key, "{")
+		key, _, _ = strings.Cut(key, "}")
+	}
+	return key
+}
+
+// newReceiptKey names the key at which one commit leaves its outcome.
+func newReceiptKey(key string) string { return derivedKey(key, "commit."+randomHex(16)) }
+
 func isReserved(key string) bool {
 	for _, separator := range []string{":tenure:", ":tenure."} {
-		if strings.Contains(key, separator+"run.") {
+		if strings.Contains(key, separator+"run.") || strings.Contains(key, separator+"commit.") {
 			return true
 		}
 		for _, part := range []string{"fence", "queue", "shares"} {
@@ -112,6 +126,25 @@ func holderOf(value string) string {
 		label = decoded
 	}
 	return fmt.Sprintf("%q", label)
+}
+
+// grantID is what the server of guarded data checks a lease by.
+type grantID struct {
+	key string
+	// holder stands for the secret lock token in traces, logs and tables.
+	holder       string
+	fencingToken int64
+}
+
+func newGrantID(key, token string, fencingToken int64) grantID {
+	digest := sha1.Sum([]byte(token))
+	return grantID{key: key, holder: hex.EncodeToString(digest[:]), fencingToken: fencingToken}
+}
+
+// rowName stands for the key in tenure_fences, so that neither its length nor a collation matters.
+func (g grantID) rowName() string {
+	digest := sha256.Sum256([]byte(g.key))
+	return hex.EncodeToString(digest[:])
 }
 
 // newChannel names the channel of a client's waiters. The ending is that of wire format 2.

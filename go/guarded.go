@@ -1,0 +1,205 @@
+package tenure
+
+// Guarded reads and writes of data in Redis. guarded_call.go has their requests and replies.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Read runs one command that reads one key, such as "GET", key, on a server that has this grant. So it
+// never returns the old data of a former primary. The reply has the types of RESP2.
+//
+// The error is [redis.Nil] for a missing value, and otherwise one of those of [Guard.Commit].
+func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...any) *redis.Cmd {
+	return leases{g}.read(ctx, rdb, command)
+}
+
+// Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
+// held. Each must write one key on the lock's server and in its database; in a cluster or behind a
+// proxy, that key needs the lock's hash tag. The commands get no replies.
+//
+// After [ErrRefused], nothing was written, so it is safe to acquire the lock again and repeat the work.
+// After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,
+// such as a reader or a [redis.Ring]. It also reports a command that has failed on the server; as with
+// MULTI, that does not undo the commands before it.
+func (g *Guard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
+	return leases{g}.commit(ctx, rdb, queue)
+}
+
+// Read is [Guard.Read] on a server that has the grants of all locks.
+func (s *SetGuard) Read(ctx context.Context, rdb redis.UniversalClient, command ...any) *redis.Cmd {
+	return leases(s.guards).read(ctx, rdb, command)
+}
+
+// Commit is [Guard.Commit] while all locks are held. In a cluster, they need one hash tag.
+func (s *SetGuard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
+	return leases(s.guards).commit(ctx, rdb, queue)
+}
+
+func (l leases) read(ctx context.Context, rdb redis.UniversalClient, command []any) *redis.Cmd {
+	if err := checkDataClient(rdb); err != nil {
+		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
+	}
+	call, err := newGuardedRead(l.grants(), command)
+	if err != nil {
+		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
+	}
+	if err := l.admit(ctx, reading, rdb, call); err != nil {
+		return redis.NewCmdResult(nil, err)
+	}
+	value, err := call.send(ctx, rdb)
+	if err != nil && err != redis.Nil {
+		err = l.explain(ctx, reading, err)
+	}
+	return redis.NewCmdResult(value, err)
+}
+
+func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
+	if err := checkDataClient(rdb); err != nil {
+		return l.failure(committing, ErrInvalid, err)
+	}
+	commands, err := collectCommands(rdb, queue)
+	if err != nil {
+		return l.failure(committing, ErrInvalid, err)
+	}
+	call, err := newGuardedCommit(l.grants(), commands)
+	if err != nil {
+		return l.failure(committing, ErrInvalid, err)
+	}
+	if err := l.admit(ctx, committing, rdb, call); err != nil {
+		return err
+	}
+	receiptEnd := now().add(receiptTTL)
+	outcome, err := call.send(ctx, rdb)
+	if until(receiptEnd) <= 0 && !errors.Is(err, errNotSent) {
+		return l.failure(committing, errMaybeApplied, fmt.Errorf(
+			"it took %v or longer, so a retry by the Redis client may have applied it twice", receiptTTL))
+	}
+	if err == nil {
+		err = call.readOutcome(outcome)
+	}
+	if err != nil {
+		return l.explain(ctx, committing, err)
+	}
+	return nil
+}
+
+// admit returns why a call must not be sent.
+func (l leases) admit(ctx context.Context, operation string, rdb redis.UniversalClient, call *guardedCall) error {
+	if err := l.check(operation); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return l.unapplied(operation, endOf(ctx))
+	}
+	err := l[0].lock.client.checkPlacement(ctx, rdb, call.placedKeys)
+	if errors.As(err, new(misplaced)) {
+		return l.failure(operation, ErrInvalid, err)
+	}
+	if err != nil {
+		return l.unapplied(operation, err)
+	}
+	// The check of the placement may have taken a while.
+	return l.refusal()
+}
+
+// unapplied is the error of a call that has certainly written nothing. It prefers the loss, which is
+// also what ends the context of the work.
+func (l leases) unapplied(operation string, cause error) error {
+	if refused := l.refusal(); refused != nil {
+		return refused
+	}
+	return l.failure(operation, errNoAnswer, cause)
+}
+
+// explain turns the failure of a call into an error for the caller.
+func (l leases) explain(ctx context.Context, operation string, err error) error {
+	var rejected rejection
+	var missing missingGrant
+	switch {
+	case errors.As(err, &rejected):
+		return l.failure(operation, ErrInvalid, err)
+	case errors.As(err, &missing):
+		return l.explainMissingGrant(ctx, operation, missing)
+	case operation == committing && !errors.Is(err, errNotSent):
+		return l.failure(operation, errMaybeApplied, err)
+	default:
+		return l.unapplied(operation, err)
+	}
+}
+
+// explainMissingGrant asks the lock's own server, whose answer also ends a lease that is lost.
+func (l leases) explainMissingGrant(ctx context.Context, operation string, missing missingGrant) error {
+	err := lossFirst(concurrently(len(l), func(i int) error { return l[i].Extend(ctx, l[i].lock.options.TTL) }))
+	if refused := l.refusal(); refused != nil {
+		return refused
+	}
+	switch {
+	case err != nil:
+		return l.failure(operation, ErrUnavailable, fmt.Errorf(
+			"the data's server does not have the grant, and the lock's server has not answered: %v", err))
+	case missing.knowsLock:
+		return l.failure(operation, errNoAnswer, errors.New(
+			"the lock is held, but the Redis client reaches a server without this grant, such as a replica "+
+				"or a former primary; retry when it reaches the primary"))
+	default:
+		return l.failure(operation, ErrInvalid, errors.New(
+			"the lock is held, but the Redis client reaches another database or server; keep the data in "+
+				"the lock's database"))
+	}
+}
+
+// collectCommands returns the words of the commands that queue adds.
+func collectCommands(rdb redis.UniversalClient, queue func(redis.Pipeliner)) ([][]any, error) {
+	if queue == nil {
+		return nil, errors.New("the function is nil")
+	}
+	pipe := &queueOnly{Pipeliner: rdb.Pipeline()}
+	queue(pipe)
+	if pipe.triedToSend {
+		return nil, errOnlyQueue
+	}
+	var commands [][]any
+	for _, command := range pipe.Cmds() {
+		// Otherwise a zero would pass for its reply.
+		command.SetErr(errNoReply)
+		commands = append(commands, command.Args())
+	}
+	return commands, nil
+}
+
+// queueOnly is a pipeline that cannot send its commands past the guard.
+type queueOnly struct {
+	redis.Pipeliner
+	triedToSend bool
+}
+
+func (p *queueOnly) Pipeline() redis.Pipeliner   { return p }
+func (p *queueOnly) TxPipeline() redis.Pipeliner { return p }
+
+func (p *queueOnly) Exec(context.Context) ([]redis.Cmder, error) {
+	p.triedToSend = true
+	return nil, fmt.Errorf("tenure: %w: %w", ErrInvalid, errOnlyQueue)
+}
+
+func (p *queueOnly) Pipelined(ctx context.Context, _ func(redis.Pipeliner) error) ([]redis.Cmder, error) {
+	return p.Exec(ctx)
+}
+
+func (p *queueOnly) TxPipelined(ctx context.Context, _ func(redis.Pipeliner) error) ([]redis.Cmder, error) {
+	return p.Exec(ctx)
+}
+
+var (
+	errOnlyQueue = errors.New("the function must only queue commands, without Exec or Pipelined; Commit sends them")
+	errNoReply   = fmt.Errorf("tenure: %w: the commands of Commit get no replies; use Read", ErrInvalid)
+)
+
+const (
+	reading    = "reading under"
+	committing = "committing under"
+)

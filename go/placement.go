@@ -1,0 +1,91 @@
+package tenure
+
+// Whether guarded data is certain to be on the server of its lock.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// checkDataClient returns why a go-redis client cannot carry guarded calls.
+func checkDataClient(rdb redis.UniversalClient) error {
+	if isNil(rdb) {
+		return errors.New("the Redis client is nil")
+	}
+	// By its method, so that a type which embeds a Ring counts too.
+	if _, isRing := rdb.(interface{ Options() *redis.RingOptions }); isRing {
+		return errors.New("a Ring may keep the data on another server than the lock; use a client of the lock's server")
+	}
+	return nil
+}
+
+// misplaced says that two keys may be on different servers.
+type misplaced struct{ first, other, why string }
+
+func (m misplaced) Error() string {
+	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, hashTagAdvice)
+}
+
+// checkPlacement returns [misplaced] unless all keys are on one server. After any other error, that is
+// unknown.
+func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
+	first := keys[0]
+	other := slices.IndexFunc(keys, func(key string) bool { return hashedPart(key) != hashedPart(first) })
+	if other < 0 {
+		return nil
+	}
+	// Such a client may also divide the slots among independent servers. With sentinels, it has one primary.
+	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
+	if c.isCluster || routesBySlot && c.directory.masterName == "" {
+		if i := slices.IndexFunc(keys, func(key string) bool { return keySlot(key) != keySlot(first) }); i >= 0 {
+			return misplaced{first: first, other: keys[i], why: "are in different slots of the cluster"}
+		}
+	}
+	if c.isCluster {
+		return nil
+	}
+	doubt, err := c.suspectProxy(ctx, first)
+	if doubt != "" {
+		why := "have no common hash tag, and the server may be a proxy that shards keys, since " + doubt
+		return misplaced{first: first, other: keys[other], why: why}
+	}
+	return err
+}
+
+// suspectProxy says why the lock's address may have several servers behind it. It has the criteria of
+// [connection.probe], and asks no more once the server has met them.
+func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ error) {
+	if c.avoidsBatches {
+		return "batches are turned off", nil
+	}
+	if c.isOneServer.Load() {
+		return "", nil
+	}
+	ask := func(words ...string) (reply, error) {
+		return c.run(ctx, &request{keys: []string{key}, args: words, limit: maxLimit})
+	}
+	hello, err := ask("hello", "2")
+	if err == nil && hello.text(slices.Index(hello, "mode")+1) != "standalone" {
+		return "its HELLO does not say standalone", nil
+	}
+	if err == nil {
+		_, err = ask("client", "tracking", "off")
+	}
+	switch {
+	case err == nil:
+		c.isOneServer.Store(true)
+		return "", nil
+	case wasAnswered(err) && !errors.Is(err, errNotSent) && !redis.HasErrorPrefix(err, "BUSY"):
+		return fmt.Sprintf("it refuses HELLO or CLIENT TRACKING (%v)", err), nil
+	case ctx.Err() != nil:
+		return "", endOf(ctx)
+	default:
+		return "", fmt.Errorf("cannot find out whether the lock's server is a proxy: %w", err)
+	}
+}
+
+const hashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7"

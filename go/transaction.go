@@ -1,0 +1,121 @@
+package tenure
+
+// The transactions of database/sql, pgx and GORM. They are recognized by their shapes, so that this
+// module requires neither pgx nor GORM.
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"reflect"
+)
+
+type transaction interface {
+	// exec returns the number of rows that the statement has changed.
+	exec(ctx context.Context, statement string, args ...any) (int64, error)
+	// rollBack reports no error, since a transaction that cannot roll back cannot commit either.
+	rollBack(context.Context)
+}
+
+func asTransaction(given any) (transaction, error) {
+	inner := given
+	if pool := gormPool(given); pool != nil {
+		inner = pool
+	}
+	if isNil(inner) {
+		return nil, fmt.Errorf("the transaction (%T) is nil; check the error of its Begin", given)
+	}
+	if tx, isStandard := inner.(sqlTx); isStandard {
+		return standardTransaction{tx}, nil
+	}
+	if tx, isPgx := asPgxTransaction(inner); isPgx {
+		return tx, nil
+	}
+	return nil, fmt.Errorf("this %T is no transaction, and autocommit would end the fence at once; begin a "+
+		"transaction, and pass its *sql.Tx, pgx.Tx or *gorm.DB", given)
+}
+
+// gormPool returns Statement.ConnPool of a *gorm.DB, and nil for anything else.
+func gormPool(given any) any {
+	value := reflect.ValueOf(given)
+	for _, name := range []string{"Statement", "ConnPool"} {
+		value = reflect.Indirect(value)
+		if value.Kind() != reflect.Struct {
+			return nil
+		}
+		field, exists := value.Type().FieldByName(name)
+		if !exists {
+			return nil
+		}
+		// A nil pointer on the way gives the zero Value.
+		value, _ = value.FieldByIndexErr(field.Index)
+	}
+	if !value.IsValid() || !value.CanInterface() {
+		return nil
+	}
+	return value.Interface()
+}
+
+// sqlTx is a *sql.Tx, or a wrapper of one. A *sql.DB and a *sql.Conn lack Rollback.
+type sqlTx interface {
+	ExecContext(context.Context, string, ...any) (sql.Result, error)
+	QueryRowContext(context.Context, string, ...any) *sql.Row
+	Rollback() error
+}
+
+type standardTransaction struct{ sqlTx }
+
+func (tx standardTransaction) exec(ctx context.Context, statement string, args ...any) (int64, error) {
+	result, err := tx.ExecContext(ctx, statement, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
+func (tx standardTransaction) rollBack(context.Context) { _ = tx.Rollback() }
+
+// pgxTx is the part of a pgx.Tx that names no type of pgx. Its pools and connections lack Rollback.
+type pgxTx interface{ Rollback(context.Context) error }
+
+// pgxTag is a pgconn.CommandTag.
+type pgxTag interface{ RowsAffected() int64 }
+
+type pgxTransaction struct {
+	pgxTx
+	// execMethod is a func(context.Context, string, ...any) (pgconn.CommandTag, error).
+	execMethod reflect.Value
+}
+
+func asPgxTransaction(given any) (_ pgxTransaction, isPgx bool) {
+	tx, canRollBack := given.(pgxTx)
+	method := reflect.ValueOf(given).MethodByName("Exec")
+	if !canRollBack || !method.IsValid() || method.Type().NumOut() != 2 {
+		return pgxTransaction{}, false
+	}
+	tag := method.Type().Out(0)
+	in := []reflect.Type{reflect.TypeFor[context.Context](), reflect.TypeFor[string](), reflect.TypeFor[[]any]()}
+	wanted := reflect.FuncOf(in, []reflect.Type{tag, reflect.TypeFor[error]()}, true)
+	return pgxTransaction{tx, method}, method.Type() == wanted && tag.Implements(reflect.TypeFor[pgxTag]())
+}
+
+func (tx pgxTransaction) exec(ctx context.Context, statement string, args ...any) (int64, error) {
+	results := tx.execMethod.CallSlice([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(statement), reflect.ValueOf(args)})
+	if err, hasFailed := results[1].Interface().(error); hasFailed {
+		return 0, err
+	}
+	return results[0].Interface().(pgxTag).RowsAffected(), nil
+}
+
+func (tx pgxTransaction) rollBack(ctx context.Context) {
+	// With a context that has ended, pgx would close the connection instead.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLimit)
+	defer cancel()
+	_ = tx.Rollback(ctx)
+}
+
+// isNil also finds a nil pointer inside the interface.
+func isNil(given any) bool {
+	value := reflect.ValueOf(given)
+	return !value.IsValid() || value.Kind() == reflect.Pointer && value.IsNil()
+}
