@@ -1,16 +1,20 @@
 //! Compiles the Rust snippets of README and `docs/` as doc tests.
 
 macro_rules! compile {
-    ($($name:ident: $path:literal,)*) => {
-        $(#[doc = include_str!(concat!("../../../", $path))] mod $name {})*
+    ($($(#[$condition:meta])* $name:ident: $path:literal,)*) => {
+        $($(#[$condition])* #[doc = include_str!(concat!("../../../", $path))] mod $name {})*
     };
 }
 
 compile! {
+    #[cfg(feature = "redis-1-tokio")]
     readme: "README.md",
+    #[cfg(feature = "redis-1-tokio")]
     readme_in_chinese: "README.zh-CN.md",
     readme_of_package: "crates/tenure/README.md",
+    #[cfg(feature = "redis-1-tokio")]
     fencing: "docs/fencing.md",
+    #[cfg(feature = "redis-1-tokio")]
     fencing_in_chinese: "docs/zh-CN/fencing.md",
     keys: "docs/keys.md",
     keys_in_chinese: "docs/zh-CN/keys.md",
