@@ -4,8 +4,8 @@
 //! cargo xtask interop [--install] [--quick] [PEER…]
 //! tenure-system releases [FILTER | freeze COMMIT]
 //! tenure-system faults [--soak] [--seconds N] [WORD…]
-//! tenure-system python [scenarios [FILTER] | pytest] [-- ARGUMENTS OF PYTEST]
-//! tenure-system go [scenarios [FILTER] | test | peers | scripts] [-- ARGUMENTS OF GO TEST]
+//! tenure-system python [scenarios [FILTER] | frozen | pytest] [-- ARGUMENTS OF PYTEST]
+//! tenure-system go [scenarios [FILTER] | frozen | test | peers | scripts] [-- ARGUMENTS OF GO TEST]
 //! ```
 //!
 //! Without names it runs all peers whose tools are installed. `--quick` takes less than a minute:

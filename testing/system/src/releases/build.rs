@@ -35,12 +35,12 @@ pub(crate) fn command(commit: &str) -> Result<PathBuf, Trouble> {
     Ok(program)
 }
 
-/// The path of a program that obeys orders with the Go client of a829bdd8, and that release's
+/// The path of a program that obeys orders with a release's Go client, and that release's
 /// version of go-redis. It is built unless an earlier call or run has done that.
-pub(crate) fn go_program() -> Result<PathBuf, Trouble> {
+pub(crate) fn go_program(commit: &str) -> Result<PathBuf, Trouble> {
     static BUILDING: Mutex<()> = Mutex::new(());
 
-    let release = Release::named("a829bdd8")?;
+    let release = Release::named(commit)?;
     let program = release.dir().join("tenure-go");
     let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
     if !program.is_file() {
@@ -48,8 +48,10 @@ pub(crate) fn go_program() -> Result<PathBuf, Trouble> {
         let source = release.dir().join("go-source");
         extract_to(release, &source)?;
         let part = program.with_extension("part");
+        let module =
+            if release.is_at_least("4e649d77") { "testing/drivers/go" } else { "interop/go" };
         let mut go = Command::new("go");
-        go.current_dir(source.join("interop/go")).env("CGO_ENABLED", "0");
+        go.current_dir(source.join(module)).env("CGO_ENABLED", "0");
         output(go.args(["build", "-o"]).arg(&part).arg("./ours"))?;
         fs::rename(part, &program)?;
     }

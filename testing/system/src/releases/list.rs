@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tenure_testkit::workspace_dir;
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 4] = [
+pub(crate) const RELEASES: [Release; 5] = [
     Release {
         commit: "7f74ce7",
         store_layout: 1,
@@ -49,6 +49,7 @@ pub(crate) const RELEASES: [Release; 4] = [
     Release { commit: "cb1315d", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "dde96b7d", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "a829bdd8", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
+    Release { commit: "4e649d77", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
 ];
 
 /// Today's clients share a store with those of this layout. They migrate an older one.

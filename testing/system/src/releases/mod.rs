@@ -15,6 +15,7 @@ mod freeze;
 mod jobs;
 mod list;
 mod package;
+mod programs;
 mod versions;
 
 use std::sync::{Arc, LazyLock};
@@ -26,6 +27,7 @@ use tenure_testkit::Tool;
 pub(crate) use self::build::{command, go_program, output, today};
 use self::checks::CHECKS;
 use self::list::{RELEASES, Release};
+pub(crate) use self::programs::{run_frozen_go, run_frozen_python};
 use self::versions::Versions;
 use crate::{Trouble, cases};
 

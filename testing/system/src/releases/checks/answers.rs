@@ -115,6 +115,20 @@ const SINCE_A829BDD8: &[&str] = &[
      tenure status --json k",
 ];
 
+const SINCE_4E649D77: &[&str] = &[
+    "tenure run --shell bash -c 'echo ${BASH_VERSION:+bash}' k",
+    // The help does not list these spellings of flock.
+    "for flag in --nb --nonblock --nonblocking '--timeout 0.05'; do
+         tenure run $flag foreign -- true; echo $?
+     done",
+    "tenure run -s k -- sh -c 'for flag in -s -e -x; do tenure run -n -s $flag k -- true; echo $?; done'",
+    "tenure once --label ann --every 366d k -- false
+     tenure list --json k; tenure retire k; echo $?; tenure list --json k",
+    "for key in k hash foreign; do tenure retire $key; echo $?; done; tenure retire --server $NOWHERE k",
+    "export TENURE_SERVERS=$THREE; tenure ping --wait-all 1m --json",
+    "export TENURE_SERVERS=$THREE,$NOWHERE; tenure ping --wait-all 0 --json",
+];
+
 fn scripts(release: &Release) -> Vec<&'static str> {
     let mut scripts = FOR_ALL.to_vec();
     scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
@@ -123,6 +137,9 @@ fn scripts(release: &Release) -> Vec<&'static str> {
     }
     if release.is_at_least("a829bdd8") {
         scripts.extend(SINCE_A829BDD8);
+    }
+    if release.is_at_least("4e649d77") {
+        scripts.extend(SINCE_4E649D77);
     }
     scripts
 }

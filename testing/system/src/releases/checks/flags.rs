@@ -14,7 +14,7 @@ const REFUSED: Option<i32> = Some(64);
 
 /// For each verb, the rest of a valid command line. Each flag must fit one of them.
 const CALLS: &[(&str, &[&str])] = &[
-    ("run", &["KEY -- true", "KEY", "-- true", "--limit 3 KEY -- true"]),
+    ("run", &["KEY -- true", "KEY", "-- true", "--limit 3 KEY -- true", "-c true KEY"]),
     (
         "once",
         &[
@@ -23,9 +23,11 @@ const CALLS: &[(&str, &[&str])] = &[
             "--period p KEY",
             "--period p -- true",
             "--cron @yearly KEY -- true",
+            "--period p -c true KEY",
         ],
     ),
-    ("elect", &["KEY -- true", "KEY", "-- true"]),
+    ("retire", &["KEY", ""]),
+    ("elect", &["KEY -- true", "KEY", "-- true", "-c true KEY"]),
     ("leader", &["KEY", ""]),
     ("acquire", &["--ttl 1m KEY", "KEY", "--ttl 1m", "--ttl 1m --limit 3 KEY"]),
     ("extend", &["--ttl 1m KEY", "KEY", "--ttl 1m"]),
@@ -33,7 +35,7 @@ const CALLS: &[(&str, &[&str])] = &[
     ("status", &["KEY", ""]),
     ("wait", &["KEY", ""]),
     ("steal", &["--yes --ttl 1m KEY", "--yes KEY", "--ttl 1m KEY", "--yes --ttl 1m"]),
-    ("ping", &[""]),
+    ("ping", &["", "--wait-all 0"]),
     ("list", &["KEY"]),
     ("doctor", &[""]),
     ("dashboard", &["KEY"]),
@@ -54,6 +56,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("URL", &["URL"]),
     ("HEX", &["KEY_HEX"]),
     ("NAME", &["p"]),
+    ("--shell", &["bash"]),
     ("STRING", &["true"]),
     ("FILE", &["file"]),
     ("KEY", &["KEY"]),

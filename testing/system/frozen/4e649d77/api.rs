@@ -1,0 +1,46 @@
+// Uses each public item that the release 4e649d77 introduced, one a line.
+// Written by `cargo xtask compat freeze 4e649d77`; do not edit.
+
+/* NodeErrorKind::Overloaded */ const _: () = { fn f(x: tenure::NodeErrorKind) { if let tenure::NodeErrorKind::Overloaded = x {} } };
+/* NodeErrorKind::Overloaded can be built */ const _: () = { fn f() -> tenure::NodeErrorKind { tenure::NodeErrorKind::Overloaded } };
+/* OtherLibraries: Hash */ const _: () = { fn g() where tenure::OtherLibraries: std::hash::Hash {} fn f() { g(); } };
+/* PastRun::period_length */ const _: () = { fn f(x: tenure::PastRun) { if let tenure::PastRun { period_length: ref y, .. } = x { let _: &std::option::Option<std::time::Duration> = y; } } };
+/* PeriodRun::called */ const _: () = { fn f(x0: &tenure::PeriodRun) { let _: std::time::SystemTime = tenure::PeriodRun::called(x0); } };
+/* blocking::PeriodRun::called */ const _: () = { fn f(x0: &tenure::blocking::PeriodRun) { let _: std::time::SystemTime = tenure::blocking::PeriodRun::called(x0); } };
+/* doctor::Crash */ const _: () = { fn f(x: tenure::doctor::Crash) { if let tenure::doctor::Crash { .. } = x {} } };
+/* doctor::Crash: Clone */ const _: () = { fn g() where tenure::doctor::Crash: std::clone::Clone {} fn f() { g(); } };
+/* doctor::Crash: Copy */ const _: () = { fn g() where tenure::doctor::Crash: std::marker::Copy {} fn f() { g(); } };
+/* doctor::Crash: Debug */ const _: () = { fn g() where tenure::doctor::Crash: std::fmt::Debug {} fn f() { g(); } };
+/* doctor::Crash: Display */ const _: () = { fn g() where tenure::doctor::Crash: std::fmt::Display {} fn f() { g(); } };
+/* doctor::Crash: Eq */ const _: () = { fn g() where tenure::doctor::Crash: std::cmp::Eq {} fn f() { g(); } };
+/* doctor::Crash: PartialEq */ const _: () = { fn g() where tenure::doctor::Crash: std::cmp::PartialEq {} fn f() { g(); } };
+/* doctor::Crash: RefUnwindSafe */ const _: () = { fn g() where tenure::doctor::Crash: std::panic::RefUnwindSafe {} fn f() { g(); } };
+/* doctor::Crash: Send */ const _: () = { fn g() where tenure::doctor::Crash: std::marker::Send {} fn f() { g(); } };
+/* doctor::Crash: Sync */ const _: () = { fn g() where tenure::doctor::Crash: std::marker::Sync {} fn f() { g(); } };
+/* doctor::Crash: Unpin */ const _: () = { fn g() where tenure::doctor::Crash: std::marker::Unpin {} fn f() { g(); } };
+/* doctor::Crash: UnwindSafe */ const _: () = { fn g() where tenure::doctor::Crash: std::panic::UnwindSafe {} fn f() { g(); } };
+/* doctor::Crash::outage */ const _: () = { fn f(x: tenure::doctor::Crash) { if let tenure::doctor::Crash { outage: ref y, .. } = x { let _: &tenure::doctor::Outage = y; } } };
+/* doctor::Crash::second_holder */ const _: () = { fn f(x: tenure::doctor::Crash) { if let tenure::doctor::Crash { second_holder: ref y, .. } = x { let _: &std::option::Option<bool> = y; } } };
+/* doctor::Outage: Clone */ const _: () = { fn g() where tenure::doctor::Outage: std::clone::Clone {} fn f() { g(); } };
+/* doctor::Outage: Copy */ const _: () = { fn g() where tenure::doctor::Outage: std::marker::Copy {} fn f() { g(); } };
+/* doctor::Outage: Debug */ const _: () = { fn g() where tenure::doctor::Outage: std::fmt::Debug {} fn f() { g(); } };
+/* doctor::Outage: Eq */ const _: () = { fn g() where tenure::doctor::Outage: std::cmp::Eq {} fn f() { g(); } };
+/* doctor::Outage: Hash */ const _: () = { fn g() where tenure::doctor::Outage: std::hash::Hash {} fn f() { g(); } };
+/* doctor::Outage: Ord */ const _: () = { fn g() where tenure::doctor::Outage: std::cmp::Ord {} fn f() { g(); } };
+/* doctor::Outage: PartialEq */ const _: () = { fn g() where tenure::doctor::Outage: std::cmp::PartialEq {} fn f() { g(); } };
+/* doctor::Outage: PartialOrd */ const _: () = { fn g() where tenure::doctor::Outage: std::cmp::PartialOrd {} fn f() { g(); } };
+/* doctor::Outage: RefUnwindSafe */ const _: () = { fn g() where tenure::doctor::Outage: std::panic::RefUnwindSafe {} fn f() { g(); } };
+/* doctor::Outage: Send */ const _: () = { fn g() where tenure::doctor::Outage: std::marker::Send {} fn f() { g(); } };
+/* doctor::Outage: Sync */ const _: () = { fn g() where tenure::doctor::Outage: std::marker::Sync {} fn f() { g(); } };
+/* doctor::Outage: Unpin */ const _: () = { fn g() where tenure::doctor::Outage: std::marker::Unpin {} fn f() { g(); } };
+/* doctor::Outage: UnwindSafe */ const _: () = { fn g() where tenure::doctor::Outage: std::panic::UnwindSafe {} fn f() { g(); } };
+/* doctor::Outage::None */ const _: () = { fn f(x: tenure::doctor::Outage) { if let tenure::doctor::Outage::None = x {} } };
+/* doctor::Outage::None can be built */ const _: () = { fn f() -> tenure::doctor::Outage { tenure::doctor::Outage::None } };
+/* doctor::Outage::Unknown */ const _: () = { fn f(x: tenure::doctor::Outage) { if let tenure::doctor::Outage::Unknown = x {} } };
+/* doctor::Outage::Unknown can be built */ const _: () = { fn f() -> tenure::doctor::Outage { tenure::doctor::Outage::Unknown } };
+/* doctor::Outage::UntilFailover */ const _: () = { fn f(x: tenure::doctor::Outage) { if let tenure::doctor::Outage::UntilFailover = x {} } };
+/* doctor::Outage::UntilFailover can be built */ const _: () = { fn f() -> tenure::doctor::Outage { tenure::doctor::Outage::UntilFailover } };
+/* doctor::Outage::UntilRestart */ const _: () = { fn f(x: tenure::doctor::Outage) { if let tenure::doctor::Outage::UntilRestart = x {} } };
+/* doctor::Outage::UntilRestart can be built */ const _: () = { fn f() -> tenure::doctor::Outage { tenure::doctor::Outage::UntilRestart } };
+/* doctor::Outage::id */ const _: () = { const fn f(x0: tenure::doctor::Outage) { let y: &'static str = tenure::doctor::Outage::id(x0); std::mem::forget(y); } };
+/* doctor::Report::crash */ const _: () = { fn f(x: tenure::doctor::Report) { if let tenure::doctor::Report { crash: ref y, .. } = x { let _: &std::option::Option<tenure::doctor::Crash> = y; } } };
