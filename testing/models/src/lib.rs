@@ -3,8 +3,8 @@
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
 //! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
 //! readers and permits, [`search_pooled`] the hand-over to a client with several connections,
-//! and `repair.rs` the keys that a holder restores on a quorum. Migrations and
-//! failovers are in `testing/world`, with the real client.
+//! [`search_guarded`] guarded reads and commits, and `repair.rs` the keys that a holder restores on
+//! a quorum. Migrations and failovers are in `testing/world`, with the real client.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -79,6 +79,7 @@ mod config;
 mod fair;
 mod forgetting;
 mod grant;
+mod guarded;
 mod heads;
 mod ids;
 mod message;
@@ -108,6 +109,7 @@ mod world;
 
 pub use config::{Config, Faults, Flaw, HandOver};
 pub use forgetting::{ForgettingConfig, ForgettingFault, ForgettingRule, search_forgetting};
+pub use guarded::{GuardedConfig, GuardedFlaw, GuardedHazard, search_guarded};
 pub use heads::{HeadsConfig, HeadsFlaw, search_heads};
 pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
 pub use pooled::{PooledConfig, PooledRule, search_pooled};

@@ -67,4 +67,12 @@ pub enum Kind {
     Spoiled,
     /// An attempt that returned after another has a larger number.
     ReturnOrder,
+    /// A commit is based on a read that has seen exactly the commits before it.
+    LostUpdate,
+    /// A commit is applied at most once.
+    AppliedTwice,
+    /// A commit runs only under the grant that its holder knows.
+    OutsideGrant,
+    /// A commit that was reported as refused is never applied.
+    RefusedButStored,
 }

@@ -8,6 +8,7 @@
 
 mod broken_protocols;
 mod forgetting;
+mod guarded;
 mod heads;
 mod numbered_grants;
 mod numbers;
