@@ -1,0 +1,242 @@
+"""The recipes of docs/fencing.md do what the page says, with concurrent callers."""
+
+import asyncio
+import inspect
+import json
+import logging
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import redis
+import redis.asyncio
+
+import tenure
+from support import OPTIONS, PATIENCE
+from support.databases import Database
+from support.waits import in_thread
+
+ROOT = Path(__file__).parents[3]
+PRINTED_ADDRESS = "redis://127.0.0.1:6379"
+BUYERS = 4
+
+
+def snippet(containing, page="docs/fencing.md"):
+    """As printed, but patient enough for a host that stops at any moment."""
+    text = (ROOT / page).read_text(encoding="utf-8")
+    blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+    (code,) = [block for block in blocks if containing in block]
+    return re.sub(r"wait=\d+", f"wait={PATIENCE}", code)
+
+
+def recipe(name, **names):
+    """The page's function, which sees these global names."""
+    code = snippet(f"def {name}(")
+    scope = {"redis": redis, "tenure": tenure}
+    exec(code[re.search(r"^(async )?def ", code, re.MULTILINE).start() :], scope)
+    scope.update(names)
+    return scope[name]
+
+
+def sales_of(buy):
+    """Lets several buyers buy until the stock is gone."""
+
+    def buyer(_):
+        sales = 0
+        while buy():
+            sales += 1
+        return sales
+
+    with ThreadPoolExecutor(BUYERS) as pool:
+        return sum(pool.map(buyer, range(BUYERS)))
+
+
+@pytest.fixture
+def r(url):
+    """The recipes have fixed keys, which this removes before and after a test."""
+    keys = ["stock:7", "{stock:7}:sold", "{oauth}:access", "{oauth}:refresh"]
+    with redis.Redis.from_url(url, max_connections=1_000) as r:
+        r.delete(*keys)
+        yield r
+        r.delete(*keys)
+
+
+@pytest.fixture
+def database(tmp_path):
+    database = Database("postgres", tmp_path)
+    database.run(tenure.FENCE_TABLE)
+    database.run("DROP TABLE stock")
+    database.run("CREATE TABLE stock (sku INT PRIMARY KEY, quantity INT)")
+    return database
+
+
+def test_the_printed_table_is_the_constant():
+    for page in ["docs/fencing.md", "docs/zh-CN/fencing.md"]:
+        assert f"```sql\n{tenure.FENCE_TABLE}\n```" in (ROOT / page).read_text(encoding="utf-8")
+
+
+def test_the_readme_deducts_stock_and_stops_at_zero(programs, url, r):
+    code = snippet("import", "README.md").replace(PRINTED_ADDRESS, url)
+    r.set("stock:7", 2)
+    for buyer in [programs.python("-c", code) for _ in range(3)]:
+        buyer.finish()
+    assert r.get("stock:7") == b"0"
+
+
+def test_the_recipe_for_redis_sells_exactly_the_stock(blocking, r):
+    r.set("stock:7", 100)
+    assert sales_of(recipe("deduct_in_redis", client=blocking, r=r)) == 100
+    assert r.mget("stock:7", "{stock:7}:sold") == [b"0", b"100"]
+
+
+def test_the_recipe_for_sql_sells_exactly_the_stock(url, key, database):
+    database.run("INSERT INTO stock VALUES (7, 20)")
+    with tenure.Client(url, prefix=key, **OPTIONS) as client:
+        deduct = recipe("deduct_in_sql", client=client)
+
+        def buy():
+            with database.connect(autocommit=True) as db:
+                return deduct(db)
+
+        assert sales_of(buy) == 20
+    assert database.run("SELECT quantity FROM stock") == 0
+    assert database.run("SELECT count(*) FROM tenure_fences") == 1
+
+
+def django_shop(view, url, prefix, database, buyers):
+    """Prints the number of sales once the view has sold out."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    import django
+    from django.conf import settings
+    from django.db import connection, models, transaction
+    from django.http import HttpResponse
+    from django.test import Client
+    from django.urls import path
+
+    class Urls:
+        pass
+
+    settings.configure(
+        ALLOWED_HOSTS=["testserver"], DATABASES={"default": json.loads(database)}, ROOT_URLCONF=Urls
+    )
+    django.setup()
+    # "Sold out" is a warning there.
+    logging.getLogger("django.request").setLevel(logging.ERROR)
+
+    class Item(models.Model):
+        sku = models.IntegerField(primary_key=True)
+        quantity = models.IntegerField()
+
+        class Meta:
+            app_label = "shop"
+            db_table = "stock"
+
+    scope = {
+        "__name__": "views",
+        "client": tenure.Client(url, prefix=prefix, **OPTIONS),
+        "connection": connection,
+        "transaction": transaction,
+        "HttpResponse": HttpResponse,
+        "Item": Item,
+    }
+    exec(view, scope)
+    Urls.urlpatterns = [path("buy/<int:sku>", scope["buy"])]
+
+    def buyer(_):
+        browser = Client()
+        sales = 0
+        while browser.post("/buy/7").status_code == 200:
+            sales += 1
+        connection.close()
+        return sales
+
+    with ThreadPoolExecutor(buyers) as pool:
+        print(sum(pool.map(buyer, range(buyers))))
+
+
+@pytest.mark.parametrize(("atomic_requests", "stock"), [(True, 1_000), (False, 20)])
+def test_the_view_for_django_sells_exactly_the_stock(
+    programs, url, key, database, atomic_requests, stock
+):
+    database.run(f"INSERT INTO stock VALUES (7, {stock})")
+    settings = {name.upper(): value for name, value in database.settings.items()}
+    settings |= {"ENGINE": "django.db.backends.postgresql", "NAME": database.name}
+    settings |= {"ATOMIC_REQUESTS": atomic_requests}
+    view = snippet("def buy(")
+    assert programs.run(django_shop, view, url, key, json.dumps(settings), BUYERS) == [str(stock)]
+    assert database.run("SELECT quantity FROM stock") == 0
+
+
+def test_of_200_callers_of_a_cache_only_one_takes_the_lock(blocking, r, key):
+    callers = 200
+    all_have_missed = threading.Barrier(callers, timeout=PATIENCE)
+    is_filled = threading.Event()
+    fence_key = f"{{{key}}}:lock:tenure:fence"
+    fencing_tokens = []
+
+    def compute():
+        all_have_missed.wait()
+        fencing_tokens.append(r.get(fence_key))
+        return b"value"
+
+    def sleep(_):
+        all_have_missed.wait()
+        is_filled.wait(PATIENCE)
+
+    cached = recipe("cached", client=blocking, r=r, time=SimpleNamespace(sleep=sleep))
+
+    def call():
+        value = cached(key, compute)
+        is_filled.set()
+        return value
+
+    calls = [in_thread(call) for _ in range(callers)]
+    assert [call.result() for call in calls] == [b"value"] * callers
+    # One computation, and no grant after it.
+    assert None not in fencing_tokens
+    assert fencing_tokens == [r.get(fence_key)]
+    assert r.ttl(key) > 0
+
+
+def test_the_next_caller_fills_the_cache_after_a_failure(blocking, r, key):
+    cached = recipe("cached", client=blocking, r=r)
+    with pytest.raises(ZeroDivisionError):
+        cached(key, lambda: 1 / 0)
+    assert cached(key, lambda: b"value") == r.get(key) == b"value"
+
+
+async def test_concurrent_callers_rotate_a_token_once(aio, url, r):
+    r.set("{oauth}:refresh", "refresh 1")
+    presented = []
+
+    async def rotate(refresh):
+        presented.append(refresh)
+        return b"access 2", b"refresh 2", 3_600
+
+    access_token = recipe("access_token")
+    async with redis.asyncio.Redis.from_url(url) as data:
+        tokens = await asyncio.gather(*(access_token(aio, data, rotate) for _ in range(20)))
+    assert tokens == [b"access 2"] * 20
+    assert presented == [b"refresh 1"]
+    assert r.get("{oauth}:refresh") == b"refresh 2"
+
+
+async def test_a_rotated_token_is_saved_after_a_loss(aio, url, r):
+    r.set("{oauth}:refresh", "refresh 1")
+
+    async def rotate(_):
+        guard = inspect.currentframe().f_back.f_locals["guard"]
+        await aio.lock("{oauth}:lock").force_release()
+        await guard.lost()
+        return b"access 2", b"refresh 2", 3_600
+
+    access_token = recipe("access_token")
+    async with redis.asyncio.Redis.from_url(url) as data:
+        with pytest.raises(tenure.Lost):
+            await access_token(aio, data, rotate)
+        assert r.get("{oauth}:refresh") == b"refresh 2"
+        assert await access_token(aio, data, rotate=None) == b"access 2"
