@@ -67,7 +67,8 @@ func (c *connection) carry(requests []*request) []*call {
 	if err == nil {
 		p.evalInBatches(ctx, calls)
 		for _, call := range calls {
-			call.request.land(call.number.wasWritten, call.err)
+			// A whole command has no request number that could tell.
+			call.request.land(call.number.wasWritten || call.script.text == "", call.err)
 			if call.err == nil && call.request.proveAt > 0 {
 				c.proven[call.script.hash] = true
 			}
