@@ -73,6 +73,7 @@ func TestBadKeysAndOptionsAreRefusedWithNothingSent(t *testing.T) {
 		for _, key := range []string{
 			"{a}:tenure.fence", "{a}:tenure.queue", "{a}:tenure.shares", "{a}:tenure.run.last",
 			"{a}:7:tenure:fence", "{a}:7:tenure:run.last", "tenure:marker", "tenure:{tenure:marker}:receipt",
+			"{a}:tenure.commit.1f", "{a}:7:tenure:commit.1f",
 		} {
 			refuses(key, Options{}, "its own data")
 		}

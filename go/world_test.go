@@ -258,7 +258,8 @@ func (w *world) ok(err error) {
 // fails checks that the error matches these and no other kind, and that it tells no secret.
 func (w *world) fails(err error, wanted ...error) {
 	w.Helper()
-	kinds := []error{ErrBusy, ErrUnavailable, ErrLost, ErrInvalid, ErrClosed, context.Canceled, context.DeadlineExceeded}
+	kinds := []error{ErrBusy, ErrUnavailable, ErrLost, ErrInvalid, ErrClosed, ErrRefused,
+		context.Canceled, context.DeadlineExceeded}
 	for _, kind := range append(kinds, wanted...) {
 		w.check(errors.Is(err, kind) == slices.Contains(wanted, kind), "got the error %q, want %q", err, wanted)
 	}

@@ -100,3 +100,24 @@ func TestReadersAndPermitsShareALockOnMiniredis(t *testing.T) {
 	}
 	hold(t, lock)
 }
+
+func TestReadsAndCommitsAreGuardedOnMiniredis(t *testing.T) {
+	server, ctx := miniredis.RunT(t), t.Context()
+	rdb := redis.NewClient(&redis.Options{Addr: server.Addr()})
+	defer rdb.Close()
+	guard := hold(t, open(t, server).Lock("{stock:7}:lock", options))
+	add := func(p redis.Pipeliner) { p.Incr(ctx, "stock:7") }
+
+	expect(t, guard.Read(ctx, rdb, "GET", "stock:7").Err(), redis.Nil)
+	expect(t, guard.Commit(ctx, rdb, add), nil)
+	if stock, err := guard.Read(ctx, rdb, "GET", "stock:7").Int(); stock != 1 {
+		t.Fatalf("the stock is %d, with the error %v", stock, err)
+	}
+	fails(t, guard.Read(ctx, rdb, "GET", "stock:8").Err(), "hash tag", tenure.ErrInvalid)
+	fails(t, guard.Read(ctx, rdb, "INCR", "stock:7").Err(), "not among the reads", tenure.ErrInvalid)
+	fails(t, guard.Commit(ctx, rdb, func(p redis.Pipeliner) { p.LPush(ctx, "stock:7", 1) }), "WRONGTYPE", tenure.ErrInvalid)
+
+	server.Del("{stock:7}:lock")
+	expect(t, guard.Commit(ctx, rdb, add), tenure.ErrRefused)
+	server.CheckGet(t, "stock:7", "1")
+}

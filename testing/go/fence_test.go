@@ -1,0 +1,243 @@
+// Guard.Fence on real databases, through the libraries that the client's module must not require.
+package user
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"example.com/tenure"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/redis/go-redis/v9"
+)
+
+type fencer interface {
+	Fence(context.Context, any, tenure.Dialect) error
+}
+
+// deduct leaves the transaction open.
+func (d *database) deduct(guard fencer, tx transaction) error {
+	if err := guard.Fence(d.Context(), tx.handle, d.dialect); err != nil {
+		return err
+	}
+	var left int
+	if err := tx.readStock(&left); err != nil {
+		return err
+	}
+	return tx.exec(fmt.Sprint("UPDATE stock SET amount = ", left-1))
+}
+
+func (d *database) sell(guard fencer) {
+	d.Helper()
+	tx := d.begin()
+	d.ok(d.deduct(guard, tx))
+	d.ok(tx.commit())
+}
+
+// rejects also checks that a caller who overlooks the error cannot go on.
+func (d *database) rejects(guard fencer, tx transaction, reason string, kinds ...error) error {
+	d.Helper()
+	err := d.deduct(guard, tx)
+	fails(d.T, err, reason, kinds...)
+	if tx.exec("UPDATE stock SET amount = 0") == nil {
+		d.Fatal("the transaction is still open")
+	}
+	return err
+}
+
+// fails checks that the error names the reason, and matches these kinds and no other.
+func fails(t *testing.T, err error, reason string, kinds ...error) {
+	t.Helper()
+	for _, kind := range []error{tenure.ErrLost, tenure.ErrRefused, tenure.ErrInvalid, tenure.ErrUnavailable} {
+		if errors.Is(err, kind) != slices.Contains(kinds, kind) || !strings.Contains(err.Error(), reason) {
+			t.Fatalf("got the error %v, want %q with %q", err, kinds, reason)
+		}
+	}
+}
+
+// expire ends a lease on the server, unnoticed by its holder.
+func (d *database) expire(key string) {
+	rdb := redis.NewClient(&redis.Options{Addr: setting(d.T, "TENURE_TEST_ADDR")})
+	defer rdb.Close()
+	d.ok(rdb.Del(d.Context(), key).Err())
+}
+
+func TestAStaleHoldersTransactionIsRefused(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		stale := hold(d.T, d.lock)
+		d.sell(stale)
+		d.sell(stale)
+		d.expire(d.name)
+		d.sell(hold(d.T, d.lock))
+		d.rejects(stale, d.begin(), "later holder", tenure.ErrLost, tenure.ErrRefused)
+		fails(d.T, context.Cause(stale.Context()), "later holder", tenure.ErrLost)
+		d.has(7)
+	})
+}
+
+func TestAnotherHolderWithTheSameFencingTokenIsRefused(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		guard := hold(d.T, d.lock)
+		d.sell(guard)
+		d.exec("UPDATE tenure_fences SET holder = 'another'")
+		d.rejects(guard, d.begin(), "later holder", tenure.ErrLost, tenure.ErrRefused)
+		d.has(9)
+	})
+}
+
+func TestAReleaseBeforeTheCommitLosesNoDeduction(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		var sellers sync.WaitGroup
+		for range 3 {
+			sellers.Go(func() {
+				for range 10 {
+					tx := d.begin()
+					err := d.lock.Run(d.Context(), func(_ context.Context, guard *tenure.Guard) error {
+						return d.deduct(guard, tx)
+					})
+					if err = errors.Join(err, tx.commit()); err != nil {
+						d.Error(err)
+					}
+				}
+			})
+		}
+		sellers.Wait()
+		d.has(10 - 30)
+	})
+}
+
+// releasing ends the lease just after the row is claimed.
+type releasing struct {
+	*sql.Tx
+	guard *tenure.Guard
+}
+
+func (r releasing) ExecContext(ctx context.Context, statement string, args ...any) (sql.Result, error) {
+	defer r.guard.Release(ctx)
+	return r.Tx.ExecContext(ctx, statement, args...)
+}
+
+func TestALeaseThatEndsDuringTheFenceIsRefused(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL} {
+		d := newDatabase(t, dialect)
+		guard, tx := hold(t, d.lock), d.begin()
+		tx.handle = releasing{tx.handle.(*sql.Tx), guard}
+		d.rejects(guard, tx, "released", tenure.ErrLost, tenure.ErrRefused)
+
+		// MySQL's second statement meets a cancelled context.
+		guard = hold(t, d.lock)
+		err := guard.Fence(guard.Context(), releasing{d.begin().handle.(*sql.Tx), guard}, dialect)
+		fails(t, err, "released", tenure.ErrLost, tenure.ErrRefused)
+		d.has(10)
+	}
+}
+
+func TestAnOldSnapshotFails(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL} {
+		d := newDatabase(t, dialect)
+		// The row is missing from the first snapshot, and outdated in the second.
+		for range 2 {
+			old := d.beginOn(d.db, &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
+			d.ok(old.readStock(new(int)))
+			earlier := hold(t, d.lock)
+			d.sell(earlier)
+			d.ok(earlier.Release(t.Context()))
+
+			guard := hold(t, d.lock)
+			if dialect == tenure.MySQL {
+				d.rejects(guard, old, "before the transaction's first read", tenure.ErrInvalid)
+			} else if _, isDrivers := errors.AsType[*pgconn.PgError](d.rejects(guard, old, "40001", tenure.ErrUnavailable)); !isDrivers {
+				t.Fatal("the driver's error is hidden")
+			}
+			d.ok(guard.Release(t.Context()))
+		}
+		d.has(8)
+	}
+}
+
+func TestASetFencesEachOfItsLocks(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		last := d.name + ":b"
+		set, err := d.client.LockAll([]string{last, d.name + ":a"}, options).TryAcquire(d.Context())
+		d.ok(err)
+		d.sell(set)
+		d.expire(last)
+		d.sell(hold(d.T, d.client.Lock(last, options)))
+		d.rejects(set, d.begin(), last, tenure.ErrLost, tenure.ErrRefused)
+		fails(d.T, set.Err(), "later holder", tenure.ErrLost)
+		d.has(8)
+	})
+}
+
+func TestAResumedLeaseFences(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		detached := hold(d.T, d.lock)
+		d.sell(detached)
+		token, err := detached.Detach(d.Context())
+		d.ok(err)
+		d.rejects(detached, d.begin(), "detached", tenure.ErrLost, tenure.ErrRefused)
+		resumed, err := d.lock.Resume(d.Context(), token)
+		d.ok(err)
+		d.sell(resumed)
+		d.has(8)
+	})
+}
+
+func TestWhatCannotBeFencedIsInvalid(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		reader := hold(d.T, d.lock.Reader())
+		d.rejects(reader, d.begin(), "use the exclusive lock", tenure.ErrInvalid)
+		d.ok(reader.Release(d.Context()))
+
+		guard := hold(d.T, d.lock)
+		for _, handle := range append(d.autocommits, "text", struct{}{}) {
+			fails(d.T, guard.Fence(d.Context(), handle, d.dialect), "autocommit", tenure.ErrInvalid)
+		}
+		for _, handle := range []any{nil, (*sql.Tx)(nil)} {
+			fails(d.T, guard.Fence(d.Context(), handle, d.dialect), "nil", tenure.ErrInvalid)
+		}
+		wrong := tenure.MySQL
+		if d.dialect == tenure.MySQL {
+			wrong = tenure.PostgreSQL
+		}
+		for _, dialect := range []tenure.Dialect{0, 4, wrong} {
+			fails(d.T, guard.Fence(d.Context(), d.begin().handle, dialect), "dialect", tenure.ErrInvalid)
+		}
+		ended := d.begin()
+		d.ok(ended.rollBack())
+		d.rejects(guard, ended, "a new transaction", tenure.ErrInvalid)
+
+		d.exec("DROP TABLE tenure_fences")
+		d.rejects(guard, d.begin(), tenure.FenceTable, tenure.ErrInvalid)
+		d.ok(guard.Err())
+		d.has(10)
+	})
+}
+
+func TestAMissingPermissionOnTheTableIsInvalid(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL} {
+		d := newDatabase(t, dialect)
+		user := d.name
+		if dialect == tenure.MySQL {
+			// Otherwise the server's anonymous user, if it has one, matches first.
+			user += "@'127.0.0.1'"
+		}
+		d.exec("CREATE USER "+user, "GRANT ALL ON stock TO "+user)
+		if dialect == tenure.PostgreSQL {
+			d.exec("GRANT USAGE ON SCHEMA " + d.name + " TO " + user)
+		}
+		limited := d.connect(d.name, d.name)
+		d.begin = func() transaction { return d.beginOn(limited, nil) }
+		guard := hold(t, d.lock)
+		d.rejects(guard, d.begin(), "SELECT, INSERT and UPDATE on tenure_fences", tenure.ErrInvalid)
+		d.has(10)
+
+		d.exec("GRANT SELECT, INSERT, UPDATE ON tenure_fences TO " + user)
+		d.sell(guard)
+	}
+}
