@@ -12,69 +12,71 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-var errStale = errors.New("a later holder has written, or the order does not exist")
-
-// fenced runs writes in a transaction, unless a later holder of the order's lock has done so.
-//
-// The table has the columns "fence BIGINT NOT NULL DEFAULT 0" and "version BIGINT NOT NULL DEFAULT 0".
-// For PostgreSQL, number the placeholders.
-func fenced(ctx context.Context, db *sql.DB, order, token int64, writes func(*sql.Tx) error) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-
-	// This locks the row until the commit. MySQL counts a row only if it changes, hence the version.
-	const claim = "UPDATE orders SET fence = ?, version = version + 1 WHERE id = ? AND fence <= ?"
-	result, err := tx.ExecContext(ctx, claim, token, order, token)
-	if err != nil {
-		return err
-	}
-	rows, err := result.RowsAffected()
-	if err != nil {
-		return err
-	}
-	if rows == 0 {
-		return errStale
-	}
-	if err := writes(tx); err != nil {
-		return err
-	}
-	return tx.Commit()
-}
-
-// A holder may be stopped between its last look at the lease and its write. Only the database can
-// refuse that write, and the fencing token lets it.
-func ExampleGuard_FencingToken() {
-	client, err := tenure.Open(redis.UniversalOptions{Addrs: []string{os.Getenv("REDIS_ADDR")}})
+// A holder may be stopped between its last look at the lease and its write. Only the server of the
+// data can refuse that write.
+func ExampleGuard_Commit() {
+	rdb := redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")})
+	defer rdb.Close()
+	client, err := tenure.OpenLike(rdb)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	db := openOrders()
+	ctx := context.Background()
+	if err := rdb.Set(ctx, "stock:7", 1, 0).Err(); err != nil {
+		log.Fatal(err)
+	}
+
+	sellOne := func(ctx context.Context, guard *tenure.Guard) error {
+		left, err := guard.Read(ctx, rdb, "GET", "stock:7").Int()
+		if err != nil {
+			return err
+		}
+		if left == 0 {
+			return errors.New("sold out")
+		}
+		return guard.Commit(ctx, rdb, func(p redis.Pipeliner) { p.Set(ctx, "stock:7", left-1, 0) })
+	}
+
+	// The hash tag puts the lock into the slot of its data.
+	lock := client.Lock("{stock:7}:lock", tenure.Options{})
+	fmt.Println(lock.Run(ctx, sellOne))
+	fmt.Println(lock.Run(ctx, sellOne))
+	// Output:
+	// <nil>
+	// sold out
+}
+
+// The database has the table of [tenure.FenceTable].
+func ExampleGuard_Fence() {
+	client, err := tenure.OpenURL("redis://127.0.0.1:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	// The program imports a driver, such as github.com/jackc/pgx/v5/stdlib.
+	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer db.Close()
 
-	setState := func(ctx context.Context, token int64, state string) error {
-		return fenced(ctx, db, 7, token, func(tx *sql.Tx) error {
-			_, err := tx.ExecContext(ctx, "UPDATE orders SET state = ? WHERE id = ?", state, 7)
+	lock := client.Lock("order:7", tenure.Options{})
+	err = lock.Run(context.Background(), func(ctx context.Context, guard *tenure.Guard) error {
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
 			return err
-		})
+		}
+		defer tx.Rollback()
+		if err := guard.Fence(ctx, tx, tenure.PostgreSQL); err != nil {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, "UPDATE orders SET state = 'shipped' WHERE id = 7"); err != nil {
+			return err
+		}
+		return tx.Commit()
+	})
+	if errors.Is(err, tenure.ErrRefused) {
+		log.Print("nothing was written, so a retry is safe")
 	}
-
-	ctx := context.Background()
-	var tokens []int64
-	for _, state := range []string{"packed", "shipped"} {
-		err := client.Lock("order:7", tenure.Options{}).Run(ctx, func(ctx context.Context, guard *tenure.Guard) error {
-			tokens = append(tokens, guard.FencingToken())
-			return setState(ctx, guard.FencingToken(), state)
-		})
-		fmt.Println(state, err)
-	}
-	// A write of the first holder arrives late.
-	fmt.Println("packed", setState(ctx, tokens[0], "packed"))
-	// Output:
-	// packed <nil>
-	// shipped <nil>
-	// packed a later holder has written, or the order does not exist
 }

@@ -62,9 +62,9 @@ fn write(path: &Path, text: &str) -> Result<(), CommandFailure> {
 
 const WORKSPACE: &str = "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n../../testing/go\n)\n";
 
-const PAGES: [(&str, [&str; 2]); 2] = [
-    ("english", ["docs/go.md", "README.md"]),
-    ("chinese", ["docs/zh-CN/go.md", "README.zh-CN.md"]),
+const PAGES: [(&str, [&str; 3]); 2] = [
+    ("english", ["docs/go.md", "docs/fencing.md", "README.md"]),
+    ("chinese", ["docs/zh-CN/go.md", "docs/zh-CN/fencing.md", "README.zh-CN.md"]),
 ];
 
 /// What the declarations import. Go refuses an import that none of them uses.
@@ -72,10 +72,8 @@ const HEAD: &str = r#"package snippets
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -84,6 +82,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
+	"gorm.io/gorm"
 )
 
 "#;
