@@ -20,21 +20,22 @@ URL = os.environ["REDIS_URL"]
 app = Celery("bank", broker=URL, backend=URL)
 app.conf.task_default_queue = "bank"
 
-# Stands for your database.
+# The data is in the same database as the locks.
 balances = redis.Redis.from_url(URL)
 
 # Celery imports this module and then forks. Each worker process makes its own connection.
 locks = tenure.Client(URL, prefix="lock:")
 
 
-# After Busy or Unavailable the function has not run, so a retry is safe. After Lost it may have.
-@app.task(autoretry_for=(tenure.Busy, tenure.Unavailable), retry_backoff=True)
+# After Busy or Refused nothing is written, so a retry is safe. After other errors it may not be.
+@app.task(autoretry_for=(tenure.Busy, tenure.Refused), retry_backoff=True)
 @locks.locked("account:{account}", wait=10, max_hold=60)
 def deposit(account: str, amount: int) -> int:
     """Reads and writes a balance, while other deposits to this account wait."""
-    balance = balance_of(account) + amount
-    tenure.current_guard().ensure_held()
-    balances.set(f"balance:{account}", balance)
+    guard = tenure.current_guard()
+    balance = int(guard.read(balances, "GET", f"balance:{account}") or 0) + amount
+    with guard.commit(balances) as tx:
+        tx.set(f"balance:{account}", balance)
     return balance
 
 

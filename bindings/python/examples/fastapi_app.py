@@ -23,7 +23,7 @@ URL = os.environ["REDIS_URL"]
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, object]]:
     """Each start has its own clients, since a closed one stays closed and tests start often."""
-    # `bookings` stands for your database.
+    # The bookings are in the same database as the locks.
     async with (
         redis.asyncio.Redis.from_url(URL) as bookings,
         tenure.asyncio.Client(URL, prefix="lock:") as locks,
@@ -40,10 +40,11 @@ async def book(request: Request, seat: str, guest: str) -> dict[str, str | int]:
     bookings: redis.asyncio.Redis = request.state.bookings
     locks: tenure.asyncio.Client = request.state.locks
     async with locks.lock(f"seat:{seat}", max_hold=30).acquire(wait=10) as guard:
-        if await bookings.exists(f"booking:{seat}"):
+        if await guard.read(bookings, "EXISTS", f"booking:{seat}"):
             raise HTTPException(409, "the seat is taken")
+        async with guard.commit(bookings) as tx:
+            tx.set(f"booking:{seat}", guest)
         await charge(guest)
-        await bookings.set(f"booking:{seat}", guest)
         return {"seat": seat, "guest": guest, "fencing_token": guard.fencing_token}
 
 
@@ -53,7 +54,8 @@ async def charge(guest: str) -> None:
 
 
 @app.exception_handler(tenure.Busy)
+@app.exception_handler(tenure.Refused)
 @app.exception_handler(tenure.Unavailable)
 async def try_again(request: Request, error: Exception) -> JSONResponse:
-    """Nothing has been charged, so the guest may repeat the request."""
+    """Nothing has been charged, so the guest may retry. Unavailable may have booked the seat."""
     return JSONResponse({"detail": "please try again"}, 503, headers={"Retry-After": "1"})

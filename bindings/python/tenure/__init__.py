@@ -12,10 +12,10 @@ Events go to the logger ``tenure``.
 from ._arguments import Key, Options, Seconds
 from ._client import Client, current_guard
 from ._credentials import Credentials
-from ._errors import Busy, Closed, Error, Invalid, LossReason, Lost, Unavailable
+from ._errors import Busy, Closed, Error, Invalid, LossReason, Lost, Refused, Unavailable
 from ._guards import Guard, Run, SetGuard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
-from ._native import VERSION
+from ._native import FENCE_TABLE, VERSION
 from ._period import Period, PeriodOptions
 from ._records import Inspection, Leader, PastRun, PermitHolder, Server, Skipped, Waiter
 from ._task_key import TaskKey
@@ -23,6 +23,7 @@ from ._task_key import TaskKey
 __version__ = VERSION
 
 __all__ = [
+    "FENCE_TABLE",
     "Busy",
     "Client",
     "Closed",
@@ -43,6 +44,7 @@ __all__ = [
     "Period",
     "PeriodOptions",
     "PermitHolder",
+    "Refused",
     "Run",
     "RwLock",
     "Seconds",

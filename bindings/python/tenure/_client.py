@@ -14,7 +14,7 @@ from ._guards import Guard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
 from ._records import Server
 from ._settings import ClientBase
-from ._task_key import TaskKey, key_maker
+from ._task_key import KeyMaker, TaskKey
 from ._typing import Self, Unpack
 
 P = ParamSpec("P")
@@ -95,19 +95,20 @@ class Client(ClientBase):
 
         def decorate(function: Callable[P, T]) -> Callable[P, T | None]:
             _decorator.check_function(function)
-            key_of = key_maker(key, function)
+            keys = KeyMaker(key, function)
             if inspect.iscoroutinefunction(function):
                 raise TypeError(_decorator.NEEDS_ASYNCIO)
 
             @functools.wraps(function)
             def run(*args: P.args, **kwargs: P.kwargs) -> T | None:
-                lock = self.lock(key_of(*args, **kwargs), **options)
+                lock = self.lock(keys.key(args, kwargs), **options)
                 guard = None
                 try:
                     with lock.acquire(wait=longest) as guard:
                         outer = _base.current.set(guard)
                         try:
-                            result: T = function(*args, **kwargs)
+                            with keys.verifying(args, kwargs):
+                                result: T = function(*args, **kwargs)
                         finally:
                             _base.current.reset(outer)
                         _decorator.check_result(function, result)

@@ -59,6 +59,15 @@ class Lost(Error):
         return str(self.args[0])
 
 
+class Refused(Lost):
+    """A `Lost` from ``read``, ``commit`` or ``fence``: that call has written nothing.
+
+    So the work may be retried under a new lease, unless it has written something else before.
+    """
+
+    __module__ = "tenure"
+
+
 class Invalid(Error, ValueError):
     """The call cannot succeed with this key, option or address."""
 

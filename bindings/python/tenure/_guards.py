@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager
 from types import TracebackType
+from typing import Any
 
-from . import _arguments, _base, _native
+from . import _arguments, _base, _native, _redis_data, _sql_data
 from ._arguments import Seconds
 from ._errors import Error, Lost
 from ._wait import TimeIsUp, wait
@@ -39,6 +41,46 @@ class _Block(_base.Hold, _native.Block):
             Unavailable: Too few servers answered.
         """
         wait(self._held.revalidate())
+
+    def read(self, redis: object, /, *command: object) -> Any:
+        """Runs one read, such as ``"GET", key``, if the server of ``redis`` has this lease.
+
+        Returns the server's plain reply: that to ``HGETALL`` is a list of fields and values.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: The command, its key, the client or this kind of lock cannot be guarded.
+            Unavailable: The server has not answered, or is no longer the primary.
+        """
+        return _redis_data.read(self._held, redis, command)
+
+    def commit(self, redis: object, /) -> AbstractContextManager[Any, None]:
+        """Collects writes as a pipeline does, and runs them at the end of a ``with`` block.
+
+        They run in one step, at most once, and only under this lease. If the block raises an
+        error, nothing is sent.
+
+        Raises:
+            Refused: The lease has ended, and nothing was written.
+            Invalid: As for `read`; or a command has failed, and only those before it have run.
+            Unavailable: The writes may have been applied.
+        """
+        return _redis_data.Commit(self._held, redis)
+
+    def fence(self, db: object, /) -> None:
+        """Orders an SQL transaction after those of earlier holders, and before later ones.
+
+        Call it before the transaction's first read. It needs the table of `FENCE_TABLE`.
+        Other errors of the database are raised as they are. After any error, roll back.
+
+        Args:
+            db: A connection of DB-API, Django or SQLAlchemy, or a session of SQLAlchemy.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: There is no transaction, table or permission, or the lock is shared.
+        """
+        _sql_data.fence(self._held, db)
 
     @_native.Exit
     def __exit__(

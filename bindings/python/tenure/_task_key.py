@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import inspect
 import re
 import string
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from numbers import Number
 from types import FunctionType, ModuleType
 from typing import TypeAlias
 from uuid import UUID
 
-from . import _arguments
+from . import _arguments, _wrappers
 from ._arguments import Key
 from ._errors import Invalid
 
 TaskKey: TypeAlias = Key | Callable[..., Key]
 
 _FORMATTER = string.Formatter()
+
+_BRACES = "write {{ and }} for a literal brace"
 
 # Text that may show a memory address or a set. Only the values can tell whether it does.
 _SUSPECT = re.compile(r" at 0x|\{[^{]*, ")
@@ -27,42 +30,99 @@ _SUSPECT = re.compile(r" at 0x|\{[^{]*, ")
 _MAX_PARTS = 2_000
 
 
-def key_maker(key: TaskKey, function: Callable[..., object]) -> Callable[..., Key]:
-    """Returns a function with the same parameters that returns the key."""
-    if callable(key):
-        return _checked(key)
-    if isinstance(key, bytes):
-        return lambda *_, **__: key
-    template = _arguments.text("key", key)
-    signature = inspect.signature(function)
-    _check_fields(template, signature)
-    pieces = list(_FORMATTER.parse(template))
+class KeyMaker:
+    """Makes the key of each call of one function."""
 
-    def make(*args: object, **kwargs: object) -> Key:
-        bound = signature.bind(*args, **kwargs)
-        bound.apply_defaults()
-        made = ""
-        for literal, field, spec, conversion in pieces:
-            made += literal
-            if field is not None:
-                value, _ = _FORMATTER.get_field(field, (), bound.arguments)
-                converted = _FORMATTER.convert_field(value, conversion)
-                text = format(converted, (spec or "").format_map(bound.arguments))
-                _check_stable(f"{{{field}}}", text, value)
-                made += text
-        return made
+    def __init__(self, key: TaskKey, function: Callable[..., object]) -> None:
+        self._key = key
+        # The parameters that the key depends on, and the signature that has them.
+        self._names: set[str] = set()
+        self._signature = inspect.Signature()
+        if callable(key):
+            # Some built-in functions have no signature.
+            with contextlib.suppress(ValueError):
+                self._signature = inspect.signature(key)
+            self._names = set(self._signature.parameters)
+        elif not isinstance(key, bytes):
+            self._names = _parameters_in(_arguments.text("key", key))
+            if self._names:
+                self._signature = inspect.signature(function)
+            if unknown := self._names - self._signature.parameters.keys():
+                raise Invalid(
+                    f"key: the function has no parameter for {{{min(unknown)}}}; {_BRACES}"
+                )
+        self._check = _wrappers.insert_check(function) if self._names else None
 
-    return make
-
-
-def _checked(key_of: Callable[..., Key]) -> Callable[..., Key]:
-    def make(*args: object, **kwargs: object) -> Key:
-        key = key_of(*args, **kwargs)
+    def key(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Key:
+        if isinstance(self._key, bytes):
+            return self._key
+        if isinstance(self._key, str):
+            return _fill(self._key, self._values(args, kwargs))
+        key = self._key(*args, **kwargs)
         text = _arguments.encoded("key", key).decode(errors="replace")
         _check_stable("the function's result", text, (args, kwargs))
         return key
 
-    return make
+    def verifying(
+        self, args: tuple[object, ...], kwargs: dict[str, object]
+    ) -> contextlib.AbstractContextManager[None]:
+        """Surrounds the call, which fails if the function gets other values than the key has."""
+        names = self._names - kwargs.keys()
+        if self._check is None or not names:
+            return contextlib.nullcontext()
+        given = self._signature.bind_partial(*args).arguments
+        by_position = {name: given[name] for name in names if name in given}
+        by_default = {}
+        # A key function need not use all its parameters, and the variadic ones mean others there.
+        if callable(self._key):
+            by_position = {name: one for name, one in by_position.items() if self._is_single(name)}
+        else:
+            values = self._values(args, kwargs)
+            by_default = {
+                name: values[name] for name in names - given.keys() if self._is_single(name)
+            }
+        return _wrappers.assuming(self._check, _wrappers.Assumption(args, by_position, by_default))
+
+    def _is_single(self, name: str) -> bool:
+        parameter = self._signature.parameters[name]
+        return parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+
+    def _values(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Mapping[str, object]:
+        """The values of a template's fields."""
+        if not self._names:
+            return {}
+        # A decorator may supply these, which moves no other argument.
+        supplied = {
+            name: None
+            for name, one in self._signature.parameters.items()
+            if one.kind is one.KEYWORD_ONLY and name not in self._names
+        }
+        try:
+            bound = self._signature.bind(*args, **supplied | kwargs)
+        except TypeError as error:
+            # A decorator may supply what is missing, and then no position is certain.
+            if missing := self._names - kwargs.keys():
+                raise TypeError(
+                    f"locked: the call does not fit the function's parameters ({error}), so "
+                    f"`{min(missing)}` is unknown; if a decorator adds arguments, "
+                    f"{_wrappers.ADVICE}"
+                ) from None
+            return kwargs
+        bound.apply_defaults()
+        return bound.arguments
+
+
+def _fill(template: str, values: Mapping[str, object]) -> str:
+    made = ""
+    for literal, field, spec, conversion in _FORMATTER.parse(template):
+        made += literal
+        if field is not None:
+            value, _ = _FORMATTER.get_field(field, (), values)
+            converted = _FORMATTER.convert_field(value, conversion)
+            text = format(converted, (spec or "").format_map(values))
+            _check_stable(f"{{{field}}}", text, value)
+            made += text
+    return made
 
 
 def _check_stable(name: str, text: str, value: object) -> None:
@@ -104,12 +164,14 @@ def _has_fixed_hash(value: object) -> bool:
     return isinstance(value, Number | UUID)
 
 
-def _check_fields(template: str, signature: inspect.Signature) -> None:
-    advice = "write {{ and }} for a literal brace"
+def _parameters_in(template: str) -> set[str]:
     try:
-        fields = [field for _, field, _, _ in _FORMATTER.parse(template)]
+        pieces = list(_FORMATTER.parse(template))
     except ValueError as error:
-        raise Invalid(f"key: {error}; {advice}") from None
-    for field in fields:
-        if field is not None and re.split(r"[.\[]", field)[0] not in signature.parameters:
-            raise Invalid(f"key: the function has no parameter for {{{field}}}; {advice}")
+        raise Invalid(f"key: {error}; {_BRACES}") from None
+    names = set()
+    for _, field, spec, _ in pieces:
+        if field is not None:
+            names.add(re.split(r"[.\[]", field)[0])
+            names |= _parameters_in(spec or "")
+    return names

@@ -75,6 +75,21 @@ async def test_a_loss_cancels_an_async_function(aio, server, key):
         await work()
 
 
+async def test_without_cancellation_a_function_outlasts_its_loss(aio, server, key):
+    steps = []
+
+    @aio.locked(key, without_cancellation=True)
+    async def work():
+        server.delete(key)
+        await tenure.asyncio.current_guard().lost()
+        await asyncio.sleep(0)
+        steps.append("saved")
+
+    with pytest.raises(tenure.Lost):
+        await work()
+    assert steps == ["saved"]
+
+
 def plain(order):
     return order
 

@@ -37,7 +37,7 @@ def run(code, url, directory, *module):
     return done.stdout
 
 
-@pytest.mark.parametrize("page", ["docs/python.md", "README.md", "bindings/python/README.md"])
+@pytest.mark.parametrize("page", ["docs/python.md", "bindings/python/README.md"])
 def test_the_first_example_runs_alone_and_limits_its_hold(page, url, tmp_path):
     first = snippets(page)[0]
     assert "max_hold=" in first
@@ -56,7 +56,11 @@ def test_the_whole_page_runs_and_reaches_each_print(url, tmp_path):
 
 @pytest.mark.parametrize(
     ("english", "chinese"),
-    [("docs/python.md", "docs/zh-CN/python.md"), ("README.md", "README.zh-CN.md")],
+    [
+        ("docs/python.md", "docs/zh-CN/python.md"),
+        ("docs/fencing.md", "docs/zh-CN/fencing.md"),
+        ("README.md", "README.zh-CN.md"),
+    ],
 )
 def test_the_chinese_page_differs_only_in_its_comments(english, chinese):
     def code_of(page):

@@ -21,7 +21,9 @@ def public_members(owner):
 
 def parameters(function):
     found = inspect.signature(function).parameters.values()
-    return [(one.name, one.kind, one.default) for one in found]
+    # Only asyncio cancels.
+    shared = [one for one in found if one.name != "without_cancellation"]
+    return [(one.name, one.kind, one.default) for one in shared]
 
 
 @pytest.mark.parametrize("name", TWINS)
@@ -43,7 +45,7 @@ def test_every_public_item_is_exported_and_has_a_docstring(package):
     assert sorted(items.keys() - {"VERSION"}) == sorted(package.__all__)
     assert package.__doc__
     for name, item in items.items():
-        if typing.get_origin(item):
+        if typing.get_origin(item) or isinstance(item, str):
             continue
         assert item.__doc__, name
         for member_name, member in public_members(item).items():

@@ -4,7 +4,9 @@ use std::env;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
 
-use tenure_testkit::{Authority, Server, ServerKind, Setup, SqlKind, SqlServer, workspace_dir};
+use tenure_testkit::{
+    Authority, Server, ServerKind, Setup, SqlKind, SqlServer, Twemproxy, workspace_dir,
+};
 
 use crate::scenarios::{self, Cast, smallest};
 use crate::{OwnClient, Trouble, releases};
@@ -73,6 +75,8 @@ fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
     let tls_port = secure.tls_port().ok_or("no port for TLS")?;
     let ca = authority.ca();
     let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
+    let shards = [(); 2].map(|()| Server::builder(ServerKind::any()).start());
+    let twemproxy = Twemproxy::before_all(&shards).ok_or("install Debian's package nutcracker")?;
 
     let mut pytest = Command::new(python);
     // In the package's directory, `-m` would import the sources instead of what is installed.
@@ -85,6 +89,7 @@ fn pytest(python: &Path, arguments: &[&str]) -> Result<bool, Trouble> {
         ("TENURE_TEST_SENTINEL_URL", sentinels.url()),
         ("TENURE_TEST_QUORUM_URL", quorum.url()),
         ("TENURE_TEST_TLS_URL", format!("rediss://127.0.0.1:{tls_port}?ca={}", ca.display())),
+        ("TENURE_TEST_TWEMPROXY_URL", twemproxy.url()),
         ("TENURE_TEST_POSTGRES_URL", postgres.url()),
         ("TENURE_TEST_MYSQL_URL", mariadb.url()),
     ]);

@@ -4,8 +4,8 @@ use std::{error::Error as _, fmt::Display, time::Duration};
 
 use tenure::{
     error::{
-        AcquireError, CloseError, ConfigError, ErrorKind, ExtendError, InspectError, Loss,
-        NodeError, NodeErrorKind, ReleaseError, RevalidateError, TokenError,
+        AcquireError, CloseError, ConfigError, ErrorKind, ExtendError, GuardError, InspectError,
+        Loss, NodeError, NodeErrorKind, ReleaseError, RevalidateError, TokenError,
     },
     inspect::NodeReport,
 };
@@ -17,13 +17,15 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     /// The name of the reason, if a lease was lost.
     pub(crate) reason: Option<&'static str>,
+    /// Whether the loss has refused a guarded call, which has then written nothing.
+    pub(crate) is_refusal: bool,
     /// The key on the servers and its holder, if a lock was busy.
     pub(crate) busy: Option<(Vec<u8>, String)>,
 }
 
 impl Failure {
     fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind, message: message.to_string(), reason: None, busy: None }
+        Self { kind, message: message.to_string(), reason: None, is_refusal: false, busy: None }
     }
 
     pub(crate) fn invalid(argument: &str, why: impl Display) -> Self {
@@ -142,6 +144,15 @@ impl From<ReleaseError> for Failure {
             ReleaseError::Config { error: cause, .. } => Self::of_input(cause, &error),
             ReleaseError::NotHeld(loss) => Self::lost(loss.reason.name(), &error),
             ReleaseError::AlreadyReleased { .. } => Self::lost("released", error),
+            _ => Self::new(error.kind(), error),
+        }
+    }
+}
+
+impl From<GuardError> for Failure {
+    fn from(error: GuardError) -> Self {
+        match error {
+            GuardError::Refused(loss) => Self { is_refusal: true, ..loss.into() },
             _ => Self::new(error.kind(), error),
         }
     }

@@ -7,12 +7,13 @@ use std::{
 };
 
 use futures_util::future::{join_all, select_all};
-use tenure::{Lease, LockGuard, LockSetGuard, error::ErrorKind, job::PeriodRun};
+use tenure::{Lease, LockGuard, LockSetGuard, error::ErrorKind, guarded, job::PeriodRun};
 
 use super::{
     call::Call,
     engine::Engine,
     failure::Failure,
+    guarded::{RedisCall, SqlFence, Words},
     process::{PerProcess, locked},
 };
 
@@ -101,6 +102,28 @@ impl Held {
 
     pub(crate) fn revalidate(&self) -> Result<Call<()>, Failure> {
         self.for_each(|lease| async move { Ok(lease.revalidate().await?) })
+    }
+
+    pub(crate) fn read(&self, command: Words) -> Result<Call<RedisCall>, Failure> {
+        let leases = self.guarding_leases()?;
+        let call = async move { guarded::RedisCall::read(&leases, command).await };
+        Ok(RedisCall::prepare(&self.engine, call))
+    }
+
+    pub(crate) fn commit(&self, commands: Vec<Words>) -> Result<Call<RedisCall>, Failure> {
+        let leases = self.guarding_leases()?;
+        let call = async move { guarded::RedisCall::commit(&leases, commands).await };
+        Ok(RedisCall::prepare(&self.engine, call))
+    }
+
+    pub(crate) fn fence(&self, dialect: &str) -> Result<SqlFence, Failure> {
+        SqlFence::new(&self.engine, &self.guarding_leases()?, dialect)
+    }
+
+    /// The leases for a guarded call, which a forked child is refused.
+    fn guarding_leases(&self) -> Result<Vec<Lease>, Failure> {
+        self.ensure_not_inherited().map_err(|loss| Failure { is_refusal: true, ..loss })?;
+        Ok(self.leases.clone())
     }
 
     /// Asks the same for all leases at once. A loss is reported before any other failure.

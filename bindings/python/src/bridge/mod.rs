@@ -9,6 +9,7 @@ mod call;
 mod client;
 mod engine;
 mod failure;
+mod guarded;
 mod held;
 mod lock;
 pub(crate) mod log;
@@ -23,6 +24,7 @@ pub(crate) use self::{
     client::Client,
     engine::shut_down_all,
     failure::{Failure, duration},
+    guarded::{RedisCall, SqlFence, Words},
     held::{Ending, Held},
     lock::{Lock, LockSet, Mode, Observer},
     process::locked,

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use tenure::FencingToken;
 
-use super::held::Held;
+use super::{guarded::RedisCall, held::Held};
 
 /// The result of a call. Times are in seconds.
 #[derive(Debug)]
@@ -17,6 +17,7 @@ pub(crate) enum Value {
     List(Vec<Self>),
     Record(Vec<(&'static str, Self)>),
     Held(Held),
+    RedisCall(RedisCall),
 }
 
 impl From<()> for Value {
@@ -77,6 +78,12 @@ impl From<String> for Value {
 impl From<Held> for Value {
     fn from(held: Held) -> Self {
         Self::Held(held)
+    }
+}
+
+impl From<RedisCall> for Value {
+    fn from(call: RedisCall) -> Self {
+        Self::RedisCall(call)
     }
 }
 

@@ -3,17 +3,18 @@
 use pyo3::{IntoPyObjectExt as _, import_exception, prelude::*, types::PyDict};
 use tenure::error::ErrorKind;
 
-use super::held::Held;
+use super::{guarded::RedisCall, held::Held};
 use crate::bridge::{Failure, Value};
 
 import_exception!(tenure._errors, Busy);
 import_exception!(tenure._errors, Closed);
 import_exception!(tenure._errors, Invalid);
 import_exception!(tenure._errors, Lost);
+import_exception!(tenure._errors, Refused);
 import_exception!(tenure._errors, Unavailable);
 
 impl From<Failure> for PyErr {
-    fn from(Failure { kind, message, reason, busy }: Failure) -> Self {
+    fn from(Failure { kind, message, reason, is_refusal, busy }: Failure) -> Self {
         match kind {
             ErrorKind::Busy => Python::attach(|py| {
                 let error = Busy::new_err(message);
@@ -24,6 +25,7 @@ impl From<Failure> for PyErr {
                 named.err().unwrap_or(error)
             }),
             ErrorKind::Unavailable => Unavailable::new_err(message),
+            ErrorKind::Lost if is_refusal => Refused::new_err((message, reason.unwrap_or("gone"))),
             ErrorKind::Lost => Lost::new_err((message, reason.unwrap_or("gone"))),
             ErrorKind::Invalid => Invalid::new_err(message),
             ErrorKind::Closed => Closed::new_err(message),
@@ -52,6 +54,7 @@ impl<'py> IntoPyObject<'py> for Value {
                 Ok(record.into_any())
             }
             Self::Held(held) => Held::from(held).into_bound_py_any(py),
+            Self::RedisCall(call) => RedisCall(call).into_bound_py_any(py),
         }
     }
 }

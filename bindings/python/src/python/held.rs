@@ -5,8 +5,8 @@ use std::{ffi::CString, sync::Mutex};
 use pyo3::{exceptions::PyRuntimeWarning, prelude::*};
 use tenure::Lease;
 
-use super::{call::Call, nesting::Blocks};
-use crate::bridge::{self, Ending, duration, locked};
+use super::{call::Call, guarded::SqlFence, nesting::Blocks};
+use crate::bridge::{self, Ending, Words, duration, locked};
 
 #[pyclass(frozen, module = "tenure._native")]
 pub(super) struct Held {
@@ -89,6 +89,18 @@ impl Held {
 
     fn detach(&self) -> PyResult<String> {
         Ok(self.hold.detach()?)
+    }
+
+    fn read(&self, command: Words) -> PyResult<Call> {
+        Ok(Call(self.hold.read(command)?.converted()))
+    }
+
+    fn commit(&self, commands: Vec<Words>) -> PyResult<Call> {
+        Ok(Call(self.hold.commit(commands)?.converted()))
+    }
+
+    fn fence(&self, dialect: &str) -> PyResult<SqlFence> {
+        Ok(SqlFence(self.hold.fence(dialect)?))
     }
 }
 

@@ -3,6 +3,7 @@
 mod block;
 mod call;
 mod convert;
+mod guarded;
 mod held;
 mod lock;
 mod nesting;
@@ -23,6 +24,8 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<call::Bell>()?;
     module.add_class::<call::Call>()?;
     module.add_class::<call::Stopwatch>()?;
+    module.add_class::<guarded::RedisCall>()?;
+    module.add_class::<guarded::SqlFence>()?;
     module.add_class::<held::Held>()?;
     module.add_class::<lock::Client>()?;
     module.add_class::<lock::Lock>()?;
@@ -34,6 +37,7 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(service::unattended_services, module)?)?;
     module.add_function(wrap_pyfunction!(settings::absolute, module)?)?;
     module.add_function(wrap_pyfunction!(take_log, module)?)?;
+    module.add("FENCE_TABLE", tenure::fence::FENCE_TABLE)?;
     module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
     log::start();
     #[expect(unsafe_code, reason = "PyO3 has no safe way to run code after the interpreter")]

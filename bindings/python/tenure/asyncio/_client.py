@@ -12,7 +12,7 @@ from .._arguments import Key, Options, Seconds
 from .._errors import Busy, Error
 from .._records import Server
 from .._settings import ClientBase
-from .._task_key import TaskKey, key_maker
+from .._task_key import KeyMaker, TaskKey
 from .._typing import Self, Unpack
 from . import _wait
 from ._guards import Guard
@@ -60,6 +60,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: Literal[False] = False,
+        without_cancellation: bool = False,
         **options: Unpack[Options],
     ) -> Callable[[Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T]]]: ...
 
@@ -70,6 +71,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool,
+        without_cancellation: bool = False,
         **options: Unpack[Options],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
@@ -81,6 +83,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool = False,
+        without_cancellation: bool = False,
         **options: Unpack[Options],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
@@ -92,29 +95,36 @@ class Client(ClientBase):
                 function, or a function with the same parameters that returns the key.
             wait: The longest wait, after which the call raises `Busy`.
             skip_if_busy: Whether the call returns ``None`` instead, at once or after ``wait``.
+            without_cancellation: Whether the function runs to its end after a loss, which then
+                raises `Lost`. By default, a loss cancels it.
             **options: Those of the lock.
         """
         # Bad arguments are reported where they are written, and not at the first call.
         longest = _decorator.longest_wait(wait, skip_if_busy)
+        _arguments.flag("without_cancellation", without_cancellation)
         _arguments.lock_options({}, options)
 
         def decorate(
             function: Callable[P, Coroutine[Any, Any, T]],
         ) -> Callable[P, Coroutine[Any, Any, T | None]]:
             _decorator.check_function(function)
-            key_of = key_maker(key, function)
+            keys = KeyMaker(key, function)
             if not inspect.iscoroutinefunction(function):
                 raise TypeError("locked: a function that is not async needs a tenure.Client")
 
             @functools.wraps(function)
             async def run(*args: P.args, **kwargs: P.kwargs) -> T | None:
-                lock = self.lock(key_of(*args, **kwargs), **options)
+                lock = self.lock(keys.key(args, kwargs), **options)
+                acquiring = lock.acquire(wait=longest)
+                if without_cancellation:
+                    acquiring = acquiring.without_cancellation()
                 guard = None
                 try:
-                    async with lock.acquire(wait=longest) as guard:
+                    async with acquiring as guard:
                         outer = _base.current.set(guard)
                         try:
-                            result: T = await function(*args, **kwargs)
+                            with keys.verifying(args, kwargs):
+                                result: T = await function(*args, **kwargs)
                         finally:
                             _base.current.reset(outer)
                         _decorator.check_result(function, result)

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Generator
+from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .. import _arguments, _base, _native
 from .._arguments import Seconds
-from .._errors import Error, Lost
+from .._errors import Error, Lost, Refused
 from .._typing import Self
+from . import _data
 from ._wait import wait
 from ._watch import LossWatch
+
+T = TypeVar("T")
 
 
 class _Block(_base.Hold, _native.AsyncBlock):
@@ -57,6 +61,53 @@ class _Block(_base.Hold, _native.AsyncBlock):
         """
         await wait(self._held.revalidate())
 
+    async def read(self, redis: object, /, *command: object) -> Any:
+        """Runs one read, such as ``"GET", key``, if the server of ``redis`` has this lease.
+
+        Returns the server's plain reply: that to ``HGETALL`` is a list of fields and values.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: The command, its key, the client or this kind of lock cannot be guarded.
+            Unavailable: The server has not answered, or is no longer the primary.
+        """
+        return await self._to_the_end(_data.read(self._held, redis, command))
+
+    def commit(self, redis: object, /) -> AbstractAsyncContextManager[Any, None]:
+        """Collects writes as a pipeline does, and runs them at the end of an ``async with`` block.
+
+        They run in one step, at most once, and only under this lease. If the block raises an
+        error, nothing is sent. After a cancellation at its end, they may have been applied.
+
+        Raises:
+            Refused: The lease has ended, and nothing was written.
+            Invalid: As for `read`; or a command has failed, and only those before it have run.
+            Unavailable: The writes may have been applied.
+        """
+        return _data.Commit(self._held, redis, self._to_the_end)
+
+    def fence(self, db: object, /) -> Coroutine[Any, Any, None]:
+        """Orders an SQL transaction after those of earlier holders, and before later ones.
+
+        Await it before the transaction's first read. It needs the table of `tenure.FENCE_TABLE`.
+        Other errors of the database are raised as they are. After any error, roll back.
+
+        Args:
+            db: An async connection, or an async session of SQLAlchemy. A blocking one is fenced
+                before this method returns, so ``run_sync`` and ``sync_to_async`` may call it.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: There is no transaction, table or permission, or the lock is shared.
+        """
+        return _data.fence(self._held, db, self._to_the_end)
+
+    async def _to_the_end(self, call: Coroutine[Any, Any, T]) -> T:
+        """Lets a guarded call report its own outcome, which says more than a cancellation."""
+        if self._watch is None:
+            return await call
+        return await self._watch.postpone_for(call)
+
     async def _begin(self) -> Self:
         """The rest of ``__aenter__``."""
         if self._loop is not None:
@@ -88,6 +139,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
         if watch and watch.loss:
             self._held.abandon()
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
+                # The loss may have cancelled the rollback that a refusal has begun.
+                if refusal := _refusal_before(error):
+                    raise refusal
                 raise watch.loss from error
             return
         try:
@@ -95,6 +149,12 @@ class _Block(_base.Hold, _native.AsyncBlock):
                 await wait(call)
         except Error as failure:
             self._judge(failure, error)
+
+
+def _refusal_before(error: BaseException | None) -> Refused | None:
+    while isinstance(error, asyncio.CancelledError):
+        error = error.__context__
+    return error if isinstance(error, Refused) else None
 
 
 class _Releasable(_Block):

@@ -4,10 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections.abc import Awaitable
+from typing import TypeVar
 
 from .. import _native
 from .._errors import Lost
 from ._wait import bell_of, numbers
+
+T = TypeVar("T")
+
+# In seconds: how long a loss waits for a guarded call, whose server may never answer.
+_PATIENCE = 1.0
 
 
 class LossWatch:
@@ -30,6 +37,8 @@ class LossWatch:
         self._bell = bell_of(task.get_loop())
         self._number = next(numbers)
         self._timer: asyncio.TimerHandle | None = None
+        self._postpones = False
+        self._postponed: Lost | None = None
         self._call = held.lost()
         # This raises a loss. A task that cancels itself cannot take that back before Python 3.13.
         self._listen()
@@ -47,6 +56,25 @@ class LossWatch:
         # Python 3.10 does not count cancellations, so ours may hide one from outside.
         return True
 
+    async def postpone_for(self, call: Awaitable[T]) -> T:
+        """Awaits a call that can do no harm after a loss, and cancels the task only afterwards."""
+        if asyncio.current_task() is not self._task:
+            return await call
+        self._postpones = True
+        try:
+            result = await call
+        finally:
+            self._postpones = False
+            loss, self._postponed = self._postponed, None
+            if loss and not self.loss:
+                # Not at once, since the call's error may end the block without another `await`.
+                self._cancel_after(0, loss)
+        if loss and not self.loss:
+            # The task must not take another step.
+            self._cancel(loss)
+            await asyncio.sleep(0)
+        return result
+
     def _check(self) -> None:
         if self._timer:
             self._timer.cancel()
@@ -60,9 +88,23 @@ class LossWatch:
         try:
             self._listen()
         except Lost as loss:
-            self.loss = loss.with_traceback(None)
             self._bell.forget(self._number)
-            self._task.cancel()
+            if self._postpones:
+                self._postponed = loss.with_traceback(None)
+                self._cancel_after(_PATIENCE, self._postponed)
+            else:
+                self._cancel(loss.with_traceback(None))
+
+    def _cancel_after(self, delay: float, loss: Lost) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = self._task.get_loop().call_later(delay, self._cancel, loss)
+
+    def _cancel(self, loss: Lost) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self.loss = loss
+        self._task.cancel()
 
     def _listen(self) -> None:
         self._held.ensure_held()

@@ -17,6 +17,7 @@ class Proxy:
         # All that clients have sent, even if it is kept back.
         self.requests = bytearray()
         self._is_gone = False
+        self._loses_reply = False
         self._flowing = threading.Event()
         self._flowing.set()
         self._sockets = []
@@ -30,6 +31,10 @@ class Proxy:
 
     def resume(self):
         self._flowing.set()
+
+    def lose_next_reply(self):
+        """Ends the connection that the next reply is for, instead of passing the reply on."""
+        self._loses_reply = True
 
     def vanish(self):
         """Ends all connections, and each new one at once. The port stays ours."""
@@ -72,6 +77,9 @@ class Proxy:
                 if is_request:
                     self.requests.extend(data)
                     self._flowing.wait()
+                elif self._loses_reply:
+                    self._loses_reply = False
+                    break
                 target.sendall(data)
         hang_up(source, target)
 

@@ -1,0 +1,51 @@
+//! Guarded reads, commits and fences.
+
+use pyo3::prelude::*;
+
+use super::call::Call;
+use crate::bridge::{self, Words};
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct RedisCall(pub(super) bridge::RedisCall);
+
+#[pymethods]
+impl RedisCall {
+    fn by_digest(&self) -> Words {
+        self.0.by_digest()
+    }
+
+    fn with_text(&self) -> Words {
+        self.0.with_text()
+    }
+
+    #[staticmethod]
+    fn needs_text(error: &str) -> bool {
+        bridge::RedisCall::needs_text(error)
+    }
+
+    fn committed(&self, reply: &[u8]) -> PyResult<()> {
+        Ok(self.0.committed(reply)?)
+    }
+
+    fn failed(&self, error: String) -> Call {
+        self.0.failed(error).into()
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(super) struct SqlFence(pub(super) bridge::SqlFence);
+
+#[pymethods]
+impl SqlFence {
+    fn statement(&self) -> Option<String> {
+        self.0.statement()
+    }
+
+    fn answered(&self, first_value: Option<i64>) -> PyResult<()> {
+        Ok(self.0.answered(first_value)?)
+    }
+
+    fn failed(&self, message: &str) -> PyResult<bool> {
+        Ok(self.0.failed(message)?)
+    }
+}

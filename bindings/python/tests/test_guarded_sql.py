@@ -1,0 +1,333 @@
+"""`fence`."""
+
+import asyncio
+import contextlib
+import functools
+import json
+import os
+import sqlite3
+from pathlib import Path
+
+import aiomysql
+import aiosqlite
+import asyncpg
+import mysql.connector
+import mysql.connector.aio
+import psycopg
+import psycopg2.extras
+import pymysql
+import pytest
+import sqlalchemy
+from sqlalchemy import orm
+from sqlalchemy.ext import asyncio as async_orm
+
+import tenure
+from support import OPTIONS
+from support.databases import KINDS, Database, run
+from support.waits import eventually, in_thread, until
+
+READ = "SELECT n FROM stock"
+
+each_kind = pytest.mark.parametrize("kind", KINDS)
+each_server = pytest.mark.parametrize("kind", ["postgres", "mysql"])
+
+
+class Base(orm.DeclarativeBase):
+    pass
+
+
+class Stock(Base):
+    __tablename__ = "stock"
+    id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+    n: orm.Mapped[int]
+
+
+@pytest.fixture(scope="module")
+def databases(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("sql")
+    return functools.cache(lambda kind: Database(kind, directory))
+
+
+@pytest.fixture
+def database(databases, kind):
+    databases(kind).reset()
+    return databases(kind)
+
+
+def supersede(database):
+    database.run("UPDATE tenure_fences SET fence = fence + 1")
+
+
+def deduct(guard, db):
+    guard.fence(db)
+    run(db, f"UPDATE stock SET n = {run(db, READ) - 1}")
+
+
+def waiting_transactions(database):
+    if database.kind == "postgres":
+        return database.run("SELECT count(*) FROM pg_locks WHERE NOT granted")
+    return database.run(
+        "SELECT variable_value + 0 FROM information_schema.global_status "
+        "WHERE variable_name = 'innodb_row_lock_current_waits'"
+    )
+
+
+def sqlite_with_rows(**settings):
+    connection = sqlite3.connect(**settings)
+    connection.row_factory = sqlite3.Row
+    return connection
+
+
+@pytest.mark.parametrize(
+    ("kind", "driver", "settings"),
+    [
+        ("postgres", psycopg.connect, {}),
+        ("postgres", psycopg.connect, {"row_factory": psycopg.rows.dict_row}),
+        ("postgres", psycopg2.connect, {}),
+        ("postgres", psycopg2.connect, {"cursor_factory": psycopg2.extras.RealDictCursor}),
+        ("mysql", pymysql.connect, {}),
+        ("mysql", pymysql.connect, {"cursorclass": pymysql.cursors.SSDictCursor}),
+        ("mysql", mysql.connector.connect, {}),
+        ("sqlite", sqlite3.connect, {}),
+        ("sqlite", sqlite_with_rows, {}),
+    ],
+)
+def test_each_driver_is_fenced_until_a_later_holder(blocking, database, key, driver, settings):
+    with contextlib.closing(driver(**database.settings, **settings)) as db:
+        with pytest.raises(tenure.Refused, match="later holder") as caught:
+            with blocking.lock(key).acquire() as guard:
+                guard.fence(db)
+                guard.fence(db)
+                db.commit()
+                supersede(database)
+                guard.fence(db)
+    assert (caught.value.reason, guard.valid_for()) == ("taken", None)
+
+
+async def open_asyncpg(dbname, **settings):
+    connection = await asyncpg.connect(database=dbname, **settings)
+    await connection.execute("BEGIN")
+    return connection
+
+
+@pytest.mark.parametrize(
+    ("kind", "driver"),
+    [
+        ("postgres", psycopg.AsyncConnection.connect),
+        ("postgres", open_asyncpg),
+        ("mysql", lambda database, **settings: aiomysql.connect(db=database, **settings)),
+        ("mysql", functools.partial(mysql.connector.aio.connect, ssl_disabled=True)),
+        ("sqlite", aiosqlite.connect),
+    ],
+)
+async def test_each_async_driver(aio, blocking, database, key, driver):
+    db = await driver(**database.settings)
+    try:
+        with pytest.raises(tenure.Refused, match="later holder"):
+            async with aio.lock(key).acquire() as guard:
+                await guard.fence(db)
+                await (db.execute("COMMIT; BEGIN") if driver is open_asyncpg else db.commit())
+                supersede(database)
+                await guard.fence(db)
+        with blocking.lock(f"{key}:other").acquire() as guard:
+            with pytest.raises(TypeError, match=r"tenure\.asyncio"):
+                guard.fence(db)
+    finally:
+        await getattr(db, "ensure_closed", db.close)()
+
+
+@each_kind
+def test_each_exclusive_guard(blocking, database, key):
+    with (
+        tenure.Client(os.environ["TENURE_TEST_QUORUM_URL"], **OPTIONS | {"ttl": 30}) as quorum,
+        database.connect() as db,
+    ):
+        quorum.open_new(30)
+        token = blocking.lock(f"{key}:resumed").acquire().detach()
+        for acquire in [
+            lambda: blocking.lock(f"{key}:resumed").resume(token),
+            blocking.lock_all([f"{key}:b", f"{key}:a"]).acquire,
+            lambda: blocking.election(f"{key}:leader").campaign("us"),
+            lambda: blocking.lock(f"{key}:job").once(tenure.Period.every(3600)),
+            quorum.lock(key).acquire,
+        ]:
+            with acquire() as guard:
+                deduct(guard, db)
+                db.commit()
+            with pytest.raises(tenure.Refused, match="released"):
+                deduct(guard, db)
+        with blocking.rw_lock(key).read().acquire() as reader:
+            with pytest.raises(tenure.Invalid, match="readers"):
+                deduct(reader, db)
+    assert database.stock() == 5
+
+
+@each_server
+def test_a_release_before_the_commit_is_harmless(blocking, database, key):
+    def sell():
+        with database.connect() as db, blocking.lock(key).acquire() as guard:
+            deduct(guard, db)
+            db.commit()
+
+    with database.connect() as db:
+        with blocking.lock(key).acquire() as guard:
+            deduct(guard, db)
+        successor = in_thread(sell)
+        until(lambda: waiting_transactions(database))
+        db.commit()
+    successor.result()
+    assert database.stock() == 8
+
+
+@each_server
+def test_an_old_snapshot_fails(blocking, database, key, kind):
+    errors = {
+        "postgres": pytest.raises(psycopg.errors.SerializationFailure),
+        "mysql": pytest.raises(tenure.Invalid, match="before its first read"),
+    }
+    with database.connect() as early, database.connect() as db:
+        run(early, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        assert run(early, READ) == 10
+        with blocking.lock(key).acquire() as guard:
+            deduct(guard, db)
+            db.commit()
+        with blocking.lock(key).acquire() as guard:
+            with errors[kind]:
+                deduct(guard, early)
+            early.rollback()
+            deduct(guard, early)
+            early.commit()
+    assert database.stock() == 8
+
+
+@each_kind
+def test_autocommit_and_a_missing_table(blocking, database, key):
+    with blocking.lock(key).acquire() as guard:
+        with database.connect(autocommit=True) as db:
+            with pytest.raises(tenure.Invalid, match="autocommit"):
+                deduct(guard, db)
+        database.run("DROP TABLE tenure_fences")
+        with database.connect() as db, pytest.raises(tenure.Invalid) as caught:
+            deduct(guard, db)
+    assert tenure.FENCE_TABLE in str(caught.value)
+    assert database.stock() == 10
+
+
+@each_server
+def test_a_missing_permission(blocking, database, key, kind):
+    user = database.name if kind == "postgres" else f"{database.name}@'127.0.0.1'"
+    database.run(f"CREATE USER {user}")
+    database.run(f"GRANT SELECT, UPDATE ON stock TO {user}")
+    with blocking.lock(key).acquire() as guard, database.connect(user=database.name) as db:
+        with pytest.raises(tenure.Invalid, match="grant SELECT, INSERT and UPDATE"):
+            deduct(guard, db)
+        db.rollback()
+        assert database.stock() == 10
+        database.run(f"GRANT SELECT, INSERT, UPDATE ON tenure_fences TO {user}")
+        deduct(guard, db)
+
+
+@pytest.mark.parametrize("kind", ["sqlite"])
+def test_what_is_no_connection(blocking, database, key):
+    engine = sqlalchemy.create_engine(database.url("sqlite"))
+    with blocking.lock(key).acquire() as guard, database.connect() as db:
+        for wrong in [None, "sqlite://", engine, db.cursor()]:
+            with pytest.raises(TypeError, match=r"^db: "):
+                guard.fence(wrong)
+
+
+@pytest.mark.parametrize(
+    ("kind", "scheme"),
+    [("postgres", "postgresql+psycopg"), ("mysql", "mariadb+pymysql"), ("sqlite", "sqlite")],
+)
+def test_sqlalchemy(blocking, database, key, scheme):
+    engine = sqlalchemy.create_engine(database.url(scheme), poolclass=sqlalchemy.NullPool)
+    sessions = orm.sessionmaker(engine, expire_on_commit=False)
+    with blocking.lock(key).acquire() as guard:
+        for session in [sessions(), orm.scoped_session(sessions)]:
+            with contextlib.closing(session):
+                stock = session.get(Stock, 1)
+                session.commit()
+                database.run("UPDATE stock SET n = n - 1")
+                guard.fence(session)
+                stock.n -= 1
+                with pytest.raises(tenure.Invalid, match="changed objects"):
+                    guard.fence(session)
+                session.commit()
+        with engine.begin() as connection:
+            guard.fence(connection)
+        with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connection:
+            with pytest.raises(tenure.Invalid, match="autocommit"):
+                guard.fence(connection)
+    assert database.stock() == 6
+
+
+@pytest.mark.parametrize(
+    ("kind", "scheme"),
+    [
+        ("postgres", "postgresql+asyncpg"),
+        ("mysql", "mysql+aiomysql"),
+        ("sqlite", "sqlite+aiosqlite"),
+    ],
+)
+async def test_async_sqlalchemy(aio, database, key, scheme):
+    engine = async_orm.create_async_engine(database.url(scheme))
+    sessions = async_orm.async_sessionmaker(engine)
+    scoped = async_orm.async_scoped_session(sessions, asyncio.current_task)
+    ways = [
+        (sessions(), lambda guard, db: guard.fence(db)),
+        (sessions(), lambda guard, db: db.run_sync(guard.fence)),
+        (scoped, lambda guard, db: guard.fence(db)),
+        (await engine.connect(), lambda guard, db: guard.fence(db)),
+    ]
+    for number, (db, fence) in enumerate(ways):
+        with pytest.raises(tenure.Refused, match="later holder"):
+            async with aio.lock(f"{key}:{number}").acquire() as guard:
+                await fence(guard, db)
+                await db.commit()
+                supersede(database)
+                try:
+                    await fence(guard, db)
+                finally:
+                    await asyncio.sleep(0)
+        await db.close()
+    async with aio.lock(key).acquire() as guard:
+        with pytest.warns(RuntimeWarning, match="fence.* was never awaited"):
+            guard.fence(sessions())
+    await engine.dispose()
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+async def test_a_fence_that_waits_can_be_cancelled(aio, database, key):
+    async def sell():
+        async with await psycopg.AsyncConnection.connect(**database.settings) as db:
+            async with aio.lock(key).acquire() as guard:
+                await guard.fence(db)
+                await db.execute("UPDATE stock SET n = 0")
+
+    with database.connect() as earlier:
+        async with aio.lock(key).acquire() as guard:
+            await guard.fence(earlier)
+        selling = asyncio.create_task(sell())
+        await eventually(lambda: waiting_transactions(database))
+        selling.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await selling
+    assert database.stock() == 10
+    assert not (await aio.lock(key).inspect()).is_held
+
+
+@pytest.mark.parametrize("kind", ["postgres", "sqlite"])
+def test_a_locked_view_of_django_needs_its_transaction(programs, database, url, key, kind):
+    sales = 20
+    database.reset(stock=sales)
+    if kind == "postgres":
+        settings = {name.upper(): value for name, value in database.settings.items()}
+        settings |= {"ENGINE": "django.db.backends.postgresql", "NAME": database.name}
+    else:
+        settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": database.settings["database"]}
+        settings["OPTIONS"] = {"timeout": database.settings["timeout"]}
+    shop = Path(__file__).parent / "apps" / "shop.py"
+    sold, outside = programs.python(shop, url, key, json.dumps(settings), str(sales)).finish()
+    assert (sold, database.stock()) == (f"sold {sales}", 0)
+    assert "autocommit" in outside
