@@ -1,83 +1,61 @@
-//! A database that refuses the write of a holder whose lease has ended.
+//! A database that refuses the transaction of a holder whose lease has ended.
 //!
 //! ```text
 //! cargo run -p tenure --example fenced_write                              # no server needed
 //! cargo run -p tenure --example fenced_write -- redis://127.0.0.1:6379
 //! ```
 //!
-//! A worker reads the stock and is paused, for example by a suspended machine. Another worker gets
-//! the lock and sells a piece. Then the first one wakes up, believes that it still holds the lock,
-//! and writes. SQLite refuses that by the fencing token. `docs/fencing.md` explains the SQL.
+//! A worker gets the lock and is paused, for example by a suspended machine. Another worker gets
+//! the lock and sells a piece. Then the first one wakes up, and begins its own sale. The fence
+//! refuses that sale. `docs/fencing.md` explains the calls.
 #![expect(clippy::print_stdout, reason = "an example talks")]
 
 use std::error::Error;
 
-use rusqlite::{Connection, named_params};
-use tenure::blocking::{Client, LockGuard};
-
-const TABLE: &str = "CREATE TABLE stock (
-    sku       TEXT PRIMARY KEY,
-    left_over BIGINT NOT NULL,
-    fence     BIGINT NOT NULL DEFAULT 0,
-    holder    TEXT NOT NULL DEFAULT ''
-);
-INSERT INTO stock (sku, left_over) VALUES ('sku_1001', 100);";
-
-/// Changes no row if a later holder was here.
-const ADMIT: &str = "UPDATE stock SET fence = :number, holder = :holder
- WHERE sku = 'sku_1001' AND (fence < :number OR (fence = :number AND holder = :holder))";
-
-const WRITE: &str = "UPDATE stock SET left_over = :left
- WHERE sku = 'sku_1001' AND fence = :number AND holder = :holder";
+use rusqlite::{Connection, OptionalExtension as _};
+use tenure::{
+    blocking::{Client, LockGuard},
+    error::GuardError,
+    fence::{Dialect, FENCE_TABLE},
+};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let address = std::env::args().nth(1).unwrap_or_else(|| "memory://".into());
-    let (is_refused, left) = sell(&address)?;
-    println!("the late write was {}", if is_refused { "refused" } else { "accepted" });
+    let (is_refused, left) = sell_twice(&address)?;
+    println!("the late sale was {}", if is_refused { "refused" } else { "accepted" });
     println!("{left} of 100 pieces are left");
     Ok(())
 }
 
-/// Lets two workers sell a piece. Returns whether the late write was refused, and what is left.
-pub(crate) fn sell(address: &str) -> Result<(bool, i64), Box<dyn Error>> {
-    let database = Connection::open_in_memory()?;
-    database.execute_batch(TABLE)?;
+/// Lets two workers sell a piece. Returns whether the late sale was refused, and what is left.
+pub(crate) fn sell_twice(address: &str) -> Result<(bool, i64), Box<dyn Error>> {
+    let mut database = Connection::open_in_memory()?;
+    database.execute_batch(FENCE_TABLE)?;
+    database.execute_batch("CREATE TABLE stock (pieces BIGINT); INSERT INTO stock VALUES (100)")?;
     let lock = Client::connect(address)?.lock("stock:sku_1001");
 
     let early = lock.acquire()?;
-    let read_early = read(&database, &early)?;
     // The first worker is paused here. Its lease ends, and the next one gets the lock.
     let later = lock.steal()?;
-    let read_later = read(&database, &later)?;
-    write(&database, &later, read_later - 1)?;
+    sell(&mut database, &later)?;
     later.release()?;
     // The first worker wakes up.
-    let is_refused = write(&database, &early, read_early - 1).is_err();
-
-    let left = database.query_row("SELECT left_over FROM stock", [], |row| row.get(0))?;
-    Ok((is_refused, left))
+    let is_refused = match sell(&mut database, &early) {
+        Ok(()) => false,
+        Err(error) if matches!(error.downcast_ref(), Some(GuardError::Refused(_))) => true,
+        Err(error) => return Err(error),
+    };
+    Ok((is_refused, pieces(&database)?))
 }
 
-/// Shows the number before the first read. Otherwise an earlier holder could write between our read
-/// and our write.
-fn read(database: &Connection, guard: &LockGuard) -> Result<i64, Box<dyn Error>> {
-    let holder = digest(guard);
-    let number = i64::from(guard.fencing_token());
-    admitted(database.execute(ADMIT, named_params! {":number": number, ":holder": holder})?)?;
-    Ok(database.query_row("SELECT left_over FROM stock", [], |row| row.get(0))?)
+fn sell(database: &mut Connection, guard: &LockGuard) -> Result<(), Box<dyn Error>> {
+    let tx = database.transaction()?;
+    // Before the first read. Otherwise an earlier holder could write between our read and our write.
+    guard.fence(Dialect::Sqlite, |sql| tx.query_row(sql, [], |row| row.get(0)).optional())?;
+    tx.execute("UPDATE stock SET pieces = ?", [pieces(&tx)? - 1])?;
+    Ok(tx.commit()?)
 }
 
-fn write(database: &Connection, guard: &LockGuard, left: i64) -> Result<(), Box<dyn Error>> {
-    let number = i64::from(guard.fencing_token());
-    let given = named_params! {":left": left, ":number": number, ":holder": digest(guard)};
-    admitted(database.execute(WRITE, given)?)
-}
-
-fn admitted(rows: usize) -> Result<(), Box<dyn Error>> {
-    if rows == 1 { Ok(()) } else { Err("a later holder was here: the lease has ended".into()) }
-}
-
-/// Identifies the holder. The token itself would let every reader of the table release the lock.
-fn digest(guard: &LockGuard) -> String {
-    sha1_smol::Sha1::from(guard.token().as_bytes()).digest().to_string()
+fn pieces(database: &Connection) -> rusqlite::Result<i64> {
+    database.query_row("SELECT pieces FROM stock", [], |row| row.get(0))
 }

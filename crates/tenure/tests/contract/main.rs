@@ -27,6 +27,8 @@ mod elections;
 mod extend;
 mod force;
 mod grants;
+#[cfg(all(feature = "redis-1", unix))]
+mod guarded;
 mod handover;
 mod keys;
 mod labels;
@@ -115,6 +117,10 @@ macro_rules! contract {
                     a_detached_lease_keeps_its_ttl_after_its_client_is_closed,
                     a_minimum_hold_does_not_depend_on_how_the_lock_came,
                     a_job_hands_its_lock_over_and_stays_done;
+                #[cfg(all(feature = "redis-1", unix))]
+                guarded:
+                    a_commit_is_stored_only_under_its_grant,
+                    data_needs_the_hash_tag_wherever_keys_may_be_sharded;
                 handover:
                     a_detached_lease_is_resumed_by_another_client,
                     a_lease_is_resumed_while_its_guard_lives,

@@ -78,6 +78,18 @@ pub(crate) fn server(store: Store) -> Option<&'static Server> {
     }
 }
 
+/// The primary of the cluster of three shards that has this key.
+#[cfg(feature = "redis-1")]
+pub(crate) fn shard_of(key: &str) -> &'static Server {
+    SHARDS.primary_of(key)
+}
+
+/// A server that every host has.
+#[cfg(feature = "redis-1")]
+pub(crate) fn any_server() -> &'static Server {
+    shared(ServerKind::any() as usize)
+}
+
 /// The first of the servers that vote.
 pub(crate) fn voters(count: usize) -> Vec<&'static Server> {
     (0..count).map(shared).collect()

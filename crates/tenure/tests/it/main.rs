@@ -8,6 +8,7 @@
 //! - [`acquire`], [`release`], [`loss`]: the life of a lease.
 //! - [`wait`]: the wait queue.
 //! - [`fencing`], [`quorum`], [`eligibility`]: numbers, and several servers that vote.
+//! - [`guarded`]: data under a lock, in Redis and in SQL.
 //! - [`family`]: semaphores, readers, sets, leaders and owners, beyond their contract.
 //! - [`periods`], [`jobs`]: jobs that run once per period, under wrong clocks and other faults.
 //! - `next_run`: services that wait for scheduled times, and times that are missed.
@@ -19,7 +20,7 @@
 //! - [`wire`], [`errors`], [`client`]: connections, what is reported, and the program around it.
 //! - `store`: the embedded store's own: other processes, its file and its disk.
 //! - `tls`: encrypted connections.
-//! - `documents`: what README and `docs/` show: Rust and SQL.
+//! - `documents`: what README and `docs/` show.
 //!
 //! The files beside the folders are what tests share: servers, programs and fakes. A limit in a
 //! test never says how fast something is, only how long to wait for what must come.
@@ -46,6 +47,7 @@ mod errors;
 mod fake;
 mod family;
 mod fencing;
+mod guarded;
 mod jobs;
 mod levels;
 mod list;

@@ -14,7 +14,7 @@ mod threads;
 #[test]
 fn a_late_write_is_refused_by_the_database() {
     for address in ["memory://", &servers::any().url()] {
-        assert_eq!(fenced_write::sell(address).unwrap(), (true, 99), "{address}");
+        assert_eq!(fenced_write::sell_twice(address).unwrap(), (true, 99), "{address}");
     }
 }
 

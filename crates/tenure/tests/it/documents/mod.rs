@@ -1,9 +1,7 @@
-//! The README and `docs/` are correct: each Rust snippet compiles, the SQL runs, and no event or
-//! metric is missing.
+//! The README and `docs/` are correct: each Rust snippet compiles, and no event or metric is
+//! missing.
 
 mod examples;
-mod fencing;
-mod postgres;
 
 use std::{fs, path::Path};
 

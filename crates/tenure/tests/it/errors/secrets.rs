@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use tenure::{AcquireError, Client, ConfigError, FENCED_SET, LockOptions, NodeErrorKind, blocking};
+use tenure::{AcquireError, Client, ConfigError, LockOptions, NodeErrorKind, blocking};
 use tenure_testkit::{Server, ServerKind, Value, eventually, unique_key};
 
 use crate::{
@@ -141,7 +141,10 @@ fn a_bad_address_is_reported_without_its_password() {
 
 /// Otherwise readers of the resource's table could release the lock.
 #[test]
+#[expect(deprecated, reason = "`FENCED_SET` must keep working")]
 fn a_fenced_resource_stores_no_token() {
+    use tenure::FENCED_SET;
+
     let resource = Server::start(ServerKind::Redis70);
     let secret = "00112233445566778899aabbccddeeff";
     let write = |number: &str, token: &str| {

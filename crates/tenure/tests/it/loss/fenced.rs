@@ -1,4 +1,5 @@
 //! A holder that has lost its lock, and writes all the same.
+#![expect(deprecated, reason = "`FENCED_SET` must keep working")]
 
 use tenure::{FENCED_SET, blocking::LockGuard};
 use tenure_testkit::unique_key;
