@@ -48,13 +48,17 @@ local function allowed_names()
   return table.concat(names, ', ')
 end
 
-local BESIDE_A_LOCK = {fence = true, queue = true, shares = true, run = true, commit = true}
+-- What follows ':tenure.' or ':tenure:' in the keys that are reserved for locks.
+local BESIDE_A_LOCK = {'fence$', 'queue$', 'shares$', 'run%.', 'commit%.'}
 
 local function is_tenures(key)
   for i = 1, locks do
     if key == KEYS[command_count + 2 * i - 1] then return true end
   end
-  return BESIDE_A_LOCK[string.match(key, ':tenure[.:](%a+)') or '']
+  if not string.find(key, ':tenure', 1, true) then return false end
+  for _, pattern in ipairs(BESIDE_A_LOCK) do
+    if string.find(key, ':tenure[.:]' .. pattern) then return true end
+  end
 end
 
 -- Servers before Redis 7 cannot check a permission in advance.
