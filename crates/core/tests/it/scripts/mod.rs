@@ -5,6 +5,7 @@ mod acquire;
 mod batch;
 mod dialects;
 mod fence;
+mod guarded;
 mod notification;
 mod propagation;
 mod queue;
