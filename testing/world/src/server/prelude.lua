@@ -1,4 +1,5 @@
--- What Redis 7.0 offers to a script. The server sets `command` and `is_permitted` for each call.
+-- What Redis 7.0 offers to a script. The server sets `command` and `is_permitted` for each call,
+-- and passes `sha1hex` to this chunk.
 redis = {REDIS_VERSION_NUM = 0x070000}
 
 function redis.pcall(...)
@@ -14,6 +15,8 @@ end
 function redis.error_reply(words)
   return {err = words}
 end
+
+redis.sha1hex = ...
 
 function redis.acl_check_cmd(name)
   local answer = is_permitted(name)

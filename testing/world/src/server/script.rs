@@ -21,7 +21,9 @@ struct Interpreter {
 thread_local! {
     static INTERPRETER: Interpreter = {
         let lua = Lua::new();
-        let run = lua.load(include_str!("prelude.lua")).eval().expect("the prelude runs");
+        let sha1hex = lua.create_function(|_, text: mlua::BString| Ok(sha1hex(&text)));
+        let sha1hex = sha1hex.expect("room for a function");
+        let run = lua.load(include_str!("prelude.lua")).call(sha1hex).expect("the prelude runs");
         Interpreter { lua, run, compiled: RefCell::default() }
     };
 }
@@ -35,6 +37,10 @@ pub(super) struct ScriptRun {
 /// The script of tenure with this text or SHA-1.
 pub(super) fn known(script: &[u8]) -> Option<&'static Script> {
     ALL.iter().copied().find(|it| script == it.sha1.as_bytes() || script == it.text.as_bytes())
+}
+
+fn sha1hex(text: &[u8]) -> String {
+    sha1_smol::Sha1::from(text).digest().to_string()
 }
 
 type Arguments<'a> = &'a [Vec<u8>];
@@ -51,7 +57,7 @@ impl Redis {
     pub(super) fn eval(&mut self, from: ConnectionId, text: &[u8], rest: &[Vec<u8>]) -> Outcome {
         let sha1 = match known(text) {
             Some(script) => script.sha1.to_owned(),
-            None => sha1_smol::Sha1::from(text).digest().to_string(),
+            None => sha1hex(text),
         };
         INTERPRETER.with(|interpreter| interpreter.compile(&sha1, text))?;
         self.scripts.insert(sha1.clone());

@@ -5,6 +5,7 @@ mod cancelled;
 mod command;
 mod distance;
 mod extensions;
+mod guarded;
 mod late_commands;
 mod losses;
 mod lost_releases;
