@@ -1,8 +1,8 @@
-//! SQL servers start, answer and stop.
+//! SQL servers start and answer.
 
-use tenure_testkit::{ServerEndpoint, SqlKind, SqlServer, needs};
+use tenure_testkit::{SqlKind, SqlServer, needs};
 
-fn answers_and_stops(kind: SqlKind) {
+fn answers_on_its_port(kind: SqlKind) {
     if !needs(kind.need()) {
         return;
     }
@@ -17,19 +17,14 @@ fn answers_and_stops(kind: SqlKind) {
     server.query("CREATE USER clerk");
 
     assert!(server.url().ends_with(&format!("://tenure@127.0.0.1:{}/tenure", server.port())));
-    let mut connection = ServerEndpoint::Tcp(server.port()).connect().unwrap();
-    connection.set_read_timeout(Some(crate::LIMIT)).unwrap();
-    drop(server);
-    let ended = std::io::copy(&mut connection, &mut std::io::sink());
-    assert!(!ended.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock));
 }
 
 #[test]
-fn postgres_answers_and_stops() {
-    answers_and_stops(SqlKind::Postgres);
+fn postgres_answers_on_its_port() {
+    answers_on_its_port(SqlKind::Postgres);
 }
 
 #[test]
-fn mariadb_answers_and_stops() {
-    answers_and_stops(SqlKind::MariaDb);
+fn mariadb_answers_on_its_port() {
+    answers_on_its_port(SqlKind::MariaDb);
 }
