@@ -181,7 +181,11 @@ impl RedisCall {
     fn unknown(&self, error: &str) -> GuardError {
         let error = Shown::new(error);
         let reason = match self.receipt_end {
-            Some(_) => format!("the commit may have been applied: {error}; read before you retry"),
+            // Under this lease, the commit could still arrive after a read.
+            Some(_) => format!(
+                "the commit may have been applied: {error}; to find out, release the lock, acquire \
+                 it again, and read"
+            ),
             None => format!("the read has failed: {error}; retry it"),
         };
         unavailable(&self.lock, reason)
@@ -215,7 +219,8 @@ impl RedisCall {
             return unavailable(&self.lock, reason);
         }
         let reason = "the lock is held, but the Redis client reaches another database or server; \
-                      keep the data in the lock's database, on its primary";
+                      keep the data in the lock's database, on its primary, and let a proxy honour \
+                      hash tags";
         invalid(&self.lock, reason)
     }
 }
