@@ -70,22 +70,22 @@ class KeyMaker:
         names = self._names - kwargs.keys()
         if self._check is None or not names:
             return contextlib.nullcontext()
-        given = self._signature.bind_partial(*args).arguments
-        by_position = {name: given[name] for name in names if name in given}
-        by_default = {}
-        # A key function need not use all its parameters, and the variadic ones mean others there.
-        if callable(self._key):
-            by_position = {name: one for name, one in by_position.items() if self._is_single(name)}
-        else:
-            values = self._values(args, kwargs)
-            by_default = {
-                name: values[name] for name in names - given.keys() if self._is_single(name)
-            }
+        bound = self._signature.bind_partial(*args)
+        given = set(bound.arguments)
+        bound.apply_defaults()
+        by_position, by_default = {}, {}
+        for name in names:
+            parameter = self._signature.parameters[name]
+            is_variadic = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+            # A key function need not use all its parameters, and its `*args` are not those of the
+            # function.
+            if callable(self._key) and (is_variadic or name not in given):
+                continue
+            if name in given or parameter.kind is parameter.VAR_POSITIONAL:
+                by_position[name] = bound.arguments[name]
+            elif not is_variadic:
+                by_default[name] = parameter.default
         return _wrappers.assuming(self._check, _wrappers.Assumption(args, by_position, by_default))
-
-    def _is_single(self, name: str) -> bool:
-        parameter = self._signature.parameters[name]
-        return parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
 
     def _values(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Mapping[str, object]:
         """The values of a template's fields."""

@@ -39,6 +39,9 @@ class Assumption:
             if actual is assumed:
                 continue
             has_moved = _is_among(actual, self.args) or _is_among(assumed, (*received.values(),))
+            if isinstance(actual, tuple) and isinstance(assumed, tuple):
+                # As for `*args`, which may have taken up more of the caller's arguments.
+                has_moved |= sum(_is_among(one, self.args) for one in actual) > len(assumed)
             # A wrapper may convert a value in its place, as from an id to its record.
             if (has_moved or name in self.by_default) and str(actual) != str(assumed):
                 raise TypeError(

@@ -13,7 +13,7 @@ from redis.backoff import NoBackoff
 
 import tenure
 import tenure.asyncio
-from support import OPTIONS
+from support import OPTIONS, PATIENCE
 from support.waits import eventually, forever
 
 
@@ -318,6 +318,36 @@ async def test_a_refusal_survives_the_cancellation_of_its_cleanup(aio, server, u
             await sell(r)
 
 
+@pytest.mark.parametrize("outcome", [tenure.Refused, tenure.Lost])
+async def test_a_loss_waits_for_the_reply_to_a_commit(
+    aio, server, proxy, key, monkeypatch, outcome
+):
+    monkeypatch.setattr("tenure.asyncio._watch._PATIENCE", PATIENCE)
+
+    async def lose(guard):
+        await eventually(lambda: b"tenure.commit." in proxy.requests)
+        server.delete(guard.key)
+        await guard.lost()
+        await asyncio.sleep(0)
+        if outcome is tenure.Lost:
+            # The commit still finds its grant.
+            server.set(guard.key, guard.token)
+        proxy.resume()
+
+    async with redis.asyncio.Redis.from_url(proxy.url, socket_timeout=None) as r:
+        with pytest.raises(tenure.Lost) as caught:
+            async with aio.lock(f"{key}:lock").acquire() as guard:
+                await guard.read(r, "GET", key)
+                proxy.pause()
+                losing = asyncio.create_task(lose(guard))
+                async with guard.commit(r) as tx:
+                    tx.set(key, 1)
+                pytest.fail("the block went on after its loss")
+        await losing
+    assert type(caught.value) is outcome
+    assert server.exists(key) == (outcome is tenure.Lost)
+
+
 async def test_a_loss_cancels_a_call_that_gets_no_answer(aio, server, proxy, key):
     async with redis.asyncio.Redis.from_url(proxy.url, socket_timeout=None) as r:
         with pytest.raises(tenure.Lost) as caught:
@@ -342,7 +372,8 @@ async def test_a_cancelled_commit_does_not_run_after_the_release(aio, server, pr
     def refusals():
         return server.info("errorstats").get("errorstat_NOTHELD", {"count": 0})["count"]
 
-    async with redis.asyncio.Redis.from_url(proxy.url) as r:
+    # With a timeout, redis-py sends inside `wait_for`, which may drop a cancellation before 3.12.
+    async with redis.asyncio.Redis.from_url(proxy.url, socket_timeout=None) as r:
         selling = asyncio.create_task(sell(r))
         await eventually(lambda: b"tenure.commit." in proxy.requests)
         selling.cancel()

@@ -113,6 +113,16 @@ def test_a_decorator_that_moves_nothing_is_no_obstacle(locked, decorator):
     assert locked(ORDER)(decorator(ship))("connection", 7) == "order:7"
 
 
+def test_variadic_parameters_in_the_key(locked):
+    def pack(connection, *orders, **notes):
+        return held()
+
+    assert locked("{orders}{notes}")(unchanged(pack))("connection", 7, a=1) == "(7,){'a': 1}"
+    for orders in [(7,), (7, 7)]:
+        with pytest.raises(TypeError, match=r"^locked: "):
+            locked("{orders}")(with_connection(pack))(*orders)
+
+
 def test_methods_and_partials(locked):
     class Shop:
         @locked(ORDER)
