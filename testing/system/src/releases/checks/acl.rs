@@ -21,6 +21,9 @@ pub(super) fn is_enough(versions: &Versions) {
     if versions.release.is_at_least("dde96b7d") {
         scripts.extend(SINCE_DDE96B7D);
     }
+    if versions.release.is_at_least("4e649d77") {
+        scripts.extend(SINCE_4E649D77);
+    }
     for script in scripts {
         let mut is_permitted = false;
         for user in &users {
@@ -61,6 +64,9 @@ const SINCE_DDE96B7D: [&str; 4] = [
     "tenure list --json 'order:*'",
 ];
 
+const SINCE_4E649D77: [&str; 2] =
+    ["tenure retire order:7", "tenure ping --wait-all 0 --json order:7"];
+
 fn run(tool: &Tool, user: &[String], script: &str) -> Ran {
     let count = if script.contains("$THREE") { 3 } else { 1 };
     let servers: Vec<_> = ServerKind::ALL.into_iter().take(count).map(Server::start).collect();
@@ -81,6 +87,7 @@ fn users(release: &Release) -> Vec<Vec<String>> {
     let page = release.source().join("docs/acl.md");
     let page = fs::read_to_string(page).expect("read the page on permissions");
     let blocks = page.split("```").filter_map(|block| block.strip_prefix("text\n"));
-    let commands = blocks.filter(|block| block.starts_with("ACL SETUSER"));
+    // A command without a password only changes a user.
+    let commands = blocks.filter(|block| block.starts_with("ACL SETUSER") && block.contains(" >"));
     commands.map(|command| command.split_whitespace().map(str::to_owned).collect()).collect()
 }

@@ -122,8 +122,9 @@ const SINCE_4E649D77: &[&str] = &[
          tenure run $flag foreign -- true; echo $?
      done",
     "tenure run -s k -- sh -c 'for flag in -s -e -x; do tenure run -n -s $flag k -- true; echo $?; done'",
+    // `retire` takes no label, so its record has a process id.
     "tenure once --label ann --every 366d k -- false
-     tenure list --json k; tenure retire k; echo $?; tenure list --json k",
+     tenure list --json k; tenure retire k; echo $?; tenure list --json k | sed 's|/[0-9]*\"|\"|g'",
     "for key in k hash foreign; do tenure retire $key; echo $?; done; tenure retire --server $NOWHERE k",
     "export TENURE_SERVERS=$THREE; tenure ping --wait-all 1m --json",
     "export TENURE_SERVERS=$THREE,$NOWHERE; tenure ping --wait-all 0 --json",
