@@ -11,6 +11,10 @@ import time
 from contextlib import suppress
 from types import SimpleNamespace as Turn
 
+from redis.asyncio import Redis
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
+
 import tenure
 from tenure.asyncio import Client, Guard, Lock, LockSet, SetGuard
 
@@ -18,6 +22,7 @@ from tenure.asyncio import Client, Guard, Lock, LockSet, SetGuard
 STEP = 0.05
 RETRY = 0.1
 LAST_WAITS = 25
+COUNTER_LIMIT = 0.4
 
 settings = json.loads(sys.argv[-1])
 number: int = settings["number"]
@@ -25,8 +30,48 @@ ttl: float = settings["ttl"] / 1e6
 client = Client(settings["url"])
 history = os.open(settings["history"], os.O_WRONLY | os.O_APPEND)
 counters = socket.create_connection(("127.0.0.1", settings["counters"]))
+servers = [
+    Redis(host="127.0.0.1", port=port, retry=Retry(NoBackoff(), 0))
+    for port in settings["guarded_ports"]
+]
 over = asyncio.Event()
 resign = asyncio.Event()
+
+
+class FencedCounter:
+    """How a worker reaches the counter on the lock's own servers, as in fenced_counter.rs."""
+
+    def __init__(self) -> None:
+        self._position = 0
+
+    async def read(self, turn: Turn, guard: Guard | SetGuard) -> int | None:
+        """None if this turn does not count here, or no server has allowed the read."""
+        for _ in servers if turn.counts else ():
+            reading = guard.read(self._server(), "GET", f"{turn.key}:fenced")
+            try:
+                return int(await asyncio.wait_for(reading, COUNTER_LIMIT) or 0)
+            except tenure.Error:
+                self._position += 1
+            except asyncio.TimeoutError:
+                self._position += 1
+                break
+        return None
+
+    async def commit(self, turn: Turn, guard: Guard | SetGuard, count: int) -> None:
+        """Also counts the commit, in the same step."""
+
+        async def send() -> None:
+            async with guard.commit(self._server()) as tx:
+                tx.set(f"{turn.key}:fenced", count)
+                tx.incr(f"{turn.key}:accepted")
+
+        try:
+            await asyncio.wait_for(send(), COUNTER_LIMIT)
+        except (tenure.Error, asyncio.TimeoutError):
+            self._position += 1
+
+    def _server(self) -> Redis:
+        return servers[self._position % len(servers)]
 
 
 class Worker:
@@ -34,6 +79,7 @@ class Worker:
 
     def __init__(self, task: int) -> None:
         self._task = task
+        self._fenced = FencedCounter()
 
     async def work(self, turns: list[Turn]) -> None:
         """Repeats the turns until the input ends."""
@@ -74,6 +120,8 @@ class Worker:
         self._record("Begin", token=token, slots=slots, valid_until=valid_until)
         done = now() + turn.hold
         self._count("read", turn, token)
+        # Beside the hold, so that a silent server delays none of its records.
+        reading = asyncio.create_task(self._fenced.read(turn, guard))
         while now() < done and not over.is_set() and not resign.is_set():
             step = min(STEP, (done - now()) / 1e6)
             if turn.style == "OneStep":
@@ -93,6 +141,9 @@ class Worker:
         self._record("End", loss=None if is_held else str(await guard.lost()))
         if is_held:
             self._count("write", turn, token)
+        count = await reading
+        if is_held and count is not None:
+            await self._fenced.commit(turn, guard, count + 1)
         try:
             await guard.release()
         except tenure.Error as error:

@@ -1,6 +1,6 @@
 //! Builds and starts the programs of `testing/drivers/`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
@@ -127,9 +127,17 @@ pub fn install_python_package() -> Result<(), Trouble> {
 /// # Errors
 /// If Go is not installed, or the build fails.
 pub fn build_go_program() -> Result<(), Trouble> {
+    build_go_package("./ours", &go_program())
+}
+
+pub(crate) fn build_go_seller() -> Result<(), Trouble> {
+    build_go_package("./seller", &go_seller())
+}
+
+fn build_go_package(package: &str, program: &Path) -> Result<(), Trouble> {
     let mut go = Command::new("go");
     go.current_dir(workspace_dir().join("testing/drivers/go")).env("CGO_ENABLED", "0");
-    go.args(["build", "-o"]).arg(go_program()).arg("./ours");
+    go.args(["build", "-o"]).arg(program).arg(package);
     let status = go.status().map_err(|e| format!("cannot run {go:?}: {e}; install Go"))?;
     if !status.success() {
         return Err(format!("{go:?} ended with {status}").into());
@@ -139,6 +147,26 @@ pub fn build_go_program() -> Result<(), Trouble> {
 
 pub(crate) fn go_program() -> PathBuf {
     workspace_dir().join("target/interop/tenure-go")
+}
+
+pub(crate) fn go_seller() -> PathBuf {
+    workspace_dir().join("target/interop/seller-go")
+}
+
+pub(crate) fn build_rust_seller() -> Result<(), Trouble> {
+    let mut cargo = Command::new("cargo");
+    cargo.current_dir(workspace_dir());
+    cargo.args(["build", "--locked", "--manifest-path", "testing/drivers/seller/Cargo.toml"]);
+    cargo.args(["--target-dir", "target/interop/seller"]);
+    let status = cargo.status().map_err(|e| format!("cannot run {cargo:?}: {e}"))?;
+    if !status.success() {
+        return Err(format!("{cargo:?} ended with {status}").into());
+    }
+    Ok(())
+}
+
+pub(crate) fn rust_seller() -> PathBuf {
+    workspace_dir().join("target/interop/seller/debug/tenure-seller")
 }
 
 const WHEEL: &str = "TENURE_WHEEL";

@@ -25,6 +25,7 @@ type holder struct {
 	Number, Counters     int
 	URL, History, Script string
 	TTL                  int64
+	GuardedPorts         []int `json:"guarded_ports"`
 
 	client   *tenure.Client
 	counters *redis.Client
@@ -61,6 +62,8 @@ func runHolder(settings string) {
 		Addr: fmt.Sprint("127.0.0.1:", h.Counters), MaxRetries: -1, ReadTimeout: -1,
 	})
 
+	servers := guardedServers(h.GuardedPorts)
+
 	var running sync.WaitGroup
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 1<<24)
@@ -76,7 +79,7 @@ func runHolder(settings string) {
 		must(json.Unmarshal(lines.Bytes(), &tasks))
 		for _, task := range tasks {
 			for range task.Workers {
-				w := worker{h, workers}
+				w := worker{h, workers, &fencedCounter{servers: servers}}
 				workers++
 				running.Go(func() { w.work(task.Turns) })
 			}
@@ -98,7 +101,8 @@ func (h *holder) warmUp() {
 
 type worker struct {
 	*holder
-	task int
+	task   int
+	fenced *fencedCounter
 }
 
 func (w worker) work(turns []turn) {
@@ -186,6 +190,7 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 	}
 	w.record(began, "Begin", begin)
 	w.count("read", t, guard)
+	reading := w.fenced.startRead(t, guard)
 	done := time.After(micros(began + t.Hold - now()))
 	validUntil, isOneStep := w.secureStep(t, guard)
 	if isOneStep {
@@ -207,8 +212,12 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 		at = now()
 	}
 	w.record(at, "End", end)
-	if loss == nil || isOneStep {
+	writes := loss == nil || isOneStep
+	if writes {
 		w.count("write", t, guard)
+	}
+	if count, hasRead := <-reading; hasRead && writes {
+		w.fenced.commit(t, guard, count+1)
 	}
 	if err := release(context.Background()); err != nil && loss == nil {
 		w.record(now(), "Error", fields{"text": err.Error()})

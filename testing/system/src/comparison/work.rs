@@ -162,7 +162,8 @@ impl Work {
     }
 }
 
-/// Two counters that get the same updates. One is guarded as `docs/fencing.md` describes.
+/// Two counters that get the same updates. One checks fencing tokens, since other libraries
+/// have no `read` and `commit`.
 #[derive(Default)]
 struct Resource {
     writes: usize,

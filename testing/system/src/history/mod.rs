@@ -337,7 +337,7 @@ impl fmt::Display for Figures {
             f,
             "{faults} faults, {holds} holds, {overlaps} overlaps, {losses} lost leases, {errors} \
              errors; longest overlap {overlap:.2} s, wait {wait:.2} s, stall {stall:.2} s; \
-             {lost_updates} lost updates, {lost_fenced_updates} with a fence, which refused \
+             {lost_updates} lost updates, {lost_fenced_updates} with a fence, which refused or forgot \
              {refused_writes}"
         )
     }

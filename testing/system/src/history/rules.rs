@@ -48,7 +48,8 @@ pub enum Rule {
     NoStarvation,
     /// There was a fault, and each lock has been granted after the last one.
     Resumed,
-    /// Each key's fenced counter loses no update, and its plain one only if leases may be lost.
+    /// Each key's fenced counter gets updates and loses none. Its plain one loses some only if leases
+    /// may be lost.
     Counters,
     /// A control has overlaps and loses updates, which shows that the run can see them.
     ControlFails,
@@ -380,7 +381,7 @@ impl History {
         let mut found = list(&self.others, |entry| match &entry.event {
             Event::Counters { key, writes, plain, accepted, fenced } => {
                 missing.remove(key);
-                fenced != accepted || (plain != writes && !may_lose)
+                *accepted == 0 || fenced != accepted || (plain != writes && !may_lose)
             }
             _ => false,
         });

@@ -313,6 +313,8 @@ fn counters_equal_their_writes_except_in_a_control() {
     failover(DataLoss).counted(0, 2).breaks(Rule::Counters);
     failover(DataLoss).counted(2, 2).breaks(Rule::Counters);
     failover(Errors).counted(1, 1).breaks(Rule::Counters);
+    let unused = Event::Counters { key: "k".into(), writes: 2, plain: 2, accepted: 0, fenced: 0 };
+    failover(DataLoss).with(Rule::Counters).add(100_001, unused).breaks(Rule::Counters);
     Story { key: "other", ..shares() }.hold(3, [5, 6, 7]).counted(1, 2).breaks(Rule::Counters);
     let control = || failover(DataLoss).with(Rule::ControlFails);
     control().hold(1, [14_500, 15_000, 15_001]).counted(1, 1).passes();

@@ -1,9 +1,11 @@
-//! The resource that a lock protects: two counters on a server that no fault concerns.
+//! The resource that a lock protects: two counters for each key.
 //!
-//! A holder reads both at the beginning of its hold, and writes them at its end. One accepts every
-//! write, and so loses an update in each overlap. The other checks the fencing token.
+//! A holder reads both at the beginning of its hold, and writes them at its end. The plain counter
+//! is on a server that no fault concerns. It accepts every write, and so loses an update in each
+//! overlap. The fenced counter is on the lock's own servers, behind the public `read` and `commit`.
+//! A quorum and the command lack those, so there it is beside the plain one, behind a check of the
+//! fencing token.
 
-use tenure::FENCED_SET;
 use tenure_testkit::{Server, ServerKind, Value};
 
 use crate::history::{Event, Recorder};
@@ -13,47 +15,65 @@ use crate::history::{Event, Recorder};
 pub struct Counters {
     pub(super) server: Server,
     pub(super) script: String,
+    pub(super) guarded_ports: Vec<u16>,
 }
 
 impl Counters {
-    /// Starts their server.
+    /// Starts the server of the plain counters. `guarded_ports` are those of all servers that may
+    /// have the locks, or none if the holders cannot use `read` and `commit`.
     #[must_use]
-    pub fn start() -> Self {
+    pub fn start(guarded_ports: Vec<u16>) -> Self {
         let server = Server::builder(ServerKind::any()).tcp().start();
-        let source = format!("local function fenced_set(KEYS, ARGV)\n{FENCED_SET}\nend{STEPS}");
+        let check = if guarded_ports.is_empty() { TOKEN_CHECK } else { "" };
+        let source = format!("{PLAIN}{check}\nreturn 1");
         let script = server.cmd(&["SCRIPT", "LOAD", &source]).text().expect("a digest").to_owned();
-        Self { server, script }
+        Self { server, script, guarded_ports }
     }
 
-    /// Records the values, after the holders have ended.
-    pub fn record(&self, recorder: &Recorder) {
+    /// Records the values, after the holders have ended. `primary` finds the server of the locks.
+    pub fn record<'a>(&'a self, recorder: &Recorder, primary: impl Fn() -> &'a Server) {
         for key in self.server.cmd(&["SMEMBERS", "keys"]).array().iter().filter_map(Value::text) {
-            let [writes, plain, accepted, fenced] =
-                ["writes", "plain", "accepted", "fenced"].map(|name| {
-                    let count = self.server.cmd(&["GET", &format!("{key}{name}")]);
-                    count.text().unwrap_or("0").parse().expect("a count")
-                });
+            let of_fenced = if self.guarded_ports.is_empty() { &self.server } else { primary() };
+            let [writes, plain] = read(&self.server, key, ["writes", "plain"]);
+            let [accepted, fenced] = read(of_fenced, key, ["accepted", "fenced"]);
             recorder.record(Event::Counters { key: key.into(), writes, plain, accepted, fenced });
         }
     }
 }
 
-/// The server remembers what each worker has read, so a holder needs no client for it. A reader
-/// shows its token first, so that no earlier holder can write between its read and its write.
-const STEPS: &str = "
+fn read(server: &Server, key: &str, names: [&str; 2]) -> [usize; 2] {
+    names.map(|name| {
+        let count = server.cmd(&["GET", &format!("{key}:{name}")]);
+        assert!(count.error().is_none(), "GET {key}:{name}: {count:?}");
+        count.text().unwrap_or("0").parse().expect("a count")
+    })
+}
+
+/// The server remembers what each worker has read, so a holder needs no client for it.
+const PLAIN: &str = "
     local step, key, token, worker = unpack(ARGV)
-    local function set(name, value)
-        return fenced_set({key .. name, key .. 'gate'}, {token, worker, value})
+    local function read(name)
+        redis.call('HSET', worker, name, redis.call('GET', key .. name) or 0)
+    end
+    local function write(name, total)
+        redis.call('SET', key .. name, redis.call('HGET', worker, name) + 1)
+        redis.call('INCR', key .. total)
     end
     if step == 'read' then
         redis.call('SADD', 'keys', key)
-        set('claim', 0)
-        local read = redis.call('MGET', key .. 'plain', key .. 'fenced')
-        redis.call('HSET', worker, 'plain', read[1] or 0, 'fenced', read[2] or 0)
+        read(':plain')
     else
-        local read = redis.call('HMGET', worker, 'plain', 'fenced')
-        redis.call('SET', key .. 'plain', read[1] + 1)
-        redis.call('INCR', key .. 'writes')
-        redis.call('INCRBY', key .. 'accepted', set('fenced', read[2] + 1))
-    end
-    return 1";
+        write(':plain', ':writes')
+    end";
+
+/// Only the first reader with the largest token may write.
+const TOKEN_CHECK: &str = "
+    local largest, owner = unpack(redis.call('HMGET', key, 'token', 'owner'))
+    if step == 'read' then
+        if tonumber(token) > tonumber(largest or 0) then
+            redis.call('HSET', key, 'token', token, 'owner', worker)
+        end
+        read(':fenced')
+    elseif token == largest and worker == owner then
+        write(':fenced', ':accepted')
+    end";

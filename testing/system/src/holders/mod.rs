@@ -4,6 +4,7 @@
 
 mod command;
 mod counters;
+mod fenced_counter;
 mod rust;
 mod workload;
 
@@ -101,6 +102,7 @@ impl Holder<'_> {
             history: self.history.display().to_string(),
             counters: self.counters.server.port().ok_or("the counters have no port")?,
             script: self.counters.script.clone(),
+            guarded_ports: self.counters.guarded_ports.clone(),
         };
         command.args(["hold", self.client.name(), &serde_json::to_string(&settings)?]);
         Ok(command)

@@ -1,7 +1,4 @@
 //! The holder in Rust: it performs tasks, and records what the library tells it.
-//!
-//! This file is also a program by itself, for the library of a release. So it imports nothing from
-//! this crate, and uses only the API of a829bdd8.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -18,8 +15,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tenure::error::{AcquireError, ErrorKind};
 use tenure::{Client, Lease, LockGuard, LockOptions, LockSetGuard, Renewal};
-use tokio::runtime;
 use tokio::time::{sleep, timeout};
+use tokio::{join, runtime};
+
+use super::fenced_counter::FencedCounter;
 
 /// The argument of a holder. Here and in its tasks, times are in microseconds.
 #[derive(Debug, Serialize, Deserialize)]
@@ -31,6 +30,8 @@ pub(crate) struct Settings {
     /// The port of the counters, and the digest of their script.
     pub(crate) counters: u16,
     pub(crate) script: String,
+    /// The servers that may have the fenced counters, if those are behind `read` and `commit`.
+    pub(crate) guarded_ports: Vec<u16>,
 }
 
 /// So many workers repeat these turns until the input ends.
@@ -82,7 +83,7 @@ pub(crate) enum Style {
 
 /// Performs the tasks on the standard input. The last argument has the settings.
 pub(crate) fn main() {
-    let runtime = runtime::Builder::new_multi_thread().worker_threads(1).enable_time().build();
+    let runtime = runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.expect("a runtime");
     let client = Client::connect(&SETTINGS.url).expect("a valid address");
     let mut running = Vec::new();
@@ -101,11 +102,12 @@ pub(crate) fn main() {
 }
 
 async fn work(client: Client, worker: Worker, turns: Vec<Turn>) {
+    let mut counter = FencedCounter::default();
     for turn in turns.iter().cycle().take_while(|_| !is_over()) {
         match turn.style {
             Style::Observe => observe(&client, worker, turn).await,
             Style::Lead => lead(&client, worker, turn).await,
-            _ => take_turn(&client, worker, turn).await,
+            _ => take_turn(&client, worker, turn, &mut counter).await,
         }
         if turn.rest > 0 {
             sleep(Duration::from_micros(turn.rest)).await;
@@ -113,7 +115,7 @@ async fn work(client: Client, worker: Worker, turns: Vec<Turn>) {
     }
 }
 
-async fn take_turn(client: &Client, worker: Worker, turn: &Turn) {
+async fn take_turn(client: &Client, worker: Worker, turn: &Turn, counter: &mut FencedCounter) {
     worker.wait(turn);
     let cancel_after = turn.wait.filter(|_| turn.style == Style::Cancel);
     let cancel_after = cancel_after.map_or(Duration::MAX, Duration::from_micros);
@@ -136,7 +138,12 @@ async fn take_turn(client: &Client, worker: Worker, turn: &Turn) {
         Guard::One(guard) => guard.lease(),
         Guard::Set(guard) => guard.lease(&turn.key).expect("a lease for each key"),
     };
-    if !hold(worker, turn, lease).await || turn.style == Style::Drop {
+    // Beside the hold, so that a silent server delays none of its records.
+    let (is_held, count) = join!(hold(worker, turn, lease.clone()), counter.read(turn, &lease));
+    if let Some(count) = count.filter(|_| is_held || turn.style == Style::OneStep) {
+        counter.commit(turn, &lease, count + 1).await;
+    }
+    if !is_held || turn.style == Style::Drop {
         return;
     }
     match guard {
@@ -341,7 +348,7 @@ impl Worker {
         self.record("Error", json!({ "text": error.to_string() }));
     }
 
-    /// Reads or writes the counters.
+    /// Reads or writes the counters that have a server of their own.
     pub(crate) fn count(self, step: &str, turn: &Turn, token: u64) {
         static SERVER: LazyLock<Mutex<BufReader<TcpStream>>> = LazyLock::new(|| {
             let stream = TcpStream::connect(("127.0.0.1", SETTINGS.counters));

@@ -8,7 +8,7 @@ use tenure_testkit::{Deployment, Server, ServerKind, Value};
 
 use super::run::{Run, secs, wait_until};
 use super::stage::{
-    GROUP, forget_primary, is_primary, monitor, order, port_of, replicas_online, replicate,
+    GROUP, Site, forget_primary, is_primary, monitor, order, port_of, replicas_online, replicate,
     sentinels,
 };
 use crate::history::Effect;
@@ -27,7 +27,7 @@ pub(super) fn crash(run: &mut Run<'_>) {
 
 /// The primary is killed, and later restarted.
 pub(super) fn kill(run: &mut Run<'_>) {
-    replace_primary(run, "kill", |_, old| old.kill(), |run, old, ()| restart(run, old));
+    replace_primary(run, "kill", |_, old| old.kill(), |run, old, ()| restart(run.site, old));
 }
 
 /// The primary's process is stopped, and later continued.
@@ -45,7 +45,7 @@ pub(super) fn partition(run: &mut Run<'_>) {
             bus.isolate(old);
         }
     };
-    replace_primary(run, "partition", isolate, |run, old, ()| reconnect(run, old));
+    replace_primary(run, "partition", isolate, |run, old, ()| reconnect(run.site, old));
 }
 
 /// An operator promotes a replica. Only a cluster waits until that has all writes.
@@ -63,12 +63,11 @@ pub(super) fn promote(run: &mut Run<'_>) {
 /// The replicas receive nothing for longer than a TTL, and then an operator promotes one.
 pub(super) fn lag(run: &mut Run<'_>) {
     let starve = |run: &Run<'_>, old: &Server| {
-        order(old, "ACL SETUSER peer -psync -sync");
-        order(old, "CLIENT KILL TYPE replica");
+        starve_replicas(old);
         sleep(run.plan.limits.ttl + secs(1));
         take_over(run.servers);
     };
-    replace_primary(run, "lag", starve, |run, old, ()| reconnect(run, old));
+    replace_primary(run, "lag", starve, |run, old, ()| reconnect(run.site, old));
 }
 
 /// The primary is killed, and an operator tells only two sentinels of its successor.
@@ -87,7 +86,7 @@ pub(super) fn replace_by_hand(run: &mut Run<'_>) {
     replace_primary(run, "replace by hand", replace, |run, old, ()| {
         forget_primary(stale);
         monitor(stale, new);
-        restart(run, old);
+        restart(run.site, old);
         replicate(old, new);
     });
 }
@@ -123,7 +122,7 @@ pub(super) fn unseen_kill(run: &mut Run<'_>) {
             Err(error) => Some(error.to_string()),
         };
         run.probe("first try", error);
-        restart(run, old);
+        restart(run.site, old);
     };
     replace_primary(run, "unseen kill", |_, old| old.kill(), try_once);
 }
@@ -210,22 +209,27 @@ fn replace_primary<T>(
 }
 
 /// The roles before a failover.
-struct Failover<'a> {
-    old: &'a Server,
+pub(super) struct Failover<'a> {
+    pub(super) old: &'a Server,
     replicas: Vec<&'a Server>,
 }
 
 impl<'a> Failover<'a> {
-    fn prepare(run: &Run<'a>) -> Self {
-        for sentinel in sentinels(run.servers) {
-            wait_until("the sentinel knows all roles", || is_settled(sentinel, run.servers));
+    pub(super) fn of(servers: &'a Deployment) -> Self {
+        for sentinel in sentinels(servers) {
+            wait_until("the sentinel knows all roles", || is_settled(sentinel, servers));
         }
+        Self { old: servers.primary_of(TAG), replicas: servers.replicas_of(TAG) }
+    }
+
+    fn prepare(run: &Run<'a>) -> Self {
+        let failover = Self::of(run.servers);
         wait_for_a_fresh_hold(run);
-        Self { old: run.primary(), replicas: run.servers.replicas_of(TAG) }
+        failover
     }
 
     /// Waits for the new primary.
-    fn promoted(&self) -> &'a Server {
+    pub(super) fn promoted(&self) -> &'a Server {
         let mut new = None;
         wait_until("a replica is promoted", || {
             new = self.replicas.iter().copied().find(|replica| is_primary(replica));
@@ -234,7 +238,7 @@ impl<'a> Failover<'a> {
         new.expect("the wait has ended")
     }
 
-    fn wait_for_replicas(&self) {
+    pub(super) fn wait_for_replicas(&self) {
         wait_until("all replicas follow", || {
             replicas_online(self.promoted()) == self.replicas.len()
         });
@@ -266,27 +270,33 @@ fn wait_for_a_fresh_hold(run: &Run<'_>) {
     sleep(Duration::from_millis(300));
 }
 
+/// The replicas receive nothing until [`reconnect`].
+pub(super) fn starve_replicas(primary: &Server) {
+    order(primary, "ACL SETUSER peer -psync -sync");
+    order(primary, "CLIENT KILL TYPE replica");
+}
+
 /// Promotes a replica without its primary's consent.
-fn take_over(servers: &Deployment) {
+pub(super) fn take_over(servers: &Deployment) {
     match servers.cluster() {
         Some(cluster) => cluster.take_over(servers.replicas_of(TAG).first().expect("a replica")),
         None => servers.sentinel_group().expect("sentinels").fail_over(),
     }
 }
 
-fn restart(run: &Run<'_>, server: &Server) {
+pub(super) fn restart(site: &Site, server: &Server) {
     server.start_again();
-    if let Some(bus) = &run.site.bus {
+    if let Some(bus) = &site.bus {
         bus.announce(server);
     }
 }
 
-fn reconnect(run: &Run<'_>, server: &Server) {
+pub(super) fn reconnect(site: &Site, server: &Server) {
     wait_until("the server admits its peers", || {
         // Sentinels disconnect the clients of a server that they demote.
         server.cmd_if_live(&["ACL", "SETUSER", "peer", "+@all"]).is_some()
     });
-    if let Some(bus) = &run.site.bus {
+    if let Some(bus) = &site.bus {
         bus.heal();
     }
 }

@@ -1,5 +1,5 @@
 //! Puts every client through the same faults, with real servers. A run is a setup, a client, a
-//! workload, faults and rules; [`plans`] lists them.
+//! workload, faults and rules; [`plans`] lists them. In [`shop`], all clients sell from one stock.
 #![expect(clippy::expect_used, reason = "a harness reports trouble by failing the run")]
 
 mod administration;
@@ -7,6 +7,7 @@ mod bus;
 mod failovers;
 mod plans;
 mod run;
+mod shop;
 mod stage;
 mod storms;
 
@@ -45,8 +46,11 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         Err(_) => 1,
     };
     let mut selected = Case::all(is_soak, seed, storm);
-    selected.retain(|case| words.iter().all(|word| case.name().contains(word)));
-    if selected.is_empty() {
+    let mut shops = shop::Case::all(is_soak);
+    let is_wanted = |name: String| words.iter().all(|word| name.contains(word));
+    selected.retain(|case| is_wanted(case.name()));
+    shops.retain(|case| is_wanted(case.name()));
+    if selected.is_empty() && shops.is_empty() {
         return Err(format!("no case has {words:?} in its name").into());
     }
     for client in Client::ALL {
@@ -66,6 +70,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         let trials = group.into_iter().map(|case| Trial::test(case.name(), move || case.check()));
         have_passed &= cases::run(trials.collect(), "", per_processor)?;
     }
+    have_passed &= shop::run(shops)?;
     Ok(have_passed)
 }
 

@@ -10,7 +10,7 @@ use tenure_testkit::ServerKind::{self, Redis70, Redis88, Valkey91};
 use tenure_testkit::{Deployment, Process, Proxy, Server};
 
 use super::Case;
-use super::stage::{Site, Stage};
+use super::stage::{Site, Stage, port_of};
 use crate::history::{Effect, Entry, Event, History, Limits, Recorder, Rule, now};
 use crate::holders::Client::{self, Command, Python, Rust};
 use crate::holders::{Counters, Holder, TAG, Workload};
@@ -130,6 +130,8 @@ impl<'a> Run<'a> {
     pub(super) fn record(case: &Case, path: &Path) -> History {
         let plan = &case.plan;
         let site = plan.stage.start(case.kind);
+        let has_guarded_calls = case.client != Command && !matches!(plan.stage, Stage::Quorum(_));
+        let guarded_ports = site.members().filter(|_| has_guarded_calls).map(port_of).collect();
         let mut run = Run {
             plan,
             site: &site,
@@ -137,7 +139,7 @@ impl<'a> Run<'a> {
             recorder: Recorder::create(path, plan.limits),
             holders: Vec::new(),
             case,
-            counters: Counters::start(),
+            counters: Counters::start(guarded_ports),
             path,
         };
         for _ in 0..plan.processes {
@@ -290,7 +292,7 @@ impl<'a> Run<'a> {
             let ran = seat.process.wait();
             assert_eq!(ran.code, Some(0), "holder {}: {ran}", seat.number);
         }
-        self.counters.record(&self.recorder);
+        self.counters.record(&self.recorder, || self.site.settled_primary());
     }
 }
 

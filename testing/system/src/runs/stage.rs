@@ -8,6 +8,7 @@ use tenure_testkit::{
 };
 
 use super::bus::Bus;
+use crate::holders::TAG;
 
 /// A [`Setup`], with what its faults need besides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,6 +92,19 @@ pub(super) struct Site {
 impl Site {
     fn new(servers: Deployment) -> Self {
         Self { servers, standby: None, bus: None, authority: None }
+    }
+
+    /// All servers that store data.
+    pub(super) fn members(&self) -> impl Iterator<Item = &Server> {
+        self.servers.servers().iter().chain(&self.standby)
+    }
+
+    /// The primary of the locks, once the faults are over. Asks no sentinel, since one may be stale.
+    pub(super) fn settled_primary(&self) -> &Server {
+        match self.servers.cluster() {
+            Some(cluster) => cluster.primary_of(TAG),
+            None => self.members().find(|server| is_primary(server)).expect("a primary"),
+        }
     }
 
     /// The address for one more client, and the proxies that it names. Clusters and sentinels

@@ -1,0 +1,166 @@
+// The seller in Go of the sale under faults. ../../README.md describes what it reads and writes.
+package main
+
+import (
+	"bufio"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"example.com/tenure"
+	"github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
+
+	"interop/address"
+)
+
+const (
+	lockKey    = "{soak}lock"
+	stockKey   = "{soak}stock"
+	salesKey   = "{soak}sales"
+	retryPause = 50 * time.Millisecond
+)
+
+// A shop deducts one item, and stores the sale.
+type shop interface {
+	sell(ctx context.Context, guard *tenure.Guard, sale string) error
+}
+
+func main() {
+	// The run causes failures on purpose, and the outcomes report them.
+	logging.Disable()
+	must(mysql.SetLogger(&mysql.NopLogger{}))
+	shop := openShop(os.Args[2], os.Args[3] == "guarded")
+	ttl, err := time.ParseDuration(os.Args[4] + "ms")
+	must(err)
+	client, err := tenure.Open(address.Options(os.Args[1]), tenure.WithLogger(slog.New(slog.DiscardHandler)))
+	must(err)
+	lock := client.Lock(lockKey, tenure.Options{TTL: ttl})
+	ctx := context.Background()
+	for number := 0; ; number++ {
+		guard, err := lock.Acquire(ctx)
+		if errors.Is(err, tenure.ErrUnavailable) {
+			time.Sleep(retryPause)
+			continue
+		}
+		must(err)
+		sale := fmt.Sprint("go-", number)
+		switch err := shop.sell(ctx, guard, sale); {
+		case err == nil:
+			fmt.Println("sold", sale)
+		case errors.Is(err, tenure.ErrRefused):
+			fmt.Println("refused", sale)
+		default:
+			fmt.Printf("failed %s %q\n", sale, err)
+		}
+		// A loss after the write does not change the outcome.
+		_ = guard.Release(ctx)
+	}
+}
+
+func openShop(data string, isGuarded bool) shop {
+	if strings.HasPrefix(data, "redis") {
+		options := address.Options(data)
+		return redisShop{redis.NewUniversalClient(&options), isGuarded}
+	}
+	if strings.HasPrefix(data, "postgresql") {
+		db, err := sql.Open("pgx", data)
+		must(err)
+		return sqlShop{db, tenure.PostgreSQL, isGuarded}
+	}
+	parts, err := url.Parse(data)
+	must(err)
+	db, err := sql.Open("mysql", fmt.Sprintf("%s@tcp(%s)%s", parts.User, parts.Host, parts.Path))
+	must(err)
+	return sqlShop{db, tenure.MySQL, isGuarded}
+}
+
+// Its client has go-redis's own retries.
+type redisShop struct {
+	rdb       redis.UniversalClient
+	isGuarded bool
+}
+
+func (s redisShop) sell(ctx context.Context, guard *tenure.Guard, sale string) error {
+	checkpoint("reading", sale)
+	var left int
+	var err error
+	if s.isGuarded {
+		left, err = guard.Read(ctx, s.rdb, "GET", stockKey).Int()
+	} else {
+		left, err = s.rdb.Get(ctx, stockKey).Int()
+	}
+	if err != nil {
+		return err
+	}
+	checkpoint("writing", sale)
+	write := func(p redis.Pipeliner) {
+		p.Set(ctx, stockKey, left-1, 0)
+		p.RPush(ctx, salesKey, sale)
+	}
+	if s.isGuarded {
+		return guard.Commit(ctx, s.rdb, write)
+	}
+	tx := s.rdb.TxPipeline()
+	write(tx)
+	_, err = tx.Exec(ctx)
+	return err
+}
+
+type sqlShop struct {
+	db        *sql.DB
+	dialect   tenure.Dialect
+	isGuarded bool
+}
+
+func (s sqlShop) sell(ctx context.Context, guard *tenure.Guard, sale string) error {
+	tx, err := s.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	checkpoint("reading", sale)
+	if s.isGuarded {
+		if err := guard.Fence(ctx, tx, s.dialect); err != nil {
+			return err
+		}
+	}
+	var left int
+	if err := tx.QueryRowContext(ctx, "SELECT items FROM stock").Scan(&left); err != nil {
+		return err
+	}
+	checkpoint("writing", sale)
+	// The two dialects have different placeholders.
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE stock SET items = %d", left-1)); err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO sales VALUES ('%s')", sale)); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+var input = bufio.NewScanner(os.Stdin)
+
+// Stands for a call to another service. The harness answers, and may cause a fault first.
+func checkpoint(name, sale string) {
+	fmt.Println(name, sale)
+	if !input.Scan() {
+		os.Exit(0)
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

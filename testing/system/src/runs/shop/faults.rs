@@ -1,0 +1,146 @@
+//! The faults of a sale. Each strikes a seller that waits at a checkpoint, so none depends on luck.
+
+use std::thread::sleep;
+
+use tenure_testkit::ServerKind;
+
+use super::books::{SALES, STOCK};
+use super::relay::Relay;
+use super::seller::Checkpoint::{self, Reading, Writing};
+use super::seller::{Seller, TTL};
+use super::{Setting, Shop};
+use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
+use crate::runs::run::wait_until;
+use crate::runs::stage::info;
+
+/// Stops each seller in each way, and loses a reply of each.
+pub(super) fn disturb_sellers(shop: &Shop<'_>) {
+    let rounds = if shop.case.is_soak { 3 } else { 1 };
+    for seller in (0..rounds).flat_map(|_| &shop.sellers) {
+        for at in [Reading, Writing] {
+            stop(shop, seller, at);
+        }
+        let Some(relay) = &seller.relay else { continue };
+        for at in [Reading, Writing] {
+            stop_with_a_late_request(shop, seller, relay, at);
+        }
+        lose_reply(shop, seller, relay);
+    }
+}
+
+/// Replaces the primary while a seller has read but not written: once in CI, and in the soak in each
+/// way for each seller.
+pub(super) fn disturb_servers(shop: &Shop<'_>) {
+    let faults: &[fn(&Shop<'_>, &Seller)] = match shop.case.setting {
+        Setting::Redis | Setting::Sql(_) => &[],
+        Setting::SentinelFailovers | Setting::ClusterFailovers => &[promote_lagging_replica, crash],
+        Setting::SlotMigrations if shop.case.kind == ServerKind::Redis70 => &[move_keys],
+        Setting::SlotMigrations => &[move_keys, move_slot],
+    };
+    let all = shop.sellers.iter().flat_map(|seller| faults.iter().map(move |it| (it, seller)));
+    for (fault, seller) in all.take(if shop.case.is_soak { usize::MAX } else { 1 }) {
+        fault(shop, seller);
+        shop.wait_until_each_sells();
+    }
+}
+
+/// The holder is stopped past its TTL. With the lock alone, a stop before the write undoes the
+/// deductions of its successors.
+fn stop(shop: &Shop<'_>, seller: &Seller, at: Checkpoint) {
+    seller.catch(at);
+    seller.process.pause();
+    wait_for_successors(shop, seller, at);
+    seller.let_go();
+    seller.process.resume();
+    seller.wait_for_a_sale();
+}
+
+/// The same with a request under way. The client has found its lease valid, so only the server can
+/// refuse.
+fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, relay: &Relay, at: Checkpoint) {
+    seller.catch(at);
+    relay.withhold_request(|| seller.let_go());
+    seller.process.pause();
+    wait_for_successors(shop, seller, at);
+    relay.deliver();
+    seller.process.resume();
+    seller.wait_for_a_sale();
+}
+
+fn wait_for_successors(shop: &Shop<'_>, stopped: &Seller, at: Checkpoint) {
+    let is_sql = matches!(shop.case.setting, Setting::Sql(_));
+    if is_sql && shop.case.is_guarded && at == Writing {
+        // The stopped transaction has passed its fence, so the successor must wait at its own.
+        sleep(TTL);
+        let others = || shop.sellers.iter().filter(|other| !std::ptr::eq(*other, stopped));
+        wait_until("a successor has the lock", || others().any(Seller::is_selling));
+        sleep(TTL / 5);
+    } else {
+        wait_for_sales(shop);
+    }
+}
+
+/// The sale is stored, but its seller does not hear of that. A Redis client may send it again.
+fn lose_reply(shop: &Shop<'_>, seller: &Seller, relay: &Relay) {
+    let word = if matches!(shop.case.setting, Setting::Sql(_)) { "COMMIT" } else { SALES };
+    seller.catch(Writing);
+    relay.lose_reply(word, || seller.let_go());
+    seller.wait_for_a_sale();
+}
+
+/// An operator promotes a replica that lacks the last sales and the current grant.
+fn promote_lagging_replica(shop: &Shop<'_>, seller: &Seller) {
+    let failover = prepare_failover(shop);
+    starve_replicas(failover.old);
+    wait_for_sales(shop);
+    seller.catch(Writing);
+    take_over(&shop.site.servers);
+    seller.let_go();
+    reconnect(shop.site, failover.old);
+    failover.wait_for_replicas();
+}
+
+/// The primary is killed, and restarts as a replica.
+fn crash(shop: &Shop<'_>, seller: &Seller) {
+    let failover = prepare_failover(shop);
+    seller.catch(Writing);
+    failover.old.kill();
+    seller.let_go();
+    failover.promoted();
+    restart(shop.site, failover.old);
+    failover.wait_for_replicas();
+}
+
+/// A primary calls a replica online before that has loaded its snapshot. Promoting such a replica
+/// would lose the whole stock.
+fn prepare_failover<'a>(shop: &Shop<'a>) -> Failover<'a> {
+    for replica in shop.site.servers.replicas_of(STOCK) {
+        wait_until("the replica has its data", || {
+            info(replica, "replication").contains("master_link_status:up")
+        });
+    }
+    Failover::of(&shop.site.servers)
+}
+
+/// The slot moves key by key. For a while, the stock is on one node and its lock on another.
+fn move_keys(shop: &Shop<'_>, seller: &Seller) {
+    seller.catch(Writing);
+    let migration = shop.site.servers.cluster().expect("a cluster").begin_migration(STOCK);
+    migration.move_key(STOCK);
+    seller.let_go();
+    sleep(TTL * 2);
+    migration.finish();
+}
+
+/// The slot moves atomically.
+fn move_slot(shop: &Shop<'_>, seller: &Seller) {
+    seller.catch(Writing);
+    shop.site.servers.cluster().expect("a cluster").migrate_atomically(STOCK);
+    seller.let_go();
+}
+
+/// Waits for more sales than can be under way, so that at least one begins and ends meanwhile.
+fn wait_for_sales(shop: &Shop<'_>) {
+    let enough = shop.sold() + shop.sellers.len() + 1;
+    wait_until("the sale goes on", || shop.sold() >= enough);
+}

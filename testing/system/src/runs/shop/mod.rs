@@ -1,0 +1,216 @@
+//! A sale under faults: processes in Rust, Python and Go sell from one stock under one lock, and
+//! the books must agree afterwards. The control uses the lock alone, and must show damage.
+
+mod books;
+mod faults;
+mod relay;
+mod seller;
+
+use std::sync::{Arc, Mutex};
+
+use libtest_mimic::Trial;
+use tenure_testkit::ServerKind::{self, Redis70, Redis88, Valkey91};
+use tenure_testkit::{SqlKind, SqlServer};
+
+use self::books::{Audit, Books};
+use self::relay::Relay;
+use self::seller::{Language, Seller};
+use super::RUNS_PER_PROCESSOR;
+use super::stage::{Site, Stage, port_of};
+use crate::holders::TAG;
+use crate::{Trouble, cases};
+
+/// Runs these cases, and prints their table. Returns whether all passed.
+pub(super) fn run(selected: Vec<Case>) -> Result<bool, Trouble> {
+    if selected.is_empty() {
+        return Ok(true);
+    }
+    Language::ALL.into_iter().try_for_each(Language::prepare)?;
+    let rows = Arc::new(Mutex::new(vec![String::new(); selected.len()]));
+    let trials = selected.into_iter().enumerate().map(|(index, case)| {
+        let rows = Arc::clone(&rows);
+        Trial::test(case.name(), move || {
+            let (audit, verdict) = case.check();
+            let mut rows = rows.lock().expect("no case panics here");
+            *rows.get_mut(index).expect("a row for each case") = case.row(&audit);
+            Ok(verdict?)
+        })
+    });
+    let have_passed = cases::run(trials.collect(), "", RUNS_PER_PROCESSOR)?;
+    println!("{HEADER}\n{}", rows.lock().expect("no case panics here").concat());
+    Ok(have_passed)
+}
+
+/// Where the stock is, and what happens to its servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Setting {
+    Redis,
+    Sql(SqlKind),
+    SentinelFailovers,
+    ClusterFailovers,
+    SlotMigrations,
+}
+
+impl Setting {
+    const ALL: [Self; 6] = [
+        Self::Redis,
+        Self::Sql(SqlKind::Postgres),
+        Self::Sql(SqlKind::MariaDb),
+        Self::SentinelFailovers,
+        Self::ClusterFailovers,
+        Self::SlotMigrations,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Redis => "server",
+            Self::Sql(SqlKind::Postgres) => "postgresql",
+            Self::Sql(SqlKind::MariaDb) => "mariadb",
+            Self::SentinelFailovers => "sentinel",
+            Self::ClusterFailovers => "cluster",
+            Self::SlotMigrations => "migration",
+        }
+    }
+
+    fn stage(self) -> Stage {
+        match self {
+            Self::Redis | Self::Sql(_) => Stage::Server,
+            Self::SentinelFailovers => Stage::Sentinel,
+            Self::ClusterFailovers | Self::SlotMigrations => Stage::Cluster,
+        }
+    }
+
+    fn loses_writes(self) -> bool {
+        matches!(self, Self::SentinelFailovers | Self::ClusterFailovers)
+    }
+}
+
+/// One row of the table.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Case {
+    setting: Setting,
+    is_guarded: bool,
+    kind: ServerKind,
+    is_soak: bool,
+}
+
+impl Case {
+    pub(super) fn all(is_soak: bool) -> Vec<Self> {
+        let kinds: &[_] = if is_soak { &[Valkey91, Redis88, Redis70] } else { &[Valkey91] };
+        let mut cases = Vec::new();
+        for &kind in kinds {
+            for setting in Setting::ALL {
+                if matches!(setting, Setting::Sql(_)) && kind != Valkey91 {
+                    continue;
+                }
+                // In CI, one control for each kind of data is enough.
+                if is_soak || setting.stage() == Stage::Server {
+                    cases.push(Self { setting, is_guarded: false, kind, is_soak });
+                }
+                cases.push(Self { setting, is_guarded: true, kind, is_soak });
+            }
+        }
+        cases
+    }
+
+    pub(super) fn name(&self) -> String {
+        format!("shop::{}::{}::{}", self.setting.name(), self.mode(), self.kind.name())
+    }
+
+    fn mode(&self) -> &'static str {
+        if self.is_guarded { "guarded" } else { "lock_alone" }
+    }
+
+    fn check(&self) -> (Audit, Result<(), String>) {
+        let site = self.setting.stage().start(self.kind);
+        let mut shop = Shop::open(*self, &site);
+        faults::disturb_sellers(&shop);
+        // A failover can move the stock the other way, and so hide what the stops have done.
+        let was_damaged = shop.books.audit(&[]).disagreement > 0;
+        faults::disturb_servers(&shop);
+        shop.wait_until_each_sells();
+        let reports: Vec<_> = shop.sellers.drain(..).flat_map(Seller::dismiss).collect();
+        let audit = shop.books.audit(&reports);
+        let verdict = self.judge(&audit, was_damaged);
+        (audit, verdict.map_err(|reason| format!("{reason}: {audit:?}")))
+    }
+
+    fn judge(&self, audit: &Audit, was_damaged: bool) -> Result<(), &'static str> {
+        if !self.is_guarded {
+            return if was_damaged { Ok(()) } else { Err("the control shows no damage") };
+        }
+        if was_damaged || audit.disagreement > 0 {
+            return Err("the stock and the stored sales disagree");
+        }
+        if audit.doubled > 0 {
+            return Err("a sale is stored twice");
+        }
+        if audit.refused_but_stored > 0 {
+            return Err("a refused sale is stored");
+        }
+        if audit.forgotten > 0 && !self.setting.loses_writes() {
+            return Err("an acknowledged sale is not stored");
+        }
+        if audit.refused == 0 {
+            return Err("no sale was refused, so the run proves nothing");
+        }
+        Ok(())
+    }
+
+    fn row(&self, audit: &Audit) -> String {
+        let Audit { sold, disagreement, doubled, refused, refused_but_stored, .. } = audit;
+        let Audit { forgotten, unknown, .. } = audit;
+        format!(
+            "| {} | {sold} | {disagreement} | {doubled} | {refused} | {refused_but_stored} | \
+             {forgotten} | {unknown} |\n",
+            self.name()
+        )
+    }
+}
+
+/// A case in progress.
+struct Shop<'a> {
+    case: Case,
+    site: &'a Site,
+    sellers: Vec<Seller>,
+    books: Books<'a>,
+}
+
+impl<'a> Shop<'a> {
+    fn open(case: Case, site: &'a Site) -> Self {
+        let books = match case.setting {
+            Setting::Sql(kind) => Books::Sql(SqlServer::start(kind)),
+            _ => Books::Redis(&site.servers),
+        };
+        books.fill();
+        let locks = site.servers.url();
+        let (data, port) = match &books {
+            Books::Sql(server) => (server.url(), server.port()),
+            Books::Redis(servers) => (servers.url(), port_of(servers.primary_of(TAG))),
+        };
+        let hire = |language| {
+            // Clusters and sentinels announce their own addresses, so no relay fits before them.
+            let relay = (case.setting.stage() == Stage::Server).then(|| Relay::to(port));
+            let ours = relay.as_ref().map_or(port, Relay::port);
+            let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
+            Seller::hire(language, [&locks, &data, case.mode()], relay)
+        };
+        let shop = Self { case, site, sellers: Language::ALL.map(hire).into(), books };
+        shop.wait_until_each_sells();
+        shop
+    }
+
+    fn wait_until_each_sells(&self) {
+        self.sellers.iter().for_each(Seller::wait_for_a_sale);
+    }
+
+    /// The number of acknowledged sales so far.
+    fn sold(&self) -> usize {
+        self.sellers.iter().map(Seller::sold).sum()
+    }
+}
+
+const HEADER: &str = "\
+    | case | sales | disagreement | doubled | refused | refused but stored \
+    | acknowledged but forgotten | outcome unknown |\n\
+    |---|---:|---:|---:|---:|---:|---:|---:|";

@@ -1,0 +1,207 @@
+//! A seller's process. `testing/drivers/README.md` describes what it reads and writes.
+
+use std::io::{BufRead, BufReader, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle, sleep};
+use std::time::{Duration, Instant};
+
+use tenure_testkit::{Process, workspace_dir};
+
+use super::relay::Relay;
+use crate::runs::run::{millis, secs, wait_until};
+use crate::toolchains::{build_go_seller, build_rust_seller, go_seller, rust_seller};
+use crate::{Trouble, python};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Language {
+    Rust,
+    Python,
+    Go,
+}
+
+impl Language {
+    pub(super) const ALL: [Self; 3] = [Self::Rust, Self::Python, Self::Go];
+
+    /// Builds or finds the seller, so that no build keeps the host busy during a run.
+    pub(super) fn prepare(self) -> Result<(), Trouble> {
+        match self {
+            Self::Rust => build_rust_seller(),
+            Self::Python => python::interpreter().map(drop),
+            Self::Go => build_go_seller(),
+        }
+    }
+
+    fn command(self) -> Command {
+        match self {
+            Self::Rust => Command::new(rust_seller()),
+            Self::Go => Command::new(go_seller()),
+            Self::Python => {
+                let mut python = Command::new(python::interpreter_path());
+                python.arg(workspace_dir().join("testing/drivers/python/seller.py"));
+                python
+            }
+        }
+    }
+}
+
+/// Where a seller that holds the lock waits for an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Checkpoint {
+    /// Before its fence and its read.
+    Reading,
+    /// Between its read and its write.
+    Writing,
+}
+
+/// What a seller was told about a sale.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Sold,
+    Refused,
+    Failed,
+}
+
+#[derive(Debug)]
+pub(super) struct Report {
+    pub(super) sale: String,
+    pub(super) outcome: Outcome,
+}
+
+pub(super) struct Seller {
+    language: Language,
+    pub(super) process: Process,
+    /// Before the server of the data. The lock's connections do not pass it.
+    pub(super) relay: Option<Relay>,
+    socket: Arc<UnixStream>,
+    state: Arc<Mutex<State>>,
+    listener: JoinHandle<()>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The checkpoint at which the seller gets no answer the next time.
+    trap: Option<Checkpoint>,
+    is_selling: bool,
+    reports: Vec<Report>,
+    last_failure: String,
+    has_ended: bool,
+}
+
+impl Seller {
+    /// Starts a seller with the addresses of the lock and the data, and its mode.
+    pub(super) fn hire(language: Language, arguments: [&str; 3], relay: Option<Relay>) -> Self {
+        let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
+        let theirs = OwnedFd::from(theirs);
+        let mut command = language.command();
+        command.args(arguments).arg(TTL.as_millis().to_string());
+        command.stdin(theirs.try_clone().expect("a second descriptor")).stdout(theirs);
+        let process = Process::start(&mut command);
+        let socket = Arc::new(ours);
+        let state = Arc::default();
+        let listener = {
+            let socket = Arc::clone(&socket);
+            let state = Arc::clone(&state);
+            thread::spawn(move || listen(&socket, &state))
+        };
+        Self { language, process, relay, socket, state, listener }
+    }
+
+    /// Returns when the seller waits at this checkpoint, where it stays until [`Seller::let_go`].
+    pub(super) fn catch(&self, at: Checkpoint) {
+        lock(&self.state).trap = Some(at);
+        self.wait_until("reaches its checkpoint", |state| state.trap.is_none());
+    }
+
+    pub(super) fn let_go(&self) {
+        answer(&self.socket);
+    }
+
+    /// Whether the seller has got the lock, and has no outcome yet.
+    pub(super) fn is_selling(&self) -> bool {
+        lock(&self.state).is_selling
+    }
+
+    pub(super) fn sold(&self) -> usize {
+        lock(&self.state).sold()
+    }
+
+    pub(super) fn wait_for_a_sale(&self) {
+        let before = self.sold();
+        self.wait_until("sells", |state| state.sold() > before);
+    }
+
+    /// Kills the seller. Its last sale may have no report.
+    pub(super) fn dismiss(mut self) -> Vec<Report> {
+        self.process.kill();
+        self.listener.join().expect("the seller keeps to its protocol");
+        lock(&self.state).reports.split_off(0)
+    }
+
+    fn wait_until(&self, what: &str, condition: impl Fn(&State) -> bool) {
+        let Self { language, state, .. } = self;
+        let what = format!("the seller in {language:?} {what}");
+        let began = Instant::now();
+        wait_until(&what, || {
+            let state = lock(state);
+            assert!(!state.has_ended, "the seller in {language:?} has ended");
+            let last = &state.last_failure;
+            assert!(began.elapsed() < LIMIT, "not within {LIMIT:?}: {what}; last failure: {last}");
+            condition(&state)
+        });
+    }
+}
+
+impl State {
+    fn sold(&self) -> usize {
+        self.reports.iter().filter(|report| report.outcome == Outcome::Sold).count()
+    }
+}
+
+/// Answers checkpoints and collects reports, until the seller ends.
+fn listen(socket: &UnixStream, state: &Mutex<State>) {
+    for line in BufReader::new(socket).lines().map_while(Result::ok) {
+        let mut words = line.split(' ');
+        let (Some(event), Some(sale)) = (words.next(), words.next()) else { continue };
+        let outcome = match event {
+            "reading" | "writing" => {
+                let at = if event == "reading" { Checkpoint::Reading } else { Checkpoint::Writing };
+                lock(state).is_selling = true;
+                if lock(state).trap.take_if(|trap| *trap == at).is_none() {
+                    sleep(CALL);
+                    answer(socket);
+                }
+                continue;
+            }
+            "sold" => Outcome::Sold,
+            "refused" => Outcome::Refused,
+            "failed" => Outcome::Failed,
+            _ => panic!("a seller has written {line:?}"),
+        };
+        let mut state = lock(state);
+        state.is_selling = false;
+        state.reports.push(Report { sale: sale.to_owned(), outcome });
+        if outcome == Outcome::Failed {
+            state.last_failure = line;
+        }
+    }
+    lock(state).has_ended = true;
+}
+
+fn answer(mut socket: &UnixStream) {
+    // Fails if the seller has ended, which its listener notices.
+    drop(socket.write_all(b"\n"));
+}
+
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Short, since each stop must outlast it. A lease that a busy host loses only adds a refusal.
+pub(super) const TTL: Duration = millis(500);
+/// How long a checkpoint usually takes.
+const CALL: Duration = millis(5);
+/// A seller may stay at a former primary for 10 s, and wait for a split vote for 20 s.
+const LIMIT: Duration = secs(60);
