@@ -126,7 +126,8 @@ func (l leases) explain(ctx context.Context, operation string, err error) error 
 	case errors.As(err, &missing):
 		return l.explainMissingGrant(ctx, operation, missing)
 	case operation == committing && !errors.Is(err, errNotSent):
-		return l.failure(operation, errMaybeApplied, err)
+		return l.failure(operation, errMaybeApplied, fmt.Errorf(
+			"%w; to find out, release the lock, acquire it again, and read", err))
 	default:
 		return l.unapplied(operation, err)
 	}
