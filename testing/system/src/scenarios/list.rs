@@ -19,9 +19,9 @@ pub(super) struct Scenario {
 pub(super) const SCENARIOS: &[Scenario] = &[
     scenario("a deleted key is reported as lost", holding::deleted),
     // It has all clients at hand in its queue, so it runs once with Go and once without.
-    scenario("all clients and dde96b7d share a queue", waiting::mixed)
+    scenario("today's and released clients share a queue", waiting::mixed)
         .only(&[OwnClient::Rust, OwnClient::Go]),
-    scenario("the Go client of a829bdd8 takes turns", waiting::released_go).only(GO),
+    scenario("the released Go clients take turns", waiting::released_go).only(GO),
     scenario("max_hold frees the lock of a hung holder", holding::hung).with_expiry(),
     scenario("a stopped holder learns of its loss first", holding::stopped).with_expiry(),
     scenario("an attempt without a reply leaves no key", faults::unanswered),

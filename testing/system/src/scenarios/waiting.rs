@@ -6,7 +6,7 @@ use tenure_testkit::Tool;
 
 use super::scene::{LONG_TTL, Scene};
 use crate::program::Program;
-use crate::{Trouble, new_key, releases};
+use crate::{OwnClient, Trouble, new_key, releases};
 
 pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
@@ -16,32 +16,43 @@ pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
     queue.serve()
 }
 
-/// Each client takes the lock over from the released command, and hands it over to that command
-/// and to another client.
+/// Each client takes the lock over from each released client, and hands it over to that one and to
+/// another of today's.
 pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
     let clients = scene.clients_at_hand();
-    for client in clients {
-        queue.add_released_command()?;
-        queue.add(scene.start_other(*client)?)?;
+    for release in RELEASED_COMMANDS {
+        for client in clients {
+            queue.add_released_command(release)?;
+            queue.add(scene.start_other(*client)?)?;
+        }
+        queue.add_released_command(release)?;
     }
-    queue.add_released_command()?;
+    if clients.contains(&OwnClient::Go) {
+        let [.., latest] = RELEASED_GO_CLIENTS;
+        for client in clients {
+            queue.add(start_released_go(scene, latest)?)?;
+            queue.add(scene.start_other(*client)?)?;
+        }
+        queue.add(start_released_go(scene, latest)?)?;
+    }
     for client in clients.iter().chain(clients.first()) {
         queue.add(scene.start_other(*client)?)?;
     }
     queue.serve()
 }
 
-/// The released Go client and today's hand the lock to each other.
+/// Each released Go client and today's hand the lock to each other.
 pub(super) fn released_go(scene: &Scene<'_>) -> Result<(), Trouble> {
-    let program = releases::go_program()?;
-    let old = || Program::start_at("released Go", Command::new(&program), &scene.url(), LONG_TTL);
-    let mut queue = Line::behind(scene, old()?)?;
-    for _ in 0..2 {
-        queue.add(scene.start(LONG_TTL)?)?;
-        queue.add(old()?)?;
+    for release in RELEASED_GO_CLIENTS {
+        let mut queue = Line::behind(scene, start_released_go(scene, release)?)?;
+        for _ in 0..2 {
+            queue.add(scene.start(LONG_TTL)?)?;
+            queue.add(start_released_go(scene, release)?)?;
+        }
+        queue.serve()?;
     }
-    queue.serve()
+    Ok(())
 }
 
 /// The lock goes from two readers to the client, and from there to both again.
@@ -126,8 +137,8 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
-    fn add_released_command(&mut self) -> Result<(), Trouble> {
-        self.wait_for(released_command(&self.scene.url(), &self.key)?);
+    fn add_released_command(&mut self, release: &'static str) -> Result<(), Trouble> {
+        self.wait_for(released_command(release, &self.scene.url(), &self.key)?);
         Ok(())
     }
 
@@ -159,14 +170,21 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Starts the command of the release, with a job that answers like a program which is given
+/// Starts the command of a release, with a job that answers like a program which is given
 /// `acquire`, `fence` and `release`.
-fn released_command(url: &str, key: &str) -> Result<Program, Trouble> {
-    let program = releases::command(RELEASE)?;
+fn released_command(release: &'static str, url: &str, key: &str) -> Result<Program, Trouble> {
+    let program = releases::command(release)?;
     let job = r#"echo held; read -r _; echo "fence $TENURE_FENCE"; read -r _; echo released"#;
-    let mut command = Tool::new(RELEASE, program).command(url);
+    let mut command = Tool::new(release, program).command(url);
     command.args(["run", "--ttl", "1h", key, "--", "sh", "-c", job]);
-    Program::spawn(RELEASE, command)
+    Program::spawn(release, command)
 }
 
-const RELEASE: &str = "dde96b7d";
+fn start_released_go(scene: &Scene<'_>, release: &str) -> Result<Program, Trouble> {
+    let program = Command::new(releases::go_program(release)?);
+    Program::start_at("released Go", program, &scene.url(), LONG_TTL)
+}
+
+const RELEASED_COMMANDS: [&str; 2] = ["dde96b7d", "4e649d77"];
+
+const RELEASED_GO_CLIENTS: [&str; 2] = ["a829bdd8", "4e649d77"];
