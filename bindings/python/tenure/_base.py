@@ -188,6 +188,10 @@ class RunHold(LockHold):
 
         def __bool__(self) -> Literal[True]: ...
 
+    else:
+        # Released programs may call it by name. This one runs no Python code.
+        __bool__ = staticmethod(True.__bool__)
+
     def _fail(self, code: int | None) -> _native.Call[None] | None:
         if code is not None:
             code = _arguments.whole("code", code, -(2**31), 2**31 - 1)

@@ -122,9 +122,8 @@ class Several:
     def __getattr__(self, name: str) -> Any:
         return getattr(next(self._others[name]) if name in self._others else self._usual, name)
 
-    # A frozen line calls this by name. Since 4e649d77, a run is true without having the method.
     def __bool__(self) -> bool:
-        return bool(self._usual)
+        return self._usual.__bool__()
 
     def __enter__(self) -> Any:
         self._block = ExitStack()
