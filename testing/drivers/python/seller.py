@@ -104,6 +104,7 @@ def main() -> None:
     """Sells until the input ends."""
     shop = RedisShop() if data.scheme.startswith("redis") else SqlShop()
     lock = tenure.Client(locks_url).lock(LOCK, ttl=int(ttl_ms) / 1000)
+    print("note started", flush=True)
     for number in itertools.count():
         sale = f"python-{number}"
         try:
@@ -116,7 +117,8 @@ def main() -> None:
                     print("failed", sale, repr(error), flush=True)
                 else:
                     print("sold", sale, flush=True)
-        except (tenure.Lost, tenure.Unavailable):
+        except (tenure.Lost, tenure.Unavailable) as error:
+            print("note", repr(error), flush=True)
             time.sleep(RETRY)
 
 

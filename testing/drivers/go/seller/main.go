@@ -49,6 +49,7 @@ func main() {
 	for number := 0; ; number++ {
 		guard, err := lock.Acquire(ctx)
 		if errors.Is(err, tenure.ErrUnavailable) {
+			fmt.Printf("note %q\n", err)
 			time.Sleep(retryPause)
 			continue
 		}

@@ -39,6 +39,7 @@ async fn main() -> Result<(), Failure> {
     for number in 0_u64.. {
         let guard = match lock.acquire().await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
+                println!("note {:?}", error.to_string());
                 sleep(RETRY).await;
                 continue;
             }

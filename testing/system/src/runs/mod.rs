@@ -2,6 +2,7 @@
 //! workload, faults and rules; [`plans`] lists them. In [`shop`], all clients sell from one stock.
 #![expect(clippy::expect_used, reason = "a harness reports trouble by failing the run")]
 
+mod addresses;
 mod administration;
 mod bus;
 mod failovers;

@@ -2,6 +2,7 @@
 
 use tenure_testkit::ServerKind::{Redis70, Redis88, Valkey91};
 
+use super::addresses::{readdress_nodes, replace_dead_sentinels, replace_silent_sentinels};
 use super::administration::{
     atomic_migration, compete, crashed_voter, forced_release, full_memory, idle_timeout,
     revoked_channels, revoked_scripts, rolling_upgrade, sale, silent_connections, slow_voter,
@@ -19,12 +20,12 @@ use super::storms::{
 use crate::history::Rule;
 use crate::holders::Client::{Command, Go, Python, Rust};
 use crate::holders::Workload::{
-    Cancellations, Contended, Crowded, Failover, Leaders, Leases, Pooled, Shares, Tries, TwoKeys,
-    Varied,
+    Busy, Cancellations, Contended, Crowded, Failover, Leaders, Leases, Pooled, Shares, Tries,
+    TwoKeys, Varied,
 };
 
 pub(super) fn all() -> Vec<Plan> {
-    [storms(), failovers(), administration()].concat()
+    [storms(), failovers(), new_addresses(), administration()].concat()
 }
 
 fn storms() -> Vec<Plan> {
@@ -105,6 +106,18 @@ fn failovers() -> Vec<Plan> {
         ]);
     }
     plans
+}
+
+fn new_addresses() -> Vec<Plan> {
+    // The key of a lost lease expires before a recovery must be over.
+    let plan = |name, stage, faults: &'static [Fault]| {
+        Plan::new(name, stage, Busy, faults).processes(0).ttl(secs(3)).rules(&[Rule::Resumed])
+    };
+    vec![
+        plan("new_addresses", Stage::Cluster, &[readdress_nodes]).in_ci(&[Rust, Go]),
+        plan("new_addresses", Stage::Sentinel, &[replace_dead_sentinels]).in_ci(&[Go]),
+        plan("new_addresses_silent", Stage::Sentinel, &[replace_silent_sentinels]),
+    ]
 }
 
 fn administration() -> Vec<Plan> {

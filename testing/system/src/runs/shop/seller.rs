@@ -1,5 +1,6 @@
 //! A seller's process. `testing/drivers/README.md` describes what it reads and writes.
 
+use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -86,7 +87,8 @@ struct State {
     trap: Option<Checkpoint>,
     is_selling: bool,
     reports: Vec<Report>,
-    last_failure: String,
+    /// For the message about a seller that is stuck.
+    last_lines: VecDeque<String>,
     has_ended: bool,
 }
 
@@ -147,14 +149,24 @@ impl Seller {
         wait_until(&what, || {
             let state = lock(state);
             assert!(!state.has_ended, "the seller in {language:?} has ended");
-            let last = &state.last_failure;
-            assert!(began.elapsed() < LIMIT, "not within {LIMIT:?}: {what}; last failure: {last}");
+            let last = &state.last_lines;
+            assert!(
+                began.elapsed() < LIMIT,
+                "not within {LIMIT:?}: {what}; its last lines: {last:?}"
+            );
             condition(&state)
         });
     }
 }
 
 impl State {
+    fn remember(&mut self, line: &str) {
+        if self.last_lines.len() == 6 {
+            self.last_lines.pop_front();
+        }
+        self.last_lines.push_back(line.to_owned());
+    }
+
     fn sold(&self) -> usize {
         self.reports.iter().filter(|report| report.outcome == Outcome::Sold).count()
     }
@@ -163,6 +175,7 @@ impl State {
 /// Answers checkpoints and collects reports, until the seller ends.
 fn listen(socket: &UnixStream, state: &Mutex<State>) {
     for line in BufReader::new(socket).lines().map_while(Result::ok) {
+        lock(state).remember(&line);
         let mut words = line.split(' ');
         let (Some(event), Some(sale)) = (words.next(), words.next()) else { continue };
         let outcome = match event {
@@ -175,6 +188,7 @@ fn listen(socket: &UnixStream, state: &Mutex<State>) {
                 }
                 continue;
             }
+            "note" => continue,
             "sold" => Outcome::Sold,
             "refused" => Outcome::Refused,
             "failed" => Outcome::Failed,
@@ -183,9 +197,6 @@ fn listen(socket: &UnixStream, state: &Mutex<State>) {
         let mut state = lock(state);
         state.is_selling = false;
         state.reports.push(Report { sale: sale.to_owned(), outcome });
-        if outcome == Outcome::Failed {
-            state.last_failure = line;
-        }
     }
     lock(state).has_ended = true;
 }
