@@ -1,5 +1,7 @@
 //! `read`, `commit` and `fence`, for every type that has exclusive leases.
 
+use std::slice;
+
 #[cfg(feature = "redis-1")]
 use redis::{Cmd, FromRedisValue, Pipeline};
 
@@ -130,7 +132,7 @@ impl Lease {
     }
 
     fn alone(&self) -> Leases {
-        Leases::new(std::slice::from_ref(self))
+        Leases::new(slice::from_ref(self))
     }
 }
 
@@ -329,5 +331,11 @@ blocking_methods!(blocking::ReentrantGuard, |guard| [guard.lease()]);
 blocking_methods!(blocking::LockSetGuard, |set| set.leases());
 blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());
 // Blocking work gets the same leases as async work.
-blocking_methods!(Lease, |lease| [lease.clone()], read_blocking, commit_blocking, fence_blocking);
+blocking_methods!(
+    Lease,
+    |lease| slice::from_ref(lease),
+    read_blocking,
+    commit_blocking,
+    fence_blocking
+);
 blocking_methods!(Leases, |leases| leases.all(), read_blocking, commit_blocking, fence_blocking);

@@ -33,7 +33,7 @@ pub const FENCE_TABLE: &str = "CREATE TABLE IF NOT EXISTS tenure_fences (name CH
 pub enum Dialect {
     /// PostgreSQL 9.5 or later.
     PostgreSql,
-    /// MySQL or MariaDB, with `InnoDB`.
+    /// MySQL or MariaDB, with InnoDB.
     MySql,
     /// SQLite 3.24 or later.
     Sqlite,
