@@ -272,7 +272,7 @@ def test_sqlalchemy(blocking, database, key, scheme):
 )
 async def test_async_sqlalchemy(aio, database, key, scheme):
     engine = async_orm.create_async_engine(database.url(scheme))
-    sessions = async_orm.async_sessionmaker(engine)
+    sessions = async_orm.async_sessionmaker(engine, class_=async_orm.AsyncSession)
     scoped = async_orm.async_scoped_session(sessions, asyncio.current_task)
     ways = [
         (sessions(), lambda guard, db: guard.fence(db)),

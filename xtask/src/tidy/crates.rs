@@ -71,7 +71,7 @@ fn in_sections(manifest: &SourceFile) -> impl Iterator<Item = (usize, &str, &str
 }
 
 /// Crates that are not listed may use none.
-const MAY_USE: [(&str, &[&str]); 9] = [
+const MAY_USE: [(&str, &[&str]); 10] = [
     ("bindings/python", &["tenure"]),
     ("crates/tenure", &["tenure-core"]),
     ("crates/cli", &["tenure", "tenure-core"]),
@@ -79,6 +79,7 @@ const MAY_USE: [(&str, &[&str]); 9] = [
     ("testing/world", &["tenure", "tenure-core"]),
     ("testing/bench", &["tenure", "tenure-core", "tenure-system", "tenure-testkit"]),
     ("testing/system", &["tenure", "tenure-core", "tenure-testkit"]),
+    ("testing/drivers/seller", &["tenure"]),
     ("examples/postgres", &["tenure"]),
     ("examples/service", &["tenure"]),
 ];

@@ -1,6 +1,6 @@
 //! Errors of the calls that guard data: `read`, `commit` and `fence`.
 
-use tenure_core::{LockKey, Shown};
+use tenure_core::LockKey;
 
 use super::{BoxError, Loss, named};
 
@@ -31,10 +31,9 @@ pub enum GuardError {
     },
     /// A command of a commit has failed. As with `MULTI`, the commands before it were applied.
     #[error(
-        "committing under {}: command {number} has failed: {}; the commands before it were \
-         applied, and those after it were not",
-        named(Some(key)),
-        Shown::new(reason)
+        "committing under {}: command {number} has failed: {reason}; the commands before it \
+         were applied, and those after it were not",
+        named(Some(key))
     )]
     #[non_exhaustive]
     CommandFailed {

@@ -52,10 +52,12 @@ pub(crate) use remedy::Remedy;
 pub use renewal::RenewalFailure;
 pub use run::RunError;
 pub use tenure_core::{KeyError, LabelError, LossReason, TokenError, TtlError};
-pub(crate) use work::BoxError;
 pub use work::WorkError;
 
 use tenure_core::{LockKey, Shown, debug_as_message};
+
+/// Any error of the user's code. `?` converts every error into it, `anyhow::Error` too.
+pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 debug_as_message!(AcquireError, CloseError, ConfigError, InspectError, ListError);
 debug_as_message!(ExtendError, GuardError, Loss, ReleaseError, RevalidateError);

@@ -2,10 +2,7 @@
 
 use std::{error::Error, fmt, iter};
 
-use super::{GuardError, RunError};
-
-/// Any error of the work. `?` converts every error into it, `anyhow::Error` too.
-pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
+use super::{BoxError, GuardError, RunError};
 
 /// Why work that can fail did not succeed under its lock.
 ///

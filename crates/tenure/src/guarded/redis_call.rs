@@ -133,7 +133,7 @@ impl RedisCall {
         if reply.is_empty() {
             return Ok(());
         }
-        let reply = String::from_utf8_lossy(reply);
+        let reply = Shown::new(reply).to_string();
         let failure = reply.split_once(' ').and_then(|(number, reason)| {
             let number = number.parse().ok()?;
             Some(GuardError::CommandFailed {

@@ -9,7 +9,7 @@ use redis::sentinel::Sentinel;
 use redis::{AsyncConnectionConfig, Client, RedisResult};
 use tenure::LockGuard;
 
-use crate::{Failure, checkpoint};
+use crate::harness::{Failure, checkpoint};
 
 pub struct RedisShop {
     url: String,

@@ -4,7 +4,7 @@ use sqlx::{AnyPool, Executor, Row};
 use tenure::LockGuard;
 use tenure::fence::Dialect;
 
-use crate::{Failure, checkpoint};
+use crate::harness::{Failure, checkpoint};
 
 pub struct SqlShop {
     pool: AnyPool,

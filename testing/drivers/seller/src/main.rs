@@ -1,21 +1,19 @@
 //! The seller in Rust of the sale under faults. `../README.md` describes what it reads and writes.
 
+mod harness;
 mod in_redis;
 mod in_sql;
 
-use std::error::Error;
+use std::env;
 use std::time::Duration;
-use std::{env, io, process};
 
 use tenure::Client;
 use tenure::error::{ErrorKind, GuardError};
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use crate::harness::Failure;
 use crate::in_redis::RedisShop;
 use crate::in_sql::SqlShop;
-
-type Failure = Box<dyn Error>;
 
 enum Shop {
     Redis(RedisShop),
@@ -63,15 +61,6 @@ async fn main() -> Result<(), Failure> {
 
 fn is_refusal(error: &Failure) -> bool {
     matches!(error.downcast_ref(), Some(GuardError::Refused(_)))
-}
-
-/// Stands for a call to another service. The harness answers, and may cause a fault first.
-async fn checkpoint(name: &str, sale: &str) {
-    println!("{name} {sale}");
-    let answer = spawn_blocking(|| io::stdin().read_line(&mut String::new())).await;
-    if !matches!(answer, Ok(Ok(1..))) {
-        process::exit(0);
-    }
 }
 
 const RETRY: Duration = Duration::from_millis(50);

@@ -102,7 +102,7 @@ pub(crate) fn main() {
 }
 
 async fn work(client: Client, worker: Worker, turns: Vec<Turn>) {
-    let mut counter = FencedCounter::default();
+    let mut counter = FencedCounter::at(&SETTINGS.guarded_ports);
     for turn in turns.iter().cycle().take_while(|_| !is_over()) {
         match turn.style {
             Style::Observe => observe(&client, worker, turn).await,
@@ -139,9 +139,10 @@ async fn take_turn(client: &Client, worker: Worker, turn: &Turn, counter: &mut F
         Guard::Set(guard) => guard.lease(&turn.key).expect("a lease for each key"),
     };
     // Beside the hold, so that a silent server delays none of its records.
-    let (is_held, count) = join!(hold(worker, turn, lease.clone()), counter.read(turn, &lease));
+    let read = async { if turn.counts { counter.read(&lease).await } else { None } };
+    let (is_held, count) = join!(hold(worker, turn, lease.clone()), read);
     if let Some(count) = count.filter(|_| is_held || turn.style == Style::OneStep) {
-        counter.commit(turn, &lease, count + 1).await;
+        counter.commit(&lease, count + 1).await;
     }
     if !is_held || turn.style == Style::Drop {
         return;

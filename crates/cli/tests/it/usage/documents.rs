@@ -107,8 +107,6 @@ fn no_document_stores_a_token() {
         let sql = text.split("```sql").skip(1).filter_map(|text| text.split("```").next());
         for statement in sql {
             let is_fenced = !statement.contains("UPDATE") || statement.contains("fence <");
-            // That page describes writers without a fencing token, too.
-            let is_fenced = is_fenced || path.ends_with("migrating.md");
             assert!(!statement.contains("token") && is_fenced, "{}", path.display());
         }
     }
