@@ -9,7 +9,7 @@ mod rust;
 mod workload;
 
 use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use self::rust::Settings;
 pub use self::workload::{TAG, Workload};
 use crate::history::micros;
 use crate::toolchains::{build_go_program, go_program};
-use crate::{Trouble, python};
+use crate::{Trouble, python, releases};
 
 /// One of tenure's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub enum Client {
     Rust,
     /// The package's API for asyncio, in `TENURE_PYTHON` or `target/python`.
     Python,
-    /// The Go module.
+    /// The Go module, or that of the release that `TENURE_GO_RELEASE` names.
     Go,
     /// `tenure run`, or that of the program that `TENURE_COMMAND` names.
     Command,
@@ -56,7 +56,7 @@ impl Client {
     /// If Go or the Python package is missing.
     pub fn prepare(self) -> Result<(), Trouble> {
         match self {
-            Self::Go => build_go_program(),
+            Self::Go => released_go_program().map_or_else(build_go_program, |built| built.map(drop)),
             Self::Python => python::interpreter().map(drop),
             Self::Rust | Self::Command => Ok(()),
         }
@@ -90,7 +90,7 @@ impl Holder<'_> {
             (Client::Rust, Some(program)) => program.into(),
             (Client::Rust | Client::Command, _) => env::current_exe()?,
             (Client::Python, _) => python::interpreter_path(),
-            (Client::Go, _) => go_program(),
+            (Client::Go, _) => released_go_program().transpose()?.unwrap_or_else(go_program),
         });
         if self.client == Client::Python {
             command.arg(workspace_dir().join("testing/drivers/python/holder.py"));
@@ -107,6 +107,11 @@ impl Holder<'_> {
         command.args(["hold", self.client.name(), &serde_json::to_string(&settings)?]);
         Ok(command)
     }
+}
+
+/// The holder of the release in `TENURE_GO_RELEASE`, which the first call builds.
+fn released_go_program() -> Option<Result<PathBuf, Trouble>> {
+    env::var("TENURE_GO_RELEASE").ok().map(|commit| releases::go_program(&commit))
 }
 
 /// Makes this process the holder of the client with this name.

@@ -24,6 +24,8 @@ pub enum Workload {
     Leases,
     /// Concurrent tries at free keys, each time after the connections were idle.
     Tries,
+    /// A queue at one key, and tries at free keys, of which some are always under way.
+    Busy,
     /// One long lease, and rare concurrent tries, which leave idle connections in a pool.
     Pooled,
     /// A crowd with deadlines at one key.
@@ -47,7 +49,7 @@ impl Workload {
         let more: &[Rule] = match self {
             Self::Contended | Self::Failover => &[Rule::Order, Rule::NoStarvation, Rule::Counters],
             Self::Crowded => &[Rule::NoStarvation, Rule::Counters],
-            Self::TwoKeys | Self::Cancellations => &[Rule::Order, Rule::NoStarvation],
+            Self::TwoKeys | Self::Cancellations | Self::Busy => &[Rule::Order, Rule::NoStarvation],
             Self::Shares => &[Rule::Order, Rule::Mixed],
             Self::Leaders => &[Rule::Order, Rule::Observer],
             Self::Leases | Self::Tries | Self::Pooled | Self::Sale | Self::Varied => &[],
@@ -91,6 +93,17 @@ impl Workload {
             }
             Self::Leases => tries("lease", 20, FOR_EVER, 300 * MS),
             Self::Tries => tries(&format!("try:{number}"), 8, MS, 2_500 * MS),
+            Self::Busy => {
+                // With different rests, the tries do not all time out together.
+                let at = |key: Micros| Turn {
+                    wait: Some(0),
+                    rest: (100 + 30 * key) * MS,
+                    ..turn(&format!("try:{number}:{key}"), MS)
+                };
+                let mut tasks = vec![task(1, turn("short", 20 * MS))];
+                tasks.extend((0..24).map(|key| task(1, at(key))));
+                tasks
+            }
             Self::Pooled => {
                 [tries("lease", 1, FOR_EVER, 300 * MS), tries("try", 8, MS, ttl * 3 / 2)].concat()
             }
