@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // acquisition is a try, or the wait of an entry. All its requests have the same token.
@@ -15,7 +17,7 @@ type acquisition struct {
 	token string
 	// entry is nil for a try.
 	entry *entry
-	place place
+	place wire.Place
 	// watch is the provisional grant of another client that this waiter must check on.
 	watch successorWatch
 	// mayRemain says that the server may have a key or a queue entry for the token.
@@ -63,18 +65,18 @@ func (l *Lock) acquire(ctx context.Context, waits bool) (*Guard, error) {
 		return nil, l.failure("acquiring", ErrInvalid, err)
 	}
 	client := l.client
-	if !client.acquisitions.enter() {
+	if !client.acquisitions.Enter() {
 		return nil, l.closedError()
 	}
-	defer client.acquisitions.leave()
-	c := client.crowds.enter(l)
-	defer c.leave()
+	defer client.acquisitions.Leave()
+	q := client.queues.enter(l)
+	defer q.leave()
 	if ctx.Err() != nil {
-		return nil, c.turnAway(ctx)
+		return nil, q.turnAway(ctx)
 	}
-	obtain := c.try
+	obtain := q.try
 	if waits {
-		obtain = c.wait
+		obtain = q.wait
 	}
 	granted, err := obtain(ctx)
 	if err != nil {
@@ -86,7 +88,7 @@ func (l *Lock) acquire(ctx context.Context, waits bool) (*Guard, error) {
 // run makes attempts until one succeeds or fails for good. It reports false if the wait ends first.
 func (a *acquisition) run(ctx context.Context) (granted *grant, isSettled bool) {
 	for {
-		next, isAnswered := a.attemptInTurn(ctx)
+		next, isAnswered := a.attemptInWindow(ctx)
 		if !isAnswered || next.grant != nil {
 			return next.grant, isAnswered
 		}
@@ -110,86 +112,87 @@ func (a *acquisition) run(ctx context.Context) (granted *grant, isSettled bool) 
 // the answer.
 func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 	client := a.lock.client
-	if !a.mayRemain && client.failedUndos.Load() >= maxFailedUndos {
-		cause := fmt.Errorf("%w: the server has yet to answer the undos of %d attempts", errNotSent, maxFailedUndos)
-		return a.afterFailure(ctx, cause), true
+	if err := client.flow.admitAcquisition(); err != nil && !a.mayRemain {
+		return a.afterFailure(ctx, err), true
 	}
 	sent := now()
 	place := a.place
 	if a.watch.suspect != "" && sent >= a.watch.due {
-		place.suspect = a.watch.suspect
+		place.Suspect = a.watch.suspect
 		a.watch = successorWatch{}
 	}
 
-	r := a.lock.acquireRequest(a.token, place)
+	ttl := a.lock.options.TTL
 	a.requests++
 	a.lastSent = time.Now()
-	answer, err := client.run(ctx, r)
-	if !errors.Is(err, errNotSent) {
+	request := wire.Acquire{Keys: a.lock.keys(), Token: a.token, TTL: ttl, Place: place}
+	result, err := client.transport.Do(ctx, request, max(requestLimit(ttl), minAttemptLimit))
+	if outcome := transport.OutcomeOf(err); outcome != transport.NotSent {
 		a.mayRemain = true
-		a.mayHaveRun = a.mayHaveRun || !wasAnswered(err) || client.replicas > 0
-		a.mayArrive = a.mayArrive || err != nil && !wasAnswered(err) || r.wasResent
+		a.mayHaveRun = a.mayHaveRun || outcome != transport.Refused || client.replicas > 0
+		a.mayArrive = a.mayArrive || outcome == transport.Unknown || result.WasResent
 	}
-	if errors.Is(err, errLeft) {
+	if errors.Is(err, transport.ErrLeft) {
 		return step{}, false
 	}
 	if err != nil {
 		return a.afterFailure(ctx, err), true
 	}
-	a.requests += max(0, r.sends-1)
-	if answer.text(0) == "more" {
+	a.requests += max(0, result.Copies-1)
+	if result.Kind == wire.More {
 		// The suspect counts for the requests that continue this one, too.
-		a.watch = successorWatch{suspect: place.suspect, due: sent}
+		a.watch = successorWatch{suspect: place.Suspect, due: sent}
 	}
-	return a.afterAnswer(ctx, answer, sent), true
+	return a.afterAnswer(result.Answer, sent), true
 }
 
-func (a *acquisition) afterAnswer(ctx context.Context, answer reply, sent instant) step {
-	switch answer.text(0) {
-	case "granted", "shared":
+func (a *acquisition) afterAnswer(answer wire.Answer, sent instant) step {
+	switch answer.Kind {
+	case wire.Granted:
 		return a.afterGrant(answer, sent)
-	case "queued":
-		a.proof = grantProof{sent: sent, roundTrip: -until(sent), lastNumber: answer.number(6)}
-		return a.afterQueued(ctx, answer)
-	case "held":
+	case wire.Queued:
+		a.proof = grantProof{sent: sent, roundTrip: -until(sent), lastNumber: answer.LastFencingToken}
+		return a.afterQueued(answer)
+	case wire.Held:
 		a.mayRemain = a.mayArrive
-		return step{err: a.lock.refusedBy(answer.text(1), answer.number(2))}
-	case "more":
+		return step{err: a.lock.refusedBy(answer.Holder, answer.MillisLeft)}
+	case wire.More:
 		return step{err: a.lock.unknown(errors.New("the server is still removing dead waiters")), mayRetry: true}
-	case "type":
-		cause := fmt.Errorf("the key holds a %.20s, which is no lock; use another key", answer.text(1))
+	case wire.WrongType:
+		cause := fmt.Errorf("the key holds a %.20s, which is no lock; use another key", answer.Type)
 		return step{err: a.lock.failure("acquiring", ErrInvalid, cause)}
-	case "fault":
-		key := a.lock.fence
-		if answer.text(1) == "queue" {
-			key = a.lock.queue
-		}
-		return step{err: a.lock.unknown(unusableValue(key))}
+	case wire.BadFence:
+		return step{err: a.lock.unknown(unusableValue(a.lock.fence))}
+	case wire.BadQueue:
+		return step{err: a.lock.unknown(unusableValue(a.lock.queue))}
 	default:
-		return step{err: a.lock.unknown(answer.unexpected())}
+		return step{err: a.lock.unknown(answer.Unexpected())}
 	}
 }
 
-func (a *acquisition) afterQueued(ctx context.Context, answer reply) step {
-	holder := answer.text(2)
-	next := step{err: a.lock.refusedBy(holder, answer.number(3))}
+func unusableValue(key string) error {
+	return fmt.Errorf("%.200q holds a value that tenure cannot use; find out what wrote it, and move it", key)
+}
+
+func (a *acquisition) afterQueued(answer wire.Answer) step {
+	next := step{err: a.lock.refusedBy(answer.Holder, answer.MillisLeft)}
 	if a.entry == nil || !errors.Is(next.err, ErrBusy) {
 		return next
 	}
-	if a.place.ticket == "" {
-		next.join = join{at: time.Now(), ticket: answer.number(4), position: answer.number(5)}
+	if a.place.Ticket == "" {
+		next.join = join{at: time.Now(), ticket: answer.Ticket.Micros(), position: answer.Position}
 	}
-	a.place.ticket = answer.text(4)
+	a.place.Ticket = answer.Ticket
 	next.mayRetry = true
-	next.pause = pollAfter(holder, answer.number(3), answer.number(5))
-	if !a.lock.client.waiters.listenFor(ctx, a.lock.key) {
+	next.pause = pollAfter(answer.Holder, answer.MillisLeft, answer.Position)
+	if !a.lock.client.transport.ListenFor(a.lock.key) {
 		next.pause = min(next.pause, jittered(shortPoll))
 	}
 	return next
 }
 
-func (a *acquisition) afterGrant(answer reply, sent instant) step {
-	fencingToken := answer.number(1)
+func (a *acquisition) afterGrant(answer wire.Answer, sent instant) step {
+	fencingToken := answer.FencingToken
 	if fencingToken <= 0 {
 		return step{err: a.lock.unknown(errors.New("the grant has no fencing token"))}
 	}
@@ -200,24 +203,24 @@ func (a *acquisition) afterGrant(answer reply, sent instant) step {
 		return step{err: a.lock.unknown(cause), mayRetry: a.entry != nil && a.lateGrants < maxLateGrants}
 	}
 	release := a.release()
-	if a.place.ticket == "" && !a.mayArrive {
+	if a.place.Ticket == "" && !a.mayArrive {
 		// It was never in the queue, and the release is cheaper without an entry.
 		release.entry = ""
 	}
 	return step{grant: &grant{
 		release:      release,
 		fencingToken: fencingToken,
-		slots:        slotsOf(answer),
+		slots:        answer.Slots,
 		sent:         sent,
 		keyTTL:       a.lock.options.TTL,
 	}}
 }
 
 func (a *acquisition) afterFailure(ctx context.Context, err error) step {
-	if isMisconfigured(err) {
+	if wire.IsMisconfigured(err) {
 		return step{err: a.lock.failure("acquiring", ErrInvalid, err)}
 	}
-	if isPermanent(err) || a.entry == nil {
+	if wire.IsPermanent(err) || a.entry == nil {
 		return step{err: a.lock.unknown(err)}
 	}
 	a.lock.client.logger.DebugContext(ctx, "tenure: an attempt failed", "key", a.lock.key, "error", err)
@@ -238,7 +241,7 @@ func (a *acquisition) undo(ctx context.Context, patience time.Duration) bool {
 }
 
 func (a *acquisition) release() *release {
-	return &release{lock: a.lock, token: a.token, entry: a.place.entry, leavesTombstone: a.mayArrive}
+	return &release{lock: a.lock, token: a.token, entry: a.place.Entry, leavesTombstone: a.mayArrive}
 }
 
 // interrupted is the error of a wait that its context or Close has ended.
@@ -261,8 +264,7 @@ func (i *interruption) Unwrap() []error { return []error{i.last, i.end} }
 // refusedBy is the error for the value at the key. No library leaves a document or a long string there
 // without a TTL, so a wait would never end.
 func (l *Lock) refusedBy(value string, millisLeft int64) error {
-	isData := len(value) >= maxValueBytes || strings.IndexAny(value, "{[<") == 0
-	if isData && millisLeft < 0 {
+	if wire.LooksLikeData(value) && millisLeft < 0 {
 		cause := errors.New("the key holds data without a TTL, which is no lock; use another key")
 		return l.failure("acquiring", ErrInvalid, cause)
 	}
@@ -270,7 +272,7 @@ func (l *Lock) refusedBy(value string, millisLeft int64) error {
 }
 
 func (l *Lock) busy(value string) error {
-	return l.failure("acquiring", ErrBusy, errors.New(holderOf(value)))
+	return l.failure("acquiring", ErrBusy, errors.New(wire.HolderOf(value)))
 }
 
 func (l *Lock) unknown(cause error) error { return l.failure("acquiring", ErrUnavailable, cause) }
@@ -289,7 +291,7 @@ func pollAfter(holder string, millisLeft, position int64) time.Duration {
 	switch {
 	case position > 0:
 		return min(left+time.Duration(min(position, 30))*time.Second, jittered(maxPoll))
-	case isToken(holder):
+	case wire.IsToken(holder):
 		return min(left, time.Second)
 	default:
 		return min(left, jittered(shortPoll))
@@ -312,6 +314,6 @@ const (
 	// undoPatience: a healthy server on a busy machine answers within it.
 	undoPatience  = 250 * time.Millisecond
 	maxLateGrants = 3
-	// maxValueBytes is how much of a value the scripts return.
-	maxValueBytes = 256
+	// minAttemptLimit: a new connection takes several round trips.
+	minAttemptLimit = 500 * time.Millisecond
 )

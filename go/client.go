@@ -11,17 +11,18 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/transport"
 )
 
 // Client serves any number of locks. It has connections of its own, so the program's commands delay
 // no renewal. Goroutines may share it.
 type Client struct {
 	settings
-	directory *directory
+	transport *transport.Transport
 	waiters   *waiters
 
-	requests, answers atomic.Uint64
-	isReached         atomic.Bool
 	// isOneServer says that the server has shown that it is no proxy.
 	isOneServer atomic.Bool
 
@@ -30,17 +31,14 @@ type Client struct {
 	beginClose, endClose context.CancelFunc
 	close                func() error
 
-	crowds  crowds
+	queues  localQueues
+	flow    *flowControl
 	pending pendingReleases
-	// window has an element for each attempt under way.
-	window chan struct{}
-	// failedUndos counts those that are being repeated.
-	failedUndos atomic.Int64
 
-	acquisitions group
+	acquisitions task.Group
 	// releases are those that the server has not answered yet.
-	releases group
-	tasks    group
+	releases task.Group
+	tasks    task.Group
 
 	// No other mutex is locked under mu.
 	mu sync.Mutex
@@ -54,16 +52,27 @@ func (c *Client) start(given redis.UniversalOptions) {
 	c.closing, c.beginClose = context.WithCancel(context.Background())
 	c.closed, c.endClose = context.WithCancel(context.Background())
 	c.close = sync.OnceValue(c.closeOnce)
-	c.waiters = newWaiters(c)
-	c.crowds.byLock = map[Lock]*crowd{}
+	c.waiters = newWaiters()
+	c.queues.byLock = map[Lock]*localQueue{}
 	c.pending.byKey = map[string]*list.List{}
-	c.window = make(chan struct{}, windowSize)
-	c.directory = newDirectory(c, given)
-	c.tasks.start(c.watchForSuspend)
+	c.flow = newFlowControl()
+	c.transport = transport.New(transport.Config{
+		Addrs:           given.Addrs,
+		MasterName:      given.MasterName,
+		IsCluster:       c.isCluster,
+		Options:         c.options,
+		SentinelOptions: sentinelOptions(given),
+		Hooks:           c.hooks,
+		Logger:          c.logger,
+		AvoidsBatches:   c.avoidsBatches,
+		Replicas:        c.replicas,
+		MaxConnections:  c.maxConnections,
+		Channel:         c.waiters.channel,
+		Subscriber:      c.waiters,
+		OnNewPrimary:    c.waiters.wakeAll,
+	})
+	c.tasks.Start(c.watchForSuspend)
 }
-
-// wasReached reports whether a server has ever shown that the address is right.
-func (c *Client) wasReached() bool { return c.isReached.Load() }
 
 // Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
 // once, so stop the work under them first. A MinHold still keeps its lock.
@@ -73,34 +82,35 @@ func (c *Client) Close() error { return c.close() }
 
 func (c *Client) closeOnce() error {
 	c.beginClose()
+	c.transport.EndAttempts()
 	// First, or a release would hand its lock to a waiter of this very client.
-	c.acquisitions.shutAndWait()
+	c.acquisitions.ShutAndWait()
 	for _, guard := range c.unreleased() {
 		guard.abandon("the client was closed")
 	}
 
 	err := c.awaitReleases()
 	c.endClose()
-	c.directory.unpark(nil)
-	c.tasks.shutAndWait()
+	c.transport.Close()
+	c.tasks.ShutAndWait()
 	return err
 }
 
 // awaitReleases waits for as long as the server answers, since thousands of releases take a while.
 func (c *Client) awaitReleases() error {
 	done := make(chan struct{})
-	c.tasks.start(func() {
-		c.releases.shutAndWait()
+	c.tasks.Start(func() {
+		c.releases.ShutAndWait()
 		close(done)
 	})
 	for {
-		before := c.answers.Load()
+		before := c.transport.Answers()
 		select {
 		case <-done:
 			return nil
 		case <-time.After(maxLimit):
 		}
-		if c.answers.Load() == before {
+		if c.transport.Answers() == before {
 			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+
 				"stay until their TTL ends", ErrUnavailable)
 		}
@@ -153,6 +163,8 @@ func (c *Client) watchForSuspend() {
 }
 
 const (
+	maxLimit = transport.MaxLimit
+
 	suspendCheck = 250 * time.Millisecond
 	// minSuspend is far less than the margin of a lease, and more than two readings differ by.
 	minSuspend = 10 * time.Millisecond

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/wire"
 )
 
 // goroutinesIn returns the stacks that have a function of this name.
@@ -26,7 +29,7 @@ func TestAfterCloseNoGoroutineKeyOrEntryRemains(t *testing.T) {
 		u := w.user()
 		guard := w.hold(u.lock)
 		waiters := []<-chan outcome{w.wait(w.Context(), u.lock), w.wait(w.Context(), u.lock)}
-		w.check(len(goroutinesIn("(*group).start")) > 0, "the test cannot see the client's goroutines")
+		w.check(len(goroutinesIn("(*Group).Start")) > 0, "the test cannot see the client's goroutines")
 
 		w.ok(u.Close())
 		for _, waiter := range waiters {
@@ -42,7 +45,7 @@ func TestAfterCloseNoGoroutineKeyOrEntryRemains(t *testing.T) {
 		w.check(w.admin.Exists(w.Context(), u.lock.queue).Val() == 0, "the queue remains")
 		w.ok(w.admin.Close())
 		awaitIdle()
-		for _, function := range []string{"(*group).start", "(*relay).serve"} {
+		for _, function := range []string{"(*Group).Start", "(*relay).serve"} {
 			w.check(len(goroutinesIn(function)) == 0, "these remain: %s", goroutinesIn(function))
 		}
 	})
@@ -83,7 +86,7 @@ func TestEachGuardIsReleasedOnceWhileCloseRaces(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
 		// So each release is one command.
-		WithoutBatches()(u.Client)
+		u.apply(WithoutBatches())
 		var keys []string
 		var guards []*Guard
 		for range 50 {
@@ -91,16 +94,16 @@ func TestEachGuardIsReleasedOnceWhileCloseRaces(t *testing.T) {
 			keys = append(keys, key)
 			guards = append(guards, w.hold(u.Lock(key, Options{TTL: ttl})))
 		}
-		var callers group
+		var callers task.Group
 		for _, guard := range guards {
-			callers.start(func() { guard.Extend(guard.Context(), ttl) })
-			callers.start(func() { guard.Release(guard.Context()) })
-			callers.start(func() { guard.Release(guard.Context()) })
+			callers.Start(func() { guard.Extend(guard.Context(), ttl) })
+			callers.Start(func() { guard.Release(guard.Context()) })
+			callers.Start(func() { guard.Release(guard.Context()) })
 		}
 		w.ok(u.Close())
-		callers.shutAndWait()
+		callers.ShutAndWait()
 		w.check(w.admin.Exists(w.Context(), keys...).Val() == 0, "keys remain")
-		w.check(u.count(releaseScript) == len(guards), "%d releases were sent", u.count(releaseScript))
+		w.check(u.count(wire.ReleaseScript) == len(guards), "%d releases were sent", u.count(wire.ReleaseScript))
 	})
 }
 

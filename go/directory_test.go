@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // opinion is what a pretended sentinel says. One without a primary is silent.
@@ -79,13 +81,13 @@ func TestSentinelsCountByEpochAndThenByMajority(t *testing.T) {
 				time.Sleep(time.Second)
 				w.pretendSentinels(stage...)
 				u.cut()
-				u.directory.refresh(0)
+				u.transport.Refresh()
 				time.Sleep(5 * time.Second)
 			}
 			_, err := u.lock.TryAcquire(w.Context())
 			w.mentions(fmt.Sprint(name, ": ", err), ErrBusy.Error())
 			w.ok(u.Close())
-			w.check(len(u.directory.nodes) == 1, "%s: a former primary is kept", name)
+			w.check(u.transport.PrimariesInUse() == 1, "%s: a former primary is kept", name)
 		}
 	})
 }
@@ -94,7 +96,7 @@ func TestANodeOfAnotherClusterGrantsNothing(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		u := w.user()
 		w.ok(w.hold(u.lock).Release(w.Context()))
-		reused := u.directory.primaryOf(w.key).address
+		reused := u.transport.PrimaryOf(w.key)
 		w.pretend(func(address string, c command) any {
 			if address == reused && c[0] == "cluster" {
 				return []any{[]any{"0", "16383", append(hostAndPort(reused), "stranger")}}
@@ -112,20 +114,20 @@ func TestANodeOfAnotherClusterGrantsNothing(t *testing.T) {
 func TestAStaleMapIsCorrectedByRedirection(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		for _, key := range []string{w.key, "{a}b", "a{}b{c}", "{{a}}", "\xff{"} {
-			w.check(int64(keySlot(key)) == w.admin.ClusterKeySlot(w.Context(), key).Val(), "%q has another slot", key)
+			w.check(int64(wire.KeySlot(key)) == w.admin.ClusterKeySlot(w.Context(), key).Val(), "%q has another slot", key)
 		}
 		w.pretend(answering("cluster slots", []any{[]any{"0", "16383", hostAndPort(w.options.Addrs[0])}}))
 		u := w.user()
 		for _, tag := range []string{"{a}", "{b}", "{c}"} {
 			w.hold(u.Lock(tag+w.key, Options{}))
 		}
-		w.check(u.count(acquireScript) > 3, "nothing was redirected")
+		w.check(u.count(wire.AcquireScript) > 3, "nothing was redirected")
 	})
 }
 
 func TestAFirstWaitOutlastsAMigration(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
-		w.pretend(answering("evalsha", refusal("TRYAGAIN Multiple keys request during rehashing of slot")))
+		w.pretend(answering("evalsha", wire.Refusal("TRYAGAIN Multiple keys request during rehashing of slot")))
 		waiter := w.wait(w.Context(), w.user().lock)
 		time.Sleep(time.Second)
 		w.pretend(nil)

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
-// entry waits in the server's queue for the callers of a crowd, on a goroutine of its own. It ends with
-// its grant, so each hold has its own lock token and fencing token.
+// entry waits in the server's queue for the callers of a local queue, on a goroutine of its own. It ends
+// with its grant, so each hold has its own lock token and fencing token.
 type entry struct {
 	acquisition
-	crowd   *crowd
+	queue   *localQueue
 	waiter  *waiter
 	hurried chan struct{}
 	cancel  context.CancelFunc
@@ -32,21 +33,21 @@ type join struct {
 
 // serve is the life of an entry.
 func (e *entry) serve(ctx context.Context) {
-	c := e.crowd
+	q := e.queue
 	waiters := e.lock.client.waiters
-	defer c.leave()
+	defer q.leave()
 	defer close(e.done)
 	defer e.cancel()
 	e.waiter = waiters.add(e.token)
-	e.place.entry = e.token + " " + waiters.channel + " " + millis(e.lock.provisionalTTL())
+	e.place.Entry = wire.NewEntry(e.token, waiters.channel, e.lock.provisionalTTL())
 	granted, isSettled := e.run(ctx)
 	waiters.remove(e.token)
 
-	c.mu.Lock()
-	c.settle(e, granted, isSettled)
-	c.adjust(nil)
-	patience := c.patience()
-	c.mu.Unlock()
+	q.mu.Lock()
+	q.settle(e, granted, isSettled)
+	q.adjust(nil)
+	patience := q.patience()
+	q.mu.Unlock()
 	if e.undoing == nil {
 		return
 	}
@@ -57,33 +58,33 @@ func (e *entry) serve(ctx context.Context) {
 		e.last = e.lock.unknown(errors.New("the server has stopped answering"))
 	}
 	e.lock.client.pending.end(e.undoing)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.leaving--
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.leaving--
 	if isAnswered && errors.Is(e.last, ErrBusy) {
-		c.observe(e.last)
-	} else if len(c.entries)+c.leaving == 0 {
-		c.spreadNews()
+		q.observe(e.last)
+	} else if len(q.entries)+q.leaving == 0 {
+		q.spreadNews()
 	}
-	c.adjust(nil)
+	q.adjust(nil)
 }
 
-// report tells the crowd of an attempt that got no lock, and adapts the next step to the callers.
+// report tells the local queue of an attempt that got no lock, and adapts the next step to the callers.
 func (e *entry) report(next step) step {
-	c := e.crowd
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.observe(next.err)
+	q := e.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.observe(next.err)
 	if next.join.ticket > 0 {
-		c.lastJoin = next.join
+		q.lastJoin = next.join
 	}
-	index := slices.Index(c.entries, e)
+	index := slices.Index(q.entries, e)
 	if index >= maxPollers && next.pause <= shortPoll {
 		next.pause = jittered(time.Second)
 	}
-	if index >= 0 && !e.lock.client.wasReached() {
+	if index >= 0 && !e.lock.client.transport.WasReached() {
 		// Until a server has answered, a wrong address is more likely than an outage.
-		_, next.mayRetry = c.nth(index).ctx.Deadline()
+		_, next.mayRetry = q.nth(index).ctx.Deadline()
 	}
 	return next
 }
@@ -96,7 +97,7 @@ func (e *entry) hurry() {
 	}
 }
 
-// sleep returns at the entry's turn or at its next poll. It reports false if the wait has ended.
+// sleep returns at the entry's wake-up or at its next poll. It reports false if the wait has ended.
 func (e *entry) sleep(ctx context.Context, pause time.Duration) bool {
 	poll := now().add(pause)
 	for {
@@ -112,7 +113,7 @@ func (e *entry) sleep(ctx context.Context, pause time.Duration) bool {
 			return false
 		case e.watch = <-e.waiter.watch:
 			continue
-		case e.announced = <-e.waiter.turn:
+		case e.announced = <-e.waiter.wakeup:
 			e.isUrgent = e.announced > 0
 		case <-e.hurried:
 			e.isUrgent = true
@@ -122,86 +123,86 @@ func (e *entry) sleep(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// The methods below need c.mu.
+// The methods below need q.mu.
 
 // settle gives the grant of an entry to the oldest caller, or else withdraws the entry.
-func (c *crowd) settle(e *entry, granted *grant, isSettled bool) {
-	oldest := c.oldest()
+func (q *localQueue) settle(e *entry, granted *grant, isSettled bool) {
+	oldest := q.oldest()
 	switch {
 	case e.undoing != nil:
 	case oldest == nil || !isSettled:
-		c.withdraw(e)
+		q.withdraw(e)
 	case granted == nil:
 		// The error goes to one caller. The next entry finds out whether it still applies.
-		owner := c.nth(slices.Index(c.entries, e))
+		owner := q.nth(slices.Index(q.entries, e))
 		owner.entry = e
 		e.hasFailed = true
-		c.withdraw(e)
-		c.dismiss(owner)
-	case c.lock.isShare() && e.lastSent.Before(oldest.began):
+		q.withdraw(e)
+		q.dismiss(owner)
+	case q.lock.isShare() && e.lastSent.Before(oldest.began):
 		// Its fencing token may be smaller than that of a holder that had acquired before this caller began.
-		c.withdraw(e)
+		q.withdraw(e)
 	default:
-		c.remove(e)
+		q.remove(e)
 		oldest.grant = granted
-		c.dismiss(oldest)
-		c.recordGrant(e)
+		q.dismiss(oldest)
+		q.recordGrant(e)
 	}
 }
 
-func (c *crowd) recordGrant(e *entry) {
-	c.grants++
-	c.pressure = max(0, c.pressure-1)
+func (q *localQueue) recordGrant(e *entry) {
+	q.grants++
+	q.pressure = max(0, q.pressure-1)
 	switch {
-	case c.callers.Len() == 0 && c.news == nil:
-	case !c.lock.isShare() || errors.Is(e.last, ErrBusy):
-		c.observe(c.lock.busy(e.token))
-	case time.Since(c.latestAt) >= recent:
+	case q.callers.Len() == 0 && q.news == nil:
+	case !q.lock.isShare() || errors.Is(e.last, ErrBusy):
+		q.observe(q.lock.busy(e.token))
+	case time.Since(q.latestAt) >= recent:
 		// A share that was granted at once does not show that others must wait.
-		c.observe(c.lock.unknown(errors.New("this client has more callers than it can serve in time")))
+		q.observe(q.lock.unknown(errors.New("this client has more callers than it can serve in time")))
 	}
 }
 
 // adjust starts and withdraws entries until the callers have as many as they need.
-func (c *crowd) adjust(newcomer *caller) {
-	callers := c.callers.Len()
+func (q *localQueue) adjust(newcomer *caller) {
+	callers := q.callers.Len()
 	wanted := min(callers, maxEntries)
 	kept := wanted
-	if callers > 0 && c.isOverloaded() {
+	if callers > 0 && q.isOverloaded() {
 		// Spare entries stay, since another caller usually follows one that has given up.
-		kept = c.sharedLimit()
+		kept = q.sharedLimit()
 		wanted = min(callers, kept)
 	}
 	// Until its undo can be sent, an entry still accepts a grant. So the lock keeps changing hands.
-	for len(c.entries) > kept && (c.leaving < maxLeaving || callers == 0) {
-		c.withdraw(c.entries[len(c.entries)-1])
+	for len(q.entries) > kept && (q.leaving < maxLeaving || callers == 0) {
+		q.withdraw(q.entries[len(q.entries)-1])
 	}
-	client := c.lock.client
-	for len(c.entries) < wanted && client.closing.Err() == nil {
-		owner := c.nth(len(c.entries))
+	client := q.lock.client
+	for len(q.entries) < wanted && client.closing.Err() == nil {
+		owner := q.nth(len(q.entries))
 		ctx, cancel := context.WithCancel(context.WithoutCancel(owner.ctx))
-		e := &entry{crowd: c, cancel: cancel, hurried: make(chan struct{}, 1), done: make(chan struct{})}
-		e.acquisition = acquisition{lock: c.lock, token: c.lock.newToken(), entry: e, isUrgent: c.isOverloaded()}
+		e := &entry{queue: q, cancel: cancel, hurried: make(chan struct{}, 1), done: make(chan struct{})}
+		e.acquisition = acquisition{lock: q.lock, token: q.lock.newToken(), entry: e, isUrgent: q.isOverloaded()}
 		if owner != newcomer {
-			e.place.ticket = c.ticketFor(owner)
+			e.place.Ticket = q.ticketFor(owner)
 		}
-		if !client.acquisitions.start(func() { e.serve(ctx) }) {
+		if !client.acquisitions.Start(func() { e.serve(ctx) }) {
 			cancel()
 			return
 		}
-		c.users++
-		c.entries = append(c.entries, e)
+		q.users++
+		q.entries = append(q.entries, e)
 	}
 }
 
 // sharedLimit is the number of entries under overload. Shares get as many as can hold at once. Grants
 // earn those, so a lock that serves nobody costs little.
-func (c *crowd) sharedLimit() int {
-	if !c.lock.isShare() {
+func (q *localQueue) sharedLimit() int {
+	if !q.lock.isShare() {
 		return sharedEntries
 	}
-	holders := int(min(c.lock.share.limit/c.lock.share.permits, maxSharedEntries))
-	return max(min(holders, c.grants), sharedEntries)
+	holders := int(min(q.lock.share.limit/q.lock.share.permits, maxSharedEntries))
+	return max(min(holders, q.grants), sharedEntries)
 }
 
 // ticketFor returns the place that a caller would have got at its arrival: a ticket is a time on the
@@ -209,29 +210,29 @@ func (c *crowd) sharedLimit() int {
 //
 // Overloaded clients take turns at the end of a short queue. In a long one, clients with an entry for
 // each caller would then get nearly all grants.
-func (c *crowd) ticketFor(who *caller) string {
-	last := c.lastJoin
+func (q *localQueue) ticketFor(who *caller) wire.Ticket {
+	last := q.lastJoin
 	isFarBehind := last.position >= longQueue && last.at.After(who.began)
 	if last.ticket == 0 || !who.keepsPlace && !isFarBehind {
 		return ""
 	}
-	return strconv.FormatInt(last.ticket+who.began.Sub(last.at).Microseconds(), 10)
+	return wire.TicketAt(last.ticket + who.began.Sub(last.at).Microseconds())
 }
 
-func (c *crowd) withdraw(e *entry) {
-	c.remove(e)
-	c.leaving++
-	e.undoing = c.lock.client.pending.begin(c.lock.key)
+func (q *localQueue) withdraw(e *entry) {
+	q.remove(e)
+	q.leaving++
+	e.undoing = q.lock.client.pending.begin(q.lock.key)
 	e.cancel()
 }
 
-func (c *crowd) remove(e *entry) {
-	index := slices.Index(c.entries, e)
-	c.entries = slices.Delete(c.entries, index, index+1)
+func (q *localQueue) remove(e *entry) {
+	index := slices.Index(q.entries, e)
+	q.entries = slices.Delete(q.entries, index, index+1)
 }
 
 const (
-	// maxEntries bounds the goroutines and undos of a sudden crowd. Further callers get their places
+	// maxEntries bounds the goroutines and undos of a sudden rush. Further callers get their places
 	// later, by ticketFor.
 	maxEntries = 256
 	// sharedEntries keep the queue filled while new ones are on their way.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 func TestAServerThatIsGoneOrSilentIsNeverBusyOrReleased(t *testing.T) {
@@ -62,10 +64,10 @@ func TestAWaitOutlastsAnOutage(t *testing.T) {
 func TestAnAttemptWhoseRepliesAreLostIsRepeatedOnceAndUndone(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
-		u.set(each(acquireScript, always(loseReply)))
+		u.set(each(wire.AcquireScript, always(loseReply)))
 		_, err := u.lock.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
-		w.check(u.count(acquireScript) == 2, "the script was sent %d times", u.count(acquireScript))
+		w.check(u.count(wire.AcquireScript) == 2, "the script was sent %d times", u.count(wire.AcquireScript))
 		w.check(w.admin.Exists(w.Context(), u.lock.fence).Val() == 1, "the server has granted nothing")
 		w.isFree()
 	})
@@ -77,13 +79,13 @@ func TestAnAttemptThatArrivesAfterItsUndoTakesNothing(t *testing.T) {
 			everywhere(t, func(w *world) {
 				u := w.user()
 				arrival := w.deadline(10 * time.Second)
-				u.set(first(acquireScript, func(command) verdict {
+				u.set(first(wire.AcquireScript, func(command) verdict {
 					<-arrival.Done()
 					return pass
 				}))
 				_, err := u.lock.TryAcquire(w.deadline(patience))
 				w.mentions(err, ErrUnavailable.Error())
-				w.check(u.count(releaseScript) == 1, "the attempt was not undone")
+				w.check(u.count(wire.ReleaseScript) == 1, "the attempt was not undone")
 				<-arrival.Done()
 				w.isFree()
 			})
@@ -95,7 +97,7 @@ func TestAnAttemptThatArrivesAfterTheReleaseTakesNothing(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
 		arrival := w.deadline(10 * time.Second)
-		u.set(first(acquireScript, func(command) verdict {
+		u.set(first(wire.AcquireScript, func(command) verdict {
 			<-arrival.Done()
 			return pass
 		}))
@@ -112,7 +114,7 @@ func TestAReleaseWhoseReplyIsLostIsNoLossAndSparesTheNextHolder(t *testing.T) {
 		u := w.user()
 		guard := w.hold(u.lock)
 		waiter := w.wait(w.Context(), w.user().lock)
-		u.set(first(releaseScript, always(loseReply)))
+		u.set(first(wire.ReleaseScript, always(loseReply)))
 		// The second copy finds the next holder.
 		w.ok(guard.Release(w.Context()))
 		next := w.granted(waiter, 0)
@@ -124,7 +126,7 @@ func TestAReleaseWhoseReplyIsLostIsNoLossAndSparesTheNextHolder(t *testing.T) {
 func TestAGrantThatComesTooLateIsNoLease(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
-		u.set(first(acquireScript, func(command) verdict {
+		u.set(first(wire.AcquireScript, func(command) verdict {
 			w.suspended.Add(int64(ttl))
 			return pass
 		}))
@@ -142,8 +144,8 @@ func TestAServerThatForgetsTheScriptsGetsThemAgain(t *testing.T) {
 		w.ok(guard.Extend(w.Context(), ttl))
 		w.ok(guard.Release(w.Context()))
 		awaitIdle()
-		w.check(u.count(acquireScript) == 2, "the hash and the text make %d commands", u.count(acquireScript))
+		w.check(u.count(wire.AcquireScript) == 2, "the hash and the text make %d commands", u.count(wire.AcquireScript))
 		w.hold(u.lock)
-		w.check(u.count(acquireScript) == 3, "the text was sent again")
+		w.check(u.count(wire.AcquireScript) == 3, "the text was sent again")
 	})
 }

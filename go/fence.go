@@ -1,6 +1,6 @@
 package tenure
 
-// Fenced SQL transactions. fence_sql.go has their statements, and transaction.go the drivers.
+// Fenced SQL transactions. fence_sql.go has their steps, and transaction.go the drivers.
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 package tenure
 
-// The statements that claim a lock's row in tenure_fences, and the meaning of their errors.
+// The steps that claim a lock's row in tenure_fences, and the meaning of their errors.
 
 import (
 	"context"
@@ -8,34 +8,33 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"example.com/tenure/internal/wire"
 )
 
 // A fenceStep runs for each lock in the order of the keys, before the next step begins.
-type fenceStep func(context.Context, grantID) error
+type fenceStep func(context.Context, wire.GrantID) error
 
 func fenceSteps(tx transaction, dialect Dialect) ([]fenceStep, error) {
 	standard, isStandard := tx.(standardTransaction)
 	switch {
 	case dialect == PostgreSQL:
-		return []fenceStep{upsert(tx, "$1, $2, $3")}, nil
+		return []fenceStep{upsert(tx, wire.UpsertInPostgreSQL)}, nil
 	case dialect != MySQL && dialect != SQLite:
 		return nil, errors.New("the dialect must be tenure.PostgreSQL, tenure.MySQL or tenure.SQLite")
 	case !isStandard:
 		return nil, errors.New("a transaction of pgx needs the dialect tenure.PostgreSQL")
 	case dialect == SQLite:
-		return []fenceStep{upsert(tx, "?, ?, ?")}, nil
+		return []fenceStep{upsert(tx, wire.UpsertInSQLite)}, nil
 	default:
 		// All rows are locked before the first read makes the snapshot.
 		return []fenceStep{lockInMySQL(standard), claimInMySQL(standard)}, nil
 	}
 }
 
-func upsert(tx transaction, placeholders string) fenceStep {
-	statement := "INSERT INTO tenure_fences AS f (name, fence, holder, turn) VALUES (" + placeholders + ", 0) " +
-		"ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder " +
-		"WHERE f.fence < excluded.fence OR (f.fence = excluded.fence AND f.holder = excluded.holder)"
-	return func(ctx context.Context, grant grantID) error {
-		changed, err := tx.exec(ctx, statement, grant.rowName(), grant.fencingToken, grant.holder)
+func upsert(tx transaction, statement string) fenceStep {
+	return func(ctx context.Context, grant wire.GrantID) error {
+		changed, err := tx.exec(ctx, statement, grant.RowName(), grant.FencingToken, grant.Holder)
 		if err == nil && changed != 1 {
 			return errLaterHolder
 		}
@@ -44,10 +43,8 @@ func upsert(tx transaction, placeholders string) fenceStep {
 }
 
 func lockInMySQL(tx transaction) fenceStep {
-	const statement = "INSERT INTO tenure_fences (name, fence, holder, turn) VALUES (?, 0, '', 0) " +
-		"ON DUPLICATE KEY UPDATE turn = turn"
-	return func(ctx context.Context, grant grantID) error {
-		_, err := tx.exec(ctx, statement, grant.rowName())
+	return func(ctx context.Context, grant wire.GrantID) error {
+		_, err := tx.exec(ctx, wire.LockInMySQL, grant.RowName())
 		return err
 	}
 }
@@ -55,22 +52,20 @@ func lockInMySQL(tx transaction) fenceStep {
 // claimInMySQL reads the row from the transaction's snapshot, and changes it only if that was current.
 // An upsert would succeed, and leave the transaction with its old snapshot.
 func claimInMySQL(tx standardTransaction) fenceStep {
-	const read = "SELECT turn, fence, holder FROM tenure_fences WHERE name = ?"
-	const claim = "UPDATE tenure_fences SET fence = ?, holder = ?, turn = turn + 1 WHERE name = ? AND turn = ?"
-	return func(ctx context.Context, grant grantID) error {
+	return func(ctx context.Context, grant wire.GrantID) error {
 		var turn, fence int64
 		var holder string
-		err := tx.QueryRowContext(ctx, read, grant.rowName()).Scan(&turn, &fence, &holder)
+		err := tx.QueryRowContext(ctx, wire.ReadInMySQL, grant.RowName()).Scan(&turn, &fence, &holder)
 		if errors.Is(err, sql.ErrNoRows) {
 			return errOldSnapshot
 		}
 		if err != nil {
 			return err
 		}
-		if fence > grant.fencingToken || fence == grant.fencingToken && holder != grant.holder {
+		if fence > grant.FencingToken || fence == grant.FencingToken && holder != grant.Holder {
 			return errLaterHolder
 		}
-		changed, err := tx.exec(ctx, claim, grant.fencingToken, grant.holder, grant.rowName(), turn)
+		changed, err := tx.exec(ctx, wire.ClaimInMySQL, grant.FencingToken, grant.Holder, grant.RowName(), turn)
 		if err == nil && changed != 1 {
 			return errOldSnapshot
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // Guard is a held lock. Its lease is renewed in the background until it is released or lost, even if
@@ -81,7 +83,7 @@ func (g *Guard) beginHolds(options Options) {
 		g.holdEnd = now().add(options.MaxHold)
 	}
 	if options.MinHold > 0 {
-		g.release.cooling = coolingToken(options.Label)
+		g.release.cooling = wire.CoolingToken(options.Label)
 		g.release.keepUntil = now().add(options.MinHold)
 	}
 }
@@ -116,7 +118,7 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 		return g.lock.failure("extending", ErrUnavailable, endOf(ctx))
 	}
 	result := make(chan error, 1)
-	if !g.lock.client.tasks.start(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
+	if !g.lock.client.tasks.Start(func() { result <- g.raiseTTL(ctx, ttl, true) }) {
 		return g.Err()
 	}
 	var failure error
@@ -210,7 +212,7 @@ func (g *Guard) lose(why error) {
 	g.timer.Stop()
 	g.timer = time.AfterFunc(g.longestTTL+maxLimit, func() { client.forget(g) })
 	// A handler may block, or ask the context.
-	client.tasks.start(func() {
+	client.tasks.Start(func() {
 		client.logger.ErrorContext(g.values, "tenure: lost the lock", "key", g.lock.key, "reason", why)
 	})
 }

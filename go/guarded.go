@@ -1,6 +1,6 @@
 package tenure
 
-// Guarded reads and writes of data in Redis. guarded_call.go has their requests and replies.
+// Guarded reads and writes of data in Redis. Package wire has their requests and replies.
 
 import (
 	"context"
@@ -8,6 +8,9 @@ import (
 	"fmt"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // Read runs one command that reads one key, such as "GET", key, on a server that has this grant. So it
@@ -44,14 +47,14 @@ func (l leases) read(ctx context.Context, rdb redis.UniversalClient, command []a
 	if err := checkDataClient(rdb); err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
-	call, err := newGuardedRead(l.grants(), command)
+	call, err := wire.NewGuardedRead(l.grants(), command)
 	if err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
 	if err := l.admit(ctx, reading, rdb, call); err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	value, err := call.send(ctx, rdb)
+	value, err := transport.SendGuarded(ctx, rdb, call)
 	if err != nil && err != redis.Nil {
 		err = l.explain(ctx, reading, err)
 	}
@@ -66,21 +69,21 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 	if err != nil {
 		return l.failure(committing, ErrInvalid, err)
 	}
-	call, err := newGuardedCommit(l.grants(), commands)
+	call, err := wire.NewGuardedCommit(l.grants(), commands)
 	if err != nil {
 		return l.failure(committing, ErrInvalid, err)
 	}
 	if err := l.admit(ctx, committing, rdb, call); err != nil {
 		return err
 	}
-	receiptEnd := now().add(receiptTTL)
-	outcome, err := call.send(ctx, rdb)
-	if until(receiptEnd) <= 0 && !errors.Is(err, errNotSent) {
+	receiptEnd := now().add(wire.ReceiptTTL)
+	outcome, err := transport.SendGuarded(ctx, rdb, call)
+	if until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
-			"it took %v or longer, so a retry by the Redis client may have applied it twice", receiptTTL))
+			"it took %v or longer, so a retry by the Redis client may have applied it twice", wire.ReceiptTTL))
 	}
 	if err == nil {
-		err = call.readOutcome(outcome)
+		err = call.ReadOutcome(outcome)
 	}
 	if err != nil {
 		return l.explain(ctx, committing, err)
@@ -89,14 +92,14 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 }
 
 // admit returns why a call must not be sent.
-func (l leases) admit(ctx context.Context, operation string, rdb redis.UniversalClient, call *guardedCall) error {
+func (l leases) admit(ctx context.Context, operation string, rdb redis.UniversalClient, call *wire.GuardedCall) error {
 	if err := l.check(operation); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return l.unapplied(operation, endOf(ctx))
 	}
-	err := l[0].lock.client.checkPlacement(ctx, rdb, call.placedKeys)
+	err := l[0].lock.client.checkPlacement(ctx, rdb, call.PlacedKeys)
 	if errors.As(err, new(misplaced)) {
 		return l.failure(operation, ErrInvalid, err)
 	}
@@ -118,14 +121,14 @@ func (l leases) unapplied(operation string, cause error) error {
 
 // explain turns the failure of a call into an error for the caller.
 func (l leases) explain(ctx context.Context, operation string, err error) error {
-	var rejected rejection
-	var missing missingGrant
+	var rejected wire.Rejection
+	var missing wire.MissingGrant
 	switch {
 	case errors.As(err, &rejected):
 		return l.failure(operation, ErrInvalid, err)
 	case errors.As(err, &missing):
 		return l.explainMissingGrant(ctx, operation, missing)
-	case operation == committing && !errors.Is(err, errNotSent):
+	case operation == committing && transport.OutcomeOf(err) != transport.NotSent:
 		return l.failure(operation, errMaybeApplied, fmt.Errorf(
 			"%w; to find out, release the lock, acquire it again, and read", err))
 	default:
@@ -134,7 +137,7 @@ func (l leases) explain(ctx context.Context, operation string, err error) error 
 }
 
 // explainMissingGrant asks the lock's own server, whose answer also ends a lease that is lost.
-func (l leases) explainMissingGrant(ctx context.Context, operation string, missing missingGrant) error {
+func (l leases) explainMissingGrant(ctx context.Context, operation string, missing wire.MissingGrant) error {
 	err := lossFirst(concurrently(len(l), func(i int) error { return l[i].Extend(ctx, l[i].lock.options.TTL) }))
 	if refused := l.refusal(); refused != nil {
 		return refused
@@ -143,7 +146,7 @@ func (l leases) explainMissingGrant(ctx context.Context, operation string, missi
 	case err != nil:
 		return l.failure(operation, ErrUnavailable, fmt.Errorf(
 			"the data's server does not have the grant, and the lock's server has not answered: %v", err))
-	case missing.knowsLock:
+	case missing.KnowsLock:
 		return l.failure(operation, errNoAnswer, errors.New(
 			"the lock is held, but the Redis client reaches a server without this grant, such as a replica "+
 				"or a former primary; retry when it reaches the primary"))

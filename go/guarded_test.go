@@ -2,7 +2,6 @@ package tenure
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // shop has a stock of 10 in the slot of the world's lock, and the user's own client for it.
@@ -38,7 +39,7 @@ func (w *world) shopWith(options redis.UniversalOptions) shop {
 	s.rdb = redis.NewUniversalClient(&options)
 	w.Cleanup(func() { s.rdb.Close() })
 	w.ok(w.admin.Set(w.Context(), s.stock, 10, time.Hour).Err())
-	w.ok(w.admin.ScriptLoad(w.Context(), guardedScript.text).Err())
+	w.ok(w.admin.ScriptLoad(w.Context(), wire.GuardedScript.Text).Err())
 	return s
 }
 
@@ -98,7 +99,7 @@ func TestAHolderReadsAndCommits(t *testing.T) {
 		stored, err := guard.Read(ctx, s.rdb, "LRANGE", []byte(sales), 0, -1).StringSlice()
 		w.ok(err)
 		w.check(strings.Join(stored, " ") == "\xff\x00 4611686018427387905", "the list has %q", stored)
-		w.check(s.count(guardedScript) == 4, "four calls took %d requests", s.count(guardedScript))
+		w.check(s.count(wire.GuardedScript) == 4, "four calls took %d requests", s.count(wire.GuardedScript))
 		w.check(!strings.Contains(fmt.Sprint(s.commands()), guard.release.token), "the lock token was sent")
 	})
 }
@@ -146,7 +147,7 @@ func TestALossBeforeTheCommitLeavesIsARefusal(t *testing.T) {
 func TestACommitThatALossCutsOffIsUnknown(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		s.set(first(guardedScript, func(command) verdict {
+		s.set(first(wire.GuardedScript, func(command) verdict {
 			w.suspended.Add(int64(ttl))
 			w.fails(guard.Err(), ErrLost)
 			return loseReply
@@ -161,13 +162,13 @@ func TestACommitThatALossCutsOffIsUnknown(t *testing.T) {
 func TestARepeatedCommitIsAppliedOnce(t *testing.T) {
 	everywhere(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		s.set(first(guardedScript, always(loseReply)))
+		s.set(first(wire.GuardedScript, always(loseReply)))
 		w.ok(s.sell(w.Context(), guard))
 		s.has(9)
 
 		// The lease ends between the two copies.
-		s.set(each(guardedScript, func(command) verdict {
-			if s.count(guardedScript) == 3 {
+		s.set(each(wire.GuardedScript, func(command) verdict {
+			if s.count(wire.GuardedScript) == 3 {
 				return loseReply
 			}
 			w.expire(w.key)
@@ -175,14 +176,14 @@ func TestARepeatedCommitIsAppliedOnce(t *testing.T) {
 		}))
 		w.ok(s.sell(w.Context(), guard))
 		s.has(8)
-		w.check(s.count(guardedScript) == 4, "go-redis has sent %d copies", s.count(guardedScript))
+		w.check(s.count(wire.GuardedScript) == 4, "go-redis has sent %d copies", s.count(wire.GuardedScript))
 	})
 }
 
 func TestACommitWithoutAnyReplyIsUnknown(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		s.set(each(guardedScript, always(loseReply)))
+		s.set(each(wire.GuardedScript, always(loseReply)))
 		err := s.sell(w.Context(), guard)
 		w.fails(err, ErrUnavailable)
 		w.mentions(err, "may have been applied")
@@ -193,8 +194,8 @@ func TestACommitWithoutAnyReplyIsUnknown(t *testing.T) {
 func TestACommitThatOutlastsItsReceiptIsUnknown(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		s.set(first(guardedScript, func(command) verdict {
-			w.suspended.Add(int64(receiptTTL))
+		s.set(first(wire.GuardedScript, func(command) verdict {
+			w.suspended.Add(int64(wire.ReceiptTTL))
 			w.expire(w.key)
 			return pass
 		}))
@@ -262,7 +263,7 @@ func TestAFailingCommandIsNamed(t *testing.T) {
 func TestTheScriptIsSentWhenItsHashFails(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)
-		w.pretend(answering("evalsha "+guardedScript.hash, refusal("NOSCRIPT No matching script")))
+		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal("NOSCRIPT No matching script")))
 		w.ok(s.sell(w.Context(), guard))
 		s.has(9)
 		w.pretend(nil)
@@ -275,9 +276,9 @@ func TestAFormerPrimaryIsAnOutage(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, u := w.shop(), w.user()
 		guard := w.hold(u.lock)
-		w.pretend(answering("evalsha "+guardedScript.hash, refusal("NOTHELD this server does not have the grant")))
+		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal("NOTHELD this server does not have the grant")))
 		s.rejects(guard, "former primary", ErrUnavailable)
-		u.set(each(renewScript, silence))
+		u.set(each(wire.RenewScript, silence))
 		s.rejects(guard, "the lock's server has not answered", ErrUnavailable)
 		w.ok(guard.Err())
 	})
@@ -297,14 +298,14 @@ func TestAnotherSlotIsInvalid(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		s, u := w.shop(), w.user()
 		far := w.key + ":far"
-		for keySlot(far) == keySlot(w.key) {
+		for wire.KeySlot(far) == wire.KeySlot(w.key) {
 			far += "+"
 		}
 		set, err := u.LockAll([]string{w.key, far}, Options{TTL: ttl}).TryAcquire(w.Context())
 		w.ok(err)
 		s.rejects(set.Guard(far), "different slots", ErrInvalid)
 		s.rejects(set, "different slots", ErrInvalid)
-		w.check(s.count(guardedScript) == 0, "it has sent the script")
+		w.check(s.count(wire.GuardedScript) == 0, "it has sent the script")
 	})
 }
 
@@ -324,9 +325,9 @@ func TestOneServerNeedsNoHashTag(t *testing.T) {
 
 func TestAPossibleProxyNeedsAHashTag(t *testing.T) {
 	for reason, disguise := range map[string]func(*world, user){
-		"CLIENT TRACKING": func(w *world, _ user) { w.pretend(answering("client tracking", refusal("ERR unknown command"))) },
+		"CLIENT TRACKING": func(w *world, _ user) { w.pretend(answering("client tracking", wire.Refusal("ERR unknown command"))) },
 		"standalone":      func(w *world, _ user) { w.pretend(answering("hello 2", []any{"mode", "proxy"})) },
-		"batches":         func(_ *world, u user) { WithoutBatches()(u.Client) },
+		"batches":         func(_ *world, u user) { u.apply(WithoutBatches()) },
 	} {
 		onOneServer(t, func(w *world) {
 			s, u := w.shop(), w.user()
@@ -428,12 +429,4 @@ func TestCommandsThatCannotBeGuardedChangeNothing(t *testing.T) {
 		}
 		s.has(10)
 	})
-}
-
-func TestACommandThatWasGivenUpCannotBeWrittenLater(t *testing.T) {
-	var given gate
-	isShut := given.shut()
-	if _, err := given.MarshalBinary(); !isShut || !errors.Is(err, errLeft) {
-		t.Fatalf("shut: %v, then the error %v", isShut, err)
-	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // subscribed returns a user whose next wait at the held lock needs only one request.
@@ -38,7 +40,7 @@ func TestAHandOverIsConfirmedOnlyWhereItMustBe(t *testing.T) {
 				if c.isReader {
 					u.lock = u.lock.Reader()
 				}
-				s, _ := u.lock.choose(acquireScript, shareAcquireScript)
+				s := wire.Acquire{Keys: u.lock.keys()}.Script()
 				waiter := w.wait(w.Context(), u.lock)
 				before := u.count(s)
 				time.Sleep(c.wait)
@@ -61,7 +63,7 @@ func TestOnlyTheFirstRequestProvesAHandOver(t *testing.T) {
 				number := w.hold(w.user().lock).FencingToken()
 				u := w.subscribed(Options{TTL: ttl})
 				if name == "lost reply" {
-					u.set(first(acquireScript, always(loseReply)))
+					u.set(first(wire.AcquireScript, always(loseReply)))
 				}
 				waiter := w.wait(w.Context(), u.lock)
 				time.Sleep(2 * shortPoll)
@@ -87,7 +89,7 @@ func TestAHandOverOutlastsALostRenewal(t *testing.T) {
 		guard := w.hold(w.user().lock)
 		u := w.subscribed(Options{TTL: ttl})
 		waiter := w.wait(w.Context(), u.lock)
-		u.set(first(renewScript, silence))
+		u.set(first(wire.RenewScript, silence))
 		w.ok(guard.Release(w.Context()))
 		next := w.granted(waiter, 0)
 		time.Sleep(2 * grantTTL)

@@ -8,23 +8,27 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // together makes the requests of all tasks wait for the only connection, and so share a pipeline.
-func (w *world) together(u user, count int, task func(int)) {
+func (w *world) together(u user, count int, work func(int)) {
 	gate := make(chan struct{})
-	u.set(first(acquireScript, func(command) verdict {
+	u.set(first(wire.AcquireScript, func(command) verdict {
 		<-gate
 		return pass
 	}))
 	w.wait(w.Context(), u.Lock(w.key+randomHex(8), Options{TTL: ttl}))
-	var tasks group
+	var tasks task.Group
 	for i := range count {
-		tasks.start(func() { task(i) })
+		tasks.Start(func() { work(i) })
 	}
 	awaitIdle()
 	close(gate)
-	tasks.shutAndWait()
+	tasks.ShutAndWait()
 }
 
 func (w *world) userWithConnections(count int) user {
@@ -38,11 +42,11 @@ func (w *world) numbered(u user, i int) *Lock {
 }
 
 func TestStuckAttemptsDelayNoRenewalAndNoRelease(t *testing.T) {
-	for limit, wanted := range map[int]int{0: maxPipelines + 1, 3: 2} {
+	for limit, wanted := range map[int]int{0: transport.MaxPipelines + 1, 3: 2} {
 		onOneServer(t, func(w *world) {
 			u := w.userWithConnections(limit)
 			guard := w.hold(u.lock)
-			u.set(each(acquireScript, silence))
+			u.set(each(wire.AcquireScript, silence))
 			for i := range 50 {
 				w.wait(w.Context(), w.numbered(u, i))
 			}
@@ -58,7 +62,7 @@ func TestStuckAttemptsDelayNoRenewalAndNoRelease(t *testing.T) {
 func TestAQueuedAttemptWhoseCallerHasLeftIsNeverSent(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.userWithConnections(1)
-		u.set(first(acquireScript, func(command) verdict {
+		u.set(first(wire.AcquireScript, func(command) verdict {
 			time.Sleep(time.Second)
 			return pass
 		}))
@@ -106,23 +110,23 @@ func TestBatchesNeedASingleServerOnEachConnection(t *testing.T) {
 		batches := func(u user) bool {
 			u.cut()
 			w.ok(w.hold(u.lock).Release(w.Context()))
-			before := u.count(acquireBatchScript)
+			before := u.count(wire.AcquireBatchScript)
 			errs := make([]error, 5)
 			w.together(u, 5, func(i int) { _, errs[i] = u.Lock(w.key+randomHex(6), Options{}).TryAcquire(w.Context()) })
 			w.ok(errors.Join(errs...))
-			return u.count(acquireBatchScript) > before
+			return u.count(wire.AcquireBatchScript) > before
 		}
 		u := w.userWithConnections(1)
 		for _, lacking := range []string{"client tracking", "hello"} {
 			w.check(batches(u), "a single server gets no batch")
-			w.pretend(answering(lacking, refusal("ERR unsupported command")))
+			w.pretend(answering(lacking, wire.Refusal("ERR unsupported command")))
 			w.check(!batches(u), "a server without %s gets a batch", lacking)
 			w.pretend(nil)
 		}
-		w.pretend(answering("evalsha "+acquireBatchScript.hash, refusal("CROSSSLOT")))
+		w.pretend(answering("evalsha "+wire.AcquireBatchScript.Hash, wire.Refusal("CROSSSLOT")))
 		w.check(batches(u), "no batch was refused")
 		u = w.userWithConnections(1)
-		WithoutBatches()(u.Client)
+		u.apply(WithoutBatches())
 		w.check(!batches(u), "the option has no effect")
 	})
 }
@@ -142,11 +146,11 @@ func TestATryAndAReleaseOutlastClosedIdleConnections(t *testing.T) {
 func TestOneSilentConnectionDiscardsAllIdleOnes(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
-		u.set(each(acquireScript, func(command) verdict {
+		u.set(each(wire.AcquireScript, func(command) verdict {
 			time.Sleep(time.Millisecond)
 			return pass
 		}))
-		for i := range maxPipelines {
+		for i := range transport.MaxPipelines {
 			w.wait(w.Context(), w.numbered(u, i))
 		}
 		guard := w.hold(u.lock)
@@ -166,7 +170,7 @@ func TestTheFirstCopyOfARepeatedTryTakesNothingAfterTheRelease(t *testing.T) {
 		u := w.user()
 		w.ok(w.hold(u.lock).Release(w.Context()))
 		arrival := w.deadline(10 * time.Second)
-		u.set(first(acquireScript, func(command) verdict {
+		u.set(first(wire.AcquireScript, func(command) verdict {
 			<-arrival.Done()
 			return pass
 		}))
@@ -182,7 +186,7 @@ func TestARequestIsRepeatedOnANewConnectionAfterReadOnly(t *testing.T) {
 		guard := w.hold(u.lock)
 		var once sync.Once
 		w.pretend(func(string, command) (reply any) {
-			once.Do(func() { reply = refusal("READONLY You can't write against a read only replica.") })
+			once.Do(func() { reply = wire.Refusal("READONLY You can't write against a read only replica.") })
 			return reply
 		})
 		w.ok(guard.Release(w.Context()))
@@ -213,7 +217,7 @@ func TestRefusedFeaturesAreTriedAgain(t *testing.T) {
 		time.Sleep(time.Second)
 		w.ok(guard.Release(w.Context()))
 		guard = w.granted(waiter, 0)
-		time.Sleep(refusedPause)
+		time.Sleep(transport.RefusedPause)
 		texts := u.countNamed("eval")
 		w.ok(guard.Release(w.Context()))
 		w.check(u.countNamed("eval") == texts, "it still sends whole scripts")
@@ -227,7 +231,7 @@ func TestOnlyWhatTheReplicasHaveCounts(t *testing.T) {
 			return answering("wait 2", fmt.Sprint(acknowledged.Load()))(address, c)
 		})
 		u := w.user()
-		WithReplicas(2)(u.Client)
+		u.apply(WithReplicas(2))
 		_, err := u.lock.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
 		w.mentions(err, "0 of 2 replicas")

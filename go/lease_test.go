@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // lossAfter waits for the end of the guard's context, and returns how long that took.
@@ -22,13 +24,13 @@ func (w *world) lossAfter(guard *Guard) time.Duration {
 func TestRenewalsKeepTheLockAndItsFencingToken(t *testing.T) {
 	everywhere(t, func(w *world) {
 		guard := w.hold(w.user().lock)
-		fence := derivedKey(w.key, "fence")
+		fence := wire.FenceKey(w.key)
 		w.ok(w.admin.PExpire(w.Context(), w.key, ttl/3).Err())
 		w.ok(w.admin.PExpire(w.Context(), fence, ttl/3).Err())
 		time.Sleep(3 * ttl)
 		w.ok(guard.Err())
 		w.check(w.admin.PTTL(w.Context(), w.key).Val() > ttl/2, "the key was not renewed")
-		w.check(w.admin.PTTL(w.Context(), fence).Val() > fenceRetention, "the fence key was not renewed")
+		w.check(w.admin.PTTL(w.Context(), fence).Val() > wire.FenceRetention, "the fence key was not renewed")
 	})
 }
 
@@ -51,14 +53,14 @@ func TestALeaseCountsFromBeforeItsRequest(t *testing.T) {
 		time.Sleep(1900 * time.Millisecond)
 		return pass
 	}
-	for name, s := range map[string]script{"grant": acquireScript, "renewal": renewScript} {
+	for name, s := range map[string]*wire.Script{"grant": wire.AcquireScript, "renewal": wire.RenewScript} {
 		t.Run(name, func(t *testing.T) {
 			onOneServer(t, func(w *world) {
 				u := w.user()
 				sent := make(chan time.Time, 1)
 				u.set(first(s, func(c command) verdict {
 					sent <- time.Now()
-					u.set(each(renewScript, silence))
+					u.set(each(wire.RenewScript, silence))
 					return slow(c)
 				}))
 				w.lossAfter(w.hold(u.lock))
@@ -107,7 +109,7 @@ func TestAHolderLeavesTheKeyOfItsSuccessorAlone(t *testing.T) {
 		w.ok(w.admin.Set(w.Context(), w.key, "more", ttl).Err())
 
 		w.fails(releasing.Release(w.Context()), ErrLost)
-		w.check(u.count(releaseScript) == 1, "%d releases were sent", u.count(releaseScript))
+		w.check(u.count(wire.ReleaseScript) == 1, "%d releases were sent", u.count(wire.ReleaseScript))
 		w.check(w.lossAfter(renewing) <= ttl/3, "the first renewal has not noticed")
 		w.fails(renewing.Release(w.Context()), ErrLost)
 		awaitIdle()
@@ -121,9 +123,9 @@ func TestMaxHoldEndsTheLeaseAndLeavesTheKeyUntilTheRelease(t *testing.T) {
 		guard := w.hold(u.lock)
 		w.check(w.lossAfter(guard) == 2*ttl, "the lease has not ended at MaxHold")
 		w.mentions(guard.Err(), "MaxHold")
-		renewals := u.count(renewScript)
+		renewals := u.count(wire.RenewScript)
 		time.Sleep(ttl / 2)
-		w.check(u.count(renewScript) == renewals, "the renewals go on")
+		w.check(u.count(wire.RenewScript) == renewals, "the renewals go on")
 		w.check(w.value() != "", "the work had no time to stop")
 		w.fails(guard.Release(w.Context()), ErrLost)
 		w.isFree()

@@ -3,6 +3,8 @@ package tenure
 import (
 	"errors"
 	"fmt"
+
+	"example.com/tenure/internal/wire"
 )
 
 // leases are the guards that protect a read, a commit or a transaction, in the order of their keys.
@@ -33,10 +35,10 @@ func (l leases) failure(operation string, kind, cause error) error {
 	return l[0].lock.failure(operation, kind, cause)
 }
 
-func (l leases) grants() []grantID {
-	grants := make([]grantID, len(l))
+func (l leases) grants() []wire.GrantID {
+	grants := make([]wire.GrantID, len(l))
 	for i, g := range l {
-		grants[i] = newGrantID(g.lock.key, g.release.token, g.fencingToken)
+		grants[i] = wire.NewGrantID(g.lock.key, g.release.token, g.fencingToken)
 	}
 	return grants
 }

@@ -8,25 +8,25 @@ import (
 	"time"
 )
 
-// crowds has the callers of one client.
-type crowds struct {
-	// mu also guards each crowd, with its callers and entries.
+// localQueues has the callers of one client.
+type localQueues struct {
+	// mu also guards each local queue, with its callers and entries.
 	mu     sync.Mutex
-	byLock map[Lock]*crowd
+	byLock map[Lock]*localQueue
 }
 
-// crowd has the callers of one client that want the same key, in the same mode, with the same options.
+// localQueue has the callers of one client that want the same key, in the same mode, with the same options.
 //
 // Its entries wait in the server's queue, and each grant goes to the oldest caller. Normally the nth
 // entry comes and goes with the nth caller, which keeps the arrival order across clients. That fails
 // under overload: each caller that gives up costs two scripts, and the head of the queue is always
-// about to leave. The crowd then keeps only a few entries, which outlive the callers.
+// about to leave. The local queue then keeps only a few entries, which outlive the callers.
 //
 // No lease depends on its times, so they are on Go's clock, which needs no system call.
-type crowd struct {
-	*crowds
+type localQueue struct {
+	*localQueues
 	lock *Lock
-	// users counts the calls, entries and timers that keep the crowd in byLock.
+	// users counts the calls, entries and timers that keep the local queue in byLock.
 	users int
 
 	// Both are in arrival order.
@@ -68,67 +68,67 @@ type caller struct {
 	entry *entry
 }
 
-// enter returns the crowd of this lock. The caller must leave it.
-func (all *crowds) enter(l *Lock) *crowd {
+// enter returns the local queue of this lock. The caller must leave it.
+func (all *localQueues) enter(l *Lock) *localQueue {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	c := all.byLock[*l]
-	if c == nil {
-		c = &crowd{crowds: all, lock: l, window: make(chan struct{}, crowdWindow)}
-		all.byLock[*l] = c
+	q := all.byLock[*l]
+	if q == nil {
+		q = &localQueue{localQueues: all, lock: l, window: make(chan struct{}, queueWindow)}
+		all.byLock[*l] = q
 	}
-	c.users++
-	return c
+	q.users++
+	return q
 }
 
-func (c *crowd) leave() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.users == 1 && c.isOverloaded() && c.latest != nil {
+func (q *localQueue) leave() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.users == 1 && q.isOverloaded() && q.latest != nil {
 		// Callers that give up together often come back together.
-		c.latest = nil
-		time.AfterFunc(minOverload/2, c.leave)
+		q.latest = nil
+		time.AfterFunc(minOverload/2, q.leave)
 		return
 	}
-	c.users--
-	if c.users == 0 {
-		delete(c.byLock, *c.lock)
+	q.users--
+	if q.users == 0 {
+		delete(q.byLock, *q.lock)
 	}
 }
 
 // turnAway is the error of a caller whose context has ended before the call.
-func (c *crowd) turnAway(ctx context.Context) error {
-	c.mu.Lock()
-	isOverloaded := c.isOverloaded()
-	c.mu.Unlock()
+func (q *localQueue) turnAway(ctx context.Context) error {
+	q.mu.Lock()
+	isOverloaded := q.isOverloaded()
+	q.mu.Unlock()
 	if isOverloaded {
 		// It may have spent its time waiting for a processor.
-		return c.lock.interrupted(ctx, c.evidence(ctx))
+		return q.lock.interrupted(ctx, q.evidence(ctx))
 	}
-	return c.lock.unknown(endOf(ctx))
+	return q.lock.unknown(endOf(ctx))
 }
 
 // try makes one attempt, unless a like attempt that began after this call has failed meanwhile.
-func (c *crowd) try(ctx context.Context) (*grant, error) {
-	l := c.lock
+func (q *localQueue) try(ctx context.Context) (*grant, error) {
+	l := q.lock
 	l.client.pending.await(ctx, l)
-	c.mu.Lock()
-	arrival := c.triesBegun
-	c.mu.Unlock()
+	q.mu.Lock()
+	arrival := q.triesBegun
+	q.mu.Unlock()
 	a := &acquisition{lock: l}
-	if !a.takeSlot(ctx, c.window) {
-		return nil, l.interrupted(ctx, c.evidence(ctx))
+	if !a.takeSlot(ctx, q.window) {
+		return nil, l.interrupted(ctx, q.evidence(ctx))
 	}
-	defer func() { <-c.window }()
+	defer func() { <-q.window }()
 
-	c.mu.Lock()
-	if c.lastRefused > arrival {
-		defer c.mu.Unlock()
-		return nil, c.lastRefusal
+	q.mu.Lock()
+	if q.lastRefused > arrival {
+		defer q.mu.Unlock()
+		return nil, q.lastRefusal
 	}
-	c.triesBegun++
-	number := c.triesBegun
-	c.mu.Unlock()
+	q.triesBegun++
+	number := q.triesBegun
+	q.mu.Unlock()
 
 	a.token = l.newToken()
 	granted, isSettled := a.run(ctx)
@@ -137,41 +137,41 @@ func (c *crowd) try(ctx context.Context) (*grant, error) {
 	}
 	isAnswered := a.undo(ctx, undoPatience)
 	if !isSettled && (isAnswered || !a.mayRemain) {
-		return nil, l.interrupted(ctx, c.evidence(ctx))
+		return nil, l.interrupted(ctx, q.evidence(ctx))
 	}
 	if !isSettled {
 		return nil, l.interrupted(ctx, a.last)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.observe(a.last)
-	if number > c.lastRefused {
-		c.lastRefused = number
-		c.lastRefusal = a.last
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.observe(a.last)
+	if number > q.lastRefused {
+		q.lastRefused = number
+		q.lastRefusal = a.last
 	}
 	return nil, a.last
 }
 
 // wait returns a grant of one of the entries, or why none has come.
-func (c *crowd) wait(ctx context.Context) (*grant, error) {
+func (q *localQueue) wait(ctx context.Context) (*grant, error) {
 	me := &caller{ctx: ctx, began: time.Now(), dismissed: make(chan struct{})}
-	c.mu.Lock()
-	me.keepsPlace = !c.isOverloaded()
-	me.element = c.callers.PushBack(me)
-	c.adjust(me)
-	c.mu.Unlock()
+	q.mu.Lock()
+	me.keepsPlace = !q.isOverloaded()
+	me.element = q.callers.PushBack(me)
+	q.adjust(me)
+	q.mu.Unlock()
 
 	select {
 	case <-me.dismissed:
 	case <-ctx.Done():
-	case <-c.lock.client.closing.Done():
+	case <-q.lock.client.closing.Done():
 	}
-	c.mu.Lock()
+	q.mu.Lock()
 	if me.element != nil {
-		c.giveUp(me)
-		c.adjust(nil)
+		q.giveUp(me)
+		q.adjust(nil)
 	}
-	c.mu.Unlock()
+	q.mu.Unlock()
 	if me.grant != nil {
 		return me.grant, nil
 	}
@@ -182,128 +182,128 @@ func (c *crowd) wait(ctx context.Context) (*grant, error) {
 			return nil, e.last
 		}
 		if e.last != nil {
-			return nil, c.lock.interrupted(ctx, e.last)
+			return nil, q.lock.interrupted(ctx, e.last)
 		}
 	}
-	return nil, c.lock.interrupted(ctx, c.evidence(ctx))
+	return nil, q.lock.interrupted(ctx, q.evidence(ctx))
 }
 
 // evidence returns why a caller had no lock when its context ended, or nil if that is unknown. If the
-// crowd has not seen the lock recently, one entry asks for all such callers.
-func (c *crowd) evidence(ctx context.Context) error {
+// local queue has not seen the lock recently, one entry asks for all such callers.
+func (q *localQueue) evidence(ctx context.Context) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
 		// Thousands of goroutines with one deadline take a while to wake.
 		at = deadline
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.entries) > 0 && at.Sub(c.latestAt) >= recent {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.entries) > 0 && at.Sub(q.latestAt) >= recent {
 		// An older entry may be the successor watch, and a newer one may be withdrawn soon.
-		c.entries[min(len(c.entries), sharedEntries)-1].hurry()
+		q.entries[min(len(q.entries), sharedEntries)-1].hurry()
 	}
-	if !c.knows(at) && len(c.entries)+c.leaving > 0 && c.lock.client.closing.Err() == nil {
-		if c.news == nil {
-			c.news = make(chan struct{})
+	if !q.knows(at) && len(q.entries)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
+		if q.news == nil {
+			q.news = make(chan struct{})
 		}
-		news := c.news
-		patience := c.patience()
-		c.mu.Unlock()
-		awaitServer(c.lock.client, news, patience)
-		c.mu.Lock()
+		news := q.news
+		patience := q.patience()
+		q.mu.Unlock()
+		awaitServer(q.lock.client, news, patience)
+		q.mu.Lock()
 	}
-	if !c.knows(at) {
+	if !q.knows(at) {
 		return nil
 	}
-	return c.latest
+	return q.latest
 }
 
-// The methods below need c.mu.
+// The methods below need q.mu.
 
 // knows reports whether latest applies at this time. An outage lasts until an attempt is answered.
-func (c *crowd) knows(at time.Time) bool {
-	return c.latest != nil && (at.Sub(c.latestAt) < recent || errors.Is(c.latest, ErrUnavailable))
+func (q *localQueue) knows(at time.Time) bool {
+	return q.latest != nil && (at.Sub(q.latestAt) < recent || errors.Is(q.latest, ErrUnavailable))
 }
 
-func (c *crowd) observe(err error) {
-	if errors.Is(err, ErrUnavailable) && errors.Is(c.latest, ErrBusy) && time.Since(c.latestAt) < recent {
+func (q *localQueue) observe(err error) {
+	if errors.Is(err, ErrUnavailable) && errors.Is(q.latest, ErrBusy) && time.Since(q.latestAt) < recent {
 		// One failed connection is no outage while the others answer.
 		return
 	}
-	c.latest = err
-	c.latestAt = time.Now()
-	c.spreadNews()
+	q.latest = err
+	q.latestAt = time.Now()
+	q.spreadNews()
 }
 
-func (c *crowd) spreadNews() {
-	if c.news != nil {
-		close(c.news)
-		c.news = nil
+func (q *localQueue) spreadNews() {
+	if q.news != nil {
+		close(q.news)
+		q.news = nil
 	}
 }
 
-// patience is longer in a crowd, whose goroutines keep the process from reading replies.
-func (c *crowd) patience() time.Duration {
-	if c.isOverloaded() || c.callers.Len() >= overload {
+// patience is longer with many callers, whose goroutines keep the process from reading replies.
+func (q *localQueue) patience() time.Duration {
+	if q.isOverloaded() || q.callers.Len() >= overload {
 		return maxLimit / 2
 	}
 	return undoPatience
 }
 
-func (c *crowd) isOverloaded() bool { return time.Until(c.overloadedUntil) > 0 }
+func (q *localQueue) isOverloaded() bool { return time.Until(q.overloadedUntil) > 0 }
 
-func (c *crowd) dismiss(who *caller) {
-	c.callers.Remove(who.element)
+func (q *localQueue) dismiss(who *caller) {
+	q.callers.Remove(who.element)
 	who.element = nil
 	close(who.dismissed)
 }
 
 // giveUp dismisses a caller whose wait has ended. Without overload, its entry leaves too.
-func (c *crowd) giveUp(who *caller) {
-	if c.callers.Len() > sharedEntries {
-		c.pressure = min(c.pressure+1, 2*overload)
-		if c.pressure >= overload {
+func (q *localQueue) giveUp(who *caller) {
+	if q.callers.Len() > sharedEntries {
+		q.pressure = min(q.pressure+1, 2*overload)
+		if q.pressure >= overload {
 			// Callers that came together give up together, one wait later.
-			span := max(2*time.Since(who.began), minOverload, time.Until(c.overloadedUntil))
-			c.overloadedUntil = time.Now().Add(span)
+			span := max(2*time.Since(who.began), minOverload, time.Until(q.overloadedUntil))
+			q.overloadedUntil = time.Now().Add(span)
 		}
 	}
-	if !c.isOverloaded() {
-		who.entry = c.entryOf(who)
+	if !q.isOverloaded() {
+		who.entry = q.entryOf(who)
 	}
 	if who.entry != nil {
-		c.withdraw(who.entry)
+		q.withdraw(who.entry)
 	}
-	c.dismiss(who)
+	q.dismiss(who)
 }
 
 // oldest returns the first caller that still waits, or nil.
-func (c *crowd) oldest() *caller {
-	for c.callers.Len() > 0 {
-		first := c.nth(0)
-		if first.ctx.Err() == nil && c.lock.client.closing.Err() == nil {
+func (q *localQueue) oldest() *caller {
+	for q.callers.Len() > 0 {
+		first := q.nth(0)
+		if first.ctx.Err() == nil && q.lock.client.closing.Err() == nil {
 			return first
 		}
-		c.giveUp(first)
+		q.giveUp(first)
 	}
 	return nil
 }
 
 // nth returns the last caller if there are too few. There must be one.
-func (c *crowd) nth(n int) *caller {
-	if n >= c.callers.Len()-1 {
-		return c.callers.Back().Value.(*caller)
+func (q *localQueue) nth(n int) *caller {
+	if n >= q.callers.Len()-1 {
+		return q.callers.Back().Value.(*caller)
 	}
-	element := c.callers.Front()
+	element := q.callers.Front()
 	for range n {
 		element = element.Next()
 	}
 	return element.Value.(*caller)
 }
 
-func (c *crowd) entryOf(who *caller) *entry {
-	element := c.callers.Front()
-	for _, e := range c.entries {
+func (q *localQueue) entryOf(who *caller) *entry {
+	element := q.callers.Front()
+	for _, e := range q.entries {
 		if element == who.element {
 			return e
 		}
@@ -319,6 +319,6 @@ const (
 	minOverload = time.Second
 	// recent is about as old as what a waiter knows that polls.
 	recent = 250 * time.Millisecond
-	// crowdWindow is small, since the holder's release waits for these attempts at the server.
-	crowdWindow = 32
+	// queueWindow is small, since the holder's release waits for these attempts at the server.
+	queueWindow = 32
 )

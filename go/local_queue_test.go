@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // together runs so many goroutines, and returns when all have ended.
@@ -33,7 +35,7 @@ func (w *world) waitAll(ctx context.Context, lock *Lock, count int) []<-chan out
 	return waiters
 }
 
-// overload lets a crowd give up at a held lock.
+// overload lets many callers give up at a held lock.
 func (w *world) overload(lock *Lock) {
 	ctx, cancel := context.WithCancel(w.Context())
 	waiters := w.waitAll(ctx, lock, 4*overload)
@@ -81,7 +83,7 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 				sent := int64(len(u.commands()))
 				w.check(holds[i].Load() > total/4, "a client got %d of %d holds", holds[i].Load(), total)
 				w.check(sent < refusals.Load()/10, "%d commands for %d refusals", sent, refusals.Load())
-				w.check(len(u.crowds.byLock)+len(u.pending.byKey) == 0, "the client remembers the sale")
+				w.check(len(u.queues.byLock)+len(u.pending.byKey) == 0, "the client remembers the sale")
 			}
 			w.check(len(goroutinesIn("(*entry).serve")) == 0, "goroutines remain")
 		})
@@ -155,7 +157,7 @@ func TestOneFailedAttemptIsNoOutageForACrowd(t *testing.T) {
 		w.wait(w.Context(), u.lock)
 		w.overload(u.lock)
 		waiter := w.wait(w.deadline(recent/2), u.lock)
-		u.set(each(acquireScript, always(loseReply)))
+		u.set(each(wire.AcquireScript, always(loseReply)))
 		_, err := u.lock.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
 		w.fails((<-waiter).err, ErrBusy, context.DeadlineExceeded)
@@ -184,14 +186,14 @@ func TestACrowdOfTriesSharesOnlyLaterRefusals(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return pass
 		})
-		// This keeps the crowd, and so its last refusal.
-		defer u.crowds.enter(u.lock).leave()
+		// This keeps the local queue, and so its last refusal.
+		defer u.queues.enter(u.lock).leave()
 		together(2000, func(int) {
 			_, err := u.lock.TryAcquire(w.Context())
 			w.fails(err, ErrBusy)
 		})
 		tokens := strings.Count(fmt.Sprint(u.commands()), "@"+defaultLabel())
-		w.check(tokens > 0 && tokens <= 4*crowdWindow, "%d attempts were sent", tokens)
+		w.check(tokens > 0 && tokens <= 4*queueWindow, "%d attempts were sent", tokens)
 		w.ok(guard.Release(w.Context()))
 		w.hold(u.lock)
 	})
@@ -203,13 +205,13 @@ func TestRenewalsReleasesAndHandOversPassABacklogOfAttempts(t *testing.T) {
 		guard := w.hold(u.lock)
 		waiter := w.wait(w.Context(), u.lock)
 		for range windowSize {
-			u.window <- struct{}{}
+			u.flow.window <- struct{}{}
 		}
-		before := u.count(acquireScript)
+		before := u.count(wire.AcquireScript)
 		_, err := u.lock.TryAcquire(w.deadline(recent / 2))
 		w.fails(err, ErrBusy, context.DeadlineExceeded)
 		time.Sleep(2 * ttl)
-		w.check(u.count(acquireScript) == before, "a try or a poll has passed the backlog")
+		w.check(u.count(wire.AcquireScript) == before, "a try or a poll has passed the backlog")
 		w.ok(guard.Release(w.Context()))
 		w.granted(waiter, 0)
 	})
@@ -219,7 +221,7 @@ func TestATryDoesNotOvertakeTheUndoOfItsClient(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		u.set(first(releaseScript, func(command) verdict {
+		u.set(first(wire.ReleaseScript, func(command) verdict {
 			time.Sleep(2 * undoPatience)
 			return pass
 		}))
@@ -234,7 +236,7 @@ func TestNoAcquisitionBeginsWhileTooManyUndosFail(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		u.failedUndos.Store(maxFailedUndos - 1)
+		u.flow.failedUndos.Store(maxFailedUndos - 1)
 		waiter := w.wait(w.deadline(time.Second), u.lock)
 		u.setDown(true)
 		<-waiter
@@ -265,7 +267,7 @@ func TestARefusedReleaseIsRepeated(t *testing.T) {
 func TestDataWithoutATTLIsNotWaitedFor(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		lock := w.user().lock
-		for _, value := range []string{strings.Repeat("x", maxValueBytes), `{"stock":7}`} {
+		for _, value := range []string{strings.Repeat("x", wire.MaxValueBytes), `{"stock":7}`} {
 			w.ok(w.admin.Set(w.Context(), w.key, value, 0).Err())
 			for _, acquire := range []func(context.Context) (*Guard, error){
 				lock.Acquire, lock.TryAcquire, lock.Reader().Acquire,

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // Options are the settings of a lock. The zero value has the defaults.
@@ -51,8 +53,8 @@ func (c *Client) Lock(key string, options Options) *Lock {
 	return &Lock{
 		client:  c,
 		key:     key,
-		fence:   derivedKey(key, "fence"),
-		queue:   derivedKey(key, "queue"),
+		fence:   wire.FenceKey(key),
+		queue:   wire.QueueKey(key),
 		options: options,
 	}
 }
@@ -67,6 +69,18 @@ func (l *Lock) Acquire(ctx context.Context) (*Guard, error) { return l.acquire(c
 // TryAcquire makes one attempt. It returns [ErrBusy] if another client holds the lock or waits for it.
 func (l *Lock) TryAcquire(ctx context.Context) (*Guard, error) { return l.acquire(ctx, false) }
 
+func (l *Lock) keys() wire.Keys {
+	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}
+}
+
+// newToken returns a token with the label and the terms of this lock.
+func (l *Lock) newToken() string {
+	if l.isShare() {
+		return wire.NewShareToken(l.options.Label, l.share.permits, l.share.limit)
+	}
+	return wire.NewToken(l.options.Label)
+}
+
 // check returns what is wrong with the key or the options.
 func (l *Lock) check() error {
 	options := l.options
@@ -75,9 +89,9 @@ func (l *Lock) check() error {
 		return errors.New("the key is empty")
 	case len(l.key) > maxKeyBytes:
 		return fmt.Errorf("the key has %d bytes; the maximum is %d", len(l.key), maxKeyBytes)
-	case isReserved(l.key):
+	case wire.IsReserved(l.key):
 		return errors.New("tenure keeps its own data at such keys; use another one")
-	case l.client.isCluster && !hasHashTag(l.key) && strings.Contains(l.key, "}"):
+	case l.client.isCluster && !wire.HasHashTag(l.key) && strings.Contains(l.key, "}"):
 		return errors.New("in a cluster, a key with a } needs a hash tag, as in {order:7}:lock")
 	case options.MinHold < 0 || options.MinHold > maxSpan:
 		return fmt.Errorf("MinHold is %v; it must be from zero to ten years", options.MinHold)
@@ -85,8 +99,8 @@ func (l *Lock) check() error {
 		return fmt.Errorf("MaxHold is %v; it must be from zero to ten years", options.MaxHold)
 	case options.MaxHold > 0 && options.MinHold > options.MaxHold:
 		return fmt.Errorf("MinHold is %v; it must be at most MaxHold", options.MinHold)
-	case len(options.Label) > maxLabelBytes:
-		return fmt.Errorf("the label has %d bytes; the maximum is %d", len(options.Label), maxLabelBytes)
+	case len(options.Label) > wire.MaxLabelBytes:
+		return fmt.Errorf("the label has %d bytes; the maximum is %d", len(options.Label), wire.MaxLabelBytes)
 	}
 	if l.isShare() {
 		if err := l.share.check(options); err != nil {
@@ -124,7 +138,7 @@ var defaultLabel = sync.OnceValue(func() string {
 	// Without a name, the process id must do.
 	host, _ := os.Hostname()
 	pid := fmt.Sprintf("/%d", os.Getpid())
-	return host[:min(len(host), maxLabelBytes-len(pid))] + pid
+	return host[:min(len(host), wire.MaxLabelBytes-len(pid))] + pid
 })
 
 const (
@@ -134,6 +148,5 @@ const (
 	// maxSpan keeps every sum of times far from the end of a Duration.
 	maxSpan = 3650 * 24 * time.Hour
 
-	maxKeyBytes   = 64 * 1024
-	maxLabelBytes = 64
+	maxKeyBytes = 64 * 1024
 )

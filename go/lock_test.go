@@ -6,6 +6,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/wire"
 )
 
 func TestAHolderExcludesOthersUntilItReleases(t *testing.T) {
@@ -39,7 +42,7 @@ func TestWorkersNeverOverlap(t *testing.T) {
 				}
 				return guard.Extend(t.Context(), ttl)
 			}
-			var workers group
+			var workers task.Group
 			for range 3 {
 				client, err := Open(options())
 				if err != nil {
@@ -47,14 +50,14 @@ func TestWorkersNeverOverlap(t *testing.T) {
 				}
 				defer client.Close()
 				for range 30 {
-					workers.start(func() {
+					workers.Start(func() {
 						if err := client.Lock(key, Options{TTL: ttl}).Run(t.Context(), work); err != nil {
 							t.Error(err)
 						}
 					})
 				}
 			}
-			workers.shutAndWait()
+			workers.ShutAndWait()
 		})
 	}
 }
@@ -69,7 +72,7 @@ func TestOneLockAcquiredTwiceHasTwoLeases(t *testing.T) {
 		later := w.granted(waiter, 0)
 
 		w.ok(earlier.Release(w.Context()))
-		w.check(u.count(releaseScript) == 1, "a second Release was sent")
+		w.check(u.count(wire.ReleaseScript) == 1, "a second Release was sent")
 		w.ok(later.Release(w.Context()))
 	})
 }

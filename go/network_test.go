@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"example.com/tenure/internal/wire"
 )
 
 // verdict is what the network does with a command.
@@ -34,7 +36,7 @@ type fault func(command) verdict
 func silence(command) verdict { return swallow }
 
 // first gives the first call of the script to the fault, and lets all else pass.
-func first(s script, f fault) fault {
+func first(s *wire.Script, f fault) fault {
 	var isUsed bool
 	var mu sync.Mutex
 	return func(c command) verdict {
@@ -53,7 +55,7 @@ func always(v verdict) fault { return func(command) verdict { return v } }
 
 type command []string
 
-func (c command) calls(s script) bool { return len(c) > 1 && (c[1] == s.hash || c[1] == s.text) }
+func (c command) calls(s *wire.Script) bool { return len(c) > 1 && (c[1] == s.Hash || c[1] == s.Text) }
 
 // network has the connections of one client.
 type network struct {
@@ -107,7 +109,7 @@ func (n *network) commands() []command {
 	return slices.Clone(n.sent)
 }
 
-func (n *network) count(s script) int {
+func (n *network) count(s *wire.Script) int {
 	return len(slices.DeleteFunc(n.commands(), func(c command) bool { return !c.calls(s) }))
 }
 

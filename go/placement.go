@@ -9,6 +9,9 @@ import (
 	"slices"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // checkDataClient returns why a go-redis client cannot carry guarded calls.
@@ -27,21 +30,21 @@ func checkDataClient(rdb redis.UniversalClient) error {
 type misplaced struct{ first, other, why string }
 
 func (m misplaced) Error() string {
-	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, hashTagAdvice)
+	return fmt.Sprintf("%.200q and %.200q %s; %s", m.first, m.other, m.why, wire.HashTagAdvice)
 }
 
 // checkPlacement returns [misplaced] unless all keys are on one server. After any other error, that is
 // unknown.
 func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, keys []string) error {
 	first := keys[0]
-	other := slices.IndexFunc(keys, func(key string) bool { return hashedPart(key) != hashedPart(first) })
+	other := slices.IndexFunc(keys, func(key string) bool { return wire.HashedPart(key) != wire.HashedPart(first) })
 	if other < 0 {
 		return nil
 	}
 	// Such a client may also divide the slots among independent servers. With sentinels, it has one primary.
 	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
-	if c.isCluster || routesBySlot && c.directory.masterName == "" {
-		if i := slices.IndexFunc(keys, func(key string) bool { return keySlot(key) != keySlot(first) }); i >= 0 {
+	if c.isCluster || routesBySlot && c.transport.MasterName == "" {
+		if i := slices.IndexFunc(keys, func(key string) bool { return wire.KeySlot(key) != wire.KeySlot(first) }); i >= 0 {
 			return misplaced{first: first, other: keys[i], why: "are in different slots of the cluster"}
 		}
 	}
@@ -57,7 +60,7 @@ func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, 
 }
 
 // suspectProxy says why the lock's address may have several servers behind it. It has the criteria of
-// [connection.probe], and asks no more once the server has met them.
+// the transport's batches, and asks no more once the server has met them.
 func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ error) {
 	if c.avoidsBatches {
 		return "batches are turned off", nil
@@ -65,21 +68,18 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 	if c.isOneServer.Load() {
 		return "", nil
 	}
-	ask := func(words ...string) (reply, error) {
-		return c.run(ctx, &request{keys: []string{key}, args: words, limit: maxLimit})
-	}
-	hello, err := ask("hello", "2")
-	if err == nil && hello.text(slices.Index(hello, "mode")+1) != "standalone" {
+	hello, err := c.transport.Do(ctx, wire.Hello(key), maxLimit)
+	if err == nil && hello.Kind != wire.Standalone {
 		return "its HELLO does not say standalone", nil
 	}
 	if err == nil {
-		_, err = ask("client", "tracking", "off")
+		_, err = c.transport.Do(ctx, wire.TrackingOff(key), maxLimit)
 	}
 	switch {
 	case err == nil:
 		c.isOneServer.Store(true)
 		return "", nil
-	case wasAnswered(err) && !errors.Is(err, errNotSent) && !redis.HasErrorPrefix(err, "BUSY"):
+	case transport.OutcomeOf(err) == transport.Refused && !wire.IsBusy(err):
 		return fmt.Sprintf("it refuses HELLO or CLIENT TRACKING (%v)", err), nil
 	case ctx.Err() != nil:
 		return "", endOf(ctx)
@@ -87,5 +87,3 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 		return "", fmt.Errorf("cannot find out whether the lock's server is a proxy: %w", err)
 	}
 }
-
-const hashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7"

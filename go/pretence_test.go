@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"strings"
+
+	"example.com/tenure/internal/wire"
 )
 
 // pretend answers commands in place of the servers. For nil, the real server answers.
@@ -30,7 +32,7 @@ type unanswered struct{}
 
 func encode(value any) string {
 	switch value := value.(type) {
-	case refusal:
+	case wire.Refusal:
 		return "-" + string(value) + "\r\n"
 	case string:
 		return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
@@ -56,7 +58,7 @@ func answering(start string, value any) func(string, command) any {
 }
 
 // each gives all calls of the script to the fault, and lets all else pass.
-func each(s script, f fault) fault {
+func each(s *wire.Script, f fault) fault {
 	return func(c command) verdict {
 		if c.calls(s) {
 			return f(c)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/transport"
 )
 
 func TestWaitersGetTheLockInArrivalOrderWithoutPolling(t *testing.T) {
@@ -86,7 +88,7 @@ func TestAWaiterNoticesASilentSubscription(t *testing.T) {
 		w.hold(w.user().lock)
 		u := w.user()
 		w.wait(w.Context(), u.lock)
-		time.Sleep(5*checkInterval + time.Millisecond)
+		time.Sleep(5*transport.CheckInterval + time.Millisecond)
 		w.check(w.logged() == "", "a sound subscription was dropped: %s", w.logged())
 		u.set(func(c command) verdict {
 			if c[0] == "subscribe" {
@@ -94,7 +96,7 @@ func TestAWaiterNoticesASilentSubscription(t *testing.T) {
 			}
 			return pass
 		})
-		time.Sleep(2 * checkInterval)
+		time.Sleep(2 * transport.CheckInterval)
 		w.mentions(w.logged(), "waiters poll")
 	})
 }
@@ -109,7 +111,7 @@ func TestAWaiterLeavesASubscriptionAtAFormerPrimary(t *testing.T) {
 		w.fails(err, ErrBusy)
 		u.misleadOnce(w.otherPrimary())
 		waiter := w.wait(w.Context(), u.lock)
-		time.Sleep(checkInterval * 3 / 2)
+		time.Sleep(transport.CheckInterval * 3 / 2)
 		awaitIdle()
 
 		w.ok(guard.Release(w.Context()))

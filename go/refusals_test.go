@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 func TestOpenRefusesWhatItDoesNotOffer(t *testing.T) {
@@ -89,19 +91,19 @@ func TestBadKeysAndOptionsAreRefusedWithNothingSent(t *testing.T) {
 		refuses(w.key, Options{MaxHold: -1}, "MaxHold")
 		refuses(w.key, Options{MaxHold: maxSpan + 1}, "MaxHold")
 		refuses(w.key, Options{MinHold: time.Hour, MaxHold: time.Minute}, "at most MaxHold")
-		refuses(w.key, Options{Label: strings.Repeat("x", maxLabelBytes+1)}, "label")
+		refuses(w.key, Options{Label: strings.Repeat("x", wire.MaxLabelBytes+1)}, "label")
 		_, err := u.lock.Acquire(w.deadline(0))
 		w.fails(err, ErrUnavailable, context.DeadlineExceeded)
 		w.check(u.dials == 0, "it has connected")
 
 		w.fails(w.hold(u.lock).Extend(w.Context(), 0), ErrInvalid)
-		w.check(u.count(renewScript) == 0, "a bad extension was sent")
+		w.check(u.count(wire.RenewScript) == 0, "a bad extension was sent")
 	})
 }
 
 func TestTheLimitsThemselvesAreAccepted(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
-		options := Options{TTL: maxSpan, MaxHold: maxSpan, Label: strings.Repeat("%", maxLabelBytes)}
+		options := Options{TTL: maxSpan, MaxHold: maxSpan, Label: strings.Repeat("%", wire.MaxLabelBytes)}
 		for _, key := range []string{"{" + w.key + "}:7", w.key + "{ \xff\n"} {
 			guard := w.hold(w.user().Lock(key, options))
 			w.ok(guard.Extend(w.Context(), minTTL))

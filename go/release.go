@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // release removes a token from a lock and its queue.
@@ -29,11 +32,11 @@ func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan erro
 	first := make(chan error, 1)
 	expiry := now().add(keyLasts)
 	pending := client.pending.begin(r.lock.key)
-	isStarted := client.releases.start(func() {
-		answer, err := r.send(ctx)
+	isStarted := client.releases.Start(func() {
+		result, err := r.send(ctx)
 		client.pending.end(pending)
-		first <- r.result(answer, err)
-		r.admitShares(ctx, answer)
+		first <- r.judge(result, err)
+		r.admitShares(ctx, result.Answer)
 		if err != nil {
 			r.repeat(ctx, expiry, err)
 		}
@@ -53,63 +56,75 @@ func (r *release) repeat(ctx context.Context, expiry instant, err error) {
 		expiry = expiry.add(latestArrival)
 	}
 	if r.isUndo {
-		client.failedUndos.Add(1)
-		defer client.failedUndos.Add(-1)
+		client.flow.failedUndos.Add(1)
+		defer client.flow.failedUndos.Add(-1)
 	}
-	if wasAnswered(err) {
+	if wire.IsRefusal(err) {
 		client.logger.WarnContext(ctx, "tenure: the server has refused a release", "key", r.lock.key, "error", err)
 	} else {
 		client.logger.WarnContext(ctx, "tenure: a release was not answered", "key", r.lock.key, "error", err)
 	}
 	for pause := minReleasePause; err != nil; pause = min(2*pause, maxReleasePause) {
-		if r.isPrecaution && wasAnswered(err) {
+		if r.isPrecaution && wire.IsRefusal(err) {
 			return
 		}
 		if until(expiry) <= 0 || !client.sleep(jittered(pause)) {
 			return
 		}
-		var answer reply
-		answer, err = r.send(ctx)
-		r.admitShares(ctx, answer)
+		var result transport.Result
+		result, err = r.send(ctx)
+		r.admitShares(ctx, result.Answer)
 	}
 }
 
-// send returns the first answer. It asks again while the server has more dead waiters to remove.
-func (r *release) send(ctx context.Context) (reply, error) {
-	first, err := r.lock.sendRelease(ctx, r)
-	answer := first
-	for range maxServingRounds {
-		// After "held" comes the value at the key, which may be any word.
-		if answer.text(0) == "held" || answer.text(len(answer)-1) != "more" {
-			break
-		}
+// send returns the first result. It asks again while the server has more dead waiters to remove.
+func (r *release) send(ctx context.Context) (transport.Result, error) {
+	servers := r.lock.client.transport
+	first, err := servers.Do(ctx, r.request(), maxLimit)
+	latest := first
+	for round := 0; round < maxServingRounds && latest.HasMore; round++ {
 		// After an error, the waiters' own polls find the free lock.
-		answer, _ = r.lock.sendRelease(ctx, r)
+		latest, _ = servers.Do(ctx, r.request(), maxLimit)
 	}
 	return first, err
 }
 
-func (r *release) result(answer reply, err error) error {
+func (r *release) request() wire.Release {
+	request := wire.Release{Keys: r.lock.keys(), Token: r.token, Entry: r.entry, Tombstone: r.leavesTombstone}
+	if r.cooling != "" {
+		if left := until(r.keepUntil); left > 0 {
+			request.CoolDown = &wire.CoolDown{Token: r.cooling, Span: left + time.Millisecond}
+		}
+	}
+	return request
+}
+
+// judge returns what the caller gets.
+func (r *release) judge(result transport.Result, err error) error {
 	if err != nil {
 		return r.lock.failure("releasing", ErrUnavailable, err)
 	}
-	switch answer.text(0) {
-	case "released":
+	switch result.Kind {
+	case wire.Released:
 		return nil
-	case "free", "already", "held", "type":
-		return r.lock.failure("releasing", ErrLost, lossOf(answer))
+	case wire.Free, wire.AlreadyReleased, wire.Held, wire.WrongType:
+		if result.WasResent && result.Kind != wire.WrongType {
+			// The first copy may have released the lock, so this answer shows no loss.
+			return nil
+		}
+		return r.lock.failure("releasing", ErrLost, lossOf(result.Answer))
 	default:
-		return r.lock.failure("releasing", ErrUnavailable, answer.unexpected())
+		return r.lock.failure("releasing", ErrUnavailable, result.Unexpected())
 	}
 }
 
 // lossOf says why a renewal or a release has not found its token at the key.
-func lossOf(answer reply) error {
-	switch answer.text(0) {
-	case "held":
-		return fmt.Errorf("it belongs to %s", holderOf(answer.text(1)))
-	case "type":
-		return fmt.Errorf("the key holds a %.20s", answer.text(1))
+func lossOf(answer wire.Answer) error {
+	switch answer.Kind {
+	case wire.Held:
+		return fmt.Errorf("it belongs to %s", wire.HolderOf(answer.Holder))
+	case wire.WrongType:
+		return fmt.Errorf("the key holds a %.20s", answer.Type)
 	default:
 		return errors.New("the key is gone from the server")
 	}

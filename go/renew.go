@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // onTimer reports an expiry, or starts a renewal that is due. The timer runs beside the request,
@@ -16,7 +18,7 @@ func (g *Guard) onTimer() {
 	}
 	if now() >= g.renewAt {
 		g.renewAt = never
-		g.lock.client.tasks.start(g.renew)
+		g.lock.client.tasks.Start(g.renew)
 	}
 	g.setTimer()
 }
@@ -64,7 +66,8 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	limit := requestLimit(g.keyTTL)
 	g.mu.Unlock()
 	sent := now()
-	answer, err := g.lock.sendRenew(ctx, limit, g.release.token, ttl, withFence)
+	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
+	result, err := g.lock.client.transport.Do(ctx, request, limit)
 	if err != nil {
 		return err
 	}
@@ -75,16 +78,21 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	if g.checkClock() != nil {
 		return nil
 	}
-	switch answer.text(0) {
-	case "renewed":
+	switch result.Kind {
+	case wire.Renewed:
 		g.keyTTL = max(g.keyTTL, min(ttl, g.lock.options.TTL))
 		g.trustedUntil = max(g.trustedUntil, sent.add(trusted(ttl)))
-	case "gone", "held", "type":
-		g.lose(lossOf(answer))
+	case wire.Gone, wire.Held, wire.WrongType:
+		g.lose(lossOf(result.Answer))
 	default:
-		return answer.unexpected()
+		return result.Unexpected()
 	}
 	return nil
+}
+
+// requestLimit leaves time for further renewals after one that is not answered.
+func requestLimit(ttl time.Duration) time.Duration {
+	return min(max(ttl/4, 50*time.Millisecond), maxLimit)
 }
 
 // nextRenewal leaves two thirds of a lease for further tries. It is up to 3 % early, on a grid, so that
@@ -98,7 +106,7 @@ func nextRenewal(sent instant, ttl time.Duration) instant {
 const (
 	never = instant(math.MaxInt64)
 	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
-	fenceInterval = fenceRetention / 10
+	fenceInterval = wire.FenceRetention / 10
 	// maxRenewalPause is how soon a holder notices the end of an outage.
 	maxRenewalPause = 250 * time.Millisecond
 )

@@ -3,6 +3,9 @@ package tenure
 import (
 	"context"
 	"errors"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 // Detach renews the lease once more, and ends the guard without a release. It returns the lock token,
@@ -43,17 +46,18 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 	if err != nil {
 		return nil, l.failure("resuming", ErrInvalid, err)
 	}
-	if !l.client.acquisitions.enter() {
+	if !l.client.acquisitions.Enter() {
 		return nil, l.closedError()
 	}
-	defer l.client.acquisitions.leave()
+	defer l.client.acquisitions.Leave()
 	for ctx.Err() == nil && l.client.closing.Err() == nil {
 		sent := now()
-		answer, err := l.sendResume(ctx, token)
-		if err == nil && answer.text(0) != "more" {
-			return l.afterResume(ctx, token, answer, sent)
+		request := wire.Resume{Keys: l.keys(), Token: token, TTL: l.options.TTL}
+		result, err := l.client.transport.Do(ctx, request, maxLimit)
+		if err == nil && result.Kind != wire.More {
+			return l.afterResume(ctx, token, result.Answer, sent)
 		}
-		if err != nil && !errors.Is(err, errLeft) {
+		if err != nil && !errors.Is(err, transport.ErrLeft) {
 			return nil, l.failure("resuming", ErrUnavailable, err)
 		}
 	}
@@ -68,24 +72,24 @@ func (l *Lock) forToken(token string) (*Lock, error) {
 	if err := l.check(); err != nil {
 		return l, err
 	}
-	terms, isValid := parseToken(token)
+	terms, isValid := wire.ParseToken(token)
 	if !isValid {
 		// The text may be a secret.
 		return l, errors.New("that is no lock token: it has 32 hex digits, @, and a label without spaces")
 	}
-	l = l.withShare(terms)
+	l = l.withShare(share{isSet: terms.IsShare, permits: terms.Permits, limit: terms.Limit})
 	return l, l.check()
 }
 
-func (l *Lock) afterResume(ctx context.Context, token string, answer reply, sent instant) (*Guard, error) {
+func (l *Lock) afterResume(ctx context.Context, token string, answer wire.Answer, sent instant) (*Guard, error) {
 	var cause error
-	switch kind := answer.text(0); {
-	case kind == "free" || kind == "held" || kind == "type":
+	switch kind := answer.Kind; {
+	case kind == wire.Free || kind == wire.Held || kind == wire.WrongType:
 		return nil, l.failure("resuming", ErrLost, lossOf(answer))
-	case kind == "fault":
+	case kind == wire.BadFence || kind == wire.BadQueue:
 		cause = unusableValue(l.fence)
-	case kind != "granted" && kind != "shared" || answer.number(1) <= 0:
-		cause = answer.unexpected()
+	case kind != wire.Granted || answer.FencingToken <= 0:
+		cause = answer.Unexpected()
 	case until(sent.add(trusted(l.options.TTL))) <= 0:
 		cause = errors.New("the lease had expired when the answer arrived; use a longer TTL")
 	}
@@ -95,8 +99,8 @@ func (l *Lock) afterResume(ctx context.Context, token string, answer reply, sent
 	return newGuard(ctx, &grant{
 		// An attempt of the earlier holder may still arrive.
 		release:      &release{lock: l, token: token, leavesTombstone: true},
-		fencingToken: answer.number(1),
-		slots:        slotsOf(answer),
+		fencingToken: answer.FencingToken,
+		slots:        answer.Slots,
 		sent:         sent,
 		keyTTL:       l.options.TTL,
 	}), nil

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 func (w *world) detach(guard *Guard) string {
@@ -36,9 +38,9 @@ func TestADetachedLeaseOutlastsItsClientAndIsResumedByAnother(t *testing.T) {
 		_, err := detached.Detach(w.Context())
 		w.fails(err, ErrLost)
 		w.ok(detached.Release(w.Context()))
-		renewals := u.count(renewScript)
+		renewals := u.count(wire.RenewScript)
 		time.Sleep(ttl)
-		w.check(u.count(renewScript) == renewals, "it still renews")
+		w.check(u.count(wire.RenewScript) == renewals, "it still renews")
 		w.ok(u.Close())
 
 		lock := w.user().lock
@@ -49,8 +51,8 @@ func TestADetachedLeaseOutlastsItsClientAndIsResumedByAnother(t *testing.T) {
 		w.ok(resumed.Release(w.Context()))
 		w.cannotResume(w.Context(), lock, token, ErrLost)
 		// An attempt of the first client arrives late.
-		w.ok(w.admin.Eval(w.Context(), acquireScript.text, []string{lock.key, lock.fence, lock.queue},
-			1, token, millis(ttl), millis(2*ttl)).Err())
+		w.ok(w.admin.Eval(w.Context(), wire.AcquireScript.Text, []string{lock.key, lock.fence, lock.queue},
+			1, token, ttl.Milliseconds(), (2 * ttl).Milliseconds()).Err())
 		w.isFree()
 
 		next := w.hold(lock)
@@ -102,14 +104,14 @@ func TestAFailedDetachOrResumeLeavesTheLease(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
 		guard := w.hold(u.lock)
-		u.set(losingReplies(renewScript))
+		u.set(losingReplies(wire.RenewScript))
 		_, err := guard.Detach(w.Context())
 		w.fails(err, ErrUnavailable)
-		u.set(losingReplies(resumeScript))
+		u.set(losingReplies(wire.ResumeScript))
 		token := w.detach(guard)
 		w.cannotResume(w.Context(), u.lock, token, ErrUnavailable)
 
-		u.set(first(resumeScript, func(command) verdict {
+		u.set(first(wire.ResumeScript, func(command) verdict {
 			w.suspended.Add(int64(ttl))
 			return pass
 		}))
@@ -137,10 +139,10 @@ func TestResumeEndsWithItsContextAndWithClose(t *testing.T) {
 func TestBadTokensAreRefusedWithNothingSent(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
-		good := newToken("host")
+		good := wire.NewToken("host")
 		for _, token := range []string{
 			"", password, good[1:], good + "\n", good + " x", good + "\u9501", good + strings.Repeat("x", 200),
-			sharedValue, good + "%p", good + "%p0/0", good + "%p3/2", good + "%p01/2", good + "%p1/2x",
+			wire.SharedValue, good + "%p", good + "%p0/0", good + "%p3/2", good + "%p01/2", good + "%p1/2x",
 			good + "%p1/4294967296",
 		} {
 			w.cannotResume(w.Context(), u.lock, token, ErrInvalid)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"example.com/tenure/internal/task"
 )
 
 // SetGuard has the held locks of a [LockSet]. It is lost with the first of their leases; the others stay
@@ -83,12 +85,12 @@ func (s *SetGuard) atEnd(cancel context.CancelCauseFunc) {
 // concurrently makes a call for each index, so that their requests share round trips.
 func concurrently(count int, call func(i int) error) []error {
 	failures := make([]error, count)
-	var others group
+	var others task.Group
 	for i := 1; i < count; i++ {
-		others.start(func() { failures[i] = call(i) })
+		others.Start(func() { failures[i] = call(i) })
 	}
 	failures[0] = call(0)
-	others.shutAndWait()
+	others.ShutAndWait()
 	return failures
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // setKeys are in byte order, and in any slots.
@@ -103,7 +105,7 @@ func TestASetWhoseReplyIsLostKeepsNoKey(t *testing.T) {
 	everywhere(t, func(w *world) {
 		keys := w.setKeys(2)
 		u := w.user()
-		u.set(losingReplies(shareAcquireScript))
+		u.set(losingReplies(wire.ShareAcquireScript))
 		set := SetOf(u.Lock(keys[0], Options{TTL: ttl}), u.Lock(keys[1], Options{TTL: ttl}).Reader())
 		_, err := set.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
@@ -124,7 +126,7 @@ func TestTheHoldsOfASetCountFromWhenItIsComplete(t *testing.T) {
 		w.ok(rival.Release(w.Context()))
 		guard, err := result()
 		w.ok(err)
-		w.check(u.count(releaseScript) == 0, "the wait has used up MaxHold")
+		w.check(u.count(wire.ReleaseScript) == 0, "the wait has used up MaxHold")
 		w.check(w.lossAfter(guard.Guard(keys[1])) == time.Second, "the hold has not lasted for MaxHold")
 		w.fails(guard.Release(w.Context()), ErrLost)
 		w.areHeld(keys, "x--")

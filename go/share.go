@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"example.com/tenure/internal/wire"
 )
 
 // share is the part of a lock that a permit holder or a reader takes.
@@ -60,23 +62,14 @@ func (s share) check(options Options) error {
 
 // admitShares lets in those who waited behind a writer that has left the queue. Only the scripts of
 // shares do that, so it releases a share that nobody has.
-func (r *release) admitShares(ctx context.Context, answer reply) {
-	if r.entry == "" || answer.text(1) != sharedValue {
+func (r *release) admitShares(ctx context.Context, answer wire.Answer) {
+	if r.entry == "" || answer.Holder != wire.SharedValue {
 		return
 	}
 	reader := r.lock.Reader()
 	unused := &release{lock: reader, token: reader.newToken()}
 	// After an error, the next renewal or poll of a share admits them.
 	_, _ = unused.send(ctx)
-}
-
-// slotsOf reads the slots of a grant.
-func slotsOf(answer reply) []int {
-	var slots []int
-	for i := 2; i < len(answer) && answer.text(0) == "shared"; i++ {
-		slots = append(slots, int(answer.number(i)))
-	}
-	return slots
 }
 
 const (

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 func (w *world) isBusy(lock *Lock) error {
@@ -21,7 +23,7 @@ func (w *world) hasSlots(guard *Guard, slots ...int) {
 }
 
 // losingReplies loses the reply to each call of the script, and so to a repetition too.
-func losingReplies(s script) fault {
+func losingReplies(s *wire.Script) fault {
 	return func(c command) verdict {
 		if c.calls(s) {
 			return loseReply
@@ -139,15 +141,15 @@ func TestLostRepliesLeakNoPermit(t *testing.T) {
 	everywhere(t, func(w *world) {
 		u := w.user()
 		permit := u.lock.Permits(1, 2)
-		u.set(losingReplies(shareAcquireScript))
+		u.set(losingReplies(wire.ShareAcquireScript))
 		_, err := permit.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
 		w.isFree()
 
-		u.set(first(shareAcquireScript, always(loseReply)))
+		u.set(first(wire.ShareAcquireScript, always(loseReply)))
 		guard := w.granted(w.wait(w.deadline(ttl), permit), time.Second)
 		w.hasSlots(guard, 0)
-		u.set(losingReplies(shareReleaseScript))
+		u.set(losingReplies(wire.ShareReleaseScript))
 		w.fails(guard.Release(w.Context()), ErrUnavailable)
 		w.isFree()
 	})
@@ -162,7 +164,7 @@ func TestTheLabelOfAShareIsCutBetweenCharactersIfItMustBe(t *testing.T) {
 			strings.Repeat("\u9501", 21): strings.Repeat("\u9501", 19),
 		} {
 			token := w.detach(w.hold(u.Lock(w.key, Options{TTL: ttl, Label: label}).Reader()))
-			w.mentions(holderOf(token), `"`+shown+`"`)
+			w.mentions(wire.HolderOf(token), `"`+shown+`"`)
 			w.ok(w.resume(u.lock, token).Release(w.Context()))
 		}
 	})

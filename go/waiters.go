@@ -3,6 +3,8 @@ package tenure
 import (
 	"sync"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // waiters passes the scripts' messages on to the waiters of one client.
@@ -10,7 +12,6 @@ import (
 // They all have one channel. A script counts them as alive if that has a subscriber at its own server,
 // so the client subscribes at each primary where one of them waits.
 type waiters struct {
-	client  *Client
 	channel string
 
 	mu      sync.Mutex
@@ -18,9 +19,9 @@ type waiters struct {
 }
 
 type waiter struct {
-	// turn says that an attempt may succeed now. It has the number of a hand-over, or zero.
-	turn  chan int64
-	watch chan successorWatch
+	// wakeup says that an attempt may succeed now. It has the number of a hand-over, or zero.
+	wakeup chan int64
+	watch  chan successorWatch
 }
 
 // successorWatch names the channel that has a provisional grant, and when that ends. If the lock is
@@ -30,16 +31,15 @@ type successorWatch struct {
 	due     instant
 }
 
-func newWaiters(client *Client) *waiters {
+func newWaiters() *waiters {
 	return &waiters{
-		client:  client,
-		channel: newChannel(),
+		channel: wire.NewChannel(),
 		byToken: map[string]*waiter{},
 	}
 }
 
 func (w *waiters) add(token string) *waiter {
-	added := &waiter{turn: make(chan int64, 1), watch: make(chan successorWatch, 1)}
+	added := &waiter{wakeup: make(chan int64, 1), watch: make(chan successorWatch, 1)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.byToken[token] = added
@@ -53,36 +53,37 @@ func (w *waiters) remove(token string) {
 }
 
 // wakeAll has all waiters ask again after a change of a primary or a subscription. They may have
-// missed their turn, or been removed as dead. Their tickets give them their places back.
+// missed a hand-over, or been removed as dead. Their tickets give them their places back.
 func (w *waiters) wakeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, waiter := range w.byToken {
-		offer(waiter.turn, 0)
+		offer(waiter.wakeup, 0)
 	}
 }
 
-func (w *waiters) areThereAny() bool {
+func (w *waiters) SubscriptionChanged() { w.wakeAll() }
+
+func (w *waiters) IsWaiting() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.byToken) > 0
 }
 
-// deliver handles "g TOKEN NUMBER" and "w TOKEN TTL_MS CHANNEL". If the waiter is gone, its undo
-// passes the lock on.
-func (w *waiters) deliver(words reply) {
+// Deliver drops a message for a waiter that is gone, whose undo passes the lock on.
+func (w *waiters) Deliver(message wire.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	waiter := w.byToken[words.text(1)]
+	waiter := w.byToken[message.Token]
 	if waiter == nil {
 		return
 	}
-	switch words.text(0) {
-	case "g":
-		offer(waiter.turn, words.number(2))
-	case "w":
-		ttl := time.Duration(min(words.number(2), maxSpan.Milliseconds())) * time.Millisecond
-		offer(waiter.watch, successorWatch{suspect: words.text(3), due: now().add(ttl + afterExpiry)})
+	switch message.Kind {
+	case wire.HandOver:
+		offer(waiter.wakeup, message.FencingToken)
+	case wire.Watch:
+		ttl := time.Duration(min(message.TTLMillis, maxSpan.Milliseconds())) * time.Millisecond
+		offer(waiter.watch, successorWatch{suspect: message.Suspect, due: now().add(ttl + afterExpiry)})
 	}
 }
 

@@ -2,6 +2,8 @@ package tenure
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +19,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+
+	"example.com/tenure/internal/wire"
 )
 
 func TestMain(m *testing.M) {
@@ -94,12 +98,18 @@ func runWorld(t *testing.T, options redis.UniversalOptions, test func(*world)) {
 			time.Sleep(2 * time.Second)
 			w.hasNoSecret(w.logged())
 		})
-		for _, s := range []script{acquireScript, renewScript, releaseScript, resumeScript,
-			shareAcquireScript, shareRenewScript, shareReleaseScript, shareResumeScript} {
-			w.ok(w.admin.ScriptLoad(t.Context(), s.text).Err())
+		for _, s := range []*wire.Script{wire.AcquireScript, wire.RenewScript, wire.ReleaseScript, wire.ResumeScript,
+			wire.ShareAcquireScript, wire.ShareRenewScript, wire.ShareReleaseScript, wire.ShareResumeScript} {
+			w.ok(w.admin.ScriptLoad(t.Context(), s.Text).Err())
 		}
 		test(w)
 	})
+}
+
+func randomHex(digits int) string {
+	random := make([]byte, digits/2)
+	rand.Read(random)
+	return hex.EncodeToString(random)
 }
 
 // emptyPools drops the timers that go-redis keeps in a sync.Pool. They must not change bubbles.
@@ -162,6 +172,14 @@ func (w *world) userWith(server redis.UniversalOptions, options Options) user {
 		client.Close()
 	})
 	return user{Client: client, network: n, lock: client.Lock(w.key, options)}
+}
+
+// apply changes a setting of a client that has sent nothing yet.
+func (u user) apply(option ClientOption) {
+	option(u.Client)
+	u.transport.AvoidsBatches = u.avoidsBatches
+	u.transport.Replicas = u.replicas
+	u.transport.Hooks = u.hooks
 }
 
 func (w *world) Write(line []byte) (int, error) {
@@ -231,7 +249,7 @@ func (w *world) value() string {
 // entries leaves out the tombstones, which block nobody.
 func (w *world) entries() []string {
 	w.Helper()
-	members, err := w.admin.ZRange(w.Context(), derivedKey(w.key, "queue"), 0, -1).Result()
+	members, err := w.admin.ZRange(w.Context(), wire.QueueKey(w.key), 0, -1).Result()
 	w.ok(err)
 	return slices.DeleteFunc(members, func(member string) bool { return member[0] == '!' })
 }

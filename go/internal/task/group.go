@@ -1,16 +1,17 @@
-package tenure
+// Package task lets Close wait for what runs in the background.
+package task
 
 import "sync"
 
-// group is a [sync.WaitGroup] that admits nobody once it is waited for.
-type group struct {
+// Group is a [sync.WaitGroup] that admits nobody once it is waited for.
+type Group struct {
 	mu      sync.Mutex
 	isShut  bool
 	members sync.WaitGroup
 }
 
-// enter reports false if the group is shut. Otherwise the caller must leave.
-func (g *group) enter() bool {
+// Enter reports false if the group is shut. Otherwise the caller must leave.
+func (g *Group) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.isShut {
@@ -20,21 +21,23 @@ func (g *group) enter() bool {
 	return true
 }
 
-func (g *group) leave() { g.members.Done() }
+// Leave follows Enter.
+func (g *Group) Leave() { g.members.Done() }
 
-// start runs a task in the background. It reports false if the group is shut.
-func (g *group) start(task func()) bool {
-	if !g.enter() {
+// Start runs a task in the background. It reports false if the group is shut.
+func (g *Group) Start(task func()) bool {
+	if !g.Enter() {
 		return false
 	}
 	go func() {
-		defer g.leave()
+		defer g.Leave()
 		task()
 	}()
 	return true
 }
 
-func (g *group) shutAndWait() {
+// ShutAndWait returns when all members have left.
+func (g *Group) ShutAndWait() {
 	g.mu.Lock()
 	g.isShut = true
 	g.mu.Unlock()

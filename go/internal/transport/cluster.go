@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -8,12 +8,14 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 func askNode(ctx context.Context, link link, address string) (*view, error) {
 	ranges, err := link.server.Do(ctx, "cluster", "slots").Slice()
 	if redis.HasErrorPrefix(err, "This instance has cluster support disabled") {
-		return nil, misconfigured(address + " has cluster support disabled; leave out IsClusterMode")
+		return nil, wire.Misconfigured(address + " has cluster support disabled; leave out IsClusterMode")
 	}
 	if err != nil {
 		return nil, err
@@ -23,19 +25,19 @@ func askNode(ctx context.Context, link link, address string) (*view, error) {
 		// The first slot, the last slot, the primary, and its replicas.
 		parts, _ := slots.([]any)
 		for i := 2; i < len(parts); i++ {
-			node := flatten(parts[i])
-			host := node.text(0)
+			node := wire.Flatten(parts[i])
+			host := node.Text(0)
 			if at := slices.Index(node, "ip"); host == "?" && at > 0 {
-				host = node.text(at + 1)
+				host = node.Text(at + 1)
 			}
-			peer := nodeAddress(host, node.text(1), address)
+			peer := nodeAddress(host, node.Text(1), address)
 			v.peers = append(v.peers, peer)
-			if id := node.text(2); id != "" {
+			if id := node.Text(2); id != "" {
 				v.ids = append(v.ids, id)
 			}
 			if i == 2 {
-				bounds := flatten(parts[:2])
-				v.shards = append(v.shards, shard{first: int(bounds.number(0)), last: int(bounds.number(1)), primary: peer})
+				bounds := wire.Flatten(parts[:2])
+				v.shards = append(v.shards, shard{first: int(bounds.Number(0)), last: int(bounds.Number(1)), primary: peer})
 			}
 		}
 	}
@@ -62,24 +64,10 @@ func nodeAddress(host, port, origin string) string {
 
 // redirection returns the target of MOVED or ASK, and nothing for other errors.
 func redirection(err error, origin string) (target string, isAsking bool) {
-	words := reply(strings.Fields(err.Error()))
-	colon := strings.LastIndex(words.text(2), ":")
+	words := wire.Fields(strings.Fields(err.Error()))
+	colon := strings.LastIndex(words.Text(2), ":")
 	if colon < 0 || words[0] != "MOVED" && words[0] != "ASK" {
 		return "", false
 	}
 	return nodeAddress(strings.Trim(words[2][:colon], "[]"), words[2][colon+1:], origin), words[0] == "ASK"
 }
-
-// keySlot is the CRC16 of the cluster specification, which go-redis does not export.
-func keySlot(key string) int {
-	var sum uint16
-	for _, b := range []byte(hashedPart(key)) {
-		sum ^= uint16(b) << 8
-		for range 8 {
-			sum = sum<<1 ^ (sum>>15)*0x1021
-		}
-	}
-	return int(sum) % slotCount
-}
-
-const slotCount = 16384

@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // link is a go-redis client that connects only once. A pool could neither drop its idle connections,
@@ -19,7 +21,7 @@ type link struct {
 }
 
 // newLink connects with its first command, and closes when the context ends.
-func (c *Client) newLink(ctx context.Context, options redis.Options, address string) link {
+func (t *Transport) newLink(ctx context.Context, options redis.Options, address string) link {
 	var hasConnected atomic.Bool
 	onConnect := options.OnConnect
 	options.Addr = address
@@ -33,13 +35,13 @@ func (c *Client) newLink(ctx context.Context, options redis.Options, address str
 		return onConnect(ctx, conn)
 	}
 	server := redis.NewClient(&options)
-	for _, addHooks := range c.hooks {
+	for _, addHooks := range t.Hooks {
 		addHooks(server)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	if c.tasks.enter() {
+	if t.tasks.Enter() {
 		context.AfterFunc(ctx, func() {
-			defer c.tasks.leave()
+			defer t.tasks.Leave()
 			// This also ends a request that waits for its reply. The error changes nothing.
 			_ = server.Close()
 		})
@@ -52,8 +54,8 @@ func (c *Client) newLink(ctx context.Context, options redis.Options, address str
 	}}
 }
 
-// send makes one round trip. It fails unless each command gets a reply, which may be a refusal.
-func (l link) send(ctx context.Context, commands ...*redis.Cmd) error {
+// roundTrip fails unless each command gets a reply, which may be a refusal.
+func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	var failure error
 	if len(commands) == 1 {
 		failure = l.server.Process(ctx, commands[0])
@@ -65,7 +67,7 @@ func (l link) send(ctx context.Context, commands ...*redis.Cmd) error {
 		}
 		_, failure = pipeline.Exec(ctx)
 	}
-	if failure != nil && !wasAnswered(failure) {
+	if failure != nil && !wire.IsRefusal(failure) {
 		return failure
 	}
 	for _, command := range commands {
@@ -87,20 +89,19 @@ type connection struct {
 	isOpen bool
 	// openingTime is that of about three round trips.
 	openingTime time.Duration
-	// mode is from HELLO, and empty if the server lacks that command.
-	mode string
-	// proven has the hashes of the scripts that have found the permissions for a lease.
-	proven      map[string]bool
+	greeting    wire.Greeting
+	// proven has the scripts that have found the permissions for a lease.
+	proven      map[*wire.Script]bool
 	isOneServer bool
 	// A refused feature is tried again at these times.
 	nextProbe, nextEvalsha time.Time
 }
 
 func (n *node) newConnection() *connection {
-	link := n.client.newLink(n.ctx, n.client.options, n.address)
+	link := n.transport.newLink(n.ctx, n.transport.Options, n.address)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return &connection{link: link, node: n, era: n.era, proven: map[string]bool{}}
+	return &connection{link: link, node: n, era: n.era, proven: map[*wire.Script]bool{}}
 }
 
 // open connects, and checks that the server is a primary and no stranger.
@@ -119,19 +120,19 @@ func (c *connection) open(ctx context.Context, limit time.Duration) error {
 		return fmt.Errorf("%s has closed the new connection; it may be down, need TLS, or be a proxy "+
 			"such as twemproxy, which does not accept the HELLO of go-redis: %w", c.node.address, err)
 	}
-	if err != nil && (!wasAnswered(err) || !version.wasWritten) {
+	if err != nil && (!wire.IsRefusal(err) || !version.wasWritten) {
 		return err
 	}
 	c.openingTime = time.Since(began)
-	c.mode = field(hello.Val(), "mode")
+	c.greeting = wire.ReadGreeting(hello.Val())
 	if err := c.checkRole(hello); err != nil {
 		return err
 	}
-	if err := c.node.client.directory.recognize(ctx, c); err != nil {
+	if err := c.node.transport.directory.recognize(ctx, c); err != nil {
 		return err
 	}
 	c.isOpen = true
-	c.node.client.isReached.Store(true)
+	c.node.transport.isReached.Store(true)
 	if c.node.subscription.isInDoubt.Swap(false) {
 		c.node.checkSubscription()
 	}
@@ -140,8 +141,8 @@ func (c *connection) open(ctx context.Context, limit time.Duration) error {
 
 // checkRole refuses a replica. One with `replica-read-only no` would grant and renew locks.
 func (c *connection) checkRole(hello *redis.Cmd) error {
-	if role := field(hello.Val(), "role"); role == "replica" || role == "slave" {
-		return refusal("READONLY " + c.node.address + " is a replica, and locks need the primary")
+	if wire.ReadGreeting(hello.Val()).IsReplica {
+		return wire.ReadOnly(c.node.address)
 	}
 	return nil
 }
@@ -160,28 +161,5 @@ func (t *tracer) MarshalBinary() ([]byte, error) {
 // String is what hooks show.
 func (t *tracer) String() string { return t.text }
 
-// field looks up a name in a reply that lists names and values.
-func field(answer any, name string) string {
-	list, _ := answer.([]any)
-	for i := 0; i+1 < len(list); i += 2 {
-		if list[i] == name {
-			return fmt.Sprint(list[i+1])
-		}
-	}
-	return ""
-}
-
-func flatten(answer any) reply {
-	list, isList := answer.([]any)
-	if !isList {
-		return reply{fmt.Sprint(answer)}
-	}
-	var fields reply
-	for _, item := range list {
-		fields = append(fields, flatten(item)...)
-	}
-	return fields
-}
-
-// refusedPause keeps a user that lacks an optional permission from filling the server's log.
-const refusedPause = time.Minute
+// RefusedPause keeps a user that lacks an optional permission from filling the server's log.
+const RefusedPause = time.Minute

@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // directory knows the primary of each key. The failover and cluster clients of go-redis believe the
 // first server that answers, so the directory asks the sentinels or the nodes itself.
 type directory struct {
-	client     *Client
+	transport  *Transport
 	seeds      []string
 	masterName string
 	// options are those for the sources.
@@ -58,12 +60,12 @@ type source struct {
 	isTrusted bool
 }
 
-func newDirectory(client *Client, given redis.UniversalOptions) *directory {
+func newDirectory(t *Transport) *directory {
 	d := &directory{
-		client:     client,
-		seeds:      slices.Clone(given.Addrs),
-		masterName: given.MasterName,
-		options:    client.options,
+		transport:  t,
+		seeds:      slices.Clone(t.Addrs),
+		masterName: t.MasterName,
+		options:    t.Options,
 		nodes:      map[string]*node{},
 		sources:    map[string]*source{},
 		ids:        map[string]time.Time{},
@@ -71,8 +73,8 @@ func newDirectory(client *Client, given redis.UniversalOptions) *directory {
 	slices.Sort(d.seeds)
 	d.seeds = slices.Compact(d.seeds)
 	if d.masterName != "" {
-		d.options = sentinelOptions(given)
-	} else if !client.isCluster {
+		d.options = t.SentinelOptions
+	} else if !t.IsCluster {
 		d.only = d.nodeAt(d.seeds[0])
 	}
 	return d
@@ -81,7 +83,7 @@ func newDirectory(client *Client, given redis.UniversalOptions) *directory {
 // route passes a request to its primary, and never blocks. In doubt, it asks the sources first.
 func (d *directory) route(r *request, isInDoubt bool) {
 	switch {
-	case d.client.closed.Err() != nil:
+	case d.transport.closed.Err() != nil:
 		r.timer.Reset(0)
 		return
 	case r.node != nil:
@@ -93,7 +95,7 @@ func (d *directory) route(r *request, isInDoubt bool) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	primary := d.owner(r.keys[0])
+	primary := d.owner(r.body.Key())
 	// A node of a cluster redirects, but a primary that sentinels have replaced goes on granting locks.
 	isOutdated := d.masterName != "" && time.Since(d.decidedAt) > 2*d.interval()
 	if primary != nil && !isInDoubt && !isOutdated {
@@ -122,10 +124,10 @@ func (d *directory) unpark(cause error) {
 		cause = errors.New("no primary is known for the key")
 	}
 	for _, r := range parked {
-		if primary := d.primaryOf(r.keys[0]); primary != nil {
+		if primary := d.primaryOf(r.body.Key()); primary != nil {
 			primary.enqueue(r)
 		} else {
-			r.settle(nil, cause)
+			r.fail(cause)
 		}
 	}
 }
@@ -152,7 +154,7 @@ func (d *directory) owner(key string) *node {
 		return d.only
 	}
 	shards := d.adopted.shards
-	slot := keySlot(key)
+	slot := wire.KeySlot(key)
 	i, _ := slices.BinarySearchFunc(shards, slot, func(s shard, slot int) int { return s.last - slot })
 	if i == len(shards) || shards[i].first > slot {
 		return nil
@@ -163,8 +165,8 @@ func (d *directory) owner(key string) *node {
 func (d *directory) nodeAt(address string) *node {
 	n := d.nodes[address]
 	if n == nil {
-		n = &node{client: d.client, address: address}
-		n.ctx, n.retire = context.WithCancel(d.client.closed)
+		n = &node{transport: d.transport, address: address}
+		n.ctx, n.retire = context.WithCancel(d.transport.closed)
 		d.nodes[address] = n
 	}
 	return n
@@ -172,7 +174,7 @@ func (d *directory) nodeAt(address string) *node {
 
 // interval is how often a client in use asks its sources. An idle client asks nothing.
 func (d *directory) interval() time.Duration {
-	if d.client.isCluster {
+	if d.transport.IsCluster {
 		return 10 * time.Second
 	}
 	return time.Second
@@ -194,7 +196,7 @@ func (d *directory) beginRound(unlessWithin time.Duration) {
 	for _, address := range d.seeds {
 		d.remember(address)
 	}
-	takesSample := d.client.isCluster && d.adopted != nil && !d.isLost
+	takesSample := d.transport.IsCluster && d.adopted != nil && !d.isLost
 	sources := slices.Collect(maps.Values(d.sources))
 	// Announced and other addresses have a sample each, since their votes do not add up.
 	drawn := map[bool]int{}
@@ -222,10 +224,10 @@ func (d *directory) learn(addresses []string) {
 func (d *directory) remember(address string) *source {
 	s := d.sources[address]
 	if s == nil {
-		ctx, forget := context.WithCancel(d.client.closed)
+		ctx, forget := context.WithCancel(d.transport.closed)
 		s = &source{address: address, wake: make(chan struct{}, 1), forget: forget}
 		d.sources[address] = s
-		d.client.tasks.start(func() { d.consult(ctx, s) })
+		d.transport.tasks.Start(func() { d.consult(ctx, s) })
 		if d.masterName != "" {
 			s.isPending = true
 			offer(s.wake, struct{}{})
@@ -246,7 +248,7 @@ func (d *directory) consult(ctx context.Context, s *source) {
 		// The failure of a connection that has worked says nothing about the source.
 		for d.converse(ctx, s) {
 		}
-		d.client.sleep(askPause)
+		d.transport.sleep(askPause)
 	}
 }
 
@@ -254,13 +256,13 @@ func (d *directory) consult(ctx context.Context, s *source) {
 func (d *directory) converse(ctx context.Context, s *source) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	link := d.client.newLink(ctx, d.options, s.address)
+	link := d.transport.newLink(ctx, d.options, s.address)
 	ask := askNode
 	if d.masterName != "" {
 		ask = d.askSentinel
 	}
 	for isNew := true; ; isNew = false {
-		limited, stop := context.WithTimeout(ctx, maxLimit)
+		limited, stop := context.WithTimeout(ctx, MaxLimit)
 		view, err := ask(limited, link, s.address)
 		stop()
 		if err != nil && !isNew {
@@ -273,9 +275,9 @@ func (d *directory) converse(ctx context.Context, s *source) bool {
 			return false
 		}
 		if isNew && d.masterName != "" {
-			d.client.tasks.start(func() { d.awaitSwitches(ctx, s.address) })
+			d.transport.tasks.Start(func() { d.awaitSwitches(ctx, s.address) })
 		}
-		d.client.sleep(askPause)
+		d.transport.sleep(askPause)
 		select {
 		case <-ctx.Done():
 			return false
@@ -287,7 +289,7 @@ func (d *directory) converse(ctx context.Context, s *source) bool {
 // recognize checks that a primary's address has not gone to a stranger, which would grant held locks.
 func (d *directory) recognize(ctx context.Context, c *connection) error {
 	address := c.node.address
-	if d.client.isCluster {
+	if d.transport.IsCluster {
 		view, err := askNode(ctx, c.link, address)
 		if err != nil {
 			return fmt.Errorf("%s does not answer as a node of the cluster: %v", address, err)
@@ -307,7 +309,7 @@ func (d *directory) recognize(ctx context.Context, c *connection) error {
 		return nil
 	}
 	info := redis.NewCmd(ctx, "info", "server")
-	err := c.send(ctx, info)
+	err := c.roundTrip(ctx, info)
 	if text, _ := info.Text(); strings.Contains(text, "run_id:") && !strings.Contains(text, "run_id:"+adopted.runID) {
 		return fmt.Errorf("%s is not the server that the sentinels know at this address", address)
 	}

@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 // Whom the directory believes if its sources disagree.
 
@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // view is what one source says.
@@ -85,7 +87,7 @@ func (d *directory) decide() (bool, error) {
 	case d.adopted == nil && best.isDown && !hasMajority:
 		return true, errors.New("the sentinels that answer have lost their primary, and may have missed a " +
 			"failover; check that this host reaches most of the sentinels")
-	case d.adopted == nil || d.client.isCluster || hasMajority:
+	case d.adopted == nil || d.transport.IsCluster || hasMajority:
 		// Only a majority shows that sentinels were set up anew, and are not just behind.
 		d.adopt(best, voters)
 	case best.epoch == d.adopted.epoch && best.hasSamePrimaries(d.adopted):
@@ -124,7 +126,7 @@ func (d *directory) electorate() (voters []*source, size int, isComplete bool) {
 		clear(d.ids)
 		voters = strangers
 	}
-	if d.client.isCluster {
+	if d.transport.IsCluster {
 		return voters, d.countServers(asked), isComplete
 	}
 	size = len(d.seeds)
@@ -193,11 +195,11 @@ func (d *directory) adopt(best *view, voters []*source) {
 	for address, n := range d.nodes {
 		if !slices.ContainsFunc(best.shards, func(s shard) bool { return s.primary == address }) {
 			n.retire()
-			d.client.tasks.start(n.replayReleases)
+			d.transport.tasks.Start(n.replayReleases)
 			delete(d.nodes, address)
 		}
 	}
-	d.client.waiters.wakeAll()
+	d.transport.OnNewPrimary()
 }
 
 // failure is permanent only if most of the given addresses say so: one sentinel may just be new.
@@ -207,7 +209,7 @@ func (d *directory) failure() error {
 	for _, address := range d.seeds {
 		switch s := d.sources[address]; {
 		case s == nil || s.err == nil:
-		case isPermanent(s.err):
+		case wire.IsPermanent(s.err):
 			permanent = append(permanent, s.err)
 		default:
 			passing = fmt.Errorf("asking %s for the primary: %w", address, s.err)

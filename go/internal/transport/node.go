@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"context"
@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"example.com/tenure/internal/wire"
 )
 
 // node has the lanes and the connections of one primary.
 type node struct {
-	client  *Client
-	address string
+	transport *Transport
+	address   string
 	// ctx ends when the node is no longer a primary, and with Close.
 	ctx          context.Context
 	retire       context.CancelFunc
@@ -63,7 +63,7 @@ func (n *node) dispatch() {
 		isBusy := lane.pipelines > 0
 		lane.pipelines++
 		lane.isStarting = true
-		n.client.tasks.start(func() { n.serve(lane, isBusy) })
+		n.transport.tasks.Start(func() { n.serve(lane, isBusy) })
 	}
 }
 
@@ -72,11 +72,11 @@ func (n *node) hasRoom(kind laneKind) bool {
 	used := 0
 	for upTo := attempts; upTo <= renewals; upTo++ {
 		used += n.lanes[upTo].pipelines
-		if upTo >= kind && used >= max(1, n.client.maxConnections-int(renewals-upTo)) {
+		if upTo >= kind && used >= max(1, n.transport.MaxConnections-int(renewals-upTo)) {
 			return false
 		}
 	}
-	return n.lanes[kind].pipelines < maxPipelines
+	return n.lanes[kind].pipelines < MaxPipelines
 }
 
 // serve sends one pipeline.
@@ -91,7 +91,7 @@ func (n *node) serve(lane *lane, isBusy bool) {
 		if conn == nil {
 			conn = n.newConnection()
 		}
-		calls = conn.carry(requests)
+		calls = conn.send(requests)
 	}
 	// First, so that the next request of these callers finds the connection.
 	n.giveBack(lane, conn)
@@ -142,41 +142,41 @@ func (n *node) distrust(failed *connection) {
 	}
 	n.mu.Unlock()
 	n.subscription.isInDoubt.Store(true)
-	n.client.directory.refresh(askPause)
+	n.transport.directory.refresh(askPause)
 }
 
 // conclude settles a request, or sends it again. Every script may run twice with the same token.
 func (n *node) conclude(call *call) {
-	client := n.client
+	t := n.transport
 	r := call.request
 	err := call.err
 	if err == nil {
 		if r.node == nil {
-			client.answers.Add(1)
+			t.answers.Add(1)
 		}
-		if r.lane == releases && client.directory.only == nil {
+		if r.lane == releases && t.directory.only == nil {
 			n.rememberRelease(r)
 		}
-		r.settle(call.reply, nil)
+		r.succeed(call.answer)
 		return
 	}
 	target, isAsking := redirection(err, n.address)
 	switch {
-	case target != "" && client.isCluster && r.redirections < maxRedirections:
+	case target != "" && t.IsCluster && r.redirections < maxRedirections:
 		r.redirections++
 		r.isAsking = isAsking
-		client.directory.redirect(r, target)
+		t.directory.redirect(r, target)
 	case errors.Is(err, errReconnected):
-		client.directory.route(r, true)
+		t.directory.route(r, true)
 	case n.isStale(err) && !r.hasFailed:
 		r.hasFailed = true
 		r.isAsking = false
-		client.directory.route(r, true)
-	case target != "" && !client.isCluster && !isAsking:
-		r.settle(nil, misconfigured(n.address+" is a node of a cluster; call Open with IsClusterMode"))
+		t.directory.route(r, true)
+	case target != "" && !t.IsCluster && !isAsking:
+		r.fail(wire.Misconfigured(n.address + " is a node of a cluster; call Open with IsClusterMode"))
 	default:
-		client.directory.refresh(time.Second / 4)
-		r.settle(nil, err)
+		t.directory.refresh(time.Second / 4)
+		r.fail(err)
 	}
 }
 
@@ -185,12 +185,12 @@ func (n *node) isStale(err error) bool {
 	if err == nil {
 		return false
 	}
-	return !wasAnswered(err) || isReadOnly(err) || !n.client.isCluster && redis.HasErrorPrefix(err, "MOVED ")
+	return !wire.IsRefusal(err) || wire.IsReadOnly(err) || !n.transport.IsCluster && wire.IsMoved(err)
 }
 
 const (
-	// maxPipelines callers of a lane never wait for each other. More wait for a part of a round trip.
-	maxPipelines = 8
+	// MaxPipelines callers of a lane never wait for each other. More wait for a part of a round trip.
+	MaxPipelines = 8
 	// maxPipelineLength keeps a server busy for some milliseconds.
 	maxPipelineLength = 256
 	maxRedirections   = 5

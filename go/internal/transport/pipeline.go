@@ -1,28 +1,33 @@
-package tenure
+package transport
 
 import (
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // call is one command of a pipeline: a copy of a request, or a batch of such calls.
 type call struct {
 	request *request
+	// proves lets the script check the user's permissions.
+	proves bool
+
 	members []*call
+	batch   wire.Batch
 
-	script     script
-	keys, args []string
-	number     tracer
-	command    *redis.Cmd
+	// script is nil for a plain command.
+	script  *wire.Script
+	number  tracer
+	command *redis.Cmd
 
-	reply reply
-	err   error
+	answer wire.Answer
+	err    error
 }
 
 // pipeline sends requests of one lane over one connection.
@@ -32,8 +37,8 @@ type pipeline struct {
 	shortest, longest time.Duration
 }
 
-// carry returns a finished call for each request that is still wanted.
-func (c *connection) carry(requests []*request) []*call {
+// send returns a finished call for each request that is still wanted.
+func (c *connection) send(requests []*request) []*call {
 	p := pipeline{connection: c, lane: requests[0].lane, shortest: requests[0].limit}
 	for _, r := range requests {
 		p.shortest = min(p.shortest, r.limit)
@@ -60,17 +65,17 @@ func (c *connection) carry(requests []*request) []*call {
 	for _, r := range requests {
 		if err != nil {
 			calls = append(calls, &call{request: r, err: err})
-		} else if r.board(c) {
+		} else if r.enqueue(c) {
 			calls = append(calls, c.newCall(r))
 		}
 	}
 	if err == nil {
 		p.evalInBatches(ctx, calls)
 		for _, call := range calls {
-			// A whole command has no request number that could tell.
-			call.request.land(call.number.wasWritten || call.script.text == "", call.err)
-			if call.err == nil && call.request.proveAt > 0 {
-				c.proven[call.script.hash] = true
+			// A plain command has no request number that could tell.
+			call.request.complete(call.number.wasWritten || call.script == nil, call.err)
+			if call.err == nil && call.proves {
+				c.proven[call.script] = true
 			}
 		}
 	}
@@ -82,16 +87,8 @@ func (c *connection) carry(requests []*request) []*call {
 }
 
 func (c *connection) newCall(r *request) *call {
-	args := r.args
-	if r.proveAt > 0 && !c.proven[r.script.hash] {
-		args = slices.Clone(args)
-		args[r.proveAt] = "prove"
-	}
-	// The scripts are faster without empty arguments at the end.
-	for args[len(args)-1] == "" {
-		args = args[:len(args)-1]
-	}
-	return &call{request: r, script: r.script, keys: r.keys, args: args}
+	script := r.body.Script()
+	return &call{request: r, script: script, proves: script != nil && script.CanProve && !c.proven[script]}
 }
 
 // eval sends hashes first, then the text of each missing script once, and at last only texts: behind
@@ -99,22 +96,22 @@ func (c *connection) newCall(r *request) *call {
 func (p pipeline) eval(ctx context.Context, calls []*call) {
 	for round := 0; round < 3 && len(calls) > 0; round++ {
 		onlyTexts := round == 2 || time.Now().Before(p.nextEvalsha)
-		isLoaded := map[string]bool{}
+		isLoaded := map[*wire.Script]bool{}
 		for _, call := range calls {
-			call.number.text = strconv.FormatUint(p.node.client.requests.Add(1), 10)
-			call.prepare(ctx, onlyTexts || round == 1 && !isLoaded[call.script.hash])
-			isLoaded[call.script.hash] = true
+			call.number.text = strconv.FormatUint(p.node.transport.requests.Add(1), 10)
+			call.prepare(ctx, onlyTexts || round == 1 && !isLoaded[call.script])
+			isLoaded[call.script] = true
 		}
 		p.exchange(ctx, calls)
 		var again []*call
 		for _, call := range calls {
-			if call.err == nil || !wasAnswered(call.err) || call.request != nil && call.request.isOver() {
+			if call.err == nil || !wire.IsRefusal(call.err) || call.request != nil && call.request.isOver() {
 				continue
 			}
-			if strings.Contains(call.err.Error(), "'evalsha'") {
-				p.nextEvalsha = time.Now().Add(refusedPause)
+			if wire.LacksEvalsha(call.err) {
+				p.nextEvalsha = time.Now().Add(RefusedPause)
 				again = append(again, call)
-			} else if redis.HasErrorPrefix(call.err, "NOSCRIPT") {
+			} else if wire.LacksScript(call.err) {
 				again = append(again, call)
 			}
 		}
@@ -132,19 +129,19 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 		commands = append(commands, call.command)
 	}
 	var wait, hello *redis.Cmd
-	replicas := p.node.client.replicas
+	replicas := p.node.transport.Replicas
 	if p.replicaLimit() > 0 {
 		// WAIT covers the earlier writes of its own connection.
 		wait = redis.NewCmd(ctx, "wait", replicas, p.replicaLimit().Milliseconds())
 		commands = append(commands, wait)
 	}
-	if p.lane == renewals && p.mode != "" {
+	if p.lane == renewals && p.greeting.HasMode {
 		// A demoted primary keeps its connections. HELLO comes last, since a script may have waited
 		// for the write pause of that very failover.
 		hello = redis.NewCmd(ctx, "hello", "2")
 		commands = append(commands, hello)
 	}
-	err := p.send(ctx, commands...)
+	err := p.roundTrip(ctx, commands...)
 	if err == nil && hello != nil {
 		err = p.checkRole(hello)
 	}
@@ -161,56 +158,32 @@ func (p pipeline) exchange(ctx context.Context, calls []*call) {
 
 // replicaLimit is zero if the pipeline waits for no replica. It leaves time to report too few of them.
 func (p pipeline) replicaLimit() time.Duration {
-	if p.node.client.replicas == 0 || p.lane == releases {
+	if p.node.transport.Replicas == 0 || p.lane == releases {
 		return 0
 	}
 	return max(time.Millisecond, p.shortest/2)
 }
 
 func (c *call) prepare(ctx context.Context, withText bool) {
-	words := make([]any, 0, 4+len(c.keys)+len(c.args))
-	if c.script.text != "" {
-		if withText {
-			words = append(words, "eval", c.script.text)
-		} else {
-			words = append(words, "evalsha", c.script.hash)
-		}
-		words = append(words, strconv.Itoa(len(c.keys)))
-		for _, key := range c.keys {
-			words = append(words, key)
-		}
-		words = append(words, &c.number)
+	var encoded wire.Call
+	if c.batch != nil {
+		encoded = c.batch.Encode()
+	} else {
+		encoded = c.request.body.Encode(c.proves)
 	}
-	for _, arg := range c.args {
-		words = append(words, arg)
-	}
-	c.command = redis.NewCmd(ctx, words...)
+	c.command = redis.NewCmd(ctx, encoded.Words(&c.number, withText)...)
 }
 
 func (c *call) read() error {
-	answer, err := c.command.Result()
+	reply, err := c.command.Result()
 	if err != nil {
 		return err
 	}
-	if c.members != nil {
-		return c.split(answer)
+	if c.batch != nil {
+		return c.split(reply)
 	}
-	if c.script.text == "" {
-		c.reply = flatten(answer)
-		return nil
-	}
-	var fields reply
-	if short, isShort := answer.(string); isShort {
-		number, rest, _ := strings.Cut(short, " ")
-		fields = reply{number, c.script.usual, rest}
-	} else {
-		fields = flatten(answer)
-	}
-	if fields.text(0) != c.number.text {
-		return errStrayReply
-	}
-	c.reply = fields[1:]
-	return nil
+	c.answer, err = wire.Decode(c.request.body, c.number.text, reply)
+	return err
 }
 
 // requireReplicas fails a grant or a renewal that too few replicas have. A loss needs none of them.
@@ -218,12 +191,12 @@ func (c *call) requireReplicas(wait *redis.Cmd, replicas int) {
 	for _, member := range c.members {
 		member.requireReplicas(wait, replicas)
 	}
-	if kind := c.reply.text(0); c.err != nil || kind != "granted" && kind != "shared" && kind != "renewed" {
+	if c.err != nil || c.answer.Kind != wire.Granted && c.answer.Kind != wire.Renewed {
 		return
 	}
 	count, err := wait.Int()
 	if err == nil && count < replicas {
-		err = refusal(fmt.Sprintf("only %d of %d replicas have acknowledged the lock; check the replication", count, replicas))
+		err = wire.Refusal(fmt.Sprintf("only %d of %d replicas have acknowledged the lock; check the replication", count, replicas))
 	}
 	c.err = err
 }

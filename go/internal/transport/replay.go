@@ -1,19 +1,22 @@
-package tenure
+package transport
 
-import "time"
+import (
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
 
 // pastRelease is one that a failover may lose. Its key would then block the lock for a TTL, and its
 // queue entry for a provisional grant.
 type pastRelease struct {
-	script     script
-	keys, args []string
-	at         time.Time
+	body wire.Request
+	at   time.Time
 }
 
 func (n *node) rememberRelease(r *request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.released = append(n.released, pastRelease{script: r.script, keys: r.keys, args: r.args, at: time.Now()})
+	n.released = append(n.released, pastRelease{body: r.body, at: time.Now()})
 	if len(n.released) > maxReplays {
 		n.released = n.released[1:]
 	}
@@ -28,9 +31,9 @@ func (n *node) replayReleases() {
 	n.mu.Unlock()
 	for _, past := range released {
 		if time.Since(past.at) < replayWindow {
-			r := &request{script: past.script, keys: past.keys, args: past.args, lane: releases, limit: maxLimit}
+			r := newRequest(past.body, MaxLimit)
 			// After a failure, the key ends with its TTL.
-			n.client.submit(n.client.closed, r, func(reply, error) {})
+			n.transport.submit(n.transport.closed, r, func(Result, error) {})
 		}
 	}
 }

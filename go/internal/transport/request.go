@@ -1,30 +1,27 @@
-package tenure
+package transport
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
-// request is one call of a script. It goes through the directory to a node, waits in a lane there,
+// request is one call of a script, or one command. It goes through the directory to a node, waits in a lane there,
 // and leaves in a pipeline.
 type request struct {
-	script script
-	// args lacks the request number. Without a script, it is a whole command.
-	keys, args []string
-	lane       laneKind
-	limit      time.Duration
-	// proveAt is the argument that makes the script check the user's permissions, or zero.
-	proveAt int
+	body  wire.Request
+	lane  laneKind
+	limit time.Duration
 	// node, if set, is the only one that may answer.
 	node *node
 
 	ctx  context.Context
-	done func(reply, error)
+	done func(Result, error)
 
 	// Only the pipeline that has the request uses these.
 	hasFailed, isAsking bool
@@ -34,80 +31,102 @@ type request struct {
 	mu        sync.Mutex
 	timer     *time.Timer
 	isSettled bool
-	// carrier is the connection on which an answer is due.
-	carrier *connection
+	// dueOn is the connection on which an answer is due.
+	dueOn *connection
 	// sends counts the copies that were written.
 	sends int
 	// wasResent says that a copy got no answer. That copy may have run, or may still arrive.
 	wasResent bool
 }
 
-// run returns the answer to a request. An attempt also ends with its context and with Close.
-func (c *Client) run(ctx context.Context, r *request) (answer reply, err error) {
+// Result is the answer to a request, and how that was obtained.
+type Result struct {
+	wire.Answer
+	// Copies counts how often the request was written.
+	Copies int
+	// WasResent says that an earlier copy got no answer. That copy may have run, or may still arrive.
+	WasResent bool
+}
+
+// Do returns the answer to a request within the limit, or a [Failure]. All but renewals and releases also
+// end with their context, and with [Transport.EndAttempts].
+func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (result Result, err error) {
+	r := newRequest(body, limit)
 	done := make(chan struct{})
-	c.submit(ctx, r, func(fields reply, failure error) {
-		answer, err = fields, failure
+	t.submit(ctx, r, func(answered Result, failure error) {
+		result, err = answered, failure
 		close(done)
 	})
 	if r.lane == attempts {
 		select {
 		case <-done:
 		case <-ctx.Done():
-		case <-c.closing.Done():
+		case <-t.closing.Done():
 		}
-		r.settle(nil, errLeft)
+		r.fail(ErrLeft)
 	}
 	<-done
-	return answer, err
+	return result, err
+}
+
+func newRequest(body wire.Request, limit time.Duration) *request {
+	r := &request{body: body, lane: attempts, limit: limit}
+	switch body.(type) {
+	case wire.Release:
+		r.lane = releases
+	case wire.Renew:
+		r.lane = renewals
+	}
+	return r
 }
 
 // submit calls done once, within the request's limit and from another goroutine. done must not block.
-func (c *Client) submit(ctx context.Context, r *request, done func(reply, error)) {
+func (t *Transport) submit(ctx context.Context, r *request, done func(Result, error)) {
 	r.ctx = ctx
 	r.done = done
 	r.mu.Lock()
 	r.timer = time.AfterFunc(r.limit, r.expire)
 	r.mu.Unlock()
-	c.directory.route(r, false)
+	t.directory.route(r, false)
 }
 
 func (r *request) expire() {
 	r.mu.Lock()
-	carrier := r.carrier
+	conn := r.dueOn
 	r.mu.Unlock()
 	// The pipeline may wait longer for other requests, and the next try must not meet the same silence.
-	if carrier != nil {
-		carrier.node.distrust(carrier)
+	if conn != nil {
+		conn.node.distrust(conn)
 	}
-	r.settle(nil, context.DeadlineExceeded)
+	r.fail(context.DeadlineExceeded)
 }
 
-// board reports whether the request is still wanted, and then counts it as sent.
-func (r *request) board(carrier *connection) bool {
+// enqueue reports whether the request is still wanted, and then counts a copy on this connection.
+func (r *request) enqueue(conn *connection) bool {
 	if r.lane == attempts && r.ctx.Err() != nil {
-		r.settle(nil, errLeft)
+		r.fail(ErrLeft)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.isSettled {
 		return false
 	}
-	r.carrier = carrier
+	r.dueOn = conn
 	r.sends++
 	return true
 }
 
-// land records what became of the copy that has boarded.
-func (r *request) land(wasWritten bool, err error) {
+// complete records what became of the copy that was enqueued.
+func (r *request) complete(wasWritten bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.isSettled {
 		return
 	}
-	r.carrier = nil
+	r.dueOn = nil
 	if !wasWritten {
 		r.sends--
-	} else if err != nil && !wasAnswered(err) {
+	} else if err != nil && !wire.IsRefusal(err) {
 		r.wasResent = true
 	}
 }
@@ -118,40 +137,47 @@ func (r *request) isOver() bool {
 	return r.isSettled
 }
 
-// settle gives the caller the first result, and ignores later ones.
-func (r *request) settle(answer reply, err error) {
-	r.mu.Lock()
-	wasSettled := r.isSettled
-	r.isSettled = true
-	r.mu.Unlock()
-	if wasSettled {
-		return
+// succeed and fail give the caller the first result, and ignore later ones.
+func (r *request) succeed(answer wire.Answer) {
+	if r.settle() {
+		r.done(Result{Answer: answer, Copies: r.sends, WasResent: r.wasResent}, nil)
 	}
-	r.timer.Stop()
-	if err != nil {
-		r.done(nil, r.explain(err))
-		return
-	}
-	if r.lane == releases && r.wasResent && slices.Contains([]string{"free", "already", "held"}, answer.text(0)) {
-		// The first copy may have released the lock, so this answer shows no loss.
-		answer = append(reply{"released"}, answer[1:]...)
-	}
-	r.done(answer, nil)
 }
 
-// explain turns an error of go-redis into one for the caller.
-func (r *request) explain(err error) error {
-	err = withoutArguments(err)
+func (r *request) fail(err error) {
+	if r.settle() {
+		r.done(Result{}, r.failure(err))
+	}
+}
+
+// settle reports whether it is the first to end the request.
+func (r *request) settle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isSettled {
+		return false
+	}
+	r.isSettled = true
+	r.timer.Stop()
+	return true
+}
+
+// failure turns an error of go-redis into one for the caller.
+func (r *request) failure(err error) *Failure {
+	err = wire.WithoutArguments(err)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, os.ErrDeadlineExceeded) {
 		// Callers must not take the end of the request's context for that of their own.
 		err = fmt.Errorf("no answer within %v", r.limit)
 	}
-	if r.sends == 0 {
-		return fmt.Errorf("%w: %w", errNotSent, err)
-	}
-	if r.wasResent && wasAnswered(err) {
+	switch {
+	case r.sends == 0:
+		return &Failure{Outcome: NotSent, Cause: err}
+	case !wire.IsRefusal(err):
+		return &Failure{Outcome: Unknown, Cause: err}
+	case r.wasResent:
 		// This must not pass for a refusal, since the first copy may still arrive.
-		return fmt.Errorf("no answer, and then: %v", err)
+		return &Failure{Outcome: Unknown, Cause: fmt.Errorf("no answer, and then: %v", err)}
+	default:
+		return &Failure{Outcome: Refused, Cause: err}
 	}
-	return err
 }

@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 func (d *directory) askSentinel(ctx context.Context, link link, address string) (*view, error) {
@@ -17,33 +19,33 @@ func (d *directory) askSentinel(ctx context.Context, link link, address string) 
 	// The leader of a failover gives the new epoch with the old address in its first reply.
 	primary := redis.NewCmd(ctx, "sentinel", "get-master-addr-by-name", d.masterName)
 	others := redis.NewCmd(ctx, "sentinel", "sentinels", d.masterName)
-	err := cmp.Or(link.send(ctx, master, primary, others), primary.Err())
+	err := cmp.Or(link.roundTrip(ctx, master, primary, others), primary.Err())
 	switch {
 	case err == redis.Nil:
-		return nil, misconfigured(fmt.Sprintf("the sentinels know no primary named %.64q; check MasterName", d.masterName))
+		return nil, wire.Misconfigured(fmt.Sprintf("the sentinels know no primary named %.64q; check MasterName", d.masterName))
 	case redis.HasErrorPrefix(err, "unknown command"):
-		return nil, misconfigured(address + " is no sentinel; check Addrs, or leave out MasterName")
+		return nil, wire.Misconfigured(address + " is no sentinel; check Addrs, or leave out MasterName")
 	case err != nil:
 		return nil, err
 	}
-	hostAndPort := flatten(primary.Val())
+	hostAndPort := wire.Flatten(primary.Val())
 	v := &view{
-		shards: []shard{{last: slotCount - 1, primary: net.JoinHostPort(hostAndPort.text(0), hostAndPort.text(1))}},
+		shards: []shard{{last: wire.SlotCount - 1, primary: net.JoinHostPort(hostAndPort.Text(0), hostAndPort.Text(1))}},
 	}
 	// Without the permission, all epochs are zero, and the majority decides.
-	v.epoch, _ = strconv.ParseInt(field(master.Val(), "config-epoch"), 10, 64)
-	if field(master.Val(), "ip") == hostAndPort.text(0) && field(master.Val(), "port") == hostAndPort.text(1) {
-		v.runID = field(master.Val(), "runid")
-		v.isDown = strings.Contains(field(master.Val(), "flags"), "_down")
+	v.epoch, _ = strconv.ParseInt(wire.Field(master.Val(), "config-epoch"), 10, 64)
+	if wire.Field(master.Val(), "ip") == hostAndPort.Text(0) && wire.Field(master.Val(), "port") == hostAndPort.Text(1) {
+		v.runID = wire.Field(master.Val(), "runid")
+		v.isDown = strings.Contains(wire.Field(master.Val(), "flags"), "_down")
 	}
 	if v.isDown {
 		// A failover is due, so an unreachable primary is no sign of a wrong address.
-		d.client.isReached.Store(true)
+		d.transport.isReached.Store(true)
 	}
 	peers, areListed := others.Val().([]any)
 	for _, peer := range peers {
-		v.peers = append(v.peers, net.JoinHostPort(field(peer, "ip"), field(peer, "port")))
-		v.ids = append(v.ids, field(peer, "runid"))
+		v.peers = append(v.peers, net.JoinHostPort(wire.Field(peer, "ip"), wire.Field(peer, "port")))
+		v.ids = append(v.ids, wire.Field(peer, "runid"))
 	}
 	// A sentinel lists all but itself, which identifies it without a further permission.
 	slices.Sort(v.ids)
@@ -59,7 +61,7 @@ func (d *directory) askSentinel(ctx context.Context, link link, address string) 
 func (d *directory) awaitSwitches(ctx context.Context, address string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	messages, err := d.client.subscribe(ctx, d.options, address, "+switch-master")
+	messages, err := d.transport.subscribe(ctx, d.options, address, "+switch-master")
 	for err == nil {
 		var message *redis.Message
 		message, err = messages.ReceiveMessage(ctx)

@@ -1,14 +1,15 @@
-package tenure
+package transport
 
 import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // subscription is the state of the waiters' channel at one primary.
@@ -24,16 +25,25 @@ type subscription struct {
 	pause time.Duration
 }
 
-// listenFor begins to listen at the primary of this key, and reports whether messages arrive from
+// Subscriber gets what arrives on [Config.Channel]. Its methods must not block.
+type Subscriber interface {
+	Deliver(wire.Message)
+	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed.
+	SubscriptionChanged()
+	// IsWaiting reports whether the subscriptions are worth checking.
+	IsWaiting() bool
+}
+
+// ListenFor begins to listen at the primary of this key, and reports whether messages arrive from
 // there already.
-func (w *waiters) listenFor(_ context.Context, key string) bool {
-	primary := w.client.directory.primaryOf(key)
+func (t *Transport) ListenFor(key string) bool {
+	primary := t.directory.primaryOf(key)
 	if primary == nil {
 		return false
 	}
 	primary.subscription.wasUsed.Store(true)
 	if !primary.subscription.isListening.Swap(true) {
-		w.client.tasks.start(primary.listen)
+		t.tasks.Start(primary.listen)
 	}
 	return primary.subscription.end.Load() != nil
 }
@@ -49,33 +59,33 @@ func (n *node) listen() {
 	err := context.Cause(ctx)
 	wasSubscribed := s.end.Swap(nil) != nil
 	if wasSubscribed || s.pause == 0 {
-		n.client.logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
+		n.transport.Logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
 	}
 	if wasSubscribed {
-		n.client.waiters.wakeAll()
+		n.transport.Subscriber.SubscriptionChanged()
 	}
-	if wasSubscribed || !isPermanent(err) {
+	if wasSubscribed || !wire.IsPermanent(err) {
 		s.pause = 0
 	}
-	s.pause = min(max(shortPoll, s.pause*3/2), maxSubscribePause)
-	n.client.sleep(s.pause)
+	s.pause = min(max(minSubscribePause, s.pause*3/2), maxSubscribePause)
+	n.transport.sleep(s.pause)
 	s.isListening.Store(false)
 }
 
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
-	waiters := n.client.waiters
-	messages, err := n.client.subscribe(ctx, n.client.options, n.address, waiters.channel)
+	t := n.transport
+	messages, err := t.subscribe(ctx, t.Options, n.address, t.Channel)
 	isAnswerDue := true
-	nextCheck := time.Now().Add(checkInterval)
+	nextCheck := time.Now().Add(CheckInterval)
 	for err == nil {
 		var event any
-		event, err = messages.ReceiveTimeout(ctx, checkInterval)
+		event, err = messages.ReceiveTimeout(ctx, CheckInterval)
 		switch event := event.(type) {
 		case *redis.Message:
-			waiters.deliver(strings.Fields(event.Payload))
+			t.Subscriber.Deliver(wire.ReadMessage(event.Payload))
 		case *redis.Subscription:
 			if n.subscription.end.Swap(&end) == nil {
-				waiters.wakeAll()
+				t.Subscriber.SubscriptionChanged()
 			}
 		}
 		if err != nil && (isAnswerDue || !errors.Is(err, os.ErrDeadlineExceeded)) {
@@ -87,13 +97,13 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 		if time.Now().Before(nextCheck) {
 			continue
 		}
-		nextCheck = time.Now().Add(checkInterval)
-		if n.subscription.wasUsed.Swap(false) || waiters.areThereAny() {
+		nextCheck = time.Now().Add(CheckInterval)
+		if n.subscription.wasUsed.Swap(false) || t.Subscriber.IsWaiting() {
 			n.checkSubscription()
 			// Nothing else would show that the connection has died silently. PING would need one more
 			// permission.
 			isAnswerDue = true
-			err = messages.Subscribe(ctx, waiters.channel)
+			err = messages.Subscribe(ctx, t.Channel)
 		}
 	}
 	return err
@@ -106,20 +116,20 @@ func (n *node) checkSubscription() {
 	if end == nil {
 		return
 	}
-	client := n.client
-	client.directory.refresh(client.directory.interval())
-	r := &request{args: []string{"pubsub", "numsub", client.waiters.channel}, node: n, lane: renewals, limit: checkInterval}
-	client.submit(n.ctx, r, func(answer reply, _ error) {
-		if answer.text(1) == "0" {
+	t := n.transport
+	t.directory.refresh(t.directory.interval())
+	r := &request{body: wire.CountSubscribers(t.Channel), node: n, lane: renewals, limit: CheckInterval}
+	t.submit(n.ctx, r, func(result Result, _ error) {
+		if result.Kind == wire.NoSubscriber {
 			(*end)(errors.New("the subscription is not at the primary"))
 		}
 	})
 }
 
 // subscribe opens a connection that lasts until the context ends.
-func (c *Client) subscribe(ctx context.Context, options redis.Options, address, channel string) (*redis.PubSub, error) {
+func (t *Transport) subscribe(ctx context.Context, options redis.Options, address, channel string) (*redis.PubSub, error) {
 	// go-redis logs an error unless the subscription is closed before its client.
-	link := c.newLink(context.WithoutCancel(ctx), options, address)
+	link := t.newLink(context.WithoutCancel(ctx), options, address)
 	messages := link.server.Subscribe(ctx)
 	err := messages.Subscribe(ctx, channel)
 	context.AfterFunc(ctx, func() {
@@ -130,8 +140,9 @@ func (c *Client) subscribe(ctx context.Context, options redis.Options, address, 
 }
 
 const (
-	// checkInterval: a waiter notices a dead connection within twice this time.
-	checkInterval = time.Second
+	// CheckInterval: a waiter notices a dead connection within twice this time.
+	CheckInterval     = time.Second
+	minSubscribePause = 100 * time.Millisecond
 	// maxSubscribePause is how long waiters poll at most after their user has got its channels back.
 	maxSubscribePause = 5 * time.Second
 )

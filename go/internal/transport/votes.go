@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 // How many servers stand behind a number of addresses.
 

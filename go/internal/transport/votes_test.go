@@ -1,4 +1,4 @@
-package tenure
+package transport
 
 import (
 	"fmt"
@@ -78,8 +78,8 @@ func TestAClusterNodeHasOneVoteAtTwoAddresses(t *testing.T) {
 	nodes := []string{"ip1", "ip2", "ip3"}
 	stale := &view{shards: []shard{{primary: "ip1"}}, peers: nodes}
 	current := &view{shards: []shard{{primary: "ip2"}}, peers: nodes}
-	d := &directory{client: &Client{}, seeds: []string{"name1"}, adopted: stale, sources: map[string]*source{}}
-	d.client.isCluster = true
+	d := &directory{transport: &Transport{}, seeds: []string{"name1"}, adopted: stale, sources: map[string]*source{}}
+	d.transport.IsCluster = true
 	for address, v := range map[string]*view{"name1": stale, "ip1": stale, "ip2": current, "ip3": current} {
 		d.sources[address] = &source{address: address, isAnnounced: slices.Contains(nodes, address), view: v}
 	}
@@ -95,8 +95,8 @@ func TestAClusterNodeHasOneVoteAtTwoAddresses(t *testing.T) {
 
 // A sample of two names and three announced addresses would count as three nodes, and two stale ones would win.
 func TestASampleOfAClusterHasFiveNodesThatCertainlyDiffer(t *testing.T) {
-	d := &directory{client: &Client{}, adopted: &view{}, sources: map[string]*source{}}
-	d.client.isCluster = true
+	d := &directory{transport: &Transport{}, adopted: &view{}, sources: map[string]*source{}}
+	d.transport.IsCluster = true
 	for node := range 20 {
 		name := fmt.Sprint("name", node)
 		announced := fmt.Sprint("ip", node)

@@ -1,59 +1,79 @@
-package tenure
+package wire
 
 // The call of guarded.lua, whose head in crates/core/src/script lists its arguments and replies. Unlike
 // the other scripts, it travels over the user's own client, which may send it more than once.
 
 import (
-	"context"
+	"crypto/sha1"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
-var guardedScript = embedded("guarded", "")
-
-// guardedCall is one read or one commit.
-type guardedCall struct {
-	keys []string
-	args []any
-	// placedKeys are those of the locks and of the data, which must be on one server.
-	placedKeys []string
-	// names has the name of each command.
-	names []string
-	gate  gate
+// GrantID is what the server of guarded data checks a lease by.
+type GrantID struct {
+	key string
+	// Holder stands for the secret lock token in traces, logs and tables.
+	Holder       string
+	FencingToken int64
 }
 
-func newGuardedRead(grants []grantID, command []any) (*guardedCall, error) {
+// NewGrantID digests the token.
+func NewGrantID(key, token string, fencingToken int64) GrantID {
+	digest := sha1.Sum([]byte(token))
+	return GrantID{key: key, Holder: hex.EncodeToString(digest[:]), FencingToken: fencingToken}
+}
+
+// RowName stands for the key in tenure_fences, so that neither its length nor a collation matters.
+func (g GrantID) RowName() string {
+	digest := sha256.Sum256([]byte(g.key))
+	return hex.EncodeToString(digest[:])
+}
+
+// GuardedCall is one read or one commit.
+type GuardedCall struct {
+	Keys []string
+	// GrantCount is the script's first argument, and MoreArgs are the others.
+	GrantCount string
+	MoreArgs   []any
+	// PlacedKeys are those of the locks and of the data, which must be on one server.
+	PlacedKeys []string
+	// names has the name of each command.
+	names []string
+}
+
+// NewGuardedRead checks the form of the command.
+func NewGuardedRead(grants []GrantID, command []any) (*GuardedCall, error) {
 	return newGuardedCall(grants, [][]any{command}, 0)
 }
 
-func newGuardedCommit(grants []grantID, commands [][]any) (*guardedCall, error) {
+// NewGuardedCommit checks the form of the commands, and adds a receipt.
+func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) {
 	if len(commands) == 0 {
 		return nil, errors.New("the commit is empty; queue its commands on the function's argument")
 	}
-	call, err := newGuardedCall(grants, commands, receiptTTL)
+	call, err := newGuardedCall(grants, commands, ReceiptTTL)
 	if err != nil {
 		return nil, err
 	}
-	call.keys = append(call.keys, newReceiptKey(grants[0].key))
+	call.Keys = append(call.Keys, newReceiptKey(grants[0].key))
 	return call, nil
 }
 
-func newGuardedCall(grants []grantID, commands [][]any, keepsReceipt time.Duration) (*guardedCall, error) {
-	call := &guardedCall{}
-	call.gate.text = strconv.Itoa(len(grants))
-	call.args = []any{&call.gate, keepsReceipt.Milliseconds()}
+func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Duration) (*GuardedCall, error) {
+	call := &GuardedCall{}
+	call.GrantCount = strconv.Itoa(len(grants))
+	call.MoreArgs = []any{keepsReceipt.Milliseconds()}
 	var lockKeys []string
 	for _, grant := range grants {
-		call.placedKeys = append(call.placedKeys, grant.key)
-		lockKeys = append(lockKeys, grant.key, derivedKey(grant.key, "fence"))
-		call.args = append(call.args, grant.holder, grant.fencingToken)
+		call.PlacedKeys = append(call.PlacedKeys, grant.key)
+		lockKeys = append(lockKeys, grant.key, FenceKey(grant.key))
+		call.MoreArgs = append(call.MoreArgs, grant.Holder, grant.FencingToken)
 	}
 	for i, words := range commands {
 		name, hasName := wordAt(words, 0)
@@ -62,12 +82,12 @@ func newGuardedCall(grants []grantID, commands [][]any, keepsReceipt time.Durati
 			return nil, fmt.Errorf("command %d must begin with a name and a key, each a string of its own", i+1)
 		}
 		call.names = append(call.names, name)
-		call.keys = append(call.keys, key)
-		call.args = append(call.args, name, len(words)-2)
-		call.args = append(call.args, words[2:]...)
+		call.Keys = append(call.Keys, key)
+		call.MoreArgs = append(call.MoreArgs, name, len(words)-2)
+		call.MoreArgs = append(call.MoreArgs, words[2:]...)
 	}
-	call.placedKeys = slices.Concat(call.placedKeys, call.keys)
-	call.keys = append(call.keys, lockKeys...)
+	call.PlacedKeys = slices.Concat(call.PlacedKeys, call.Keys)
+	call.Keys = append(call.Keys, lockKeys...)
 	return call, nil
 }
 
@@ -82,52 +102,31 @@ func wordAt(words []any, i int) (word string, isText bool) {
 	return word, isText
 }
 
-// send returns the script's reply. Nothing has run after a [rejection], a [missingGrant] or [errNotSent].
-func (c *guardedCall) send(ctx context.Context, rdb redis.Scripter) (any, error) {
-	value, err := rdb.EvalSha(ctx, guardedScript.hash, c.keys, c.args...).Result()
-	if needsText(err) {
-		value, err = rdb.Eval(ctx, guardedScript.text, c.keys, c.args...).Result()
-	}
-	if err == nil || errors.Is(err, redis.Nil) {
-		return value, err
-	}
-	if strings.Contains(err.Error(), "redis: can't marshal") {
-		return nil, rejection(err.Error() + "; nothing was changed")
-	}
-	if c.gate.shut() {
-		return nil, fmt.Errorf("%w: %w", errNotSent, err)
-	}
-	return nil, readGuardedError(withoutArguments(err))
-}
-
-func needsText(err error) bool {
-	return redis.HasErrorPrefix(err, "NOSCRIPT") || wasAnswered(err) && strings.Contains(err.Error(), "'evalsha'")
-}
-
-func readGuardedError(err error) error {
-	if !wasAnswered(err) {
+// ReadGuardedError recognizes a [Rejection] and a [MissingGrant], after which nothing has run.
+func ReadGuardedError(err error) error {
+	if !IsRefusal(err) {
 		return err
 	}
 	code, words, _ := strings.Cut(strings.TrimPrefix(err.Error(), "ERR "), " ")
 	switch code {
 	case "NOTHELD":
-		return missingGrant{knowsLock: true}
+		return MissingGrant{KnowsLock: true}
 	case "NOLOCK":
-		return missingGrant{}
+		return MissingGrant{}
 	case "NOTALLOWED":
-		return rejection("nothing was changed, since " + words)
+		return Rejection("nothing was changed, since " + words)
 	case "CROSSSLOT":
-		return rejection(fmt.Sprintf("nothing was changed: %v; %s", err, hashTagAdvice))
+		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", err, HashTagAdvice))
 	case "NOPERM":
-		return rejection(fmt.Sprintf("nothing was changed: %v; the Redis client's ACL must allow EVAL, the "+
+		return Rejection(fmt.Sprintf("nothing was changed: %v; the Redis client's ACL must allow EVAL, the "+
 			"commands, their keys, the lock's key and the keys beside it", err))
 	default:
 		return err
 	}
 }
 
-// readOutcome judges the reply to a commit.
-func (c *guardedCall) readOutcome(outcome any) error {
+// ReadOutcome judges the reply to a commit.
+func (c *GuardedCall) ReadOutcome(outcome any) error {
 	if outcome == "" {
 		return nil
 	}
@@ -135,48 +134,24 @@ func (c *guardedCall) readOutcome(outcome any) error {
 	digits, failure, _ := strings.Cut(text, " ")
 	number, err := strconv.Atoi(digits)
 	if err != nil || number < 1 || number > len(c.names) {
-		return errStrayReply
+		return ErrStrayReply
 	}
-	return rejection(fmt.Sprintf("command %d (%s) has failed; earlier commands were applied, and later ones "+
+	return Rejection(fmt.Sprintf("command %d (%s) has failed; earlier commands were applied, and later ones "+
 		"were not: %s", number, strings.ToUpper(c.names[number-1]), failure))
 }
 
-// rejection says that a call cannot succeed as it is, and what it has changed.
-type rejection string
+// Rejection says that a call cannot succeed as it is, and what it has changed.
+type Rejection string
 
-func (r rejection) Error() string { return string(r) }
+func (r Rejection) Error() string { return string(r) }
 
-// missingGrant says that the data's server has run nothing, since it does not have the grant.
-type missingGrant struct{ knowsLock bool }
+// MissingGrant says that the data's server has run nothing, since it does not have the grant.
+type MissingGrant struct{ KnowsLock bool }
 
-func (missingGrant) Error() string { return "the data's server does not have the grant" }
+func (MissingGrant) Error() string { return "the data's server does not have the grant" }
 
-// gate is an argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent that,
-// since a client that writes in the background may still have the command after an error.
-type gate struct {
-	text  string
-	state atomic.Int32
-}
+// ReceiptTTL outlasts the default retries of the Redis clients.
+const ReceiptTTL = 2 * time.Minute
 
-func (g *gate) MarshalBinary() ([]byte, error) {
-	g.state.CompareAndSwap(gateOpen, gatePassed)
-	if g.state.Load() == gateShut {
-		return nil, errLeft
-	}
-	return []byte(g.text), nil
-}
-
-// String is what hooks show.
-func (g *gate) String() string { return g.text }
-
-// shut reports whether the command has never been written, and then it never will be.
-func (g *gate) shut() bool { return g.state.CompareAndSwap(gateOpen, gateShut) }
-
-const (
-	gateOpen = iota
-	gatePassed
-	gateShut
-)
-
-// receiptTTL outlasts the default retries of the Redis clients.
-const receiptTTL = 2 * time.Minute
+// HashTagAdvice ends the errors about keys on several servers.
+const HashTagAdvice = "give all keys one hash tag, as with the lock {stock:7}:lock for the data stock:7"

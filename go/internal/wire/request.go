@@ -1,150 +1,134 @@
-package tenure
-
-// The calls of the Lua scripts. The head of each file in crates/core/src/script lists its arguments
-// and replies.
+package wire
 
 import (
-	"context"
-	"embed"
-	"fmt"
 	"strconv"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
-//go:embed scripts/*.lua
-var scriptFiles embed.FS
-
-var (
-	acquireScript = embedded("acquire", "granted")
-	renewScript   = embedded("renew", "")
-	releaseScript = embedded("release", "released")
-	resumeScript  = embedded("resume", "")
-
-	shareAcquireScript = embedded("share_acquire", "")
-	shareRenewScript   = embedded("share_renew", "")
-	shareReleaseScript = embedded("share_release", "")
-	shareResumeScript  = embedded("share_resume", "")
-)
-
-type script struct {
-	text, hash string
-	// usual is the kind of reply that the script shortens to one string.
-	usual string
+// Request is a call of a script, or a plain command.
+type Request interface {
+	// Key is the key by which the request finds its server.
+	Key() string
+	// Script is nil for a plain command.
+	Script() *Script
+	// Encode lets the script check the user's permissions if proves is set; see [Script.CanProve].
+	Encode(proves bool) Call
 }
 
-func embedded(name, usual string) script {
-	text, err := scriptFiles.ReadFile("scripts/" + name + ".lua")
-	if err != nil {
-		panic(err)
+// Acquire is an attempt. It also confirms a hand-over.
+type Acquire struct {
+	Keys
+	Token string
+	TTL   time.Duration
+	Place Place
+}
+
+// Place is what a waiter tells the script about itself. It is empty for a single attempt.
+type Place struct {
+	// Entry is from [NewEntry].
+	Entry  string
+	Ticket Ticket
+	// Suspect is the channel whose hand-over has ended without a renewal.
+	Suspect string
+}
+
+// NewEntry returns what stands for a waiter in the server's queue.
+func NewEntry(token, channel string, provisionalTTL time.Duration) string {
+	return token + " " + channel + " " + millis(provisionalTTL)
+}
+
+// Ticket is a waiter's place in the queue: a time on the server's clock. It is empty for the end.
+type Ticket string
+
+// TicketAt is the inverse of [Ticket.Micros].
+func TicketAt(micros int64) Ticket { return Ticket(strconv.FormatInt(micros, 10)) }
+
+// Micros is zero for the empty ticket.
+func (t Ticket) Micros() int64 { return parseNumber(string(t)) }
+
+func (a Acquire) Script() *Script { return a.choose(AcquireScript, ShareAcquireScript) }
+
+func (a Acquire) Encode(proves bool) Call {
+	return newCall(a.Script(), a.all(), a.Token, millis(a.TTL), fenceTTL(a.TTL), a.Place.Entry, "", "",
+		string(a.Place.Ticket), "", a.Place.Suspect, wordIf(proves, "prove"))
+}
+
+// Resume continues the lease of a token.
+type Resume struct {
+	Keys
+	Token string
+	TTL   time.Duration
+}
+
+func (r Resume) Script() *Script { return r.choose(ResumeScript, ShareResumeScript) }
+
+func (r Resume) Encode(proves bool) Call {
+	return newCall(r.Script(), r.all(), r.Token, millis(r.TTL), millis(FenceRetention), wordIf(proves, "prove"))
+}
+
+// Renew raises the TTL of a lease.
+type Renew struct {
+	Keys
+	Token string
+	TTL   time.Duration
+	// WithFence also extends the fence key. The renewal of a share always does.
+	WithFence bool
+}
+
+func (r Renew) Script() *Script { return r.choose(RenewScript, ShareRenewScript) }
+
+func (r Renew) Encode(bool) Call {
+	if r.IsShare {
+		return newCall(ShareRenewScript, r.all(), millis(FenceRetention), r.Token, millis(r.TTL))
 	}
-	return newScript(string(text), usual)
+	return Batch{r}.encodeRenewals()
 }
 
-func newScript(text, usual string) script {
-	return script{text: text, hash: redis.NewScript(text).Hash(), usual: usual}
+// Release removes a token from a lock and its queue.
+type Release struct {
+	Keys
+	// Entry is empty if the token was never in the queue.
+	Token, Entry string
+	// Tombstone keeps a request that arrives later from taking the lock.
+	Tombstone bool
+	CoolDown  *CoolDown
 }
 
-// reply has the fields of a script's answer that follow the request number. The first is its kind.
-type reply []string
+// CoolDown keeps a lock after its release, under a value from [CoolingToken].
+type CoolDown struct {
+	Token string
+	Span  time.Duration
+}
 
-func (r reply) text(i int) string {
-	if i < 0 || i >= len(r) {
-		return ""
+func (r Release) Script() *Script { return r.choose(ReleaseScript, ShareReleaseScript) }
+
+func (r Release) Encode(bool) Call {
+	var cooling, coolingMillis string
+	if r.CoolDown != nil {
+		cooling = r.CoolDown.Token
+		coolingMillis = millis(r.CoolDown.Span)
 	}
-	return r[i]
+	return newCall(r.Script(), r.all(), r.Token, "", "", "", wordIf(r.Tombstone, "1"), cooling, coolingMillis, r.Entry)
 }
 
-// number is zero if the field is none.
-func (r reply) number(i int) int64 {
-	number, _ := strconv.ParseInt(r.text(i), 10, 64)
-	return number
-}
-
-func (r reply) unexpected() error {
-	if r.text(0) == "error" {
-		return fmt.Errorf("the server has refused it: %.200q", r.text(1))
+func newCall(script *Script, keys []string, args ...string) Call {
+	// The scripts are faster without empty arguments at the end.
+	for args[len(args)-1] == "" {
+		args = args[:len(args)-1]
 	}
-	return fmt.Errorf("the reply has the unknown kind %.20q", r.text(0))
+	return Call{script: script, keys: keys, args: args}
 }
 
-// unusableValue explains the reply "fault".
-func unusableValue(key string) error {
-	return fmt.Errorf("%.200q holds a value that tenure cannot use; find out what wrote it, and move it", key)
-}
-
-// place is what a waiter tells the script about itself. It is empty for a single attempt.
-type place struct {
-	entry, ticket, suspect string
-}
-
-// choose returns the script for this kind of lock, and its keys.
-func (l *Lock) choose(exclusive, shared script) (script, []string) {
-	if l.isShare() {
-		return shared, []string{l.key, l.fence, l.queue, derivedKey(l.key, "shares")}
+func wordIf(isSet bool, word string) string {
+	if isSet {
+		return word
 	}
-	return exclusive, []string{l.key, l.fence, l.queue}
-}
-
-func (l *Lock) acquireRequest(token string, place place) *request {
-	ttl := l.options.TTL
-	args := []string{token, millis(ttl), millis(ttl + fenceRetention), place.entry, "", "",
-		place.ticket, "", place.suspect, ""}
-	// A new connection takes several round trips.
-	limit := max(requestLimit(ttl), 500*time.Millisecond)
-	s, keys := l.choose(acquireScript, shareAcquireScript)
-	return &request{script: s, keys: keys, args: args, limit: limit, proveAt: 9}
-}
-
-func (l *Lock) sendResume(ctx context.Context, token string) (reply, error) {
-	s, keys := l.choose(resumeScript, shareResumeScript)
-	args := []string{token, millis(l.options.TTL), millis(fenceRetention), ""}
-	return l.client.run(ctx, &request{script: s, keys: keys, args: args, limit: maxLimit, proveAt: 3})
-}
-
-func (l *Lock) sendRenew(ctx context.Context, limit time.Duration, token string, ttl time.Duration, withFence bool) (reply, error) {
-	s, keys := l.choose(renewScript, shareRenewScript)
-	var args []string
-	switch {
-	case l.isShare():
-		args = []string{millis(fenceRetention), token, millis(ttl)}
-	case withFence:
-		keys = keys[:2]
-		args = []string{"1", millis(ttl), millis(ttl + fenceRetention), token}
-	default:
-		keys = keys[:1]
-		args = []string{"1", millis(ttl), "", token}
-	}
-	return l.client.run(ctx, &request{script: s, keys: keys, args: args, lane: renewals, limit: limit})
-}
-
-func (l *Lock) sendRelease(ctx context.Context, r *release) (reply, error) {
-	var tombstone, cooling, coolingMillis string
-	if r.leavesTombstone {
-		tombstone = "1"
-	}
-	if r.cooling != "" {
-		if left := until(r.keepUntil); left > 0 {
-			cooling = r.cooling
-			coolingMillis = millis(left + time.Millisecond)
-		}
-	}
-	args := []string{r.token, "", "", "", tombstone, cooling, coolingMillis, r.entry}
-	s, keys := l.choose(releaseScript, shareReleaseScript)
-	return l.client.run(ctx, &request{script: s, keys: keys, args: args, lane: releases, limit: maxLimit})
+	return ""
 }
 
 func millis(span time.Duration) string { return strconv.FormatInt(span.Milliseconds(), 10) }
 
-// requestLimit leaves time for further renewals after one that is not answered.
-func requestLimit(ttl time.Duration) time.Duration {
-	return min(max(ttl/4, 50*time.Millisecond), maxLimit)
-}
+func fenceTTL(ttl time.Duration) string { return millis(ttl + FenceRetention) }
 
-const (
-	// maxLimit is more than any healthy server takes for a script.
-	maxLimit = 2 * time.Second
-	// fenceRetention is how long the last fencing token outlives its lock, as in the other clients.
-	fenceRetention = 10 * time.Minute
-)
+// FenceRetention is how long the last fencing token outlives its lock, as in the other clients.
+const FenceRetention = 10 * time.Minute

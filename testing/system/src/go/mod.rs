@@ -100,7 +100,7 @@ fn addresses(servers: &[Server]) -> String {
 const TESTED: [(&str, [&str; 2]); 3] = [
     ("go", ["-race", "./..."]),
     ("go/gocron", ["-race", "./..."]),
-    ("testing/go", ["./...", "example.com/tenure"]),
+    ("testing/go", ["./...", "example.com/tenure/..."]),
 ];
 
 const SETUPS: [Setup; 3] = [Setup::Server, Setup::Cluster, Setup::Sentinel];

@@ -1,0 +1,94 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// probe finds out whether the connection leads to one server. Behind a sharding proxy, the server of
+// a batch's first key would grant locks that another server holds.
+func (c *connection) probe(ctx context.Context) error {
+	t := c.node.transport
+	if c.isOneServer || !c.greeting.IsStandalone || t.IsCluster || t.AvoidsBatches || time.Now().Before(c.nextProbe) {
+		return nil
+	}
+	tracking := redis.NewCmd(ctx, wire.TrackingOff("").Encode(false).Words(nil, false)...)
+	err := c.roundTrip(ctx, tracking)
+	c.isOneServer = err == nil && tracking.Err() == nil
+	c.nextProbe = time.Now().Add(RefusedPause)
+	return err
+}
+
+// evalInBatches is eval with one script for like calls, where that is safe.
+func (p pipeline) evalInBatches(ctx context.Context, calls []*call) {
+	if !p.isOneServer || len(calls) < 2 {
+		p.eval(ctx, calls)
+		return
+	}
+	batches := inBatches(calls)
+	p.eval(ctx, batches)
+	var again []*call
+	for _, batch := range batches {
+		for _, member := range batch.members {
+			member.number = batch.number
+			if batch.err != nil {
+				member.err = batch.err
+			}
+		}
+		if batch.members != nil && batch.err != nil && !p.node.isStale(batch.err) {
+			// The refusal may concern only one of the keys.
+			again = append(again, batch.members...)
+			p.isOneServer = p.isOneServer && !wire.IsCrossSlot(batch.err)
+		}
+	}
+	p.eval(ctx, again)
+}
+
+func inBatches(calls []*call) []*call {
+	var groups [][]*call
+	newest := map[wire.BatchKind]int{}
+	for _, member := range calls {
+		kind, canBatch := wire.BatchKindOf(member.request.body)
+		if !canBatch || member.proves {
+			groups = append(groups, []*call{member})
+			continue
+		}
+		i, exists := newest[kind]
+		if !exists || len(groups[i]) == wire.MaxBatch {
+			i = len(groups)
+			newest[kind] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], member)
+	}
+	batches := make([]*call, len(groups))
+	for i, members := range groups {
+		batches[i] = newBatch(members)
+	}
+	return batches
+}
+
+func newBatch(members []*call) *call {
+	if len(members) == 1 {
+		return members[0]
+	}
+	batch := make(wire.Batch, len(members))
+	for i, member := range members {
+		batch[i] = member.request.body
+	}
+	return &call{members: members, batch: batch, script: batch.Script()}
+}
+
+// split gives each member its answer.
+func (c *call) split(reply any) error {
+	answers, err := c.batch.Decode(c.number.text, reply)
+	for i, answer := range answers {
+		c.members[i].answer = answer
+		c.members[i].err = answer.Refusal()
+	}
+	return err
+}

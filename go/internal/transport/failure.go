@@ -1,0 +1,50 @@
+package transport
+
+import "errors"
+
+// Outcome is what has become of a request.
+type Outcome int
+
+const (
+	// Answered is the outcome without a failure.
+	Answered Outcome = iota
+	// NotSent says that the request has never left this process. The server may have refused the login.
+	NotSent
+	// Refused says that the server has replied to every copy, so that none can arrive later.
+	Refused
+	// Unknown says that a copy may have run, or may still arrive.
+	Unknown
+)
+
+// Failure is the error of every request.
+type Failure struct {
+	Outcome Outcome
+	Cause   error
+}
+
+func (f *Failure) Error() string {
+	if f.Outcome == NotSent {
+		return "the request was not sent: " + f.Cause.Error()
+	}
+	return f.Cause.Error()
+}
+
+func (f *Failure) Unwrap() error { return f.Cause }
+
+// OutcomeOf is [Unknown] for an error without a [Failure].
+func OutcomeOf(err error) Outcome {
+	if err == nil {
+		return Answered
+	}
+	var failure *Failure
+	if errors.As(err, &failure) {
+		return failure.Outcome
+	}
+	return Unknown
+}
+
+// ErrLeft is the cause for an attempt whose caller no longer waits.
+var ErrLeft = errors.New("the caller has left")
+
+// errReconnected keeps go-redis from replacing a connection unnoticed.
+var errReconnected = errors.New("the connection was closed")

@@ -1,0 +1,60 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// SendGuarded runs a guarded call over the user's own client, which may send it more than once, and returns
+// the script's reply. Nothing has run after [NotSent], a [wire.Rejection] or a [wire.MissingGrant].
+func SendGuarded(ctx context.Context, rdb redis.Scripter, call *wire.GuardedCall) (any, error) {
+	gate := &gate{text: call.GrantCount}
+	args := append([]any{gate}, call.MoreArgs...)
+	value, err := rdb.EvalSha(ctx, wire.GuardedScript.Hash, call.Keys, args...).Result()
+	if wire.LacksScript(err) || wire.LacksEvalsha(err) {
+		value, err = rdb.Eval(ctx, wire.GuardedScript.Text, call.Keys, args...).Result()
+	}
+	if err == nil || errors.Is(err, redis.Nil) {
+		return value, err
+	}
+	if strings.Contains(err.Error(), "redis: can't marshal") {
+		return nil, wire.Rejection(err.Error() + "; nothing was changed")
+	}
+	if gate.shut() {
+		return nil, &Failure{Outcome: NotSent, Cause: err}
+	}
+	return nil, wire.ReadGuardedError(wire.WithoutArguments(err))
+}
+
+// gate is an argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent that,
+// since a client that writes in the background may still have the command after an error.
+type gate struct {
+	text  string
+	state atomic.Int32
+}
+
+func (g *gate) MarshalBinary() ([]byte, error) {
+	g.state.CompareAndSwap(gateOpen, gatePassed)
+	if g.state.Load() == gateShut {
+		return nil, ErrLeft
+	}
+	return []byte(g.text), nil
+}
+
+// String is what hooks show.
+func (g *gate) String() string { return g.text }
+
+// shut reports whether the command has never been written, and then it never will be.
+func (g *gate) shut() bool { return g.state.CompareAndSwap(gateOpen, gateShut) }
+
+const (
+	gateOpen = iota
+	gatePassed
+	gateShut
+)

@@ -1,0 +1,111 @@
+// Package transport takes requests to the primary of their key, and brings back answers and messages.
+package transport
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/task"
+)
+
+// Config does not change after [New].
+type Config struct {
+	// Addrs are one primary, nodes of a cluster, or with MasterName sentinels.
+	Addrs      []string
+	MasterName string
+	IsCluster  bool
+	// Options are those of a link to a primary, and SentinelOptions those of a link to a sentinel.
+	Options, SentinelOptions redis.Options
+	Hooks                    []func(*redis.Client)
+	Logger                   *slog.Logger
+	AvoidsBatches            bool
+	Replicas                 int
+	// MaxConnections is for all lanes of a primary.
+	MaxConnections int
+
+	// Channel is where the scripts publish their messages for Subscriber.
+	Channel    string
+	Subscriber Subscriber
+	// OnNewPrimary says that some keys have another primary. It must not block, or call the transport.
+	OnNewPrimary func()
+}
+
+// Transport has the connections of one client.
+type Transport struct {
+	Config
+	directory *directory
+
+	requests, answers atomic.Uint64
+	isReached         atomic.Bool
+
+	// closing ends all attempts, and closed then ends all that runs in the background.
+	closing, closed      context.Context
+	beginClose, endClose context.CancelFunc
+	tasks                task.Group
+}
+
+// New connects to nothing before the first request.
+func New(config Config) *Transport {
+	t := &Transport{Config: config}
+	t.closing, t.beginClose = context.WithCancel(context.Background())
+	t.closed, t.endClose = context.WithCancel(context.Background())
+	t.directory = newDirectory(t)
+	return t
+}
+
+// Answers counts the requests that were answered, so it shows whether the servers make progress.
+func (t *Transport) Answers() uint64 { return t.answers.Load() }
+
+// WasReached reports whether a server has ever shown that the address is right.
+func (t *Transport) WasReached() bool { return t.isReached.Load() }
+
+// Refresh asks the sentinels or the nodes for the primaries, in the background.
+func (t *Transport) Refresh() { t.directory.refresh(0) }
+
+// PrimaryOf returns an address, or nothing if no primary is known for the key.
+func (t *Transport) PrimaryOf(key string) string {
+	if primary := t.directory.primaryOf(key); primary != nil {
+		return primary.address
+	}
+	return ""
+}
+
+// PrimariesInUse counts the servers to which requests have gone, and which have not been replaced.
+func (t *Transport) PrimariesInUse() int {
+	t.directory.mu.Lock()
+	defer t.directory.mu.Unlock()
+	return len(t.directory.nodes)
+}
+
+// EndAttempts fails all attempts from now on with [ErrLeft]. Renewals and releases go on.
+func (t *Transport) EndAttempts() { t.beginClose() }
+
+// Close disconnects, fails all requests, and waits for the transport's goroutines.
+func (t *Transport) Close() {
+	t.endClose()
+	t.directory.unpark(nil)
+	t.tasks.ShutAndWait()
+}
+
+// sleep ends early with Close.
+func (t *Transport) sleep(span time.Duration) {
+	select {
+	case <-t.closed.Done():
+	case <-time.After(span):
+	}
+}
+
+// offer wakes the receiver of a channel with room for one value.
+func offer[T any](channel chan T, value T) {
+	select {
+	case channel <- value:
+	default:
+	}
+}
+
+// MaxLimit is more than any healthy server takes for a script.
+const MaxLimit = 2 * time.Second

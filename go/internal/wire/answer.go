@@ -1,0 +1,141 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Kind says what an [Answer] means, and which of its fields are set.
+type Kind string
+
+// The kinds of the scripts' answers.
+const (
+	// Granted has FencingToken, and Slots for a share.
+	Granted Kind = "granted"
+	// Queued has Holder, MillisLeft, Ticket, Position and LastFencingToken.
+	Queued Kind = "queued"
+	// Held has Holder, and MillisLeft after an attempt.
+	Held Kind = "held"
+	// WrongType has Type.
+	WrongType Kind = "type"
+	// More says that the script has removed many dead waiters, and must be asked again.
+	More Kind = "more"
+	// BadFence and BadQueue say that the fence key or the queue holds a value that tenure cannot use.
+	BadFence Kind = "fault"
+	BadQueue Kind = "queue fault"
+	Renewed  Kind = "renewed"
+	// Gone answers a renewal, and Free a release or a resumption.
+	Gone            Kind = "gone"
+	Free            Kind = "free"
+	Released        Kind = "released"
+	AlreadyReleased Kind = "already"
+
+	shared Kind = "shared"
+	failed Kind = "error"
+)
+
+// The kinds of the answers to a [Command].
+const (
+	Done         Kind = "done"
+	Standalone   Kind = "standalone"
+	NoSubscriber Kind = "no subscriber"
+)
+
+// Answer is a decoded reply.
+type Answer struct {
+	Kind         Kind
+	FencingToken int64
+	Slots        []int
+
+	// Holder is the value at the lock's key, and may be a secret; see [HolderOf].
+	Holder string
+	// MillisLeft is negative if the key has no TTL.
+	MillisLeft int64
+	// Type is that of the lock's key, which is no string.
+	Type string
+
+	Ticket Ticket
+	// Position counts the waiters ahead.
+	Position int64
+	// LastFencingToken is zero if the server has none.
+	LastFencingToken int64
+
+	// HasMore says that a release has left dead waiters at the head of the queue.
+	HasMore bool
+
+	// refusal has the server's words for one lock of a script that has gone on with the others.
+	refusal string
+}
+
+// ErrStrayReply says that a connection is out of step with its requests.
+var ErrStrayReply = errors.New("the reply belongs to another request")
+
+// Decode reads the reply to a request that was sent with this number.
+func Decode(request Request, number string, reply any) (Answer, error) {
+	if command, isCommand := request.(Command); isCommand {
+		return command.read(reply), nil
+	}
+	var fields Fields
+	if short, isShort := reply.(string); isShort {
+		echo, rest, _ := strings.Cut(short, " ")
+		fields = Fields{echo, string(request.Script().usual), rest}
+	} else {
+		fields = Flatten(reply)
+	}
+	if fields.Text(0) != number {
+		return Answer{}, ErrStrayReply
+	}
+	return readAnswer(fields[1:]), nil
+}
+
+// readAnswer takes the fields that follow the request number.
+func readAnswer(fields Fields) Answer {
+	answer := Answer{Kind: Kind(fields.Text(0))}
+	switch answer.Kind {
+	case Granted:
+		answer.FencingToken = fields.Number(1)
+	case shared:
+		answer.Kind = Granted
+		answer.FencingToken = fields.Number(1)
+		for i := 2; i < len(fields); i++ {
+			answer.Slots = append(answer.Slots, int(fields.Number(i)))
+		}
+	case Queued:
+		answer.Holder = fields.Text(2)
+		answer.MillisLeft = fields.Number(3)
+		answer.Ticket = Ticket(fields.Text(4))
+		answer.Position = fields.Number(5)
+		answer.LastFencingToken = fields.Number(6)
+	case Held:
+		answer.Holder = fields.Text(1)
+		answer.MillisLeft = fields.Number(2)
+	case WrongType:
+		answer.Type = fields.Text(1)
+	case BadFence:
+		if fields.Text(1) == "queue" {
+			answer.Kind = BadQueue
+		}
+	case Released, Free, AlreadyReleased:
+		answer.HasMore = fields.Text(len(fields)-1) == "more"
+	case failed:
+		answer.refusal = fields.Text(1)
+	}
+	return answer
+}
+
+// Refusal returns the server's error for one member of a batch, or nil.
+func (a Answer) Refusal() error {
+	if a.Kind != failed {
+		return nil
+	}
+	return Refusal(a.refusal)
+}
+
+// Unexpected is the error for an answer that does not fit its request.
+func (a Answer) Unexpected() error {
+	if a.Kind == failed {
+		return fmt.Errorf("the server has refused it: %.200q", a.refusal)
+	}
+	return fmt.Errorf("the reply has the unknown kind %.20q", a.Kind)
+}

@@ -1,0 +1,55 @@
+package wire
+
+// Command is a request without a script.
+type Command struct {
+	key   string
+	words []string
+	read  func(reply any) Answer
+}
+
+func (c Command) Key() string { return c.key }
+
+func (Command) Script() *Script { return nil }
+
+func (c Command) Encode(bool) Call { return Call{args: c.words} }
+
+// Hello asks the server of a key what it is. The answer is [Standalone] or [Done].
+func Hello(key string) Command {
+	return Command{key: key, words: []string{"hello", "2"}, read: func(reply any) Answer {
+		if ReadGreeting(reply).IsStandalone {
+			return Answer{Kind: Standalone}
+		}
+		return Answer{Kind: Done}
+	}}
+}
+
+// TrackingOff changes nothing, and proxies refuse it. The answer is [Done].
+func TrackingOff(key string) Command {
+	read := func(any) Answer { return Answer{Kind: Done} }
+	return Command{key: key, words: []string{"client", "tracking", "off"}, read: read}
+}
+
+// CountSubscribers has no key. The answer is [NoSubscriber] or [Done].
+func CountSubscribers(channel string) Command {
+	return Command{words: []string{"pubsub", "numsub", channel}, read: func(reply any) Answer {
+		if Flatten(reply).Text(1) == "0" {
+			return Answer{Kind: NoSubscriber}
+		}
+		return Answer{Kind: Done}
+	}}
+}
+
+// Greeting is what a server says about itself in reply to HELLO.
+type Greeting struct {
+	// HasMode is false if the server lacks that command.
+	HasMode      bool
+	IsStandalone bool
+	IsReplica    bool
+}
+
+// ReadGreeting returns the zero value for anything but a reply to HELLO.
+func ReadGreeting(reply any) Greeting {
+	mode := Field(reply, "mode")
+	role := Field(reply, "role")
+	return Greeting{HasMode: mode != "", IsStandalone: mode == "standalone", IsReplica: role == "replica" || role == "slave"}
+}

@@ -1,0 +1,37 @@
+package wire
+
+import "strings"
+
+// MessageKind says which fields of a [Message] are set.
+type MessageKind string
+
+const (
+	// HandOver has FencingToken.
+	HandOver MessageKind = "g"
+	// Watch makes the waiter the successor watch. It has Suspect and TTLMillis.
+	Watch MessageKind = "w"
+)
+
+// Message is what a script publishes for one waiter.
+type Message struct {
+	Kind         MessageKind
+	Token        string
+	FencingToken int64
+	// Suspect is the channel that has a provisional grant for TTLMillis.
+	Suspect   string
+	TTLMillis int64
+}
+
+// ReadMessage reads "g TOKEN NUMBER" and "w TOKEN TTL_MS CHANNEL".
+func ReadMessage(payload string) Message {
+	words := Fields(strings.Fields(payload))
+	message := Message{Kind: MessageKind(words.Text(0)), Token: words.Text(1)}
+	switch message.Kind {
+	case HandOver:
+		message.FencingToken = words.Number(2)
+	case Watch:
+		message.TTLMillis = words.Number(2)
+		message.Suspect = words.Text(3)
+	}
+	return message
+}

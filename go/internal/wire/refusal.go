@@ -1,0 +1,78 @@
+package wire
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Refusal is an error reply of the server.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// RedisError makes it a [redis.Error].
+func (Refusal) RedisError() {}
+
+// Misconfigured says that a server's answer does not fit the options of Open.
+type Misconfigured string
+
+func (m Misconfigured) Error() string { return string(m) }
+
+// RedisError makes it a [redis.Error].
+func (Misconfigured) RedisError() {}
+
+// IsRefusal reports whether the server has refused a request, or the login before it. That request cannot
+// arrive later.
+func IsRefusal(err error) bool {
+	var answer redis.Error
+	return errors.As(err, &answer)
+}
+
+// IsMisconfigured reports whether the error is [Misconfigured].
+func IsMisconfigured(err error) bool { return errors.As(err, new(Misconfigured)) }
+
+// IsPermanent reports whether the server will refuse the request until somebody changes a setting.
+func IsPermanent(err error) bool {
+	for _, start := range []string{"NOAUTH", "WRONGPASS", "NOPERM", "unknown command", "DB index"} {
+		if redis.HasErrorPrefix(err, start) {
+			return true
+		}
+	}
+	return IsMisconfigured(err)
+}
+
+// IsReadOnly looks at the whole text, since Redis 6 begins with the script's name.
+func IsReadOnly(err error) bool { return strings.Contains(err.Error(), "READONLY ") }
+
+// ReadOnly is the refusal that a replica should have given.
+func ReadOnly(address string) Refusal {
+	return Refusal("READONLY " + address + " is a replica, and locks need the primary")
+}
+
+// IsMoved reports whether another node of a cluster has the key's slot.
+func IsMoved(err error) bool { return redis.HasErrorPrefix(err, "MOVED ") }
+
+// IsCrossSlot reports whether the keys of a command are on several servers.
+func IsCrossSlot(err error) bool { return redis.HasErrorPrefix(err, "CROSSSLOT") }
+
+// IsBusy reports whether a slow script keeps the server from answering.
+func IsBusy(err error) bool { return redis.HasErrorPrefix(err, "BUSY") }
+
+// LacksScript reports whether the server needs the script's text.
+func LacksScript(err error) bool { return redis.HasErrorPrefix(err, "NOSCRIPT") }
+
+// LacksEvalsha reports whether the server or the user's ACL allows only the texts of scripts.
+func LacksEvalsha(err error) bool {
+	return IsRefusal(err) && strings.Contains(err.Error(), "'evalsha'")
+}
+
+// WithoutArguments shortens the error of a server that lacks a command. It quotes the arguments, such as
+// a token or a password.
+func WithoutArguments(err error) error {
+	if words, _, quotes := strings.Cut(err.Error(), ", with args"); quotes && IsRefusal(err) {
+		return Refusal(words)
+	}
+	return err
+}

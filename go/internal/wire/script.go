@@ -1,0 +1,79 @@
+// Package wire has the names, requests and answers that all clients of tenure agree on; see
+// docs/wire-format.md. It does no I/O. The head of each file in crates/core/src/script lists the
+// arguments and replies of a script.
+package wire
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"strconv"
+
+	"example.com/tenure/scripts"
+)
+
+// The scripts of the exclusive lock, of shares, of batches, and of guarded data.
+var (
+	AcquireScript = embedded("acquire", Script{usual: Granted, CanProve: true})
+	RenewScript   = embedded("renew", Script{})
+	ReleaseScript = embedded("release", Script{usual: Released})
+	ResumeScript  = embedded("resume", Script{CanProve: true})
+
+	ShareAcquireScript = embedded("share_acquire", Script{CanProve: true})
+	ShareRenewScript   = embedded("share_renew", Script{})
+	ShareReleaseScript = embedded("share_release", Script{})
+	ShareResumeScript  = embedded("share_resume", Script{CanProve: true})
+
+	AcquireBatchScript = embedded("acquire_batch", Script{usual: Granted})
+	ReleaseBatchScript = embedded("release_batch", Script{usual: Released})
+
+	GuardedScript = embedded("guarded", Script{})
+)
+
+// Script is a Lua script with its SHA-1.
+type Script struct {
+	Text, Hash string
+	// CanProve says that the script can check whether the user has all permissions for a lease.
+	CanProve bool
+	// usual is the kind of answer that the script shortens to one string.
+	usual Kind
+}
+
+func embedded(name string, script Script) *Script {
+	text, err := scripts.Files.ReadFile(name + ".lua")
+	if err != nil {
+		panic(err)
+	}
+	digest := sha1.Sum(text)
+	script.Text = string(text)
+	script.Hash = hex.EncodeToString(digest[:])
+	return &script
+}
+
+// Call is an encoded request or batch.
+type Call struct {
+	// script is nil for a plain command, whose words are args.
+	script *Script
+	// args lacks the request number.
+	keys, args []string
+}
+
+// Words returns the command. A script repeats the request number in its reply.
+func (c Call) Words(number any, withText bool) []any {
+	words := make([]any, 0, 4+len(c.keys)+len(c.args))
+	if c.script != nil {
+		if withText {
+			words = append(words, "eval", c.script.Text)
+		} else {
+			words = append(words, "evalsha", c.script.Hash)
+		}
+		words = append(words, strconv.Itoa(len(c.keys)))
+		for _, key := range c.keys {
+			words = append(words, key)
+		}
+		words = append(words, number)
+	}
+	for _, arg := range c.args {
+		words = append(words, arg)
+	}
+	return words
+}
