@@ -1,0 +1,251 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// clusterRules decide whom to ask for a cluster's map, and whom to believe.
+//
+// A node that is cut off keeps its old map, and a former primary takes writes until it notices. So a
+// round asks three nodes. If they disagree, it asks more, and each for its epoch.
+//
+// The client knows its cluster by the ids of the nodes, since a dead node's address may go to another
+// cluster, which would grant locks that are held here.
+type clusterRules struct {
+	adopted *SlotMap
+	ids     knownIDs
+	// lastContact is when a node of this cluster last gave a map.
+	lastContact time.Time
+	// lastFailure says why the last round found no map.
+	lastFailure Failure
+	// unexplainedFailure is when a request failed without a new map to explain it. A failover may be
+	// under way.
+	unexplainedFailure time.Time
+	// hasLateDissent says that a node has given another map after its round had ended.
+	hasLateDissent bool
+	// isStandingHidden says that CLUSTER INFO is refused. Asking again would only fill the ACL LOG.
+	isStandingHidden bool
+	round            *clusterRound
+}
+
+func (c *clusterRules) interval() time.Duration {
+	switch {
+	case c.lastFailure.IsPermanent:
+		return refusedInterval
+	case c.lastFailure.Err != nil && c.adopted == nil, !c.unexplainedFailure.IsZero():
+		return retryInterval
+	default:
+		return clusterInterval
+	}
+}
+
+func (c *clusterRules) idleQuestion() Question { return AskSlots }
+func (c *clusterRules) isInRound() bool        { return c.round != nil }
+func (c *clusterRules) wantsRound() bool       { return c.hasLateDissent }
+
+func (c *clusterRules) beginRound(now time.Time, why reason, _ *sources) {
+	c.round = &clusterRound{reason: why, began: now, size: panel, isDisputed: c.hasLateDissent}
+	c.hasLateDissent = false
+	if why == afterFailure {
+		// The usual nodes may be cut off together, so a failure brings in another one.
+		c.round.size++
+	}
+}
+
+func (c *clusterRules) deadline(s *sources) time.Time {
+	return earliest(c.round.end(s), c.round.nextWidening)
+}
+
+func (c *clusterRules) handleReply(now time.Time, from string, reply Event, s *sources) {
+	switch reply := reply.(type) {
+	case *SlotMap:
+		c.handleMap(now, from, reply, s)
+	case Standing:
+		c.isStandingHidden = c.isStandingHidden || !reply.IsShown
+		if c.round != nil {
+			c.round.addStanding(from, reply)
+		}
+	}
+}
+
+func (c *clusterRules) handleMap(now time.Time, from string, m *SlotMap, s *sources) {
+	isForeign := c.isForeign(m)
+	if !isForeign {
+		c.lastContact = now
+		s.learn(now, m.nodes...)
+	}
+	if c.round != nil {
+		c.round.addVote(from, m)
+		return
+	}
+	state := s.state(from)
+	if isForeign {
+		state.dissents = true
+		s.close(from)
+		return
+	}
+	// One node alone never changes the map, since it may be the stale one.
+	if c.adopted != nil {
+		dissents := !m.HasSameOwners(c.adopted)
+		c.hasLateDissent = c.hasLateDissent || dissents && !state.dissents
+		c.ids.learn(now, m.ids)
+		state.dissents = dissents
+	}
+	s.forgetUnnamed(now)
+	s.closeSurplus()
+}
+
+func (c *clusterRules) handleFailure(from string, failure Failure) {
+	if c.round != nil {
+		c.round.noteAsked(from)
+		c.round.failures = append(c.round.failures, failure)
+	}
+}
+
+// handleSwitch has nothing to do, since only sentinels announce switches.
+func (c *clusterRules) handleSwitch(time.Time, string, *sources) {}
+
+func (c *clusterRules) advance(now time.Time, s *sources) (Report, bool) {
+	round := c.round
+	if round == nil {
+		return Report{}, false
+	}
+	round.isDisputed = round.isDisputed || slices.ContainsFunc(round.votes, c.isOfStranger)
+	own := c.ownVotes(s)
+	round.askMore(now, own, s)
+	c.askForStandings(now, s)
+	if len(own) == 0 || c.isReplaced(now, s) {
+		// Only the answers of all nodes can show that the cluster is gone.
+		round.firstAnswer = time.Time{}
+	} else if round.firstAnswer.IsZero() {
+		round.firstAnswer = now
+	}
+	if end := round.end(s); s.isAnyPending() && (end.IsZero() || now.Before(end)) {
+		return Report{}, false
+	}
+	verdict := c.conclude(now, s)
+	c.round = nil
+	s.closeSurplus()
+	return verdict, true
+}
+
+// requiredProof applies to each node: even a new map may name a stranger's address, until the cluster
+// has noticed the death.
+func (c *clusterRules) requiredProof(string, *sources) Proof {
+	return Proof{NodeIDs: slices.Sorted(maps.Keys(c.ids))}
+}
+
+func (c *clusterRules) isForeign(m *SlotMap) bool {
+	return len(c.ids) > 0 && len(m.ids) > 0 && !c.ids.containsAny(m.ids)
+}
+
+func (c *clusterRules) isOfStranger(vote *nodeVote) bool { return c.isForeign(vote.slots) }
+
+func (c *clusterRules) ownVotes(s *sources) []*nodeVote {
+	if len(c.ids) == 0 {
+		return clusterAtMostSeeds(c.round.votes, s)
+	}
+	return filter(c.round.votes, func(vote *nodeVote) bool { return !c.isOfStranger(vote) })
+}
+
+// rivalVotes returns those of the other cluster that answers at most seeds.
+func (c *clusterRules) rivalVotes(s *sources) []*nodeVote {
+	return clusterAtMostSeeds(filter(c.round.votes, c.isOfStranger), s)
+}
+
+// isReplaced reports whether the answers so far say that the cluster was set up anew at the seeds.
+func (c *clusterRules) isReplaced(now time.Time, s *sources) bool {
+	own := len(c.ownVotes(s))
+	seeds := countSeeds(c.rivalVotes(s), s)
+	if s.isMostOfListed(seeds) {
+		return seeds > own
+	}
+	// Nodes that refuse connections are gone. Silent ones may only be out of reach.
+	areGone := now.Sub(c.round.began) < patience || now.Sub(c.lastContact) > giveUpAfter
+	return seeds > 0 && own == 0 && areGone
+}
+
+func (c *clusterRules) askForStandings(now time.Time, s *sources) {
+	if c.isStandingHidden || every(c.round.votes, func(vote *nodeVote) bool { return vote.faction == 0 }) {
+		return
+	}
+	for _, vote := range c.round.votes {
+		if !vote.wasAskedForStanding && !c.isOfStranger(vote) {
+			vote.wasAskedForStanding = true
+			s.ask(now, vote.source, AskStanding)
+		}
+	}
+}
+
+func (c *clusterRules) conclude(now time.Time, s *sources) Report {
+	votes := c.ownVotes(s)
+	if c.isReplaced(now, s) {
+		votes = c.rivalVotes(s)
+	}
+	hasFailed := c.round.reason == afterFailure
+	if hasFailed {
+		c.unexplainedFailure = now
+	} else if now.Sub(c.unexplainedFailure) > failoverTime {
+		c.unexplainedFailure = time.Time{}
+	}
+	for _, vote := range c.round.votes {
+		s.state(vote.source).dissents = true
+	}
+	if len(votes) == 0 {
+		c.lastFailure = c.failureOfRound()
+		return Report{Err: c.lastFailure.Err}
+	}
+	// In a tie, the adopted map stays unless it has just failed.
+	winner := winningMap(votes, func(m *SlotMap) bool { return m.HasSameOwners(c.adopted) != hasFailed })
+	clear(c.ids)
+	for _, supporter := range factionOf(winner, votes) {
+		c.ids.learn(now, supporter.slots.ids)
+		s.state(supporter.source).dissents = false
+		s.learn(now, supporter.slots.nodes...)
+	}
+	s.forgetNamedBefore(now)
+	if !winner.slots.HasSameOwners(c.adopted) {
+		c.unexplainedFailure = time.Time{}
+	}
+	c.adopted = winner.slots
+	c.lastContact = now
+	c.lastFailure = Failure{}
+	return Report{Found: winner.slots}
+}
+
+func (c *clusterRules) failureOfRound() Failure {
+	var failures []Failure
+	for _, stranger := range c.round.votes {
+		failures = append(failures, Failure{Err: OfAnotherCluster(stranger.source)})
+	}
+	failures = append(failures, c.round.failures...)
+	if len(failures) == 0 {
+		return Failure{Err: errors.New("no node of the cluster has given its map")}
+	}
+	return mostTelling(failures)
+}
+
+// OfAnotherCluster is the error for a node whose address has gone to a stranger.
+func OfAnotherCluster(address string) error {
+	return fmt.Errorf("%s now belongs to another cluster; try again once the cluster has replaced the node "+
+		"that had this address", address)
+}
+
+const (
+	// clusterInterval lies between the rounds that nothing asks for. A rolling replacement takes longer
+	// for each node.
+	clusterInterval = 10 * time.Second
+	// refusedInterval replaces it after a refusal, such as a missing permission.
+	refusedInterval = 10 * time.Minute
+	// retryInterval replaces it until there is a first map, and after a failure. Requests to a primary
+	// that hangs fail seconds apart, so the next failure would show the successor too late.
+	retryInterval = time.Second
+	// failoverTime is how long a cluster with the default settings may take to notice a dead primary.
+	failoverTime = 30 * time.Second
+	// giveUpAfter is longer than such a cluster takes to replace nodes that are cut off.
+	giveUpAfter = time.Minute
+)

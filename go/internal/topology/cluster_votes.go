@@ -1,0 +1,64 @@
+package topology
+
+// The choice among the maps that the nodes of a cluster have given.
+
+import "slices"
+
+// nodeVote is the map of one source.
+type nodeVote struct {
+	source string
+	slots  *SlotMap
+	// faction is the same for the votes of a round that have the same owner for each slot.
+	faction             int
+	standing            Standing
+	wasAskedForStanding bool
+}
+
+// clusterAtMostSeeds returns the votes of the cluster that answers at most of the user's seeds. The
+// other nodes do not count, or a large cluster would win with one reused address.
+func clusterAtMostSeeds(votes []*nodeVote, s *sources) []*nodeVote {
+	if len(votes) == 0 {
+		return nil
+	}
+	clusterOf := func(vote *nodeVote) []*nodeVote {
+		return filter(votes, func(other *nodeVote) bool { return !other.slots.isForeignTo(vote.slots) })
+	}
+	return clusterOf(firstBest(votes, func(vote *nodeVote) rank {
+		return rank{int64(countSeeds(clusterOf(vote), s)), int64(count(vote.slots.nodes, s.isListed))}
+	}))
+}
+
+func countSeeds(votes []*nodeVote, s *sources) int {
+	return count(votes, func(vote *nodeVote) bool { return s.isListed(vote.source) })
+}
+
+// winningMap chooses among the votes of one cluster: the newest epoch, then the most nodes, then the
+// map that is preferred. Epochs count only if each side has shown one.
+func winningMap(votes []*nodeVote, isPreferred func(*SlotMap) bool) *nodeVote {
+	standingOf := func(vote *nodeVote) Standing {
+		return firstBest(factionOf(vote, votes), func(ally *nodeVote) rank { return ally.standing.rank() }).standing
+	}
+	areComparable := every(votes, func(vote *nodeVote) bool { return standingOf(vote).IsShown })
+	return firstBest(votes, func(vote *nodeVote) rank {
+		var standing Standing
+		if areComparable {
+			standing = standingOf(vote)
+		}
+		nodes := countNodes(factionOf(vote, votes))
+		return append(standing.rank(), int64(nodes), oneIf(vote.slots.isComplete()), oneIf(isPreferred(vote.slots)))
+	})
+}
+
+// rank puts the state before the epoch, since a node that is cut off raises its epoch in vain elections.
+func (s Standing) rank() rank { return rank{oneIf(s.IsShown), oneIf(s.IsOK), s.Epoch} }
+
+func factionOf(vote *nodeVote, votes []*nodeVote) []*nodeVote {
+	return filter(votes, func(other *nodeVote) bool { return other.faction == vote.faction })
+}
+
+// countNodes counts no node twice, although one may have answered under the user's name for it, and
+// under its own.
+func countNodes(votes []*nodeVote) int {
+	announced := count(votes, func(vote *nodeVote) bool { return slices.Contains(vote.slots.nodes, vote.source) })
+	return max(announced, len(votes)-announced)
+}

@@ -1,0 +1,165 @@
+package topology
+
+// What the view asks of its driver, and what the driver reports back. A source is named by its address.
+
+import (
+	"slices"
+	"time"
+)
+
+// Action is an [Ask], a [Close] or a [Report].
+type Action interface{ isAction() }
+
+// Ask puts a question to a source, over the open connection or else a new one. The view asks a source
+// one question at a time.
+type Ask struct {
+	Source   string
+	Question Question
+	// ReconnectAfter, unless zero, is how long to wait for the open connection before asking over a new
+	// one, too.
+	ReconnectAfter time.Duration
+}
+
+// Close ends the connection to a source, and drops its unanswered question.
+type Close struct{ Source string }
+
+// Report says where the locks are, or why that is unknown.
+type Report struct {
+	// Found has one primary for all slots if it comes from sentinels.
+	Found *SlotMap
+	Err   error
+}
+
+func (Ask) isAction()    {}
+func (Close) isAction()  {}
+func (Report) isAction() {}
+
+// Question is what the view wants to know from a source.
+type Question int
+
+const (
+	// AskHello only connects and logs in. Its reply is [Hello].
+	AskHello Question = iota
+	// AskSlots is CLUSTER SLOTS. Its reply is a [*SlotMap].
+	AskSlots
+	// AskStanding is CLUSTER INFO. Its reply is a [Standing].
+	AskStanding
+	// AskPrimary has the reply [Primary]. A new connection always asks for the peers, too.
+	AskPrimary
+	// AskPrimaryAndPeers has the reply [Primary], with the peers.
+	AskPrimaryAndPeers
+	// AskPeers is SENTINEL SENTINELS. Its reply is [Peers].
+	AskPeers
+)
+
+// Event is the reply to a [Question], a [Failure], [Closed] or [Switched].
+type Event interface{ isEvent() }
+
+// Failure says that a question has failed, and that the connection is closed.
+type Failure struct {
+	Err error
+	// IsPermanent says that somebody must change a setting.
+	IsPermanent bool
+	// IsWrongAddress says that the source is not the kind of server that the user has named.
+	IsWrongAddress bool
+}
+
+// Closed says that the connection has ended between two questions.
+type Closed struct{}
+
+// Switched says that a sentinel has announced a new primary.
+type Switched struct{}
+
+// Hello says that the connection is open.
+type Hello struct{}
+
+// Standing says how far a cluster node's map can be trusted. It is zero if the node does not show that.
+type Standing struct {
+	IsShown bool
+	IsOK    bool
+	Epoch   int64
+}
+
+// Primary is what a sentinel says about its primary.
+type Primary struct {
+	Opinion
+	Health Health
+	// RunID is empty if the sentinel does not show it.
+	RunID string
+	// Peers is nil if the question was not for them.
+	Peers *Peers
+	// IsNewConnection says that another process may have answered than last time.
+	IsNewConnection bool
+}
+
+// Peers are the other sentinels that a sentinel knows.
+type Peers struct {
+	Listed []Peer
+	// AreHidden says that the user lacks the permission to ask for them.
+	AreHidden bool
+}
+
+func (Failure) isEvent()  {}
+func (Closed) isEvent()   {}
+func (Switched) isEvent() {}
+func (Hello) isEvent()    {}
+func (*SlotMap) isEvent() {}
+func (Standing) isEvent() {}
+func (Primary) isEvent()  {}
+func (Peers) isEvent()    {}
+
+// Opinion is the primary that one sentinel names. Each failover raises the epoch.
+type Opinion struct {
+	Epoch   int64
+	Address string
+}
+
+// supersedes reports whether a sentinel with the other opinion may just be behind. One that learns of
+// a failover between two commands gives the new primary with the old epoch.
+func (o Opinion) supersedes(other Opinion) bool { return other.Epoch <= o.Epoch && other != o }
+
+// Peer is a sentinel, as another one sees it.
+type Peer struct {
+	Address string
+	// ID outlasts a restart. It is empty until the other sentinel has reached this one.
+	ID     string
+	Health Health
+}
+
+// Health is what a sentinel's flags say about a server, from worst to best.
+type Health int
+
+const (
+	// Down is a server that has not answered for down-after-milliseconds.
+	Down Health = iota
+	// Disconnected is normal for a moment after a switch.
+	Disconnected
+	// Up is a server that answers.
+	Up
+)
+
+// ids returns those that are known, in the order of the list.
+func (p Peers) ids() []string {
+	var ids []string
+	for _, peer := range p.Listed {
+		if peer.ID != "" {
+			ids = append(ids, peer.ID)
+		}
+	}
+	return ids
+}
+
+func (p Peers) lists(address string) bool {
+	return slices.ContainsFunc(p.Listed, func(peer Peer) bool { return peer.Address == address })
+}
+
+// Proof is what a server must show before the client uses it. The zero value demands nothing.
+type Proof struct {
+	// NodeIDs are those of the cluster. The server's map must have one of them, or hide its ids.
+	NodeIDs []string
+	// RunID is that of the primary which the sentinels know at the address.
+	RunID string
+}
+
+// Admits reports whether a server with this map is a node of the cluster.
+func (p Proof) Admits(m *SlotMap) bool { return !areStrangers(p.NodeIDs, m.ids) }

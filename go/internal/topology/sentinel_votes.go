@@ -1,0 +1,152 @@
+package topology
+
+// The choice among the primaries that sentinels name.
+
+import "slices"
+
+// sentinelVote has the latest answers from one address.
+type sentinelVote struct {
+	source string
+	report *Primary
+	peers  Peers
+}
+
+// isInGroupWith takes more than a listed address: sentinels never remove a dead peer, and another group
+// may have reused its address.
+func (v sentinelVote) isInGroupWith(other sentinelVote) bool {
+	return v.peers.AreHidden || other.peers.AreHidden ||
+		v.report.Address == other.report.Address ||
+		overlap(v.peers.ids(), other.peers.ids()) ||
+		v.peers.lists(other.source) && other.peers.lists(v.source)
+}
+
+// isSameSentinel relies on a sentinel listing all of its group but itself.
+func (v sentinelVote) isSameSentinel(other sentinelVote) bool {
+	ids := sortedSet(v.peers.ids())
+	return len(ids) > 0 && slices.Equal(ids, sortedSet(other.peers.ids())) && v.report.Opinion == other.report.Opinion
+}
+
+// groupAtMostAddresses returns the votes of the group that answers at most of the listed addresses.
+func groupAtMostAddresses(votes []sentinelVote, s *sources) []sentinelVote {
+	if len(votes) == 0 {
+		return nil
+	}
+	var groups [][]sentinelVote
+	for _, vote := range votes {
+		groups = append(groups, filter(votes, vote.isInGroupWith))
+	}
+	return lastBest(groups, func(group []sentinelVote) rank {
+		named := count(s.listed, func(listed string) bool { return isNamedBy(group, listed) })
+		t := newTally(group, s)
+		return rank{int64(countListed(group, s)), int64(named), int64(t.countSentinels(group)), int64(t.countPeers())}
+	})
+}
+
+func isNamedBy(votes []sentinelVote, address string) bool {
+	return slices.ContainsFunc(votes, func(vote sentinelVote) bool { return vote.peers.lists(address) })
+}
+
+func countListed(votes []sentinelVote, s *sources) int {
+	return count(votes, func(vote sentinelVote) bool { return s.isListed(vote.source) })
+}
+
+// tally has the votes of one group, and counts them once for each sentinel.
+type tally struct {
+	votes   []sentinelVote
+	sources *sources
+	// majority is more than half of the group, with the sentinels that do not answer.
+	majority int
+}
+
+func newTally(votes []sentinelVote, s *sources) tally {
+	t := tally{votes: votes, sources: s}
+	t.majority = max(len(s.listed), t.countPeers()+1)/2 + 1
+	return t
+}
+
+// countPeers is the length of the longest list. A sentinel that was reset knows fewer than the others.
+func (t tally) countPeers() int {
+	most := 0
+	for _, vote := range t.votes {
+		most = max(most, len(vote.peers.Listed))
+	}
+	return most
+}
+
+func (t tally) hasMajority() bool { return t.countSentinels(t.votes) >= t.majority }
+
+// isUnanimous reports whether a majority has answered, and all of them agree.
+func (t tally) isUnanimous() bool {
+	return t.hasMajority() && len(t.supporters(t.votes[0])) == len(t.votes)
+}
+
+func (t tally) supporters(vote sentinelVote) []sentinelVote {
+	return filter(t.votes, func(other sentinelVote) bool { return other.report.Opinion == vote.report.Opinion })
+}
+
+// health is the best that the sentinels with this opinion say of their primary.
+func (t tally) health(vote sentinelVote) Health {
+	best := Down
+	for _, supporter := range t.supporters(vote) {
+		best = max(best, supporter.report.Health)
+	}
+	return best
+}
+
+func (t tally) majorityReports(health Health, vote sentinelVote) bool {
+	agreeing := filter(t.supporters(vote), func(other sentinelVote) bool { return other.report.Health == health })
+	return t.countSentinels(agreeing) >= t.majority
+}
+
+// winner prefers the highest epoch, and within it the primary that most sentinels name: SENTINEL
+// MONITOR resets the epoch, so only their number tells those that were told from one that was not.
+// For the same reason, a higher epoch with a dead primary yields to a majority.
+func (t tally) winner(followed string) sentinelVote {
+	newest := lastBest(t.votes, func(vote sentinelVote) rank {
+		return rank{
+			vote.report.Epoch,
+			int64(t.countSentinels(t.supporters(vote))),
+			oneIf(t.health(vote) != Down),
+			oneIf(vote.report.Address == followed),
+			int64(vote.report.Health),
+		}
+	})
+	if t.health(newest) != Down {
+		return newest
+	}
+	for _, vote := range t.votes {
+		if t.majorityReports(Up, vote) {
+			return vote
+		}
+	}
+	return newest
+}
+
+// countSentinels counts no sentinel twice, although one may answer both under the user's name for it
+// and at the address that it announces. The documented permissions do not let a client ask a sentinel
+// for its id, so this takes the larger of two sets whose members are certain to differ.
+func (t tally) countSentinels(votes []sentinelVote) int {
+	var announced, aliases []sentinelVote
+	for _, vote := range votes {
+		if !t.sources.isListed(vote.source) || isNamedBy(t.votes, vote.source) {
+			announced = append(announced, vote)
+		} else {
+			aliases = append(aliases, vote)
+		}
+	}
+	listedAndTheirPeers := filter(votes, func(vote sentinelVote) bool {
+		isItsPeer := func(alias sentinelVote) bool { return alias.peers.lists(vote.source) }
+		return t.sources.isListed(vote.source) || every(aliases, isItsPeer)
+	})
+	return max(countDifferent(announced), countDifferent(listedAndTheirPeers))
+}
+
+func countDifferent(votes []sentinelVote) int {
+	var different []sentinelVote
+	for _, vote := range votes {
+		if !slices.ContainsFunc(different, vote.isSameSentinel) {
+			different = append(different, vote)
+		}
+	}
+	return len(different)
+}

@@ -1,0 +1,239 @@
+package topology
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"slices"
+	"time"
+)
+
+// sources are the servers that the view can ask: the listed ones, which it never forgets, and those
+// that it has discovered.
+type sources struct {
+	states  map[string]*sourceState
+	listed  []string
+	actions []Action
+}
+
+type sourceState struct {
+	isConnected bool
+	// isPending says that it has not answered its last question yet.
+	isPending bool
+	askedAt   time.Time
+	// hasFailed is about its last completed question.
+	hasFailed bool
+	// dissents says that its last answer was not the one that the view follows.
+	dissents bool
+	// namedAt is when a trusted source last named it.
+	namedAt, firstNamedAt time.Time
+}
+
+func (state sourceState) isSuspect() bool { return state.hasFailed || state.dissents }
+
+func newSources(listed []string) *sources {
+	s := &sources{states: map[string]*sourceState{}}
+	for _, source := range listed {
+		if !s.contains(source) {
+			s.states[source] = &sourceState{}
+			s.listed = append(s.listed, source)
+		}
+	}
+	return s
+}
+
+// state returns a state without effect for a source that is unknown or forgotten.
+func (s *sources) state(source string) *sourceState {
+	if state := s.states[source]; state != nil {
+		return state
+	}
+	return &sourceState{}
+}
+
+func (s *sources) contains(source string) bool    { return s.states[source] != nil }
+func (s *sources) isListed(source string) bool    { return slices.Contains(s.listed, source) }
+func (s *sources) isConnected(source string) bool { return s.state(source).isConnected }
+func (s *sources) isPending(source string) bool   { return s.state(source).isPending }
+func (s *sources) hasFailed(source string) bool   { return s.state(source).hasFailed }
+func (s *sources) countLearned() int              { return len(s.states) - len(s.listed) }
+
+// isMostOfListed reports whether so many are more than half of the listed sources.
+func (s *sources) isMostOfListed(number int) bool { return number > len(s.listed)/2 }
+
+func (s *sources) wasAskedWithin(now time.Time, source string, span time.Duration) bool {
+	askedAt := s.state(source).askedAt
+	return !askedAt.IsZero() && now.Sub(askedAt) < span
+}
+
+// all returns the sources in no particular order.
+func (s *sources) all() []string { return slices.Collect(maps.Keys(s.states)) }
+
+func (s *sources) isAnyPending() bool  { return slices.ContainsFunc(s.all(), s.isPending) }
+func (s *sources) haveAllFailed() bool { return every(s.all(), s.hasFailed) }
+
+// awaited returns the sources whose answer is worth waiting for. One that has failed probably hangs.
+func (s *sources) awaited() []string {
+	return filter(s.all(), func(source string) bool { return s.isPending(source) && !s.hasFailed(source) })
+}
+
+// inOrder returns all sources in the order in which to ask them. Those whose answer has not worked
+// come last. Among equals the one that has waited longest comes first, so that each gets its turn.
+func (s *sources) inOrder() []string {
+	position := func(source string) int {
+		if i := slices.Index(s.listed, source); i >= 0 {
+			return i
+		}
+		return len(s.listed)
+	}
+	return slices.SortedFunc(maps.Keys(s.states), func(a, b string) int {
+		ofA, ofB := s.states[a], s.states[b]
+		return cmp.Or(
+			cmp.Compare(oneIf(ofA.isSuspect()), oneIf(ofB.isSuspect())),
+			cmp.Compare(oneIf(!ofA.isConnected), oneIf(!ofB.isConnected)),
+			ofA.askedAt.Compare(ofB.askedAt),
+			cmp.Compare(position(a), position(b)),
+			compareAddresses(a, b),
+		)
+	})
+}
+
+// youngestFirst puts those sources first that are likeliest to be alive, and to stay. During a rolling
+// replacement, an idle client would otherwise spend its few turns on servers that are gone.
+func (s *sources) youngestFirst() []string {
+	ordered := s.inOrder()
+	sound := count(ordered, func(source string) bool { return !s.states[source].isSuspect() })
+	slices.SortStableFunc(ordered[:sound], func(a, b string) int {
+		ofA, ofB := s.states[a], s.states[b]
+		return cmp.Or(ofB.namedAt.Compare(ofA.namedAt), ofB.firstNamedAt.Compare(ofA.firstNamedAt))
+	})
+	return ordered
+}
+
+// nextToConnect returns the source that an idle client should connect to, so that it outlives those
+// that it asks. It is empty if there is none.
+func (s *sources) nextToConnect(now time.Time) string {
+	if count(s.all(), s.isConnected) >= idleConnections {
+		return ""
+	}
+	for _, source := range s.youngestFirst() {
+		isPaused := s.states[source].isSuspect() && s.wasAskedWithin(now, source, suspectPause)
+		if !s.isConnected(source) && !isPaused {
+			return source
+		}
+	}
+	return ""
+}
+
+// learn records that a trusted source has named these servers.
+func (s *sources) learn(now time.Time, servers ...string) {
+	for _, server := range servers {
+		if !s.contains(server) {
+			s.states[server] = &sourceState{firstNamedAt: now}
+		}
+		s.states[server].namedAt = now
+	}
+}
+
+// forgetUnnamed forgets the servers that trusted sources have stopped naming.
+func (s *sources) forgetUnnamed(now time.Time) { s.forgetNamedBefore(now.Add(-forgetAfter)) }
+
+func (s *sources) forgetNamedBefore(limit time.Time) {
+	for source, state := range s.states {
+		if state.namedAt.Before(limit) {
+			s.forget(source)
+		}
+	}
+}
+
+// forget leaves the listed sources alone.
+func (s *sources) forget(source string) {
+	if !s.isListed(source) {
+		s.close(source)
+		delete(s.states, source)
+	}
+}
+
+// ask does nothing if the source has yet to answer the last question.
+func (s *sources) ask(now time.Time, source string, question Question) {
+	s.send(now, Ask{Source: source, Question: question})
+}
+
+// askUrgently is ask while requests wait for the answer. A firewall may have forgotten a quiet
+// connection, and the requests would time out before the question does.
+func (s *sources) askUrgently(now time.Time, source string, question Question) {
+	ask := Ask{Source: source, Question: question}
+	if !s.wasAskedWithin(now, source, idleAfter) {
+		ask.ReconnectAfter = headStart
+	}
+	s.send(now, ask)
+}
+
+func (s *sources) send(now time.Time, ask Ask) {
+	state := s.states[ask.Source]
+	if state == nil || state.isPending {
+		return
+	}
+	state.isPending = true
+	state.askedAt = now
+	s.actions = append(s.actions, ask)
+}
+
+func (s *sources) close(source string) {
+	state := s.state(source)
+	if state.isConnected || state.isPending {
+		state.isConnected = false
+		state.isPending = false
+		s.actions = append(s.actions, Close{Source: source})
+	}
+}
+
+// closePending drops the unanswered questions, so that their sources can be asked anew.
+func (s *sources) closePending() {
+	for _, source := range filter(s.inOrder(), s.isPending) {
+		s.close(source)
+	}
+}
+
+// closeSurplus keeps the connections to the best sources only.
+func (s *sources) closeSurplus() {
+	resting := filter(s.inOrder(), func(source string) bool { return s.isConnected(source) && !s.isPending(source) })
+	for _, source := range resting[min(panel, len(resting)):] {
+		s.close(source)
+	}
+}
+
+func (s *sources) recordAnswer(source string) {
+	state := s.state(source)
+	state.isPending = false
+	state.isConnected = true
+	state.hasFailed = false
+}
+
+func (s *sources) recordFailure(source string) {
+	state := s.state(source)
+	state.isPending = false
+	state.isConnected = false
+	state.hasFailed = true
+}
+
+func (s *sources) recordClosed(source string) { s.state(source).isConnected = false }
+
+func (s *sources) takeActions() []Action {
+	actions := s.actions
+	s.actions = nil
+	return actions
+}
+
+// compareAddresses orders by host, and then by the number of the port.
+func compareAddresses(a, b string) int {
+	hostA, portA, _ := net.SplitHostPort(a)
+	hostB, portB, _ := net.SplitHostPort(b)
+	return cmp.Or(cmp.Compare(hostA, hostB), cmp.Compare(len(portA), len(portB)), cmp.Compare(a, b))
+}
+
+const (
+	// idleConnections leaves one to spare, so that an idle client can spend its turns on questions.
+	idleConnections = 2
+	// suspectPause keeps an idle client from spending its few requests on a source that has failed.
+	suspectPause = time.Minute
+)

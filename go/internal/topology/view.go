@@ -1,0 +1,261 @@
+// Package topology decides which sentinels or cluster nodes to ask for the primaries, whom to
+// believe, and when to ask again. It has no I/O and no clock: a driver passes events and the time to
+// a [View], and carries out the actions that it returns.
+//
+// The Rust client has the same rules. Both run the cases in testing/topology, so change them together.
+package topology
+
+import "time"
+
+// View decides when to ask. Its rules decide whom to ask in a round, and whom to believe.
+//
+// While the client holds, waits or sends requests, a round begins at a fixed interval, and soon after
+// each failure. An idle client begins no rounds. It sends one request in ten seconds, to learn of new
+// sources before the old ones are gone. It may sleep through a failover, after which the old primary
+// still takes writes, so its next requests wait for a round.
+//
+// A View is not safe for concurrent use.
+type View struct {
+	rules   rules
+	sources *sources
+
+	lastRequest time.Time
+	// lastRound is when the last round ended. It is zero if the next one need not keep its distance.
+	lastRound time.Time
+	// wanted says why the next round should begin before its time.
+	wanted reason
+	// holdUntil is how long requests wait at most for the round that confirms latest.
+	holdUntil time.Time
+	latest    *SlotMap
+
+	// nextIdleTurn is zero unless the client is idle.
+	nextIdleTurn time.Time
+	// hasJustConnected says that the last idle turn went to a new connection.
+	hasJustConnected bool
+}
+
+// OfCluster returns the view of the cluster with these seeds.
+func OfCluster(now time.Time, seeds []string) *View {
+	return newView(now, &clusterRules{lastContact: now, ids: knownIDs{}}, seeds)
+}
+
+// OfSentinels returns the view of the group with these sentinels.
+func OfSentinels(now time.Time, listed []string) *View {
+	return newView(now, &sentinelRules{ids: knownIDs{}, members: map[string]*member{}}, listed)
+}
+
+func newView(now time.Time, rules rules, listed []string) *View {
+	return &View{rules: rules, sources: newSources(listed), lastRequest: now, wanted: confirmation}
+}
+
+// Latest returns the primaries that the view follows, or nil before the first finding.
+func (v *View) Latest() *SlotMap { return v.latest }
+
+// NoteRequest reports whether the request has woken the view, which the driver must then advance.
+func (v *View) NoteRequest(now time.Time) bool {
+	v.lastRequest = now
+	if !v.hasSlept(now) {
+		return false
+	}
+	v.wake(now)
+	return true
+}
+
+// HoldsRequests reports whether requests must wait for the next report.
+func (v *View) HoldsRequests() bool { return !v.holdUntil.IsZero() }
+
+// Refresh notes that a request has failed or was redirected.
+func (v *View) Refresh() {
+	// The round that requests wait for is new enough.
+	if !v.HoldsRequests() {
+		v.wanted = max(v.wanted, afterFailure)
+	}
+}
+
+// ExpectsNews reports whether a round is wanted or under way. Sentinels that confirm their primary
+// cause no report, so only this tells when a refresh is over.
+func (v *View) ExpectsNews() bool {
+	return v.wanted != noReason || v.rules.isInRound() || len(v.sources.awaited()) > 0
+}
+
+// RequiredProof returns what the server at this address must show before the client uses it.
+func (v *View) RequiredProof(address string) Proof { return v.rules.requiredProof(address, v.sources) }
+
+// Handle records an event of a source. The driver must then advance the view.
+func (v *View) Handle(now time.Time, source string, event Event) {
+	switch event := event.(type) {
+	case Failure:
+		v.sources.recordFailure(source)
+		v.rules.handleFailure(source, event)
+	case Closed:
+		v.sources.recordClosed(source)
+		// All servers may be replaced within one interval, so the view looks for successors now. A source
+		// that hangs up after each answer must not keep it asking.
+		if !v.sources.wasAskedWithin(now, source, minInterval) {
+			v.wanted = max(v.wanted, routine)
+		}
+	case Switched:
+		if v.isIdle() {
+			v.wakeInAftermath(now)
+		} else {
+			v.rules.handleSwitch(now, source, v.sources)
+		}
+	default:
+		v.sources.recordAnswer(source)
+		v.rules.handleReply(now, source, event, v.sources)
+	}
+}
+
+// Advance does what is due. isInUse says that the client holds a lease or waits for one.
+func (v *View) Advance(now time.Time, isInUse bool) []Action {
+	if v.isIdle() && v.rules.wantsRound() {
+		v.wakeInAftermath(now)
+	}
+	if !v.rules.isInRound() {
+		v.beginRoundIfDue(now, isInUse)
+	}
+	v.askWhileIdle(now)
+	report, hasReport := v.judge(now)
+	actions := v.sources.takeActions()
+	if hasReport {
+		actions = append(actions, report)
+	}
+	return actions
+}
+
+// NextDeadline returns when the driver must advance the view if no event comes first. It is zero if
+// only an event can change anything.
+func (v *View) NextDeadline() time.Time {
+	switch {
+	case v.isIdle():
+		return earliest(v.nextIdleTurn, v.holdUntil)
+	case v.rules.isInRound():
+		return earliest(v.rules.deadline(v.sources), v.holdUntil)
+	default:
+		return earliest(v.nextRound(), v.holdUntil)
+	}
+}
+
+// wake has a round begin at once, and holds requests back until it ends.
+func (v *View) wake(now time.Time) {
+	v.nextIdleTurn = time.Time{}
+	v.lastRound = time.Time{}
+	v.wanted = confirmation
+	v.sources.closePending()
+	if v.latest == nil {
+		return
+	}
+	v.holdUntil = now.Add(maxHold)
+	if v.sources.haveAllFailed() {
+		v.holdUntil = now.Add(headStart)
+	}
+}
+
+func (v *View) wakeInAftermath(now time.Time) {
+	if now.Sub(v.lastRequest) < aftermath {
+		v.wake(now)
+	}
+}
+
+func (v *View) isIdle() bool { return !v.nextIdleTurn.IsZero() }
+
+func (v *View) hasSlept(now time.Time) bool {
+	if v.isIdle() {
+		return true
+	}
+	if v.rules.isInRound() || v.lastRound.IsZero() {
+		return false
+	}
+	// A process that was stopped may get a request before its overdue timer fires.
+	return now.Sub(v.lastRound) > v.rules.interval()+idleAfter
+}
+
+func (v *View) nextRound() time.Time {
+	if v.lastRound.IsZero() {
+		return v.lastRequest
+	}
+	if v.wanted != noReason || v.rules.wantsRound() {
+		return v.lastRound.Add(minInterval)
+	}
+	return v.lastRound.Add(v.rules.interval())
+}
+
+func (v *View) beginRoundIfDue(now time.Time, isInUse bool) {
+	if v.isIdle() || now.Before(v.nextRound()) {
+		return
+	}
+	if !v.lastRound.IsZero() && !isInUse && now.Sub(v.lastRequest) >= idleAfter {
+		v.nextIdleTurn = v.lastRound.Add(max(v.rules.interval(), idleInterval))
+		v.hasJustConnected = false
+		return
+	}
+	why := max(v.wanted, routine)
+	if v.latest == nil {
+		why = confirmation
+	}
+	v.wanted = noReason
+	v.lastRound = now
+	v.rules.beginRound(now, why, v.sources)
+}
+
+// askWhileIdle spends an idle client's one request. Logging in is a request, so it takes a turn of its own.
+func (v *View) askWhileIdle(now time.Time) {
+	if !v.isIdle() || now.Before(v.nextIdleTurn) {
+		return
+	}
+	connected := filter(v.sources.inOrder(), v.sources.isConnected)
+	var toConnect string
+	if len(connected) == 0 {
+		toConnect = v.sources.youngestFirst()[0]
+	} else if !v.hasJustConnected {
+		toConnect = v.sources.nextToConnect(now)
+	}
+	if toConnect != "" {
+		v.sources.ask(now, toConnect, AskHello)
+	} else {
+		v.sources.ask(now, connected[0], v.rules.idleQuestion())
+	}
+	v.nextIdleTurn = now.Add(max(v.rules.interval(), idleInterval))
+	v.hasJustConnected = toConnect != ""
+}
+
+// judge returns what to tell the client. Requests that wait get the last finding if there is no new
+// one: the primary may well work while its sources do not.
+func (v *View) judge(now time.Time) (Report, bool) {
+	if v.rules.isInRound() {
+		v.lastRound = now
+	}
+	verdict, hasVerdict := v.rules.advance(now, v.sources)
+	wasHolding := v.HoldsRequests()
+	if !hasVerdict && (!wasHolding || now.Before(v.holdUntil)) {
+		return Report{}, false
+	}
+	v.holdUntil = time.Time{}
+	switch {
+	case verdict.Found != nil:
+		v.latest = verdict.Found
+		// A slow answer may arrive after the client has become idle. The requests that the news sets off
+		// need no confirmation.
+		v.nextIdleTurn = time.Time{}
+		v.lastRound = now
+		return verdict, true
+	case wasHolding:
+		return Report{Found: v.latest}, true
+	default:
+		return verdict, verdict.Err != nil
+	}
+}
+
+const (
+	// idleInterval is the time in which an idle client sends one request.
+	idleInterval = 10 * time.Second
+	// idleAfter its last request, a client without a lease or a waiter is idle.
+	idleAfter = time.Second
+	// aftermath is how long after its last request an idle client follows a failover that it hears of.
+	// The new primary may lack its last releases, which the client keeps for as long.
+	aftermath = time.Minute
+	// minInterval is the least time between two rounds, however many requests fail.
+	minInterval = 100 * time.Millisecond
+	// maxHold is how long requests wait for a round while no source answers.
+	maxHold = time.Second
+)
