@@ -56,7 +56,9 @@ impl Client {
     /// If Go or the Python package is missing.
     pub fn prepare(self) -> Result<(), Trouble> {
         match self {
-            Self::Go => released_go_program().map_or_else(build_go_program, |built| built.map(drop)),
+            Self::Go => {
+                released_go_program().map_or_else(build_go_program, |built| built.map(drop))
+            }
             Self::Python => python::interpreter().map(drop),
             Self::Rust | Self::Command => Ok(()),
         }
