@@ -63,7 +63,11 @@ func TestTheDocumentedPermissionsSuffice(t *testing.T) {
 		}
 		login := w.account(rules)
 		w.handOver(login, 0)
-		w.useEachKindOfLock(w.userWith(login, Options{TTL: ttl}))
+		u := w.userWith(login, Options{TTL: ttl})
+		w.useEachKindOfLock(u)
+		w.ok(u.Ping(w.Context()))
+		w.hold(u.lock.Reader())
+		w.inspect(u.lock)
 		w.check(w.logged() == "", "it has logged %s", w.logged())
 		w.onEachPrimary(func(ctx context.Context, server *redis.Client) error {
 			denials, err := server.Do(ctx, "acl", "log", 100).Slice()

@@ -126,6 +126,7 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 	a.requests++
 	a.lastSent = time.Now()
 	request := wire.Acquire{Keys: a.lock.keys(), Token: a.token, TTL: ttl, Place: place}
+	request.OtherLibraries = a.lock.options.OtherLibraries
 	result, err := client.transport.Do(ctx, request, max(requestLimit(ttl), minAttemptLimit))
 	if outcome := transport.OutcomeOf(err); outcome != transport.NotSent {
 		a.mayRemain = true

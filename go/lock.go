@@ -29,6 +29,10 @@ type Options struct {
 	// lease begins with its full TTL. That costs a round trip. Without it, an outage that begins just
 	// after a hand-over ends the lease within a second.
 	ConfirmHandOver bool
+	// OtherLibraries says that clients of another library, such as redsync, poll for this lock. A busy
+	// queue then leaves the lock free for them after 100 ms, and at least every 2 s, which costs
+	// throughput. Otherwise they may wait 20 s for a turn. Give all clients of a lock the same value.
+	OtherLibraries bool
 }
 
 // Lock is a key with its settings. It holds nothing, so goroutines may share it; each acquisition

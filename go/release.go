@@ -91,6 +91,7 @@ func (r *release) send(ctx context.Context) (transport.Result, error) {
 
 func (r *release) request() wire.Release {
 	request := wire.Release{Keys: r.lock.keys(), Token: r.token, Entry: r.entry, Tombstone: r.leavesTombstone}
+	request.OtherLibraries = r.lock.options.OtherLibraries
 	if r.cooling != "" {
 		if left := until(r.keepUntil); left > 0 {
 			request.CoolDown = &wire.CoolDown{Token: r.cooling, Span: left + time.Millisecond}

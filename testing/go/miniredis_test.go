@@ -67,6 +67,16 @@ func TestWaitersTakeTurnsOnMiniredis(t *testing.T) {
 	workers.Wait()
 }
 
+func TestPingAndInspectWorkOnMiniredis(t *testing.T) {
+	client := open(t, miniredis.RunT(t))
+	expect(t, client.Ping(t.Context()), nil)
+	lock := client.Lock("order:7", tenure.Options{TTL: time.Minute, Label: "test"})
+	hold(t, lock)
+	if state, err := lock.Inspect(t.Context()); state.Holder != "test" {
+		t.Fatalf("got %+v, with the error %v", state, err)
+	}
+}
+
 func TestFastForwardEndsALeaseOnMiniredis(t *testing.T) {
 	server := miniredis.RunT(t)
 	guard := hold(t, open(t, server).Lock("order:7", options))

@@ -30,6 +30,8 @@ const (
 	Free            Kind = "free"
 	Released        Kind = "released"
 	AlreadyReleased Kind = "already"
+	// Inspected has Inspection.
+	Inspected Kind = "inspected"
 
 	shared Kind = "shared"
 	failed Kind = "error"
@@ -64,6 +66,9 @@ type Answer struct {
 	// HasMore says that a release has left dead waiters at the head of the queue.
 	HasMore bool
 
+	// Inspection is set only for an [Inspect].
+	Inspection *Inspection
+
 	// refusal has the server's words for one lock of a script that has gone on with the others.
 	refusal string
 }
@@ -75,6 +80,9 @@ var ErrStrayReply = errors.New("the reply belongs to another request")
 func Decode(request Request, number string, reply any) (Answer, error) {
 	if command, isCommand := request.(Command); isCommand {
 		return command.read(reply), nil
+	}
+	if _, isInspect := request.(Inspect); isInspect {
+		return decodeInspection(number, reply)
 	}
 	var fields Fields
 	if short, isShort := reply.(string); isShort {

@@ -13,7 +13,8 @@ type BatchKind struct {
 	ttl       time.Duration
 	withFence bool
 	// entryEnd follows the token in a queue entry.
-	entryEnd string
+	entryEnd       string
+	otherLibraries bool
 }
 
 // BatchKindOf reports false if the request needs a script of its own.
@@ -21,11 +22,13 @@ func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 	switch r := request.(type) {
 	case Acquire:
 		kind = BatchKind{script: AcquireBatchScript, ttl: r.TTL, entryEnd: strings.TrimPrefix(r.Place.Entry, r.Token)}
+		kind.otherLibraries = r.OtherLibraries
 		return kind, !r.IsShare && r.Place.Ticket == "" && r.Place.Suspect == ""
 	case Renew:
 		return BatchKind{script: RenewScript, ttl: r.TTL, withFence: r.WithFence}, !r.IsShare
 	case Release:
 		kind = BatchKind{script: ReleaseBatchScript, entryEnd: strings.TrimPrefix(r.Entry, r.Token)}
+		kind.otherLibraries = r.OtherLibraries
 		return kind, !r.IsShare && !r.Tombstone && r.CoolDown == nil
 	default:
 		return kind, false
@@ -66,9 +69,9 @@ func (b Batch) Encode() Call {
 	count := strconv.Itoa(len(b))
 	var args []string
 	if kind.script == AcquireBatchScript {
-		args = append([]string{count, millis(kind.ttl), fenceTTL(kind.ttl), kind.entryEnd, "", hasRepeats}, tokens...)
+		args = append([]string{count, millis(kind.ttl), fenceTTL(kind.ttl), kind.entryEnd, others(kind.otherLibraries), hasRepeats}, tokens...)
 	} else {
-		args = []string{count, millis(FenceRetention), kind.entryEnd, "", strings.Join(tokens, " "), ""}
+		args = []string{count, millis(FenceRetention), kind.entryEnd, others(kind.otherLibraries), strings.Join(tokens, " "), ""}
 	}
 	return Call{script: kind.script, keys: keys, args: args}
 }

@@ -21,6 +21,8 @@ type Acquire struct {
 	Token string
 	TTL   time.Duration
 	Place Place
+	// OtherLibraries says that such clients poll for the lock, so that the queue gives them turns.
+	OtherLibraries bool
 }
 
 // Place is what a waiter tells the script about itself. It is empty for a single attempt.
@@ -49,8 +51,8 @@ func (t Ticket) Micros() int64 { return parseNumber(string(t)) }
 func (a Acquire) Script() *Script { return a.choose(AcquireScript, ShareAcquireScript) }
 
 func (a Acquire) Encode(proves bool) Call {
-	return newCall(a.Script(), a.all(), a.Token, millis(a.TTL), fenceTTL(a.TTL), a.Place.Entry, "", "",
-		string(a.Place.Ticket), "", a.Place.Suspect, wordIf(proves, "prove"))
+	return newCall(a.Script(), a.all(), a.Token, millis(a.TTL), fenceTTL(a.TTL), a.Place.Entry, "",
+		others(a.OtherLibraries), string(a.Place.Ticket), "", a.Place.Suspect, wordIf(proves, "prove"))
 }
 
 // Resume continues the lease of a token.
@@ -92,6 +94,8 @@ type Release struct {
 	// Tombstone keeps a request that arrives later from taking the lock.
 	Tombstone bool
 	CoolDown  *CoolDown
+	// OtherLibraries is as in [Acquire].
+	OtherLibraries bool
 }
 
 // CoolDown keeps a lock after its release, under a value from [CoolingToken].
@@ -108,7 +112,8 @@ func (r Release) Encode(bool) Call {
 		cooling = r.CoolDown.Token
 		coolingMillis = millis(r.CoolDown.Span)
 	}
-	return newCall(r.Script(), r.all(), r.Token, "", "", "", wordIf(r.Tombstone, "1"), cooling, coolingMillis, r.Entry)
+	return newCall(r.Script(), r.all(), r.Token, "", "", others(r.OtherLibraries),
+		wordIf(r.Tombstone, "1"), cooling, coolingMillis, r.Entry)
 }
 
 func newCall(script *Script, keys []string, args ...string) Call {
@@ -125,6 +130,9 @@ func wordIf(isSet bool, word string) string {
 	}
 	return ""
 }
+
+// others is empty by default, which lets the scripts find out for themselves.
+func others(arePresent bool) string { return wordIf(arePresent, "yes") }
 
 func millis(span time.Duration) string { return strconv.FormatInt(span.Milliseconds(), 10) }
 

@@ -11,7 +11,7 @@ import (
 	"example.com/tenure/scripts"
 )
 
-// The scripts of the exclusive lock, of shares, of batches, and of guarded data.
+// The scripts of the exclusive lock, of shares, of batches, of inspections, and of guarded data.
 var (
 	AcquireScript = embedded("acquire", Script{usual: Granted, CanProve: true})
 	RenewScript   = embedded("renew", Script{})
@@ -26,6 +26,7 @@ var (
 	AcquireBatchScript = embedded("acquire_batch", Script{usual: Granted})
 	ReleaseBatchScript = embedded("release_batch", Script{usual: Released})
 
+	InspectScript = embedded("inspect", Script{})
 	GuardedScript = embedded("guarded", Script{})
 )
 

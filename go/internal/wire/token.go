@@ -76,11 +76,19 @@ func HolderOf(value string) string {
 	if value == SharedValue {
 		return "readers or permit holders"
 	}
+	return fmt.Sprintf("%q", LabelOf(value))
+}
+
+// LabelOf returns the label in a token, and nothing for any other value, all of which may be secret.
+func LabelOf(value string) string {
+	if !IsToken(value) {
+		return ""
+	}
 	label, _, _ := strings.Cut(value[secretDigits+1:], "%p")
 	if decoded, err := url.PathUnescape(label); err == nil {
-		label = decoded
+		return decoded
 	}
-	return fmt.Sprintf("%q", label)
+	return label
 }
 
 // LooksLikeData reports whether the value at a key is a document or a long string.

@@ -38,10 +38,11 @@ fn path_of(name: &str) -> PathBuf {
     workspace_dir().join(format!("go/scripts/{name}.lua"))
 }
 
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 12] = [
     "acquire",
     "acquire_batch",
     "guarded",
+    "inspect",
     "release",
     "release_batch",
     "renew",

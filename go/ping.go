@@ -1,0 +1,75 @@
+package tenure
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"example.com/tenure/internal/wire"
+)
+
+// Ping returns nil if locks can be acquired now. Call it at start-up, since opening a client connects to
+// nothing, or in a health check.
+//
+// It acquires and releases a lock such as tenure:{ping} at the primary, and at every shard of a cluster.
+// So it proves the login, the permissions for commands, and the replicas of [WithReplicas], but not that
+// the user may access the program's own keys. It makes one attempt, with the errors of [Lock.TryAcquire].
+// Other clients that ping do not make it fail.
+func (c *Client) Ping(ctx context.Context) error {
+	// This also makes the client find its primaries.
+	if err := c.pingAt(ctx, pingKey); err != nil || !c.isCluster {
+		return err
+	}
+	// Slots without a primary count as one more shard, whose attempt fails.
+	seen := map[string]bool{c.transport.PrimaryOf(pingKey): true}
+	var keys []string
+	for _, key := range pingKeysBySlot() {
+		if primary := c.transport.PrimaryOf(key); !seen[primary] {
+			seen[primary] = true
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return cmp.Or(concurrently(len(keys), func(i int) error { return c.pingAt(ctx, keys[i]) })...)
+}
+
+func (c *Client) pingAt(ctx context.Context, key string) error {
+	guard, err := c.Lock(key, Options{}).TryAcquire(ctx)
+	if errors.Is(err, ErrBusy) {
+		// A busy lock proves no write. Own keys are the exception, since each leaves a fence key behind.
+		guard, err = c.Lock(key+":"+rand.Text(), Options{}).TryAcquire(ctx)
+	}
+	if err == nil {
+		err = guard.Release(ctx)
+	}
+	if errors.Is(err, ErrLost) {
+		// The caller has held no lock that it could lose.
+		err = fmt.Errorf("%v, so %w", err, ErrUnavailable)
+	}
+	if primary := c.transport.PrimaryOf(key); err != nil && primary != "" {
+		return fmt.Errorf("%w (in a ping of %s)", err, primary)
+	}
+	return err
+}
+
+// pingKeysBySlot has a key in each slot of a cluster.
+var pingKeysBySlot = sync.OnceValue(func() []string {
+	keys := make([]string, wire.SlotCount)
+	for number, missing := 0, len(keys); missing > 0; number++ {
+		key := "tenure:{ping-" + strconv.Itoa(number) + "}"
+		if slot := wire.KeySlot(key); keys[slot] == "" {
+			keys[slot] = key
+			missing--
+		}
+	}
+	return keys
+})
+
+// pingKey is also that of the command, so the documented permissions cover it.
+const pingKey = "tenure:{ping}"
