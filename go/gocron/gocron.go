@@ -22,8 +22,13 @@ var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker locks each job at the prefix followed by the job's name.
 //
-// Set MinHold to more than the schedulers' clocks differ by, and to less than the job's period.
-// Without it, a scheduler that is late runs a short job again.
+// gocron tells a locker neither a job's period nor its scheduled time, so only MinHold keeps a scheduler
+// that is late from running a short job again. Set it to more than the time between the first and the last
+// scheduler's attempt at one run, and to less than the period.
+//
+// For a [gocron.CronJob], that time is the difference of the clocks. A [gocron.DurationJob] counts from the
+// start of each scheduler, so the attempts can be almost a whole period apart. Give it a common start with
+// [gocron.WithStartAt], as in the example, or use an [Elector].
 func NewLocker(client *tenure.Client, prefix string, options tenure.Options) *Locker {
 	return &Locker{client: client, prefix: prefix, options: options}
 }
