@@ -90,6 +90,18 @@ func TestInspectNamesAKeyThatPreventsGrants(t *testing.T) {
 	})
 }
 
+func TestInspectNeedsOneWriteBeyondAViewersPermissions(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.hold(w.labelled("a").Reader())
+		w.wait(w.Context(), w.labelled("b"))
+		rules := w.documentedRules("viewer")
+		_, err := w.userWith(w.account(rules), Options{}).lock.Inspect(w.Context())
+		w.fails(err, ErrUnavailable)
+		state := w.inspect(w.userWith(w.account(rules+" +zremrangebyrank"), Options{}).lock)
+		w.check(state.PermitsInUse == 1 && state.Waiting == 1, "it is %+v", state)
+	})
+}
+
 func TestInspectRefusesBadInputAndAReplica(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
