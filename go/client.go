@@ -70,6 +70,7 @@ func (c *Client) start(given redis.UniversalOptions) {
 		Channel:         c.waiters.channel,
 		Subscriber:      c.waiters,
 		OnNewPrimary:    c.waiters.wakeAll,
+		IsInUse:         c.isInUse,
 	})
 	c.tasks.Start(c.watchForSuspend)
 }
@@ -137,6 +138,13 @@ func (c *Client) forget(guard *Guard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.guards, guard)
+}
+
+func (c *Client) isInUse() bool {
+	c.mu.Lock()
+	holds := len(c.guards) > 0
+	c.mu.Unlock()
+	return holds || c.waiters.IsWaiting()
 }
 
 func (c *Client) unreleased() []*Guard {

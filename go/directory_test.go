@@ -135,6 +135,44 @@ func TestAFirstWaitOutlastsAMigration(t *testing.T) {
 	})
 }
 
+func TestATryWaitsForAShortMigrationAndNamesAStuckOne(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		migrating := answering("evalsha", wire.Refusal("TRYAGAIN Multiple keys request during rehashing of slot"))
+		u := w.user()
+		w.pretend(migrating)
+		time.AfterFunc(time.Second, func() { w.pretend(nil) })
+		guard, err := u.lock.TryAcquire(w.Context())
+		w.ok(err)
+		w.ok(guard.Release(w.Context()))
+
+		w.pretend(migrating)
+		_, err = u.lock.TryAcquire(w.Context())
+		w.pretend(nil)
+		w.fails(err, ErrUnavailable)
+		w.mentions(err, "is migrating this key's slot")
+	})
+}
+
+func TestTheFirstLockAfterIdlenessFollowsASwitchThatWasNotAnnounced(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		w.hold(w.user().lock)
+		before := opinion{primary: w.otherPrimary(), epoch: 1}
+		w.pretendSentinels(before, before, before)
+		u := w.userWith(redis.UniversalOptions{Addrs: standIns(), MasterName: "m"}, Options{TTL: ttl})
+		w.ok(w.hold(w.numbered(u, 0)).Release(w.Context()))
+		time.Sleep(5 * time.Second)
+		sent := len(u.commands())
+		time.Sleep(time.Minute)
+		sent = len(u.commands()) - sent
+		w.check(sent == 6, "an idle client sent %d commands in a minute", sent)
+
+		after := opinion{primary: w.options.Addrs[0], epoch: 2}
+		w.pretendSentinels(after, after, after)
+		_, err := u.lock.TryAcquire(w.Context())
+		w.fails(err, ErrBusy)
+	})
+}
+
 func TestOptionsThatDoNotFitTheServersEndTheWait(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		owner, err := w.admin.(*redis.ClusterClient).MasterForKey(w.Context(), w.key)

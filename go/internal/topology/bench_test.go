@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // bench stands in for the driver, and runs the steps of a case.
@@ -189,9 +191,9 @@ func (b *bench) event(host string, words []string) Event {
 	case question == AskStanding:
 		return Standing{IsShown: true, IsOK: rest[0] == "ok", Epoch: int64(b.number(rest[1]))}
 	case question == AskSlots && kind == "map":
-		return NewSlotMap([]SlotRange{{Last: slotCount - 1, Nodes: nodesOf(rest)}})
+		return NewSlotMap([]wire.SlotRange{{Last: wire.SlotCount - 1, Nodes: nodesOf(rest)}})
 	case question == AskSlots && kind == "half-map":
-		return NewSlotMap([]SlotRange{{Last: slotCount/2 - 1, Nodes: nodesOf(rest)}})
+		return NewSlotMap([]wire.SlotRange{{Last: wire.SlotCount/2 - 1, Nodes: nodesOf(rest)}})
 	case question != AskSlots && kind == "primary":
 		return b.sentinelReply(host, question, rest[0], rest[1:])
 	}
@@ -200,7 +202,7 @@ func (b *bench) event(host string, words []string) Event {
 }
 
 func (b *bench) sentinelReply(host string, question Question, primary string, options []string) Event {
-	reply := Primary{Opinion: Opinion{Epoch: 1, Address: addressOf(primary)}, Health: Up, RunID: primary}
+	reply := Primary{Opinion: Opinion{Epoch: 1, Address: addressOf(primary)}, Health: wire.Up, RunID: primary}
 	names := filter([]string{"a", "b", "c"}, func(name string) bool { return name != host })
 	var peers Peers
 	for _, option := range options {
@@ -208,9 +210,9 @@ func (b *bench) sentinelReply(host string, question Question, primary string, op
 		case name == "epoch":
 			reply.Epoch = int64(b.number(value))
 		case option == "health=down":
-			reply.Health = Down
+			reply.Health = wire.Down
 		case option == "health=disconnected":
-			reply.Health = Disconnected
+			reply.Health = wire.Disconnected
 		case option == "peers=hidden":
 			peers.AreHidden = true
 			names = nil
@@ -221,7 +223,7 @@ func (b *bench) sentinelReply(host string, question Question, primary string, op
 		}
 	}
 	for _, node := range nodesOf(names) {
-		peers.Listed = append(peers.Listed, Peer{Address: node.Address, ID: node.ID, Health: Up})
+		peers.Listed = append(peers.Listed, wire.Monitored{Address: node.Address, ID: node.ID, Health: wire.Up})
 	}
 	if question == AskPeers {
 		return peers
@@ -284,14 +286,14 @@ var questionNames = map[Question]string{
 	AskPrimary: "primary", AskPrimaryAndPeers: "primary+peers", AskPeers: "peers",
 }
 
-func nodesOf(names []string) []Node {
-	var nodes []Node
+func nodesOf(names []string) []wire.Node {
+	var nodes []wire.Node
 	for _, name := range names {
 		host, id, hasID := strings.Cut(name, "/")
 		if !hasID {
 			id = host
 		}
-		nodes = append(nodes, Node{Address: addressOf(host), ID: id})
+		nodes = append(nodes, wire.Node{Address: addressOf(host), ID: id})
 	}
 	return nodes
 }

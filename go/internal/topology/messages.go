@@ -5,6 +5,8 @@ package topology
 import (
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // Action is an [Ask], a [Close] or a [Report].
@@ -83,7 +85,7 @@ type Standing struct {
 // Primary is what a sentinel says about its primary.
 type Primary struct {
 	Opinion
-	Health Health
+	Health wire.Health
 	// RunID is empty if the sentinel does not show it.
 	RunID string
 	// Peers is nil if the question was not for them.
@@ -94,7 +96,7 @@ type Primary struct {
 
 // Peers are the other sentinels that a sentinel knows.
 type Peers struct {
-	Listed []Peer
+	Listed []wire.Monitored
 	// AreHidden says that the user lacks the permission to ask for them.
 	AreHidden bool
 }
@@ -118,26 +120,6 @@ type Opinion struct {
 // a failover between two commands gives the new primary with the old epoch.
 func (o Opinion) supersedes(other Opinion) bool { return other.Epoch <= o.Epoch && other != o }
 
-// Peer is a sentinel, as another one sees it.
-type Peer struct {
-	Address string
-	// ID outlasts a restart. It is empty until the other sentinel has reached this one.
-	ID     string
-	Health Health
-}
-
-// Health is what a sentinel's flags say about a server, from worst to best.
-type Health int
-
-const (
-	// Down is a server that has not answered for down-after-milliseconds.
-	Down Health = iota
-	// Disconnected is normal for a moment after a switch.
-	Disconnected
-	// Up is a server that answers.
-	Up
-)
-
 // ids returns those that are known, in the order of the list.
 func (p Peers) ids() []string {
 	var ids []string
@@ -150,7 +132,7 @@ func (p Peers) ids() []string {
 }
 
 func (p Peers) lists(address string) bool {
-	return slices.ContainsFunc(p.Listed, func(peer Peer) bool { return peer.Address == address })
+	return slices.ContainsFunc(p.Listed, func(peer wire.Monitored) bool { return peer.Address == address })
 }
 
 // Proof is what a server must show before the client uses it. The zero value demands nothing.

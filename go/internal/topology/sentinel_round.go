@@ -3,6 +3,8 @@ package topology
 import (
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // sentinelRound collects new answers while requests wait.
@@ -24,7 +26,7 @@ func (r *sentinelRules) advanceRound(now time.Time, s *sources) (Report, bool) {
 	}
 	group, isNew := r.group(s)
 	round.isUnanimous = group.isUnanimous() && (!isNew || s.isMostOfListed(countListed(group.votes, s)))
-	isUsable := func(vote sentinelVote) bool { return group.hasMajority() || group.health(vote) != Down }
+	isUsable := func(vote sentinelVote) bool { return group.hasMajority() || group.health(vote) != wire.Down }
 	if round.firstAnswer.IsZero() && slices.ContainsFunc(group.votes, isUsable) {
 		round.firstAnswer = now
 	}

@@ -2,7 +2,11 @@ package topology
 
 // The choice among the primaries that sentinels name.
 
-import "slices"
+import (
+	"slices"
+
+	"example.com/tenure/internal/wire"
+)
 
 // sentinelVote has the latest answers from one address.
 type sentinelVote struct {
@@ -85,15 +89,15 @@ func (t tally) supporters(vote sentinelVote) []sentinelVote {
 }
 
 // health is the best that the sentinels with this opinion say of their primary.
-func (t tally) health(vote sentinelVote) Health {
-	best := Down
+func (t tally) health(vote sentinelVote) wire.Health {
+	best := wire.Down
 	for _, supporter := range t.supporters(vote) {
 		best = max(best, supporter.report.Health)
 	}
 	return best
 }
 
-func (t tally) majorityReports(health Health, vote sentinelVote) bool {
+func (t tally) majorityReports(health wire.Health, vote sentinelVote) bool {
 	agreeing := filter(t.supporters(vote), func(other sentinelVote) bool { return other.report.Health == health })
 	return t.countSentinels(agreeing) >= t.majority
 }
@@ -106,16 +110,16 @@ func (t tally) winner(followed string) sentinelVote {
 		return rank{
 			vote.report.Epoch,
 			int64(t.countSentinels(t.supporters(vote))),
-			oneIf(t.health(vote) != Down),
+			oneIf(t.health(vote) != wire.Down),
 			oneIf(vote.report.Address == followed),
 			int64(vote.report.Health),
 		}
 	})
-	if t.health(newest) != Down {
+	if t.health(newest) != wire.Down {
 		return newest
 	}
 	for _, vote := range t.votes {
-		if t.majorityReports(Up, vote) {
+		if t.majorityReports(wire.Up, vote) {
 			return vote
 		}
 	}

@@ -3,6 +3,8 @@ package topology
 import (
 	"fmt"
 	"testing"
+
+	"example.com/tenure/internal/wire"
 )
 
 // Three sentinels have a given name and an announced address each. At each of the six addresses,
@@ -25,7 +27,7 @@ func TestNoSentinelHasTwoVotesWhateverPeersItLists(t *testing.T) {
 			for bit := range 2 {
 				if choice>>bit&1 == 1 {
 					peer := fmt.Sprint("ip", (sentinel+1+bit)%3)
-					vote.peers.Listed = append(vote.peers.Listed, Peer{Address: peer, ID: peer})
+					vote.peers.Listed = append(vote.peers.Listed, wire.Monitored{Address: peer, ID: peer})
 				}
 			}
 			votes = append(votes, vote)

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/wire"
 )
 
 // sentinelRules decide whom to ask for the primary of a group of sentinels, and whom to believe.
@@ -165,7 +167,7 @@ func (r *sentinelRules) notePeers(now time.Time, from string, m *member, s *sour
 		r.learnIDs(now, m.peers)
 	}
 	for _, peer := range m.peers.Listed {
-		if !s.contains(peer.Address) && peer.Health == Up && s.countLearned() >= maxLearned {
+		if !s.contains(peer.Address) && peer.Health == wire.Up && s.countLearned() >= maxLearned {
 			forgetOneDead(s)
 		}
 		if s.contains(peer.Address) || s.countLearned() < maxLearned {
@@ -241,7 +243,7 @@ func (r *sentinelRules) isReplaced(own, rival tally, s *sources) bool {
 		return false
 	}
 	isAtKnownAddresses := every(rival.votes, func(vote sentinelVote) bool {
-		return every(vote.peers.Listed, func(peer Peer) bool { return s.contains(peer.Address) })
+		return every(vote.peers.Listed, func(peer wire.Monitored) bool { return s.contains(peer.Address) })
 	})
 	return len(own.votes) == 0 || listed > own.countSentinels(own.votes) && isAtKnownAddresses
 }
@@ -263,7 +265,7 @@ func (r *sentinelRules) choose(now time.Time, s *sources) Report {
 		if !isNew && r.adopted.supersedes(opinion) {
 			return Report{}
 		}
-		if r.adopted == nil && group.health(winner) == Down {
+		if r.adopted == nil && group.health(winner) == wire.Down {
 			return Report{Err: fmt.Errorf("the sentinel %s has lost contact with its primary, and may have missed "+
 				"a failover; check that this host reaches most of the sentinels", winner.source)}
 		}
@@ -305,7 +307,7 @@ func (r *sentinelRules) requiredProof(address string, s *sources) Proof {
 	i := slices.IndexFunc(group.votes, func(vote sentinelVote) bool {
 		return vote.report.Address == address && vote.report.RunID != ""
 	})
-	if i < 0 || !group.majorityReports(Down, group.votes[i]) {
+	if i < 0 || !group.majorityReports(wire.Down, group.votes[i]) {
 		return Proof{}
 	}
 	return Proof{RunID: group.votes[i].report.RunID}

@@ -1,6 +1,10 @@
 package topology
 
-import "slices"
+import (
+	"slices"
+
+	"example.com/tenure/internal/wire"
+)
 
 // SlotMap says which primary has which slot. It never changes.
 type SlotMap struct {
@@ -15,21 +19,10 @@ type shard struct {
 	primary     string
 }
 
-// SlotRange is an element of the reply to CLUSTER SLOTS.
-type SlotRange struct {
-	First, Last int
-	// Nodes begins with the primary.
-	Nodes []Node
-}
-
-// Node is a server of a cluster. Some services hide its ID.
-type Node struct{ Address, ID string }
-
-// NewSlotMap leaves out the ranges without a node.
-func NewSlotMap(ranges []SlotRange) *SlotMap {
+// NewSlotMap takes ranges that have a node each, in any order.
+func NewSlotMap(ranges []wire.SlotRange) *SlotMap {
 	m := &SlotMap{}
-	ranges = filter(ranges, func(r SlotRange) bool { return len(r.Nodes) > 0 })
-	slices.SortFunc(ranges, func(a, b SlotRange) int { return a.First - b.First })
+	ranges = slices.SortedFunc(slices.Values(ranges), func(a, b wire.SlotRange) int { return a.First - b.First })
 	for _, r := range ranges {
 		m.addShard(shard{first: r.First, last: r.Last, primary: r.Nodes[0].Address})
 		for _, node := range r.Nodes {
@@ -56,7 +49,7 @@ func (m *SlotMap) addShard(next shard) {
 }
 
 func withOnePrimary(address string) *SlotMap {
-	return NewSlotMap([]SlotRange{{Last: slotCount - 1, Nodes: []Node{{Address: address}}}})
+	return NewSlotMap([]wire.SlotRange{{Last: wire.SlotCount - 1, Nodes: []wire.Node{{Address: address}}}})
 }
 
 // Owner returns the address of a slot's primary, or nothing if the slot has none.
@@ -85,12 +78,10 @@ func (m *SlotMap) isComplete() bool {
 	for _, s := range m.shards {
 		served += s.last - s.first + 1
 	}
-	return served == slotCount
+	return served == wire.SlotCount
 }
 
 func sortedSet(items []string) []string {
 	slices.Sort(items)
 	return slices.Compact(items)
 }
-
-const slotCount = 16384

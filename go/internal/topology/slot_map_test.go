@@ -1,11 +1,15 @@
 package topology
 
-import "testing"
+import (
+	"testing"
+
+	"example.com/tenure/internal/wire"
+)
 
 func TestOnlyTheOwnersOfSlotsDecideWhetherMapsAgree(t *testing.T) {
-	a, b := Node{Address: "a"}, Node{Address: "b"}
-	whole := NewSlotMap([]SlotRange{{0, 9, []Node{a}}, {20, 29, []Node{b}}})
-	split := NewSlotMap([]SlotRange{{20, 29, []Node{b}}, {5, 9, []Node{a, b}}, {0, 4, []Node{a}}, {10, 19, nil}})
+	a, b := wire.Node{Address: "a"}, wire.Node{Address: "b"}
+	whole := NewSlotMap([]wire.SlotRange{{First: 0, Last: 9, Nodes: []wire.Node{a}}, {First: 20, Last: 29, Nodes: []wire.Node{b}}})
+	split := NewSlotMap([]wire.SlotRange{{First: 20, Last: 29, Nodes: []wire.Node{b}}, {First: 5, Last: 9, Nodes: []wire.Node{a, b}}, {First: 0, Last: 4, Nodes: []wire.Node{a}}})
 	if !whole.HasSameOwners(split) || whole.HasSameOwners(withOnePrimary("a")) {
 		t.Errorf("%v and %v", whole, split)
 	}

@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"time"
 
 	"example.com/tenure/internal/wire"
 )
@@ -142,7 +141,7 @@ func (n *node) distrust(failed *connection) {
 	}
 	n.mu.Unlock()
 	n.subscription.isInDoubt.Store(true)
-	n.transport.directory.refresh(askPause)
+	n.transport.directory.refresh()
 }
 
 // conclude settles a request, or sends it again. Every script may run twice with the same token.
@@ -160,12 +159,14 @@ func (n *node) conclude(call *call) {
 		r.succeed(call.answer)
 		return
 	}
-	target, isAsking := redirection(err, n.address)
+	target, isAsking := wire.Redirection(err, n.address)
 	switch {
 	case target != "" && t.IsCluster && r.redirections < maxRedirections:
 		r.redirections++
 		r.isAsking = isAsking
 		t.directory.redirect(r, target)
+	case t.IsCluster && (wire.IsTryAgain(err) || wire.IsInterrupted(err)):
+		n.awaitMigration(r, err)
 	case errors.Is(err, errReconnected):
 		t.directory.route(r, true)
 	case n.isStale(err) && !r.hasFailed:
@@ -175,7 +176,7 @@ func (n *node) conclude(call *call) {
 	case target != "" && !t.IsCluster && !isAsking:
 		r.fail(wire.Misconfigured(n.address + " is a node of a cluster; call Open with IsClusterMode"))
 	default:
-		t.directory.refresh(time.Second / 4)
+		t.directory.refresh()
 		r.fail(err)
 	}
 }

@@ -26,6 +26,9 @@ type request struct {
 	// Only the pipeline that has the request uses these.
 	hasFailed, isAsking bool
 	redirections        int
+	// routedAt and pause limit the wait for a migration.
+	routedAt time.Time
+	pause    time.Duration
 
 	// The rest no longer changes once the request is settled.
 	mu        sync.Mutex

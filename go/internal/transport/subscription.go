@@ -117,7 +117,6 @@ func (n *node) checkSubscription() {
 		return
 	}
 	t := n.transport
-	t.directory.refresh(t.directory.interval())
 	r := &request{body: wire.CountSubscribers(t.Channel), node: n, lane: renewals, limit: CheckInterval}
 	t.submit(n.ctx, r, func(result Result, _ error) {
 		if result.Kind == wire.NoSubscriber {

@@ -32,6 +32,8 @@ type Config struct {
 	Subscriber Subscriber
 	// OnNewPrimary says that some keys have another primary. It must not block, or call the transport.
 	OnNewPrimary func()
+	// IsInUse reports whether the client holds a lease or waits for one, and so must follow a failover.
+	IsInUse func() bool
 }
 
 // Transport has the connections of one client.
@@ -64,7 +66,7 @@ func (t *Transport) Answers() uint64 { return t.answers.Load() }
 func (t *Transport) WasReached() bool { return t.isReached.Load() }
 
 // Refresh asks the sentinels or the nodes for the primaries, in the background.
-func (t *Transport) Refresh() { t.directory.refresh(0) }
+func (t *Transport) Refresh() { t.directory.refresh() }
 
 // PrimaryOf returns an address, or nothing if no primary is known for the key.
 func (t *Transport) PrimaryOf(key string) string {
@@ -87,7 +89,7 @@ func (t *Transport) EndAttempts() { t.beginClose() }
 // Close disconnects, fails all requests, and waits for the transport's goroutines.
 func (t *Transport) Close() {
 	t.endClose()
-	t.directory.unpark(nil)
+	t.directory.failParked()
 	t.tasks.ShutAndWait()
 }
 

@@ -1,0 +1,41 @@
+package transport
+
+import (
+	"fmt"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// awaitMigration sends a request to the owner of its slot again after a pause. While a slot migrates key
+// by key, a script runs only where all its keys are.
+func (n *node) awaitMigration(r *request, refusal error) {
+	if wire.IsInterrupted(refusal) {
+		r.mu.Lock()
+		if !r.isSettled {
+			// A part of the script has run, as it may have for a copy without an answer.
+			r.wasResent = true
+		}
+		r.mu.Unlock()
+	}
+	r.pause = min(max(minMigrationPause, 2*r.pause), maxMigrationPause)
+	r.redirections = 0
+	r.isAsking = false
+	// The caller should get the reason, and not a timeout.
+	if time.Since(r.routedAt)+2*r.pause >= r.limit {
+		r.fail(fmt.Errorf("%s is migrating this key's slot; if that is stuck, run `redis-cli --cluster fix`: %w",
+			n.address, refusal))
+		return
+	}
+	time.AfterFunc(r.pause, func() {
+		if !r.isOver() {
+			n.transport.directory.route(r, false)
+		}
+	})
+}
+
+const (
+	// minMigrationPause is short, since most slots migrate within milliseconds.
+	minMigrationPause = 5 * time.Millisecond
+	maxMigrationPause = 250 * time.Millisecond
+)

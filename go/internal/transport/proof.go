@@ -1,0 +1,41 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/topology"
+	"example.com/tenure/internal/wire"
+)
+
+// recognize checks that a primary's address has not gone to a stranger, which would grant held locks.
+func (d *directory) recognize(ctx context.Context, c *connection) error {
+	if d.only != nil {
+		return nil
+	}
+	address := c.node.address
+	d.mu.Lock()
+	proof := d.view.RequiredProof(address)
+	d.mu.Unlock()
+	if d.transport.MasterName == "" {
+		slots, err := askForSlots(ctx, c.link, address)
+		if err != nil {
+			return fmt.Errorf("%s does not answer as a node of the cluster: %v", address, err)
+		}
+		if !proof.Admits(slots) {
+			return topology.OfAnotherCluster(address)
+		}
+		return nil
+	}
+	if proof.RunID == "" {
+		return nil
+	}
+	info := redis.NewCmd(ctx, "info", "server")
+	err := c.roundTrip(ctx, info)
+	if runID := wire.ReadRunID(info.Val()); runID != "" && runID != proof.RunID {
+		return fmt.Errorf("%s is not the server that the sentinels know at this address", address)
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package wire
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// SlotRange is an element of the reply to CLUSTER SLOTS.
+type SlotRange struct {
+	First, Last int
+	// Nodes begins with the primary.
+	Nodes []Node
+}
+
+// Node is a server of a cluster. Some services hide its ID.
+type Node struct{ Address, ID string }
+
+// ReadSlots reads the reply to CLUSTER SLOTS of the node at origin. It leaves out ranges without a node.
+func ReadSlots(reply any, origin string) []SlotRange {
+	var ranges []SlotRange
+	list, _ := reply.([]any)
+	for _, item := range list {
+		// The first slot, the last slot, the primary, and its replicas.
+		parts, _ := item.([]any)
+		if len(parts) < 3 {
+			continue
+		}
+		bounds := Flatten(parts[:2])
+		slots := SlotRange{First: int(bounds.Number(0)), Last: int(bounds.Number(1))}
+		for _, node := range parts[2:] {
+			slots.Nodes = append(slots.Nodes, readNode(Flatten(node), origin))
+		}
+		ranges = append(ranges, slots)
+	}
+	return ranges
+}
+
+func readNode(fields Fields, origin string) Node {
+	host := fields.Text(0)
+	if at := slices.Index(fields, "ip"); host == "?" && at > 0 {
+		// It should announce a host name, and has none.
+		host = fields.Text(at + 1)
+	}
+	return Node{Address: nodeAddress(host, fields.Text(1), origin), ID: fields.Text(2)}
+}
+
+// nodeAddress completes an address with that of the node that has named it.
+func nodeAddress(host, port, origin string) string {
+	originHost, originPort, _ := net.SplitHostPort(origin)
+	// A cluster in a container may know itself only by loopback.
+	isElsewhere := net.ParseIP(host).IsLoopback() && !net.ParseIP(originHost).IsLoopback() && originHost != "localhost"
+	// "<nil>" is a null: with `cluster-preferred-endpoint-type unknown-endpoint`, a node names no host.
+	if host == "" || host == "?" || host == "<nil>" || isElsewhere {
+		host = originHost
+	}
+	if port == "0" {
+		port = originPort
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// ReadClusterInfo reads the reply to CLUSTER INFO.
+func ReadClusterInfo(reply any) (isOK bool, epoch int64, hasEpoch bool) {
+	text := infoField(reply, "cluster_current_epoch")
+	return infoField(reply, "cluster_state") == "ok", parseNumber(text), text != ""
+}
+
+// infoField looks up a line of the form name:value.
+func infoField(reply any, name string) string {
+	text, _ := reply.(string)
+	for line := range strings.Lines(text) {
+		if value, found := strings.CutPrefix(line, name+":"); found {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
+}
+
+// LacksCluster reports whether a server has refused a command because it is no node of a cluster.
+func LacksCluster(err error) bool {
+	return redis.HasErrorPrefix(err, "This instance has cluster support disabled")
+}
+
+// Redirection returns the target of MOVED or ASK from the node at origin, and nothing for other errors.
+func Redirection(err error, origin string) (target string, isAsking bool) {
+	words := Fields(strings.Fields(err.Error()))
+	colon := strings.LastIndex(words.Text(2), ":")
+	if colon < 0 || words[0] != "MOVED" && words[0] != "ASK" {
+		return "", false
+	}
+	return nodeAddress(strings.Trim(words[2][:colon], "[]"), words[2][colon+1:], origin), words[0] == "ASK"
+}
+
+// IsTryAgain reports whether a node has run nothing because only some of the keys have migrated.
+func IsTryAgain(err error) bool { return redis.HasErrorPrefix(err, "TRYAGAIN") }
+
+// IsInterrupted reports whether a script has stopped in a migrating slot, at a key that it had deleted
+// itself. A part of it has run.
+func IsInterrupted(err error) bool {
+	text := err.Error()
+	isAtMissingKey := strings.Contains(text, "access a non local key") || strings.Contains(text, "during rehashing of")
+	return IsRefusal(err) && strings.HasPrefix(text, "ERR ") && isAtMissingKey
+}

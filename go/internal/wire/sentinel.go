@@ -1,0 +1,68 @@
+package wire
+
+import (
+	"net"
+	"slices"
+	"strings"
+)
+
+// Monitored is a primary or a sentinel, as one sentinel sees it.
+type Monitored struct {
+	Address string
+	// ID is the run id of a primary, or the id of a sentinel, which outlasts a restart. It is empty until
+	// the sentinel has reached the server.
+	ID     string
+	Health Health
+}
+
+// Health is what a sentinel's flags say about a server, from worst to best.
+type Health int
+
+const (
+	// Down is a server that has not answered for down-after-milliseconds.
+	Down Health = iota
+	// Disconnected is normal for a moment after a switch.
+	Disconnected
+	// Up is a server that answers.
+	Up
+)
+
+// ReadPrimary reads the replies to SENTINEL MASTER and to SENTINEL GET-MASTER-ADDR-BY-NAME after it.
+// Without the first, the epoch is zero.
+func ReadPrimary(master, hostAndPort any) (primary Monitored, epoch int64) {
+	fields := Flatten(hostAndPort)
+	address := net.JoinHostPort(fields.Text(0), fields.Text(1))
+	primary = readMonitored(master)
+	if primary.Address != address {
+		// For a second, the leader of a failover describes the old primary with the new epoch.
+		primary = Monitored{Address: address, Health: Disconnected}
+	}
+	return primary, parseNumber(Field(master, "config-epoch"))
+}
+
+// ReadSentinels reads the reply to SENTINEL SENTINELS.
+func ReadSentinels(reply any) []Monitored {
+	var sentinels []Monitored
+	list, _ := reply.([]any)
+	for _, sentinel := range list {
+		sentinels = append(sentinels, readMonitored(sentinel))
+	}
+	return sentinels
+}
+
+func readMonitored(reply any) Monitored {
+	server := Monitored{Address: net.JoinHostPort(Field(reply, "ip"), Field(reply, "port")), ID: Field(reply, "runid"), Health: Up}
+	flags := strings.Split(Field(reply, "flags"), ",")
+	if slices.Contains(flags, "s_down") || slices.Contains(flags, "o_down") {
+		server.Health = Down
+	} else if slices.Contains(flags, "disconnected") {
+		server.Health = Disconnected
+	}
+	return server
+}
+
+// ReadRunID reads the reply to INFO server. It returns nothing if the server does not show its run id.
+func ReadRunID(reply any) string { return infoField(reply, "run_id") }
+
+// IsSwitchOf reports whether a message on +switch-master is about the primary with this name.
+func IsSwitchOf(masterName, payload string) bool { return strings.HasPrefix(payload, masterName+" ") }
