@@ -17,6 +17,11 @@ impl KnownIds {
         self.0.retain(|_, named_at| now.since(*named_at) < FORGET_AFTER);
     }
 
+    #[cfg(test)]
+    pub(super) fn all(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

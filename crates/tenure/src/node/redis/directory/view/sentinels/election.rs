@@ -63,13 +63,19 @@ pub(super) fn group_at_most_addresses<'a>(votes: &[Vote<'a>], sources: &Sources)
     let rank = |group: &Vec<Vote<'a>>| {
         let is_named = |listed: &&Source| group.iter().any(|vote| vote.lists(listed));
         let named = sources.listed().iter().filter(is_named).count();
-        (count_listed(group, sources), named, group.len())
+        let sentinels = Election::new(group, sources).count();
+        (count_listed(group, sources), named, sentinels, count_peers(group))
     };
     votes.iter().map(group_of).max_by_key(rank).unwrap_or_default()
 }
 
 pub(super) fn count_listed(votes: &[Vote<'_>], sources: &Sources) -> usize {
     votes.iter().filter(|vote| sources.is_listed(vote.source)).count()
+}
+
+/// The length of the longest list. A sentinel that was reset knows fewer peers than the others.
+fn count_peers(votes: &[Vote<'_>]) -> usize {
+    votes.iter().map(|vote| vote.peers.all().len()).max().unwrap_or(0)
 }
 
 /// The votes of one group, counted once for each sentinel that answers.
@@ -82,8 +88,7 @@ pub(super) struct Election<'a> {
 
 impl<'a> Election<'a> {
     pub(super) fn new(votes: &'a [Vote<'a>], sources: &'a Sources) -> Self {
-        let sizes = votes.iter().map(|vote| vote.peers.all().len() + 1);
-        let size = sizes.max().unwrap_or(0).max(sources.listed().len());
+        let size = sources.listed().len().max(count_peers(votes) + 1);
         Self { votes, sources, majority: size / 2 + 1 }
     }
 
