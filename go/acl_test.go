@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
 )
 
 // documentedRules returns the rules of a user in docs/acl.md.
@@ -126,11 +128,10 @@ func TestAWrongPasswordEndsTheWaitAndIsNotTold(t *testing.T) {
 	})
 }
 
-// A sentinel has no scripts, and quotes the arguments of a command that it does not know.
 func TestAnUnknownCommandIsReportedWithoutItsArguments(t *testing.T) {
 	onOneServer(t, func(w *world) {
-		mistaken := redis.UniversalOptions{Addrs: sentinel().Addrs[:1]}
-		_, err := w.userWith(mistaken, Options{}).lock.Acquire(w.deadline(time.Second))
+		w.pretend(answering("eval", wire.Refusal("ERR unknown command 'eval', with args beginning with: '"+password+"'")))
+		_, err := w.user().lock.Acquire(w.deadline(time.Second))
 		w.fails(err, ErrUnavailable)
 		w.mentions(err, "unknown command")
 		w.check(!strings.Contains(err.Error(), "with args"), "it quotes the arguments: %v", err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/transport"
 )
@@ -57,20 +58,19 @@ func (c *Client) start(given redis.UniversalOptions) {
 	c.pending.byKey = map[string]*list.List{}
 	c.flow = newFlowControl()
 	c.transport = transport.New(transport.Config{
-		Addrs:           given.Addrs,
-		MasterName:      given.MasterName,
-		IsCluster:       c.isCluster,
-		Options:         c.options,
-		SentinelOptions: sentinelOptions(given),
-		Hooks:           c.hooks,
-		Logger:          c.logger,
-		AvoidsBatches:   c.avoidsBatches,
-		Replicas:        c.replicas,
-		MaxConnections:  c.maxConnections,
-		Channel:         c.waiters.channel,
-		Subscriber:      c.waiters,
-		OnNewPrimary:    c.waiters.wakeAll,
-		IsInUse:         c.isInUse,
+		Addrs:             given.Addrs,
+		MasterName:        given.MasterName,
+		IsCluster:         c.isCluster,
+		Connector:         connect.NewConnector(c.links()),
+		SentinelConnector: connect.NewSentinelConnector(c.links(), &given),
+		Logger:            c.logger,
+		AvoidsBatches:     c.avoidsBatches,
+		Replicas:          c.replicas,
+		MaxConnections:    c.maxConnections,
+		Channel:           c.waiters.channel,
+		Subscriber:        c.waiters,
+		OnNewPrimary:      c.waiters.wakeAll,
+		IsInUse:           c.isInUse,
 	})
 	c.tasks.Start(c.watchForSuspend)
 }

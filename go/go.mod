@@ -3,7 +3,7 @@ module example.com/tenure
 go 1.24
 
 require (
-	github.com/redis/go-redis/v9 v9.16.0
+	github.com/redis/go-redis/v9 v9.17.3
 	golang.org/x/sys v0.30.0
 )
 

@@ -5,17 +5,23 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/connect"
 )
 
 // Open creates a client, and sends nothing. Give one address for one primary, MasterName for
-// Sentinel, or IsClusterMode for a cluster. MaxActiveConns and PoolSize limit the connections that
-// carry requests to a primary; with fewer than three, acquisitions can delay releases or renewals. The
-// options for timeouts, retries, idle connections, the protocol, caching and replicas are ignored.
+// Sentinel, or IsClusterMode for a cluster.
+//
+// It obeys the options for the login, TLS, dialing, the client's name, buffers and the age of connections.
+// MaxActiveConns and PoolSize limit the connections that carry requests to a primary; waiters have one
+// more. With fewer than three, or four in a cluster, acquisitions can delay releases or renewals. The other
+// options for pools, and those for timeouts, retries, the protocol, caching and replicas have no effect.
 //
 // It returns [ErrInvalid] for several addresses without either, since those would be a quorum.
 func Open(options redis.UniversalOptions, more ...ClientOption) (*Client, error) {
@@ -37,6 +43,8 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 		return errors.New("an address is missing in Addrs")
 	case options.DB < 0:
 		return errors.New("the number of the database is negative")
+	case strings.ContainsFunc(options.ClientName, func(letter rune) bool { return letter < '!' || letter > '~' }):
+		return errors.New("a server takes only ASCII letters, digits and punctuation in ClientName")
 	case c.replicas < 0:
 		return errors.New("the number of replicas is negative")
 	case c.isCluster && options.DB != 0:
@@ -49,23 +57,28 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 		_, _, err := net.SplitHostPort(address)
 		isURL := strings.Contains(address, "://") || strings.ContainsAny(address[1:], "@,?")
 		// A Dialer may have names of its own, and a path is a Unix socket.
-		if address[0] != '/' && (isURL || err != nil && options.Dialer == nil) {
+		isSocket := address[0] == '/' || c.options.Network == "unix"
+		if !isSocket && (isURL || err != nil && options.Dialer == nil) {
 			return errors.New("each address in Addrs must be HOST:PORT; for a URL, call OpenURL")
 		}
 	}
 	return nil
 }
 
-// OpenURL is [Open] for one primary at redis://USER:PASSWORD@HOST:PORT/DATABASE, or at rediss:// for
-// TLS. Only the host is required. The parameters replicas=N and batch=no stand for [WithReplicas] and
-// [WithoutBatches].
+// OpenURL is [Open] for one primary at redis://USER:PASSWORD@HOST:PORT/DATABASE, at rediss:// for TLS,
+// or at unix:///PATH. Only the host is required. The parameters replicas=N and batch=no stand for
+// [WithReplicas] and [WithoutBatches]. Those of [redis.ParseURL] count as options do in [OpenLike].
 //
 // It returns [ErrInvalid] for any other scheme or parameter. No error quotes the URL.
 func OpenURL(address string, more ...ClientOption) (*Client, error) {
-	malformed := fmt.Errorf("tenure: %w: the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE or rediss://, "+
-		"with the password percent-encoded; for a cluster or sentinels, call Open", ErrInvalid)
+	malformed := fmt.Errorf("tenure: %w: the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// or "+
+		"unix:///PATH, with the password percent-encoded; for a cluster or sentinels, call Open", ErrInvalid)
 	parsed, err := url.Parse(address)
-	if err != nil || parsed.Hostname() == "" || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
+	if err != nil || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
+		return nil, malformed
+	}
+	// go-redis would connect to localhost for a missing host, and drop the host before a socket's path.
+	if isSocket := parsed.Scheme == "unix"; isSocket != (parsed.Hostname() == "") {
 		return nil, malformed
 	}
 	parameters, err := url.ParseQuery(parsed.RawQuery)
@@ -73,29 +86,38 @@ func OpenURL(address string, more ...ClientOption) (*Client, error) {
 		return nil, malformed
 	}
 	parsed.RawQuery = ""
-	given, err := redis.ParseURL(parsed.String())
-	if err != nil || given.Network != "tcp" {
+	if _, err := redis.ParseURL(parsed.String()); err != nil {
 		return nil, malformed
 	}
-	var options []ClientOption
-	for name, values := range parameters {
-		value := strings.Join(values, ",")
-		switch count, err := strconv.Atoi(value); {
-		case name == "replicas" && err == nil:
-			options = append(options, WithReplicas(count))
-		case name == "batch" && value == "no":
-			options = append(options, WithoutBatches())
-		default:
-			// Ignoring one, such as a prefix of the keys, could give a lock two holders.
-			return nil, fmt.Errorf("tenure: %w: the URL may only have the parameters replicas=N and "+
-				"batch=no; for other settings, call Open", ErrInvalid)
-		}
+
+	options := takeOwnParameters(parameters)
+	parsed.RawQuery = parameters.Encode()
+	given, err := redis.ParseURL(parsed.String())
+	if err != nil {
+		// Ignoring one, such as a prefix of the keys, could give a lock two holders. The error of go-redis
+		// may quote a part of the password.
+		return nil, fmt.Errorf("tenure: %w: the URL has an unknown parameter or a bad value; it may have replicas=N, "+
+			"batch=no, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, redis.Version())
 	}
-	return Open(loginOf(given), append(options, more...)...)
+	return openServer(given, append(options, more...))
 }
 
-// OpenLike is [Open] with the address, login, TLS settings and OnConnect of a go-redis client for one
-// server or a cluster. It uses neither that client's connections nor its hooks.
+// takeOwnParameters removes those that go-redis does not know, if their values are valid.
+func takeOwnParameters(parameters url.Values) (options []ClientOption) {
+	if count, err := strconv.Atoi(strings.Join(parameters["replicas"], ",")); err == nil {
+		options = append(options, WithReplicas(count))
+		parameters.Del("replicas")
+	}
+	if slices.Equal(parameters["batch"], []string{"no"}) {
+		options = append(options, WithoutBatches())
+		parameters.Del("batch")
+	}
+	return options
+}
+
+// OpenLike is [Open] with the options of a go-redis client for one server or a cluster. It also obeys
+// Network, and takes the options of each node from the client that a cluster's NewClient returns. It uses
+// neither the model's connections nor its hooks, so the size of that pool and its Limiter have no effect.
 //
 // It returns [ErrInvalid] for a [redis.Ring], and for a client of Sentinel, which hides its settings.
 func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error) {
@@ -107,25 +129,14 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 			return nil, fmt.Errorf("tenure: %w: a failover client hides its sentinels; call Open "+
 				"with their Addrs and MasterName", ErrInvalid)
 		}
-		return Open(loginOf(given), more...)
+		return openServer(given, more)
 	case *redis.ClusterClient:
 		given := model.Options()
 		if given.ClusterSlots != nil {
 			return nil, fmt.Errorf("tenure: %w: this client divides the slots by itself; call Open "+
 				"with the address of a real cluster or of sentinels", ErrInvalid)
 		}
-		return Open(redis.UniversalOptions{
-			Addrs:                        given.Addrs,
-			IsClusterMode:                true,
-			Dialer:                       given.Dialer,
-			OnConnect:                    given.OnConnect,
-			Username:                     given.Username,
-			Password:                     given.Password,
-			CredentialsProvider:          given.CredentialsProvider,
-			CredentialsProviderContext:   given.CredentialsProviderContext,
-			StreamingCredentialsProvider: given.StreamingCredentialsProvider,
-			TLSConfig:                    given.TLSConfig,
-		}, more...)
+		return openNodes(given, more)
 	case *redis.Ring:
 		return nil, fmt.Errorf("tenure: %w: a Ring moves keys to another shard when one seems down, "+
 			"so two clients could hold one lock; use one of its servers, or a cluster", ErrInvalid)
@@ -134,18 +145,20 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 	}
 }
 
-// loginOf keeps what decides which keys a connection sees. OnConnect may select the database.
-func loginOf(given *redis.Options) redis.UniversalOptions {
-	return redis.UniversalOptions{
-		Addrs:                        []string{given.Addr},
-		DB:                           given.DB,
-		Dialer:                       given.Dialer,
-		OnConnect:                    given.OnConnect,
-		Username:                     given.Username,
-		Password:                     given.Password,
-		CredentialsProvider:          given.CredentialsProvider,
-		CredentialsProviderContext:   given.CredentialsProviderContext,
-		StreamingCredentialsProvider: given.StreamingCredentialsProvider,
-		TLSConfig:                    given.TLSConfig,
+func openServer(given *redis.Options, more []ClientOption) (*Client, error) {
+	options := connect.Convert[redis.UniversalOptions](given)
+	options.Addrs = []string{given.Addr}
+	withNetwork := func(c *Client) { c.options.Network = given.Network }
+	return Open(options, append([]ClientOption{withNetwork}, more...)...)
+}
+
+func openNodes(given *redis.ClusterOptions, more []ClientOption) (*Client, error) {
+	options := connect.Convert[redis.UniversalOptions](given)
+	options.IsClusterMode = true
+	// go-redis puts its own constructor in place of nil, and that would bring its dialer.
+	if reflect.ValueOf(given.NewClient).Pointer() == reflect.ValueOf(redis.NewClient).Pointer() {
+		return Open(options, more...)
 	}
+	withNodeClients := func(c *Client) { c.newNodeClient = given.NewClient }
+	return Open(options, append([]ClientOption{withNodeClients}, more...)...)
 }

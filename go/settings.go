@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"log/slog"
 	"math"
-	"reflect"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/transport"
 )
 
 // A ClientOption changes a setting of a [Client].
@@ -30,11 +31,12 @@ func WithoutBatches() ClientOption {
 	return func(c *Client) { c.avoidsBatches = true }
 }
 
-// WithHooks calls add for the go-redis client of each new connection, possibly from several goroutines.
-// It should only call AddHook, or a function such as redisotel.InstrumentTracing.
+// WithHooks calls add once for each server, possibly from several goroutines. The hooks that it adds
+// serve all connections to that server. It should only call AddHook, or a function such as
+// redisotel.InstrumentTracing: the go-redis client that it gets never connects.
 //
-// Hooks see the secret tokens among a command's arguments, and must not repeat a command. A pipeline
-// has the context values of its first request.
+// Hooks see the secret tokens among a command's arguments. They must pass on their context, or one derived
+// from it, and must not repeat a command. A pipeline has the context values of its first request.
 func WithHooks(add func(*redis.Client)) ClientOption {
 	return func(c *Client) {
 		if add != nil {
@@ -45,8 +47,10 @@ func WithHooks(add func(*redis.Client)) ClientOption {
 
 // settings do not change after Open.
 type settings struct {
-	// options are those of a link to a primary.
-	options       redis.Options
+	// options are those for a primary.
+	options redis.Options
+	// newNodeClient is nil unless the model of a cluster gives each node its own options.
+	newNodeClient func(*redis.Options) *redis.Client
 	logger        *slog.Logger
 	hooks         []func(*redis.Client)
 	isCluster     bool
@@ -58,7 +62,7 @@ type settings struct {
 
 func newSettings(given redis.UniversalOptions) settings {
 	s := settings{
-		options:        linkOptions(given),
+		options:        connect.Convert[redis.Options](&given),
 		logger:         slog.Default(),
 		isCluster:      given.IsClusterMode && given.MasterName == "",
 		maxConnections: math.MaxInt,
@@ -75,41 +79,12 @@ func newSettings(given redis.UniversalOptions) settings {
 	return s
 }
 
-// linkOptions overrides the settings that a lock cannot leave to its user.
-func linkOptions(given redis.UniversalOptions) redis.Options {
-	options := *given.Simple()
-	// Each request has a time limit, and only tenure decides what to try again.
-	options.ContextTimeoutEnabled = true
-	options.DialTimeout = maxLimit
-	options.ReadTimeout = maxLimit
-	options.WriteTimeout = maxLimit
-	options.MaxRetries = -1
-	options.DialerRetries = 1
-	// A link uses one connection. With a pool of one, go-redis would redial in the background.
-	options.PoolSize = 2
-	options.MinIdleConns = 0
-	options.MaxIdleConns = 0
-	options.MaxActiveConns = 0
-	// From 9.22 on, go-redis may give pipelines a second pool. Earlier versions lack these fields.
-	for name, off := range map[string]int64{"PipelinePoolSize": -1, "PipelineReadBufferSize": 0, "PipelineWriteBufferSize": 0} {
-		if setting := reflect.ValueOf(&options).Elem().FieldByName(name); setting.IsValid() {
-			setting.SetInt(off)
-		}
+func (s *settings) links() connect.Settings {
+	return connect.Settings{
+		Options:   s.options,
+		NewClient: s.newNodeClient,
+		Hooks:     s.hooks,
+		Logger:    s.logger,
+		Timeout:   transport.MaxLimit,
 	}
-	// So the login takes one round trip, needs no further permission, and starts no cache.
-	options.Protocol = 2
-	options.DisableIdentity = true
-	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	return options
-}
-
-func sentinelOptions(given redis.UniversalOptions) redis.Options {
-	return linkOptions(redis.UniversalOptions{
-		ClientName: given.ClientName,
-		Dialer:     given.Dialer,
-		OnConnect:  given.OnConnect,
-		Username:   given.SentinelUsername,
-		Password:   given.SentinelPassword,
-		TLSConfig:  given.TLSConfig,
-	})
 }

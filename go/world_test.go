@@ -179,7 +179,6 @@ func (u user) apply(option ClientOption) {
 	option(u.Client)
 	u.transport.AvoidsBatches = u.avoidsBatches
 	u.transport.Replicas = u.replicas
-	u.transport.Hooks = u.hooks
 }
 
 func (w *world) Write(line []byte) (int, error) {

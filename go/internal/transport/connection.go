@@ -2,81 +2,41 @@ package transport
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
-// link is a go-redis client that connects only once. A pool could neither drop its idle connections,
-// nor tell which server is behind each.
+// link is one connection, which closes with its context.
 type link struct {
-	server *redis.Client
+	server *connect.Link
 	close  func()
 }
 
-// newLink connects with its first command, and closes when the context ends.
-func (t *Transport) newLink(ctx context.Context, options redis.Options, address string) link {
-	var hasConnected atomic.Bool
-	onConnect := options.OnConnect
-	options.Addr = address
-	options.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
-		if hasConnected.Swap(true) {
-			return errReconnected
-		}
-		if onConnect == nil {
-			return nil
-		}
-		return onConnect(ctx, conn)
-	}
-	server := redis.NewClient(&options)
-	for _, addHooks := range t.Hooks {
-		addHooks(server)
-	}
+// newLink connects with its first command.
+func (t *Transport) newLink(ctx context.Context, connector *connect.Connector, address string) link {
+	server := connector.NewLink(address)
 	ctx, cancel := context.WithCancel(ctx)
 	if t.tasks.Enter() {
 		context.AfterFunc(ctx, func() {
 			defer t.tasks.Leave()
-			// This also ends a request that waits for its reply. The error changes nothing.
-			_ = server.Close()
+			server.Close()
 		})
 	} else {
-		_ = server.Close()
+		server.Close()
 	}
 	return link{server: server, close: func() {
-		_ = server.Close()
+		server.Close()
 		cancel()
 	}}
 }
 
 // roundTrip fails unless each command gets a reply, which may be a refusal.
 func (l link) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
-	var failure error
-	if len(commands) == 1 {
-		failure = l.server.Process(ctx, commands[0])
-	} else {
-		pipeline := l.server.Pipeline()
-		for _, command := range commands {
-			// It only queues the command.
-			_ = pipeline.Process(ctx, command)
-		}
-		_, failure = pipeline.Exec(ctx)
-	}
-	if failure != nil && !wire.IsRefusal(failure) {
-		return failure
-	}
-	for _, command := range commands {
-		// After a refused login, go-redis may leave the commands of a pipeline without an error.
-		if command.Val() == nil && command.Err() == nil {
-			command.SetErr(failure)
-		}
-	}
-	return nil
+	return l.server.RoundTrip(ctx, commands...)
 }
 
 // connection is a link to a primary, with all that the client knows about that server. So nothing
@@ -98,7 +58,7 @@ type connection struct {
 }
 
 func (n *node) newConnection() *connection {
-	link := n.transport.newLink(n.ctx, n.transport.Options, n.address)
+	link := n.transport.newLink(n.ctx, n.transport.Connector, n.address)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return &connection{link: link, node: n, era: n.era, proven: map[*wire.Script]bool{}}
@@ -112,15 +72,8 @@ func (c *connection) open(ctx context.Context, limit time.Duration) error {
 	defer stop()
 
 	began := time.Now()
-	// The argument shows whether an error is from this command, or from the login before it.
-	version := &tracer{text: "2"}
-	hello := c.server.Do(ctx, "hello", version)
-	err := hello.Err()
-	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s has closed the new connection; it may be down, need TLS, or be a proxy "+
-			"such as twemproxy, which does not accept the HELLO of go-redis: %w", c.node.address, err)
-	}
-	if err != nil && (!wire.IsRefusal(err) || !version.wasWritten) {
+	hello, err := c.server.Hello(ctx)
+	if err != nil {
 		return err
 	}
 	c.openingTime = time.Since(began)

@@ -45,6 +45,3 @@ func OutcomeOf(err error) Outcome {
 
 // ErrLeft is the cause for an attempt whose caller no longer waits.
 var ErrLeft = errors.New("the caller has left")
-
-// errReconnected keeps go-redis from replacing a connection unnoticed.
-var errReconnected = errors.New("the connection was closed")

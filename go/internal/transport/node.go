@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
@@ -167,7 +168,7 @@ func (n *node) conclude(call *call) {
 		t.directory.redirect(r, target)
 	case t.IsCluster && (wire.IsTryAgain(err) || wire.IsInterrupted(err)):
 		n.awaitMigration(r, err)
-	case errors.Is(err, errReconnected):
+	case errors.Is(err, connect.ErrReconnected):
 		t.directory.route(r, true)
 	case n.isStale(err) && !r.hasFailed:
 		r.hasFailed = true
@@ -186,7 +187,7 @@ func (n *node) isStale(err error) bool {
 	if err == nil {
 		return false
 	}
-	return !wire.IsRefusal(err) || wire.IsReadOnly(err) || !n.transport.IsCluster && wire.IsMoved(err)
+	return !wire.IsRefusal(err) || connect.HasLoginEnded(err) || wire.IsReadOnly(err) || !n.transport.IsCluster && wire.IsMoved(err)
 }
 
 const (

@@ -35,7 +35,11 @@ func (s *source) askOver(ctx context.Context, c *sourceConnection, question topo
 }
 
 func askForSlots(ctx context.Context, l link, address string) (*topology.SlotMap, error) {
-	reply, err := l.server.Do(ctx, "cluster", "slots").Result()
+	slots := redis.NewCmd(ctx, "cluster", "slots")
+	if err := l.roundTrip(ctx, slots); err != nil {
+		return nil, err
+	}
+	reply, err := slots.Result()
 	if wire.LacksCluster(err) {
 		return nil, wire.Misconfigured(address + " has cluster support disabled; leave out IsClusterMode")
 	}

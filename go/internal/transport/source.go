@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/topology"
 	"example.com/tenure/internal/wire"
 )
@@ -134,15 +135,15 @@ func (s *source) failure(err error) topology.Failure {
 func (s *source) connect() *sourceConnection {
 	c := &sourceConnection{switches: make(chan struct{}, 1)}
 	c.ctx, c.end = context.WithCancel(s.ctx)
-	c.link = s.transport.newLink(c.ctx, s.options(), s.address)
+	c.link = s.transport.newLink(c.ctx, s.connector(), s.address)
 	return c
 }
 
-func (s *source) options() redis.Options {
+func (s *source) connector() *connect.Connector {
 	if s.transport.MasterName != "" {
-		return s.transport.SentinelOptions
+		return s.transport.SentinelConnector
 	}
-	return s.transport.Options
+	return s.transport.Connector
 }
 
 // awaitSwitches listens to a sentinel. If that refuses, the regular questions find a new primary. If the
@@ -150,7 +151,7 @@ func (s *source) options() redis.Options {
 func (s *source) awaitSwitches(c *sourceConnection) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	messages, err := s.transport.subscribe(ctx, s.options(), s.address, "+switch-master")
+	messages, err := s.transport.subscribe(ctx, s.connector(), s.address, "+switch-master")
 	wasSubscribed := false
 	for err == nil {
 		var event any

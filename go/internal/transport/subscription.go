@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
 )
 
@@ -74,7 +75,7 @@ func (n *node) listen() {
 
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 	t := n.transport
-	messages, err := t.subscribe(ctx, t.Options, n.address, t.Channel)
+	messages, err := t.subscribe(ctx, t.Connector, n.address, t.Channel)
 	isAnswerDue := true
 	nextCheck := time.Now().Add(CheckInterval)
 	for err == nil {
@@ -126,9 +127,9 @@ func (n *node) checkSubscription() {
 }
 
 // subscribe opens a connection that lasts until the context ends.
-func (t *Transport) subscribe(ctx context.Context, options redis.Options, address, channel string) (*redis.PubSub, error) {
+func (t *Transport) subscribe(ctx context.Context, connector *connect.Connector, address, channel string) (*redis.PubSub, error) {
 	// go-redis logs an error unless the subscription is closed before its client.
-	link := t.newLink(context.WithoutCancel(ctx), options, address)
+	link := t.newLink(context.WithoutCancel(ctx), connector, address)
 	messages := link.server.Subscribe(ctx)
 	err := messages.Subscribe(ctx, channel)
 	context.AfterFunc(ctx, func() {

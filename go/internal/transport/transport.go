@@ -7,8 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/task"
 )
 
@@ -18,12 +17,11 @@ type Config struct {
 	Addrs      []string
 	MasterName string
 	IsCluster  bool
-	// Options are those of a link to a primary, and SentinelOptions those of a link to a sentinel.
-	Options, SentinelOptions redis.Options
-	Hooks                    []func(*redis.Client)
-	Logger                   *slog.Logger
-	AvoidsBatches            bool
-	Replicas                 int
+	// Connector makes the links to primaries and cluster nodes, and SentinelConnector those to sentinels.
+	Connector, SentinelConnector *connect.Connector
+	Logger                       *slog.Logger
+	AvoidsBatches                bool
+	Replicas                     int
 	// MaxConnections is for all lanes of a primary.
 	MaxConnections int
 

@@ -44,6 +44,7 @@ type Greeting struct {
 	// HasMode is false if the server lacks that command.
 	HasMode      bool
 	IsStandalone bool
+	IsSentinel   bool
 	IsReplica    bool
 }
 
@@ -51,5 +52,10 @@ type Greeting struct {
 func ReadGreeting(reply any) Greeting {
 	mode := Field(reply, "mode")
 	role := Field(reply, "role")
-	return Greeting{HasMode: mode != "", IsStandalone: mode == "standalone", IsReplica: role == "replica" || role == "slave"}
+	return Greeting{
+		HasMode:      mode != "",
+		IsStandalone: mode == "standalone",
+		IsSentinel:   mode == "sentinel",
+		IsReplica:    role == "replica" || role == "slave",
+	}
 }

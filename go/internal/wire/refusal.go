@@ -35,6 +35,11 @@ func IsMisconfigured(err error) bool { return errors.As(err, new(Misconfigured))
 
 // IsPermanent reports whether the server will refuse the request until somebody changes a setting.
 func IsPermanent(err error) bool {
+	// The failure of a login knows more than its words: a provider may soon have another password.
+	var login interface{ IsPermanent() bool }
+	if errors.As(err, &login) {
+		return login.IsPermanent()
+	}
 	for _, start := range []string{"NOAUTH", "WRONGPASS", "NOPERM", "unknown command", "DB index"} {
 		if redis.HasErrorPrefix(err, start) {
 			return true

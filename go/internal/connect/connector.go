@@ -1,0 +1,116 @@
+package connect
+
+import (
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Settings say how to connect. They are the same for all servers of a client.
+type Settings struct {
+	// Options are the user's. Their address is not used.
+	Options redis.Options
+	// NewClient, if set, is the function by which a cluster's client gives each node its own options.
+	NewClient func(*redis.Options) *redis.Client
+	Hooks     []func(*redis.Client)
+	Logger    *slog.Logger
+	// Timeout limits each read and write whose context has no earlier deadline.
+	Timeout time.Duration
+}
+
+// Connector makes the links to servers that share a login.
+type Connector struct {
+	settings       Settings
+	isForSentinels bool
+	// hasWorked says that a server has accepted these settings.
+	hasWorked atomic.Bool
+	// hasWarned says that a failure was logged, and no connection has succeeded since.
+	hasWarned atomic.Bool
+
+	mu        sync.Mutex
+	endpoints map[string]func() *endpoint
+}
+
+// endpoint is what the links to one address have in common.
+type endpoint struct {
+	options redis.Options
+	// hooks is nil if the user has none.
+	hooks *sharedHooks
+}
+
+// NewConnector returns a connector for primaries and the nodes of a cluster.
+func NewConnector(settings Settings) *Connector {
+	return &Connector{settings: settings, endpoints: map[string]func() *endpoint{}}
+}
+
+// NewSentinelConnector returns a connector that has the sentinels' own login from the given options.
+func NewSentinelConnector(settings Settings, given *redis.UniversalOptions) *Connector {
+	settings.Options = forSentinels(settings.Options, given)
+	connector := NewConnector(settings)
+	connector.isForSentinels = true
+	return connector
+}
+
+// NewLink sends nothing.
+func (c *Connector) NewLink(address string) *Link {
+	l := &Link{connector: c, endpoint: c.endpointAt(address)}
+	options := l.endpoint.options
+	if options.Dialer == nil {
+		options.Dialer = dialerWith(options.TLSConfig)
+	}
+	options.OnConnect = l.finishLogin
+	// go-redis would also send CLIENT SETNAME, which needs a permission.
+	options.ClientName = ""
+	l.server = redis.NewClient(&options)
+	if l.endpoint.hooks != nil {
+		l.server.AddHook(l.endpoint.hooks)
+	}
+	l.server.AddHook(witness{link: l})
+	return l
+}
+
+// endpointAt calls the user's functions once for each address, and not under the mutex.
+func (c *Connector) endpointAt(address string) *endpoint {
+	c.mu.Lock()
+	get := c.endpoints[address]
+	if get == nil {
+		get = sync.OnceValue(func() *endpoint { return c.newEndpoint(address) })
+		c.endpoints[address] = get
+	}
+	c.mu.Unlock()
+	return get()
+}
+
+func (c *Connector) newEndpoint(address string) *endpoint {
+	options := c.settings.Options
+	options.Addr = address
+	options = forLink(&options, c.settings.Timeout)
+	if c.settings.NewClient != nil {
+		// That client is only a model, since it may repeat commands or have a pool.
+		model := c.settings.NewClient(&options)
+		options = forLink(model.Options(), c.settings.Timeout)
+		_ = model.Close()
+	}
+	if options.Network == "" {
+		options.Network = "tcp"
+		if strings.HasPrefix(options.Addr, "/") {
+			options.Network = "unix"
+		}
+	}
+	e := &endpoint{options: options}
+	if len(c.settings.Hooks) > 0 {
+		e.hooks = newSharedHooks(options, c.settings.Hooks)
+	}
+	return e
+}
+
+// warn logs the first of a series of failures. A wait outlasts them, so no caller may see an error.
+func (c *Connector) warn(failure *Failure) {
+	if !c.hasWarned.Swap(true) {
+		c.settings.Logger.Warn("tenure: a login failed, and is retried", "error", failure)
+	}
+}

@@ -1,0 +1,218 @@
+package connect
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// Failure says why a server has not admitted a connection, and what to correct.
+type Failure struct {
+	address string
+	diagnosis
+	cause error
+	// isOfOpenLink says that the server has served this connection before.
+	isOfOpenLink bool
+}
+
+type diagnosis struct {
+	what, advice string
+	remedy       remedy
+}
+
+// remedy is what must happen before a new connection can succeed.
+type remedy int
+
+const (
+	// wait: time must pass.
+	wait remedy = iota
+	// renew: somebody must replace a token or a certificate, or repair the server. Waits outlast that.
+	renew
+	// correct: somebody must change a setting.
+	correct
+)
+
+func (f *Failure) Error() string {
+	return f.address + " " + f.what + " (" + withoutArguments(f.cause.Error()) + "); " + f.advice
+}
+
+// Unwrap hides the timeout of a provider, which callers would take for the silence of the server.
+func (f *Failure) Unwrap() error {
+	if isTimeout(f.cause) {
+		return nil
+	}
+	return f.cause
+}
+
+// IsPermanent reports whether new connections fail until somebody changes a setting.
+func (f *Failure) IsPermanent() bool { return f.remedy == correct }
+
+// HasLoginEnded reports whether the server has withdrawn the login of a connection, as when its token
+// expires. A new connection may succeed.
+func HasLoginEnded(err error) bool {
+	var failure *Failure
+	return errors.As(err, &failure) && failure.isOfOpenLink && isOfLogin(failure.cause)
+}
+
+// isOfLogin reports whether the reply to any command says that its connection is not logged in.
+func isOfLogin(err error) bool {
+	return err != nil && (redis.HasErrorPrefix(err, "NOAUTH") || redis.HasErrorPrefix(err, "WRONGPASS"))
+}
+
+// explain returns a [Failure], or the error itself if that says all that is known.
+func (l *Link) explain(ctx context.Context, err error) error {
+	if greeting := l.greeting.Load(); greeting != nil && isHangUp(err) {
+		err = *greeting
+	}
+	found, isKnown := l.diagnose(ctx, err)
+	if !isKnown {
+		return err
+	}
+	failure := &Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: err, isOfOpenLink: l.hasServed.Load()}
+	if failure.remedy == renew {
+		l.connector.warn(failure)
+	}
+	return failure
+}
+
+func (l *Link) diagnose(ctx context.Context, err error) (found diagnosis, isKnown bool) {
+	stage := l.stage.Load()
+	switch {
+	case stage == gettingCredentials && hasProvider(&l.endpoint.options):
+		return diagnosis{"got no login, since there are no credentials", "check the credentials provider", renew}, true
+	case stage == inOnConnect && wire.IsRefusal(err):
+		return diagnosis{"has refused a command of OnConnect", "check that function", l.ofReply(err).remedy}, true
+	case wire.IsRefusal(err):
+		return l.ofReply(err), true
+	case isHangUp(err):
+		return l.ofHangUp(ctx), true
+	case isTimeout(err):
+		return diagnosis{}, false
+	}
+	if found, isKnown = l.ofTLS(err); isKnown || stage != inOnConnect {
+		return found, isKnown
+	}
+	return diagnosis{"is not used, since OnConnect has failed", "check that function", renew}, true
+}
+
+func (l *Link) ofReply(err error) diagnosis {
+	options := &l.endpoint.options
+	names := "Username and Password, or USER:PASSWORD@ in the URL"
+	afterDenial := correct
+	if l.connector.isForSentinels {
+		names = "SentinelUsername and SentinelPassword"
+	}
+	if hasProvider(options) {
+		names = "what the credentials provider returns"
+		afterDenial = renew
+	}
+	switch {
+	// ElastiCache and Memorystore advise a retry after these.
+	case says(err, "service is not available", "exceeded limit of iam", "err_iam_exhausted", "err_iam_other"):
+		return diagnosis{"cannot check the login now", "try again later", wait}
+	case says(err, "max number of clients"):
+		return diagnosis{"has too many clients", "raise its maxclients, or close unused connections", wait}
+	case redis.HasErrorPrefix(err, "DENIED"):
+		return diagnosis{"is in protected mode", "give it a password, and set " + names, correct}
+	case redis.HasErrorPrefix(err, "NOAUTH"):
+		return diagnosis{"requires a password", "check " + names, afterDenial}
+	case says(err, "without any password", "client sent auth"):
+		return diagnosis{"expects no password", "check " + names, afterDenial}
+	case says(err, "wrongpass", "invalid password", "invalid username"):
+		return diagnosis{"has refused the user or the password", "check " + names, afterDenial}
+	case says(err, "db index", "select is not allowed", "'select'", "`select`") && !says(err, "noperm"):
+		return diagnosis{"does not have this database", "check DB, or /DATABASE in the URL", correct}
+	case says(err, "noperm") && says(err, "select"):
+		return diagnosis{"does not let this user select a database", "grant +select, or leave out DB", correct}
+	case says(err, "noperm"):
+		return diagnosis{"denies this user a permission", "docs/acl.md lists those that a lock needs", correct}
+	case isOutage(err):
+		return diagnosis{"cannot serve now", "try again later", wait}
+	default:
+		return diagnosis{"has refused the connection", "check its log, and " + names, l.unlessItHasWorked()}
+	}
+}
+
+func hasProvider(options *redis.Options) bool {
+	return options.CredentialsProvider != nil || options.CredentialsProviderContext != nil ||
+		options.StreamingCredentialsProvider != nil
+}
+
+// isOutage knows the passing states of a server, and how Envoy and twemproxy report that they have none.
+func isOutage(err error) bool {
+	for _, code := range []string{"LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "OOM", "MISCONF"} {
+		if redis.HasErrorPrefix(err, code) {
+			return true
+		}
+	}
+	return says(err, "upstream", "connection refused", "connection reset", "timed out", "broken pipe", "unreachable")
+}
+
+// unlessItHasWorked lets a wrong setting fail at once, and lets waits outlast a change at the server.
+// For example, client and server do not get new certificates at the same moment.
+func (l *Link) unlessItHasWorked() remedy {
+	if l.connector.hasWorked.Load() {
+		return renew
+	}
+	return correct
+}
+
+func (l *Link) ofHangUp(ctx context.Context) diagnosis {
+	options := &l.endpoint.options
+	const closed = "has closed the new connection"
+	const proxy = "be a proxy such as twemproxy, which does not accept the HELLO of go-redis"
+	if options.TLSConfig != nil {
+		return diagnosis{closed, "it may be down, need TLSConfig.Certificates, or " + proxy, wait}
+	}
+	// The user's Dialer may speak TLS by itself.
+	if options.Dialer == nil && !l.connector.hasWorked.Load() && speaksTLS(ctx, options.Network, options.Addr) {
+		return diagnosis{"expects TLS at this port", "set TLSConfig, or use rediss://", correct}
+	}
+	return diagnosis{closed, "it may be down, need TLS (TLSConfig, or rediss://), or " + proxy, wait}
+}
+
+func (l *Link) ofTLS(err error) (found diagnosis, isKnown bool) {
+	remedy := l.unlessItHasWorked()
+	var invalid x509.CertificateInvalidError
+	switch {
+	case errors.Is(err, errPlainAnswer) || errors.As(err, new(tls.RecordHeaderError)):
+		return diagnosis{"does not speak TLS at this port", "use its TLS port, or redis:// and no TLSConfig", correct}, true
+	case errors.As(err, new(x509.HostnameError)):
+		return diagnosis{"has a certificate for another name", "use that name, or set TLSConfig.ServerName", remedy}, true
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return diagnosis{"has a certificate that is not valid now", "renew it, or correct this host's clock", remedy}, true
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return diagnosis{"has an untrusted certificate", "add its authority to TLSConfig.RootCAs", remedy}, true
+	case isAlert(err) && says(err, "certificate", "access denied", "error decrypting"):
+		advice := "set TLSConfig.Certificates to a valid one from an authority that the server trusts"
+		return diagnosis{"requires a client certificate, and got none that it accepts", advice, remedy}, true
+	case isAlert(err):
+		// With TLS 1.2, this is also how a server asks for a client certificate.
+		advice := "check the versions, the ciphers, ServerName and Certificates in TLSConfig"
+		return diagnosis{"has refused the TLS handshake", advice, remedy}, true
+	default:
+		return diagnosis{}, false
+	}
+}
+
+// isHangUp knows each way in which a closed connection shows, which depends on who was faster.
+func isHangUp(err error) bool {
+	for _, sign := range []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, sign) {
+			return true
+		}
+	}
+	return false
+}
+
+func isTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, os.ErrDeadlineExceeded)
+}

@@ -1,0 +1,86 @@
+// Package connect makes single connections with go-redis: it dials, logs in, and explains a refusal.
+package connect
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// ErrReconnected keeps go-redis from replacing a connection unnoticed.
+var ErrReconnected = errors.New("the connection was closed")
+
+// Link is a go-redis client that connects only once, with its first command. A pool could neither drop
+// its idle connections, nor tell which server is behind each.
+type Link struct {
+	connector *Connector
+	endpoint  *endpoint
+	server    *redis.Client
+
+	stage atomic.Int32
+	// hasServed says that the server has accepted a command after the login.
+	hasServed atomic.Bool
+	// greeting is the server's refusal of the HELLO that go-redis sends, and then ignores. In protected
+	// mode and with too many clients, the server hangs up after it.
+	greeting atomic.Pointer[error]
+}
+
+// Close also ends a command that waits for its reply. It may be called again.
+func (l *Link) Close() {
+	// The error changes nothing.
+	_ = l.server.Close()
+}
+
+// Subscribe returns a subscription without channels. Close it before the link, or go-redis logs an error.
+func (l *Link) Subscribe(ctx context.Context) *redis.PubSub { return l.server.Subscribe(ctx) }
+
+// RoundTrip fails unless each command gets a reply, which may be a refusal.
+func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
+	failure := l.process(ctx, commands)
+	isAnswered := failure == nil || wire.IsRefusal(failure)
+	if !l.hasServed.Load() && (!isAnswered || l.stage.Load() != loggedIn) {
+		return l.explain(ctx, failure)
+	}
+	if !isAnswered {
+		return failure
+	}
+	if failure == nil {
+		l.noteSuccess()
+		return nil
+	}
+	for _, command := range commands {
+		// If go-redis reconnects and is refused, it may leave the commands of a pipeline without an error.
+		if command.Val() == nil && command.Err() == nil {
+			command.SetErr(failure)
+		}
+		if isOfLogin(command.Err()) {
+			command.SetErr(l.explain(ctx, command.Err()))
+		}
+	}
+	return nil
+}
+
+func (l *Link) noteSuccess() {
+	if !l.hasServed.Swap(true) {
+		l.connector.hasWorked.Store(true)
+		l.connector.hasWarned.Store(false)
+	}
+}
+
+// process returns the first error of any command.
+func (l *Link) process(ctx context.Context, commands []*redis.Cmd) error {
+	if len(commands) == 1 {
+		return l.server.Process(ctx, commands[0])
+	}
+	pipeline := l.server.Pipeline()
+	for _, command := range commands {
+		// It only queues the command.
+		_ = pipeline.Process(ctx, command)
+	}
+	_, err := pipeline.Exec(ctx)
+	return err
+}

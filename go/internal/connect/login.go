@@ -1,0 +1,131 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/wire"
+)
+
+// The stages of a login, in their order.
+const (
+	dialing int32 = iota
+	gettingCredentials
+	loggingIn
+	inOnConnect
+	settingName
+	loggedIn
+)
+
+// Hello logs in at a server for locks, and returns its HELLO. That has no value if it lacks the command.
+func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
+	hello := redis.NewCmd(ctx, "hello", "2")
+	if err := l.RoundTrip(ctx, hello); err != nil {
+		return nil, err
+	}
+	fields, err := hello.Result()
+	switch {
+	case wire.ReadGreeting(fields).IsSentinel:
+		found := diagnosis{"holds no locks", "call Open with MasterName, and all sentinels in Addrs", correct}
+		return nil, &Failure{address: l.endpoint.options.Addr, diagnosis: found, cause: errSentinel}
+	case errors.As(err, new(*Failure)):
+		return nil, err
+	case wire.IsRefusal(err) && !lacksHello(err):
+		return nil, l.explain(ctx, err)
+	default:
+		l.noteSuccess()
+		return hello, nil
+	}
+}
+
+var errSentinel = errors.New("it is a sentinel")
+
+// lacksHello reports whether a refusal concerns only that command. After any other, the server would
+// refuse the next command too, or its role would stay unchecked.
+func lacksHello(err error) bool {
+	return says(err, "noproto", "noperm", "unknown command", "unknown protocol", "unsupported", "not support")
+}
+
+// says reports whether a reply has one of these parts, apart from the arguments that it quotes.
+func says(err error, parts ...string) bool {
+	words := strings.ToLower(withoutArguments(err.Error()))
+	for _, part := range parts {
+		if strings.Contains(words, part) {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutArguments shortens the reply to an unknown command, which may quote a password.
+func withoutArguments(words string) string {
+	words, _, _ = strings.Cut(words, ", with args")
+	return words
+}
+
+// finishLogin runs after go-redis has sent the password and selected the database.
+func (l *Link) finishLogin(ctx context.Context, conn *redis.Conn) error {
+	if l.stage.Load() >= inOnConnect {
+		return ErrReconnected
+	}
+	l.stage.Store(inOnConnect)
+	given := &l.endpoint.options
+	if given.OnConnect != nil {
+		if err := given.OnConnect(ctx, conn); err != nil {
+			return err
+		}
+	}
+	l.stage.Store(settingName)
+	if given.ClientName != "" {
+		if err := setName(ctx, conn, given.ClientName); err != nil {
+			return err
+		}
+	}
+	l.stage.Store(loggedIn)
+	return nil
+}
+
+// setName prefers HELLO, which needs no permission. Locks also work on a connection without a name.
+func setName(ctx context.Context, conn *redis.Conn, name string) error {
+	err := conn.Process(ctx, redis.NewCmd(ctx, "hello", "2", "setname", name))
+	if wire.IsRefusal(err) {
+		err = conn.ClientSetName(ctx, name).Err()
+	}
+	if wire.IsRefusal(err) {
+		return nil
+	}
+	return err
+}
+
+// witness is a hook that sees how far go-redis gets with the login, since its errors do not tell.
+type witness struct{ link *Link }
+
+func (w witness) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := next(ctx, network, address)
+		if err == nil {
+			w.link.stage.CompareAndSwap(dialing, gettingCredentials)
+		}
+		return conn, err
+	}
+}
+
+func (w witness) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, command redis.Cmder) error {
+		isGreeting := w.link.stage.CompareAndSwap(gettingCredentials, loggingIn)
+		err := next(ctx, command)
+		if isGreeting && wire.IsRefusal(err) && !lacksHello(err) {
+			refusal := err
+			w.link.greeting.Store(&refusal)
+		}
+		return err
+	}
+}
+
+func (witness) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}

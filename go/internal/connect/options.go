@@ -1,0 +1,91 @@
+package connect
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+)
+
+// Ignored has the options of go-redis that never reach a link. They go by name, since each version of
+// go-redis has other fields. docs/go.md lists the groups.
+var Ignored = []string{
+	// Each request has a time limit, and only tenure decides what to try again.
+	"DialTimeout", "ReadTimeout", "WriteTimeout", "ContextTimeoutEnabled", "MaxRetries", "MinRetryBackoff",
+	"MaxRetryBackoff", "DialerRetries", "DialerRetryTimeout", "DialerRetryBackoff", "Limiter",
+	// A link is one connection, and tenure fills its pipelines.
+	"PoolSize", "MaxActiveConns", "PoolFIFO", "PoolTimeout", "MinIdleConns", "MaxIdleConns", "MaxConcurrentDials",
+	"ConnMaxLifetimeReapInterval", "PipelinePoolSize", "PipelineMinIdleConns", "PipelineReadBufferSize",
+	"PipelineWriteBufferSize", "AutoPipelineOptions",
+	// Locks are at primaries, which tenure finds by itself.
+	"ReadOnly", "RouteByLatency", "RouteByLatencyTolerance", "RouteRandomly", "MaxRedirects", "NodeAddress",
+	"FailingTimeoutSeconds", "DisableRoutingPolicies", "ShardPicker", "ClusterStateReloadInterval", "CommandMetadata",
+	// So the login takes one round trip, needs no further permission, and starts no cache.
+	"Protocol", "UnstableResp3", "DisableIdentity", "DisableIndentity", "IdentitySuffix",
+	"PushNotificationProcessor", "MaintNotificationsConfig", "ClientSideCache", "ClientSideCacheConfig",
+	"ClientSideCacheTrackingMode", "ClientSideCacheable", "ClientSideCacheStrategy",
+	"ClientSideCacheRefreshOnInvalidate", "ClientSideCacheCoalesceMisses", "ClientSideCacheInvalidationBatchWindow",
+}
+
+// Convert copies each option that is not ignored to the field of the same name, if T has one. from
+// points to any of go-redis's structs of options.
+func Convert[T any](from any) T {
+	var to T
+	source := reflect.ValueOf(from).Elem()
+	target := reflect.ValueOf(&to).Elem()
+	for _, field := range reflect.VisibleFields(source.Type()) {
+		if !field.IsExported() || slices.Contains(Ignored, field.Name) {
+			continue
+		}
+		if twin := target.FieldByName(field.Name); twin.IsValid() && twin.Type() == field.Type {
+			twin.Set(source.FieldByIndex(field.Index))
+		}
+	}
+	return to
+}
+
+// dialTimeout is the default of go-redis. With less, the user's Dialer may never get to the second
+// address of a name. No request waits for that long.
+const dialTimeout = 5 * time.Second
+
+// forLink sets the options that a lock cannot leave to its user.
+func forLink(given *redis.Options, timeout time.Duration) redis.Options {
+	options := Convert[redis.Options](given)
+	options.ContextTimeoutEnabled = true
+	options.DialTimeout = dialTimeout
+	options.ReadTimeout = timeout
+	options.WriteTimeout = timeout
+	options.MaxRetries = -1
+	options.DialerRetries = 1
+	// With a pool of one, go-redis would redial in the background.
+	options.PoolSize = 2
+	// From 9.22 on, go-redis would give pipelines a second pool.
+	if size := fieldOf(&options, "PipelinePoolSize"); size.IsValid() {
+		size.SetInt(-1)
+	}
+	options.Protocol = 2
+	options.DisableIdentity = true
+	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	return options
+}
+
+// forSentinels replaces the primary's login and database.
+func forSentinels(options redis.Options, given *redis.UniversalOptions) redis.Options {
+	options.DB = 0
+	options.Username = given.SentinelUsername
+	options.Password = given.SentinelPassword
+	options.CredentialsProvider = nil
+	options.CredentialsProviderContext = nil
+	options.StreamingCredentialsProvider = nil
+	if theirs := fieldOf(given, "SentinelAuthEmptyPassword"); theirs.IsValid() {
+		fieldOf(&options, "AuthEmptyPassword").Set(theirs)
+	}
+	return options
+}
+
+// fieldOf is not valid if this version of go-redis lacks the option.
+func fieldOf(options any, name string) reflect.Value {
+	return reflect.ValueOf(options).Elem().FieldByName(name)
+}
