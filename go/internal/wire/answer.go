@@ -84,12 +84,12 @@ func Decode(request Request, number string, reply any) (Answer, error) {
 	if _, isInspect := request.(Inspect); isInspect {
 		return decodeInspection(number, reply)
 	}
-	var fields Fields
+	var fields replyFields
 	if short, isShort := reply.(string); isShort {
 		echo, rest, _ := strings.Cut(short, " ")
-		fields = Fields{echo, string(request.Script().usual), rest}
+		fields = replyFields{echo, string(request.Script().usual), rest}
 	} else {
-		fields = Flatten(reply)
+		fields = flatten(reply)
 	}
 	if fields.Text(0) != number {
 		return Answer{}, ErrStrayReply
@@ -98,7 +98,7 @@ func Decode(request Request, number string, reply any) (Answer, error) {
 }
 
 // readAnswer takes the fields that follow the request number.
-func readAnswer(fields Fields) Answer {
+func readAnswer(fields replyFields) Answer {
 	answer := Answer{Kind: Kind(fields.Text(0))}
 	switch answer.Kind {
 	case Granted:

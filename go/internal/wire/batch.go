@@ -116,12 +116,12 @@ func (b Batch) Decode(number string, reply any) ([]Answer, error) {
 	case script == RenewScript && len(parts) != len(b):
 		return nil, ErrStrayReply
 	case script == AcquireBatchScript && len(parts) > 0:
-		usual.FencingToken = Flatten(parts[0]).Number(0)
+		usual.FencingToken = flatten(parts[0]).Number(0)
 		parts = parts[1:]
 	}
 	answers := slices.Repeat([]Answer{usual}, len(b))
 	for i, part := range parts {
-		fields := Flatten(part)
+		fields := flatten(part)
 		if script != RenewScript {
 			i = int(fields.Number(0)) - 1
 			if i < 0 || i >= len(b) {

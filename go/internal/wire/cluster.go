@@ -28,17 +28,17 @@ func ReadSlots(reply any, origin string) []SlotRange {
 		if len(parts) < 3 {
 			continue
 		}
-		bounds := Flatten(parts[:2])
+		bounds := flatten(parts[:2])
 		slots := SlotRange{First: int(bounds.Number(0)), Last: int(bounds.Number(1))}
 		for _, node := range parts[2:] {
-			slots.Nodes = append(slots.Nodes, readNode(Flatten(node), origin))
+			slots.Nodes = append(slots.Nodes, readNode(flatten(node), origin))
 		}
 		ranges = append(ranges, slots)
 	}
 	return ranges
 }
 
-func readNode(fields Fields, origin string) Node {
+func readNode(fields replyFields, origin string) Node {
 	host := fields.Text(0)
 	if at := slices.Index(fields, "ip"); host == "?" && at > 0 {
 		// It should announce a host name, and has none.
@@ -86,7 +86,7 @@ func LacksCluster(err error) bool {
 
 // Redirection returns the target of MOVED or ASK from the node at origin, and nothing for other errors.
 func Redirection(err error, origin string) (target string, isAsking bool) {
-	words := Fields(strings.Fields(err.Error()))
+	words := replyFields(strings.Fields(err.Error()))
 	colon := strings.LastIndex(words.Text(2), ":")
 	if colon < 0 || words[0] != "MOVED" && words[0] != "ASK" {
 		return "", false

@@ -32,7 +32,7 @@ func TrackingOff(key string) Command {
 // CountSubscribers has no key. The answer is [NoSubscriber] or [Done].
 func CountSubscribers(channel string) Command {
 	return Command{words: []string{"pubsub", "numsub", channel}, read: func(reply any) Answer {
-		if Flatten(reply).Text(1) == "0" {
+		if flatten(reply).Text(1) == "0" {
 			return Answer{Kind: NoSubscriber}
 		}
 		return Answer{Kind: Done}
@@ -50,8 +50,8 @@ type Greeting struct {
 
 // ReadGreeting returns the zero value for anything but a reply to HELLO.
 func ReadGreeting(reply any) Greeting {
-	mode := Field(reply, "mode")
-	role := Field(reply, "role")
+	mode := field(reply, "mode")
+	role := field(reply, "role")
 	return Greeting{
 		HasMode:      mode != "",
 		IsStandalone: mode == "standalone",

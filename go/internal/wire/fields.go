@@ -5,24 +5,24 @@ import (
 	"strconv"
 )
 
-// Fields are the values of a reply, without its nesting.
-type Fields []string
+// replyFields are the values of a reply, without its nesting.
+type replyFields []string
 
-// Flatten takes a reply of go-redis.
-func Flatten(reply any) Fields {
+// flatten takes a reply of go-redis.
+func flatten(reply any) replyFields {
 	list, isList := reply.([]any)
 	if !isList {
-		return Fields{fmt.Sprint(reply)}
+		return replyFields{fmt.Sprint(reply)}
 	}
-	var fields Fields
+	var fields replyFields
 	for _, item := range list {
-		fields = append(fields, Flatten(item)...)
+		fields = append(fields, flatten(item)...)
 	}
 	return fields
 }
 
 // Text is empty if the field is missing.
-func (f Fields) Text(i int) string {
+func (f replyFields) Text(i int) string {
 	if i < 0 || i >= len(f) {
 		return ""
 	}
@@ -30,15 +30,15 @@ func (f Fields) Text(i int) string {
 }
 
 // Number is zero if the field is none.
-func (f Fields) Number(i int) int64 { return parseNumber(f.Text(i)) }
+func (f replyFields) Number(i int) int64 { return parseNumber(f.Text(i)) }
 
 func parseNumber(text string) int64 {
 	number, _ := strconv.ParseInt(text, 10, 64)
 	return number
 }
 
-// Field looks up a name in a reply that lists names and values.
-func Field(reply any, name string) string {
+// field looks up a name in a reply that lists names and values.
+func field(reply any, name string) string {
 	list, _ := reply.([]any)
 	for i := 0; i+1 < len(list); i += 2 {
 		if list[i] == name {

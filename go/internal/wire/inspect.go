@@ -54,15 +54,15 @@ func decodeInspection(number string, reply any) (Answer, error) {
 	if len(parts) < 8 || parts[0] != number {
 		return Answer{}, ErrStrayReply
 	}
-	part := func(i int) Fields {
+	part := func(i int) replyFields {
 		if i >= len(parts) {
 			return nil
 		}
-		return Flatten(parts[i])
+		return flatten(parts[i])
 	}
 	clock := part(1).Number(0)
 	found := &Inspection{
-		Key:              readAnswer(Fields{part(7).Text(0), part(8).Text(0)}),
+		Key:              readAnswer(replyFields{part(7).Text(0), part(8).Text(0)}),
 		LastFencingToken: part(3).Number(0),
 		Waiting:          part(5).Number(0),
 		PermitsInUse:     part(11).Number(0),
@@ -70,7 +70,7 @@ func decodeInspection(number string, reply any) (Answer, error) {
 	found.Key.MillisLeft = part(9).Number(0)
 	found.SinceLastGrant = age(found.LastFencingToken, clock)
 	if fault := part(4).Text(0); fault != "" {
-		found.Fault = readAnswer(Fields{string(BadFence), fault}).Kind
+		found.Fault = readAnswer(replyFields{string(BadFence), fault}).Kind
 	}
 	for entries := part(6); len(entries) >= 2; entries = entries[2:] {
 		token, _, _ := strings.Cut(entries.Text(0), " ")

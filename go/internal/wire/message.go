@@ -24,7 +24,7 @@ type Message struct {
 
 // ReadMessage reads "g TOKEN NUMBER" and "w TOKEN TTL_MS CHANNEL".
 func ReadMessage(payload string) Message {
-	words := Fields(strings.Fields(payload))
+	words := replyFields(strings.Fields(payload))
 	message := Message{Kind: MessageKind(words.Text(0)), Token: words.Text(1)}
 	switch message.Kind {
 	case HandOver:

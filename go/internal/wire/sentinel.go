@@ -30,14 +30,14 @@ const (
 // ReadPrimary reads the replies to SENTINEL MASTER and to SENTINEL GET-MASTER-ADDR-BY-NAME after it.
 // Without the first, the epoch is zero.
 func ReadPrimary(master, hostAndPort any) (primary Monitored, epoch int64) {
-	fields := Flatten(hostAndPort)
+	fields := flatten(hostAndPort)
 	address := net.JoinHostPort(fields.Text(0), fields.Text(1))
 	primary = readMonitored(master)
 	if primary.Address != address {
 		// For a second, the leader of a failover describes the old primary with the new epoch.
 		primary = Monitored{Address: address, Health: Disconnected}
 	}
-	return primary, parseNumber(Field(master, "config-epoch"))
+	return primary, parseNumber(field(master, "config-epoch"))
 }
 
 // ReadSentinels reads the reply to SENTINEL SENTINELS.
@@ -51,8 +51,8 @@ func ReadSentinels(reply any) []Monitored {
 }
 
 func readMonitored(reply any) Monitored {
-	server := Monitored{Address: net.JoinHostPort(Field(reply, "ip"), Field(reply, "port")), ID: Field(reply, "runid"), Health: Up}
-	flags := strings.Split(Field(reply, "flags"), ",")
+	server := Monitored{Address: net.JoinHostPort(field(reply, "ip"), field(reply, "port")), ID: field(reply, "runid"), Health: Up}
+	flags := strings.Split(field(reply, "flags"), ",")
 	if slices.Contains(flags, "s_down") || slices.Contains(flags, "o_down") {
 		server.Health = Down
 	} else if slices.Contains(flags, "disconnected") {
