@@ -153,6 +153,24 @@ func TestATryWaitsForAShortMigrationAndNamesAStuckOne(t *testing.T) {
 	})
 }
 
+func TestARenewalInAMigrationDoesWithoutTheFenceKey(t *testing.T) {
+	runWorld(t, cluster(), func(w *world) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		w.pretend(func(_ string, c command) any {
+			if c.calls(wire.RenewScript) && c[2] != "1" {
+				return wire.Refusal("TRYAGAIN Multiple keys request during rehashing of slot")
+			}
+			return nil
+		})
+		renewal := wire.Renew{Keys: u.lock.keys(), Token: guard.release.token, TTL: ttl, WithFence: true}
+		result, err := u.transport.Do(w.Context(), renewal, time.Second)
+		w.pretend(nil)
+		w.ok(err)
+		w.check(result.Kind == wire.Renewed && result.Copies == 2, "the result is %+v", result)
+	})
+}
+
 func TestTheFirstLockAfterIdlenessFollowsASwitchThatWasNotAnnounced(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		w.hold(w.user().lock)

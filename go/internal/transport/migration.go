@@ -18,9 +18,16 @@ func (n *node) awaitMigration(r *request, refusal error) {
 		}
 		r.mu.Unlock()
 	}
-	r.pause = min(max(minMigrationPause, 2*r.pause), maxMigrationPause)
 	r.redirections = 0
 	r.isAsking = false
+	if renewal, ok := r.body.(wire.Renew); ok && renewal.WithFence && !renewal.IsShare {
+		// The lock's own key is always in one place, so the lease need not wait.
+		renewal.WithFence = false
+		r.body = renewal
+		n.transport.directory.route(r, false)
+		return
+	}
+	r.pause = min(max(minMigrationPause, 2*r.pause), maxMigrationPause)
 	// The caller should get the reason, and not a timeout.
 	if time.Since(r.routedAt)+2*r.pause >= r.limit {
 		r.fail(fmt.Errorf("%s is migrating this key's slot; if that is stuck, run `redis-cli --cluster fix`: %w",
