@@ -64,8 +64,8 @@ func newGuard(ctx context.Context, granted *grant) *Guard {
 		longestTTL:   options.TTL,
 	}
 	if g.keyTTL < options.TTL {
-		// At once, since an outage before this renewal ends the lease.
-		g.renewAt = sent
+		// Soon, since an outage before this renewal ends the lease. The wait may have used up a part of it.
+		g.renewAt = min(now().add(firstRenewal), sent.add(trusted(g.keyTTL)/3))
 		g.fenceDue = sent
 	}
 	g.beginHolds(options)

@@ -49,6 +49,8 @@ func TestAHandOverIsConfirmedOnlyWhereItMustBe(t *testing.T) {
 				awaitIdle()
 				w.check(u.count(s)-before == c.confirmations, "%d confirmations were sent", u.count(s)-before)
 				w.mentions(w.admin.Get(w.Context(), u.lock.fence).Val(), fmt.Sprint(next.FencingToken()))
+				time.Sleep(firstRenewal)
+				awaitIdle()
 				w.check(w.admin.PTTL(w.Context(), w.key).Val() > ttl/2, "the key has kept its short TTL")
 			})
 		})
@@ -82,6 +84,35 @@ func TestOnlyTheFirstRequestProvesAHandOver(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAShortHoldAfterAHandOverTakesTwoScripts(t *testing.T) {
+	everywhere(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.subscribed(Options{TTL: ttl})
+		before := u.countNamed("evalsha")
+		waiter := w.wait(w.Context(), u.lock)
+		w.ok(guard.Release(w.Context()))
+		next := w.granted(waiter, 0)
+		time.Sleep(firstRenewal - time.Millisecond)
+		w.ok(next.Release(w.Context()))
+		time.Sleep(grantTTL)
+		scripts := u.countNamed("evalsha") - before
+		w.check(scripts == 2, "it has sent %d scripts", scripts)
+	})
+}
+
+func TestALateHandOverIsRenewedAtOnce(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.subscribed(Options{TTL: ttl})
+		waiter := w.wait(w.Context(), u.lock)
+		time.Sleep(trusted(grantTTL)/3 + time.Millisecond)
+		w.ok(guard.Release(w.Context()))
+		w.granted(waiter, 0)
+		awaitIdle()
+		w.check(u.count(wire.RenewScript) == 1, "%d renewals were sent", u.count(wire.RenewScript))
+	})
 }
 
 func TestAHandOverOutlastsALostRenewal(t *testing.T) {

@@ -25,6 +25,7 @@ func TestWaitersGetTheLockInArrivalOrderWithoutPolling(t *testing.T) {
 				w.ok(guard.Release(w.Context()))
 				next := w.granted(waiter, 0)
 				w.check(next.FencingToken() > guard.FencingToken(), "the fencing token has not grown")
+				time.Sleep(firstRenewal)
 				awaitIdle()
 				w.check(w.admin.PTTL(w.Context(), w.key).Val() > ttl/2, "the key has kept its short TTL")
 				guard = next

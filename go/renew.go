@@ -105,6 +105,8 @@ func nextRenewal(sent instant, ttl time.Duration) instant {
 
 const (
 	never = instant(math.MaxInt64)
+	// firstRenewal follows a hand-over, as in the other clients. Shorter holds need none.
+	firstRenewal = 25 * time.Millisecond
 	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
 	fenceInterval = wire.FenceRetention / 10
 	// maxRenewalPause is how soon a holder notices the end of an outage.
