@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -21,6 +22,22 @@ func goroutinesIn(function string) []string {
 		}
 	}
 	return stacks
+}
+
+func TestPipelinesShareGoroutinesThatEndWhenTheClientIsIdle(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		for range 20 {
+			w.ok(w.hold(u.lock).Release(w.Context()))
+			awaitIdle()
+		}
+		senders := len(goroutinesIn("keepSending"))
+		w.check(senders > 0 && senders <= 2, "%d goroutines wait for a pipeline", senders)
+		time.Sleep(transport.SenderPatience)
+		awaitIdle()
+		w.check(len(goroutinesIn("keepSending")) == 0, "these remain: %s", goroutinesIn("keepSending"))
+		w.ok(w.hold(u.lock).Release(w.Context()))
+	})
 }
 
 // Any other goroutine that remains fails each test at the end of its bubble.

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/wire"
@@ -23,6 +24,8 @@ type node struct {
 	mu    sync.Mutex
 	lanes [renewals + 1]lane
 	idle  []*connection
+	// starts passes a pipeline to a sender that has nothing to do. It is made with the first pipeline.
+	starts chan start
 	// era grows with each failure. Connections of an earlier era are not used again.
 	era      int
 	released []pastRelease
@@ -35,6 +38,13 @@ type lane struct {
 	pipelines int
 	// isStarting says that a goroutine is about to take the queue.
 	isStarting bool
+}
+
+// start is the right to send a lane's next pipeline.
+type start struct {
+	lane *lane
+	// isBusy says that the lane has other pipelines under way.
+	isBusy bool
 }
 
 // laneKind grows with urgency.
@@ -60,10 +70,39 @@ func (n *node) dispatch() {
 		if len(lane.queue) == 0 || lane.isStarting || !n.hasRoom(kind) {
 			continue
 		}
-		isBusy := lane.pipelines > 0
+		next := start{lane: lane, isBusy: lane.pipelines > 0}
 		lane.pipelines++
 		lane.isStarting = true
-		n.transport.tasks.Start(func() { n.serve(lane, isBusy) })
+		select {
+		case n.starts <- next:
+		default:
+			n.addSender(next)
+		}
+	}
+}
+
+// addSender needs n.mu.
+func (n *node) addSender(first start) {
+	if n.starts == nil {
+		n.starts = make(chan start)
+	}
+	n.transport.tasks.Start(func() { n.keepSending(first) })
+}
+
+// keepSending outlasts its first pipeline, since a new goroutine would have to grow its stack for go-redis.
+func (n *node) keepSending(next start) {
+	idle := time.NewTimer(SenderPatience)
+	defer idle.Stop()
+	for {
+		n.serve(next.lane, next.isBusy)
+		idle.Reset(SenderPatience)
+		select {
+		case next = <-n.starts:
+		case <-idle.C:
+			return
+		case <-n.ctx.Done():
+			return
+		}
 	}
 }
 
@@ -82,7 +121,7 @@ func (n *node) hasRoom(kind laneKind) bool {
 // serve sends one pipeline.
 func (n *node) serve(lane *lane, isBusy bool) {
 	if isBusy {
-		// Go runs a new goroutine next. Callers that are ready should get into this pipeline.
+		// Go runs a woken goroutine next. Callers that are ready should get into this pipeline.
 		runtime.Gosched()
 	}
 	requests, conn := n.take(lane)
@@ -196,4 +235,6 @@ const (
 	// maxPipelineLength keeps a server busy for some milliseconds.
 	maxPipelineLength = 256
 	maxRedirections   = 5
+	// SenderPatience is how long a goroutine waits for another pipeline.
+	SenderPatience = time.Second
 )
