@@ -40,6 +40,25 @@ func TestPipelinesShareGoroutinesThatEndWhenTheClientIsIdle(t *testing.T) {
 	})
 }
 
+func TestAReleaseHasNoGoroutineOfItsOwn(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		guard := w.hold(u.lock)
+		gate := make(chan struct{})
+		u.set(first(wire.ReleaseScript, func(command) verdict {
+			<-gate
+			return pass
+		}))
+		answered, _, _ := guard.end("it was released")
+		awaitIdle()
+		stacks := goroutinesIn("(*release).")
+		close(gate)
+		w.check(len(stacks) == 0, "these wait for the answer: %s", stacks)
+		w.ok(<-answered)
+		w.isFree()
+	})
+}
+
 // Any other goroutine that remains fails each test at the end of its bubble.
 func TestAfterCloseNoGoroutineKeyOrEntryRemains(t *testing.T) {
 	everywhere(t, func(w *world) {

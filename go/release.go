@@ -30,21 +30,30 @@ type release struct {
 func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan error {
 	client := r.lock.client
 	first := make(chan error, 1)
-	expiry := now().add(keyLasts)
-	pending := client.pending.begin(r.lock.key)
-	isStarted := client.releases.Start(func() {
-		result, err := r.send(ctx)
-		client.pending.end(pending)
-		first <- r.judge(result, err)
-		r.admitShares(ctx, result.Answer)
-		if err != nil {
-			r.repeat(ctx, expiry, err)
-		}
-	})
-	if !isStarted {
-		client.pending.end(pending)
+	if !client.releases.Enter() {
 		first <- r.lock.failure("releasing", ErrClosed, errors.New("the key stays until its TTL ends"))
+		return first
 	}
+	pending := client.pending.begin(r.lock.key)
+	client.transport.Release(ctx, r.request(), func(result transport.Result, err error) {
+		if err == nil && !result.HasMore && !r.mustAdmitShares(result.Answer) {
+			client.pending.end(pending)
+			first <- r.judge(result, nil)
+			client.releases.Leave()
+			return
+		}
+		// Only further requests need a goroutine.
+		go func(result transport.Result) {
+			defer client.releases.Leave()
+			r.removeDeadWaiters(ctx, result.Answer)
+			client.pending.end(pending)
+			first <- r.judge(result, err)
+			r.admitShares(ctx, result.Answer)
+			if err != nil {
+				r.repeat(ctx, now().add(keyLasts), err)
+			}
+		}(result)
+	})
 	return first
 }
 
@@ -77,16 +86,20 @@ func (r *release) repeat(ctx context.Context, expiry instant, err error) {
 	}
 }
 
-// send returns the first result. It asks again while the server has more dead waiters to remove.
+// send returns the result of its first request.
 func (r *release) send(ctx context.Context) (transport.Result, error) {
-	servers := r.lock.client.transport
-	first, err := servers.Do(ctx, r.request(), maxLimit)
-	latest := first
-	for round := 0; round < maxServingRounds && latest.HasMore; round++ {
+	result, err := r.lock.client.transport.Do(ctx, r.request(), maxLimit)
+	r.removeDeadWaiters(ctx, result.Answer)
+	return result, err
+}
+
+// removeDeadWaiters asks again while the server has more of them.
+func (r *release) removeDeadWaiters(ctx context.Context, answer wire.Answer) {
+	for round := 0; round < maxServingRounds && answer.HasMore; round++ {
 		// After an error, the waiters' own polls find the free lock.
-		latest, _ = servers.Do(ctx, r.request(), maxLimit)
+		result, _ := r.lock.client.transport.Do(ctx, r.request(), maxLimit)
+		answer = result.Answer
 	}
-	return first, err
 }
 
 func (r *release) request() wire.Release {

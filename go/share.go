@@ -63,13 +63,17 @@ func (s share) check(options Options) error {
 // admitShares lets in those who waited behind a writer that has left the queue. Only the scripts of
 // shares do that, so it releases a share that nobody has.
 func (r *release) admitShares(ctx context.Context, answer wire.Answer) {
-	if r.entry == "" || answer.Holder != wire.SharedValue {
+	if !r.mustAdmitShares(answer) {
 		return
 	}
 	reader := r.lock.Reader()
 	unused := &release{lock: reader, token: reader.newToken()}
 	// After an error, the next renewal or poll of a share admits them.
 	_, _ = unused.send(ctx)
+}
+
+func (r *release) mustAdmitShares(answer wire.Answer) bool {
+	return r.entry != "" && answer.Holder == wire.SharedValue
 }
 
 const (

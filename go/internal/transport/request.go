@@ -72,6 +72,11 @@ func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Durati
 	return result, err
 }
 
+// Release is [Transport.Do] without a wait. It calls done once, from another goroutine. done must not block.
+func (t *Transport) Release(ctx context.Context, body wire.Release, done func(Result, error)) {
+	t.submit(ctx, newRequest(body, MaxLimit), done)
+}
+
 func newRequest(body wire.Request, limit time.Duration) *request {
 	r := &request{body: body, lane: attempts, limit: limit}
 	switch body.(type) {
