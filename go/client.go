@@ -1,7 +1,6 @@
 package tenure
 
 import (
-	"container/list"
 	"context"
 	"fmt"
 	"maps"
@@ -55,7 +54,7 @@ func (c *Client) start(given redis.UniversalOptions) {
 	c.close = sync.OnceValue(c.closeOnce)
 	c.waiters = newWaiters()
 	c.queues.byLock = map[Lock]*localQueue{}
-	c.pending.byKey = map[string]*list.List{}
+	c.pending.byKey = map[string][]*pendingRelease{}
 	c.flow = newFlowControl()
 	c.transport = transport.New(transport.Config{
 		Addrs:             given.Addrs,

@@ -44,6 +44,15 @@ func (f *flowControl) admitAcquisition() error {
 
 // takeSlot waits for room in a semaphore. It reports false if the wait ends first, or becomes urgent.
 func (a *acquisition) takeSlot(ctx context.Context, slots chan<- struct{}) bool {
+	if a.isUrgent {
+		return false
+	}
+	// The usual case, at a fraction of the cost of the full select.
+	select {
+	case slots <- struct{}{}:
+		return true
+	default:
+	}
 	var wakeup <-chan int64
 	var hurried <-chan struct{}
 	if a.entry != nil {

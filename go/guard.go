@@ -18,8 +18,10 @@ type Guard struct {
 	fencingToken int64
 	slots        []int
 	// values has those of the acquisition's context, and never ends.
-	values   context.Context
+	values context.Context
+	// ctx is made on demand, since many holders never ask for it.
 	ctx      context.Context
+	binding  sync.Once
 	released chan struct{}
 	// result is that of the release, once released is closed.
 	result error
@@ -69,7 +71,6 @@ func newGuard(ctx context.Context, granted *grant) *Guard {
 		g.fenceDue = sent
 	}
 	g.beginHolds(options)
-	g.ctx = bind(g.values, g)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	lock.client.remember(g)
@@ -95,7 +96,10 @@ func (g *Guard) FencingToken() int64 { return g.fencingToken }
 
 // Context ends when the lease does, before its key can expire. [context.Cause] then returns an error
 // that matches [ErrLost]. It has the values of the acquisition's context, and does not end with that.
-func (g *Guard) Context() context.Context { return g.ctx }
+func (g *Guard) Context() context.Context {
+	g.binding.Do(func() { g.ctx = bind(g.values, g) })
+	return g.ctx
+}
 
 // Err returns nil while the lock is held, and otherwise an error that matches [ErrLost] and says
 // why. It reads a clock and sends nothing, so call it before each step that needs the lock.

@@ -149,3 +149,14 @@ func TestExtendOutlastsFailedRenewals(t *testing.T) {
 		w.fails(guard.Extend(w.Context(), time.Hour), ErrLost)
 	})
 }
+
+func TestAContextThatIsFirstAskedForAfterTheLossHasEnded(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		w.suspended.Add(int64(ttl))
+		ctx := guard.Context()
+		w.fails(ctx.Err(), context.Canceled)
+		w.fails(context.Cause(ctx), ErrLost)
+		w.check(guard.Context() == ctx, "the guard has two contexts")
+	})
+}

@@ -1,7 +1,6 @@
 package tenure
 
 import (
-	"container/list"
 	"context"
 	"sync"
 )
@@ -12,37 +11,43 @@ type pendingReleases struct {
 	// No other mutex is locked under mu.
 	mu    sync.Mutex
 	begun uint64
-	// byKey has the oldest first, and no empty list.
-	byKey map[string]*list.List
+	// byKey has the oldest first, which has not ended, and no empty list.
+	byKey map[string][]*pendingRelease
 }
 
 type pendingRelease struct {
-	key     string
-	number  uint64
-	element *list.Element
-	done    chan struct{}
+	key      string
+	number   uint64
+	hasEnded bool
+	// done is made by the first try that waits for it.
+	done chan struct{}
 }
 
 func (p *pendingReleases) begin(key string) *pendingRelease {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byKey[key] == nil {
-		p.byKey[key] = list.New()
-	}
 	p.begun++
-	r := &pendingRelease{key: key, number: p.begun, done: make(chan struct{})}
-	r.element = p.byKey[key].PushBack(r)
+	r := &pendingRelease{key: key, number: p.begun}
+	p.byKey[key] = append(p.byKey[key], r)
 	return r
 }
 
 func (p *pendingReleases) end(r *pendingRelease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.byKey[r.key].Remove(r.element)
-	if p.byKey[r.key].Len() == 0 {
-		delete(p.byKey, r.key)
+	r.hasEnded = true
+	if r.done != nil {
+		close(r.done)
 	}
-	close(r.done)
+	left := p.byKey[r.key]
+	for len(left) > 0 && left[0].hasEnded {
+		left = left[1:]
+	}
+	if len(left) == 0 {
+		delete(p.byKey, r.key)
+	} else {
+		p.byKey[r.key] = left
+	}
 }
 
 // await returns when the earlier releases of this key have ended, or the call has.
@@ -66,5 +71,9 @@ func (p *pendingReleases) oldest(key string) (r *pendingRelease, begun uint64) {
 	if p.byKey[key] == nil {
 		return nil, p.begun
 	}
-	return p.byKey[key].Front().Value.(*pendingRelease), p.begun
+	r = p.byKey[key][0]
+	if r.done == nil {
+		r.done = make(chan struct{})
+	}
+	return r, p.begun
 }

@@ -26,7 +26,8 @@ type call struct {
 	number  tracer
 	command *redis.Cmd
 
-	answer wire.Answer
+	// answer may be shared with other members of a batch.
+	answer *wire.Answer
 	err    error
 }
 
@@ -182,7 +183,8 @@ func (c *call) read() error {
 	if c.batch != nil {
 		return c.split(reply)
 	}
-	c.answer, err = wire.Decode(c.request.body, c.number.text, reply)
+	answer, err := wire.Decode(c.request.body, c.number.text, reply)
+	c.answer = &answer
 	return err
 }
 
@@ -191,7 +193,7 @@ func (c *call) requireReplicas(wait *redis.Cmd, replicas int) {
 	for _, member := range c.members {
 		member.requireReplicas(wait, replicas)
 	}
-	if c.err != nil || c.answer.Kind != wire.Granted && c.answer.Kind != wire.Renewed {
+	if c.err != nil || c.answer == nil || c.answer.Kind != wire.Granted && c.answer.Kind != wire.Renewed {
 		return
 	}
 	count, err := wait.Int()

@@ -11,8 +11,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// request is one call of a script, or one command. It goes through the directory to a node, waits in a lane there,
-// and leaves in a pipeline.
+// request is one call of a script, or one command. It goes through the directory to a node, waits in a
+// lane there, and leaves in a pipeline.
 type request struct {
 	body  wire.Request
 	lane  laneKind
@@ -22,6 +22,9 @@ type request struct {
 
 	ctx  context.Context
 	done func(Result, error)
+	// One of these is set before done is called.
+	answer *wire.Answer
+	err    error
 
 	// Only the pipeline that has the request uses these.
 	hasFailed, isAsking bool
@@ -53,23 +56,21 @@ type Result struct {
 
 // Do returns the answer to a request within the limit, or a [Failure]. All but renewals and releases also
 // end with their context, and with [Transport.EndAttempts].
-func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (result Result, err error) {
+func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (Result, error) {
 	r := newRequest(body, limit)
 	done := make(chan struct{})
-	t.submit(ctx, r, func(answered Result, failure error) {
-		result, err = answered, failure
-		close(done)
-	})
+	t.submit(ctx, r, func(Result, error) { close(done) })
 	if r.lane == attempts {
 		select {
 		case <-done:
+			return r.result()
 		case <-ctx.Done():
 		case <-t.closing.Done():
 		}
 		r.fail(ErrLeft)
 	}
 	<-done
-	return result, err
+	return r.result()
 }
 
 // Release is [Transport.Do] without a wait. It calls done once, from another goroutine. done must not block.
@@ -146,16 +147,25 @@ func (r *request) isOver() bool {
 }
 
 // succeed and fail give the caller the first result, and ignore later ones.
-func (r *request) succeed(answer wire.Answer) {
+func (r *request) succeed(answer *wire.Answer) {
 	if r.settle() {
-		r.done(Result{Answer: answer, Copies: r.sends, WasResent: r.wasResent}, nil)
+		r.answer = answer
+		r.done(r.result())
 	}
 }
 
 func (r *request) fail(err error) {
 	if r.settle() {
-		r.done(Result{}, r.failure(err))
+		r.err = r.failure(err)
+		r.done(r.result())
 	}
+}
+
+func (r *request) result() (Result, error) {
+	if r.err != nil {
+		return Result{}, r.err
+	}
+	return Result{Answer: *r.answer, Copies: r.sends, WasResent: r.wasResent}, nil
 }
 
 // settle reports whether it is the first to end the request.

@@ -99,16 +99,16 @@ func (b Batch) encodeRenewals() Call {
 	return call
 }
 
-// Decode returns an answer for each member. A member that the reply does not mention has succeeded, so
-// any part that is not understood fails the whole batch.
-func (b Batch) Decode(number string, reply any) ([]Answer, error) {
+// Decode returns an answer for each member. The members that the reply does not mention have succeeded,
+// and share one answer. So any part that is not understood fails the whole batch.
+func (b Batch) Decode(number string, reply any) ([]*Answer, error) {
 	parts, _ := reply.([]any)
 	if len(parts) == 0 || parts[0] != number {
 		return nil, ErrStrayReply
 	}
 	parts = parts[1:]
 	script := b.Script()
-	usual := Answer{Kind: script.usual}
+	usual := &Answer{Kind: script.usual}
 	switch {
 	case script == RenewScript && len(parts) == 1 && parts[0] == string(Renewed):
 		usual.Kind = Renewed
@@ -119,7 +119,7 @@ func (b Batch) Decode(number string, reply any) ([]Answer, error) {
 		usual.FencingToken = flatten(parts[0]).Number(0)
 		parts = parts[1:]
 	}
-	answers := slices.Repeat([]Answer{usual}, len(b))
+	answers := slices.Repeat([]*Answer{usual}, len(b))
 	for i, part := range parts {
 		fields := flatten(part)
 		if script != RenewScript {
@@ -129,7 +129,8 @@ func (b Batch) Decode(number string, reply any) ([]Answer, error) {
 			}
 			fields = fields[1:]
 		}
-		answers[i] = readAnswer(fields)
+		answer := readAnswer(fields)
+		answers[i] = &answer
 	}
 	return answers, nil
 }

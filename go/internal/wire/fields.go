@@ -10,15 +10,22 @@ type replyFields []string
 
 // flatten takes a reply of go-redis.
 func flatten(reply any) replyFields {
-	list, isList := reply.([]any)
-	if !isList {
-		return replyFields{fmt.Sprint(reply)}
+	list, _ := reply.([]any)
+	return appendFields(make(replyFields, 0, max(1, len(list))), reply)
+}
+
+func appendFields(fields replyFields, reply any) replyFields {
+	switch reply := reply.(type) {
+	case []any:
+		for _, item := range reply {
+			fields = appendFields(fields, item)
+		}
+		return fields
+	case string:
+		return append(fields, reply)
+	default:
+		return append(fields, fmt.Sprint(reply))
 	}
-	var fields replyFields
-	for _, item := range list {
-		fields = append(fields, flatten(item)...)
-	}
-	return fields
 }
 
 // Text is empty if the field is missing.

@@ -12,12 +12,14 @@ import (
 // NewToken returns the secret value of one acquisition.
 func NewToken(label string) string {
 	var token strings.Builder
-	token.WriteString(randomHex(secretDigits) + "@")
+	token.Grow(secretDigits + len("@") + len(label))
+	token.WriteString(randomHex(secretDigits))
+	token.WriteByte('@')
 	for _, b := range []byte(label) {
 		if b > ' ' && b <= '~' && b != '%' {
 			token.WriteByte(b)
 		} else {
-			fmt.Fprintf(&token, "%%%02X", b)
+			token.WriteString(fmt.Sprintf("%%%02X", b))
 		}
 	}
 	return token.String()
