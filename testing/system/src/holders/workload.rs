@@ -97,7 +97,7 @@ impl Workload {
                 // With different rests, the tries do not all time out together.
                 let at = |key: Micros| Turn {
                     wait: Some(0),
-                    rest: (100 + 30 * key) * MS,
+                    rest: (300 + 50 * key) * MS,
                     ..turn(&format!("try:{number}:{key}"), MS)
                 };
                 let mut tasks = vec![task(1, turn("short", 20 * MS))];
