@@ -152,7 +152,7 @@ impl Request for Acquire {
                 AcquireAnswer::Granted { fencing_token: number, slots }
             }
             Reply::Held(held) => AcquireAnswer::Held(held),
-            Reply::Queued { held, ticket, position, last_number } => {
+            Reply::Queued { held, ticket, position, last_number, .. } => {
                 AcquireAnswer::Queued { held, ticket, position, last_fencing_token: last_number }
             }
             Reply::More => AcquireAnswer::More,
@@ -296,7 +296,16 @@ impl Request for Release {
             let ms = u64::try_from(ms).unwrap_or(u64::MAX);
             (ms > 0).then_some(CoolDown { token, ms })
         });
-        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number }
+        Op::Release {
+            key,
+            token,
+            policy,
+            entries,
+            leave_tombstone,
+            cool_down,
+            number,
+            misses: None,
+        }
     }
 
     fn read(reply: Reply) -> Option<Released> {

@@ -70,7 +70,7 @@ impl QueueWaiter {
         let entry = Entry { channel, grant_ttl: self.grant_ttl };
         let previous = self.entries.borrow().to_replace(&entry).cloned();
         let RetryContext { ticket, suspect } = context.clone();
-        Place { entry, ticket, previous, suspect }
+        Place { entry, ticket, lead: None, previous, suspect }
     }
 
     /// Records that a request has gone out with this entry.

@@ -93,7 +93,7 @@ fn queue(members: &[(u64, Vec<u8>)], pttl: i64) -> Seen {
 
 /// Alice joins over connection 0, for the first time.
 fn first_time() -> Place {
-    Place { entry: entry(live(0)), ticket: None, previous: None, suspect: None }
+    Place { entry: entry(live(0)), ticket: None, lead: None, previous: None, suspect: None }
 }
 
 /// Alice comes back with a ticket.
@@ -120,7 +120,7 @@ fn queued(held: Held, ticket: u64, position: u64) -> Reply {
 fn queued_after(last_number: u64, held: Held, ticket: u64, position: u64) -> Reply {
     let ticket = wire::ticket(ticket).unwrap();
     let last_number = Some(number(last_number));
-    Reply::Queued { held, ticket, position, last_number }
+    Reply::Queued { held, ticket, position, last_number, spread: None }
 }
 
 fn grant(connection: usize, token: &Token) -> Notification {
