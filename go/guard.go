@@ -142,7 +142,11 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 //
 // It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
 // repeats the release in the background.
-func (g *Guard) Release(context.Context) error {
+//
+// Pass the context of the work. If that has ended, the holder counts as one that has run out of time, and
+// many of those show that the lock is overloaded.
+func (g *Guard) Release(ctx context.Context) error {
+	g.noteCutOff(ctx)
 	answered, loss, isFirst := g.end("it was released")
 	if !isFirst {
 		<-g.released
@@ -154,6 +158,18 @@ func (g *Guard) Release(context.Context) error {
 	}
 	close(g.released)
 	return g.result
+}
+
+// noteCutOff lets the release report a miss if the holder's context has ended before its lease.
+func (g *Guard) noteCutOff(ctx context.Context) {
+	if ctx == nil || ctx.Err() == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.loss == nil {
+		g.release.wasCutOff = true
+	}
 }
 
 // abandon releases the lock for a holder that has not done so. That holder gets the loss.

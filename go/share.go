@@ -47,6 +47,14 @@ func (l *Lock) withShare(s share) *Lock {
 	return &changed
 }
 
+// peers is how many others could hold the lock beside this share, as far as a local queue admits them.
+func (s share) peers() int {
+	if !s.isSet {
+		return 0
+	}
+	return int(min(s.limit/s.permits-1, maxEntries))
+}
+
 func (s share) check(options Options) error {
 	switch {
 	case s.limit < 1 || s.limit > maxShareLimit:
