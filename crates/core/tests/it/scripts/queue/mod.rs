@@ -6,6 +6,7 @@ mod inspect;
 mod join;
 mod leave;
 mod others;
+mod overload;
 mod poll;
 mod serve;
 mod story;
@@ -135,6 +136,11 @@ fn successor_watch(connection: usize, token: &Token, granted: usize) -> Notifica
     let to = live(connection);
     let granted = live(granted);
     Notification::SuccessorWatch { to, token: token.as_str().into(), grant_ttl_ms: 1_000, granted }
+}
+
+/// The message that tells a waiter to ask again after this time.
+fn reminder(connection: usize, token: &Token, after_ms: u64) -> Notification {
+    Notification::read(&live(connection), &format!("w {} {after_ms} ?", token.as_str())).unwrap()
 }
 
 /// The lock of a served waiter, for its provisional grant, and its number.
