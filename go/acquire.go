@@ -47,6 +47,8 @@ type grant struct {
 	// The key lasts for at least keyTTL from sent.
 	sent   instant
 	keyTTL time.Duration
+	// followers is set only for a reader.
+	followers *followers
 }
 
 // step is what follows from an attempt.

@@ -21,8 +21,10 @@ type caller struct {
 	index int
 	// admission is closed to admit the caller. It is nil for a caller that was admitted at once.
 	admission chan struct{}
-	hurried   chan struct{}
-	waiter    *waiter
+	// follows is set for a reader that another reader's grant has admitted, until its first answer.
+	follows *followers
+	hurried chan struct{}
+	waiter  *waiter
 }
 
 // isOutside needs queue.mu.
@@ -40,11 +42,7 @@ func (c *caller) acquire(ctx context.Context) (*grant, error) {
 	waiters.remove(c.token)
 
 	if granted != nil && ctx.Err() == nil && l.client.closing.Err() == nil {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.overload.recordGrant()
-		q.dismiss(c, l.share.peers())
-		q.observeGrant(c)
+		c.accept(granted)
 		return granted, nil
 	}
 	hasFailed := isSettled && granted == nil
@@ -59,6 +57,21 @@ func (c *caller) acquire(ctx context.Context) (*grant, error) {
 	}
 }
 
+// accept takes the caller out of its local queue, and admits as many more as could hold the lock with it.
+func (c *caller) accept(granted *grant) {
+	q := c.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.overload.recordGrant()
+	q.dismiss(c)
+	if c.lock.isReader() {
+		granted.followers = q.admitFollowers()
+	} else {
+		q.admit(c.lock.share.peers(), nil)
+	}
+	q.observeGrant(c)
+}
+
 // giveUp takes the caller out of both queues.
 func (c *caller) giveUp(ctx context.Context) {
 	q := c.queue
@@ -67,7 +80,8 @@ func (c *caller) giveUp(ctx context.Context) {
 		q.overload.recordMiss(time.Since(c.began))
 	}
 	patience := q.patience()
-	q.dismiss(c, 0)
+	q.dismiss(c)
+	q.admit(0, nil)
 	q.leaving++
 	q.mu.Unlock()
 
@@ -99,10 +113,11 @@ func (c *caller) report(ctx context.Context, next step) step {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	c.stopFollowing()
 	q.observe(next.err)
 	q.overload.recordSpread(next.spread)
 	// An overload may have ended since the last admission.
-	q.admit(0)
+	q.admit(0, nil)
 	if next.pause <= shortPoll && slices.Index(q.admitted, c) >= maxPollers {
 		next.pause = jittered(time.Second)
 	}

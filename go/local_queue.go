@@ -125,7 +125,7 @@ func (q *localQueue) join() *caller {
 	spread := q.spread()
 	me.rank = me.began.Add(-headStart(spread))
 	heap.Push(&q.outside, me)
-	q.admit(0)
+	q.admit(0, nil)
 	if me.isOutside() {
 		me.admission = make(chan struct{})
 	}
@@ -161,8 +161,8 @@ func (q *localQueue) callers() int { return len(q.admitted) + len(q.outside) }
 func (q *localQueue) spread() time.Duration { return q.overload.spread(q.callers()) }
 
 // admit lets in each caller that is among the best, or among so many more. A caller that better ones
-// have overtaken keeps its entry.
-func (q *localQueue) admit(more int) {
+// have overtaken keeps its entry. If f is set, it counts the admitted callers.
+func (q *localQueue) admit(more int, f *followers) {
 	best := maxEntries
 	if len(q.outside) > 0 && q.spread() > 0 {
 		best = overloadEntries + more
@@ -179,17 +179,21 @@ func (q *localQueue) admit(more int) {
 		heap.Pop(&q.outside)
 		next.hurried = make(chan struct{}, 1)
 		q.admitted = slices.Insert(q.admitted, place, next)
+		if f != nil {
+			next.follows = f
+			f.unanswered++
+		}
 		if next.admission != nil {
 			close(next.admission)
 		}
 	}
 }
 
-// dismiss gives the place of an admitted caller to the next one.
-func (q *localQueue) dismiss(who *caller, more int) {
+// dismiss removes an admitted caller.
+func (q *localQueue) dismiss(who *caller) {
+	who.stopFollowing()
 	index := slices.Index(q.admitted, who)
 	q.admitted = slices.Delete(q.admitted, index, index+1)
-	q.admit(more)
 }
 
 // byRank is a heap of callers, with the best one first.

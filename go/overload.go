@@ -81,7 +81,7 @@ func (q *localQueue) reportMisses(r *release) wire.Misses {
 	if r.wasCutOff {
 		q.overload.recordMiss(r.waited)
 	}
-	if q.lock.share == readerShare {
+	if q.lock.isReader() {
 		// Writers would draw too, and overtake the readers.
 		return wire.Misses{}
 	}

@@ -125,16 +125,22 @@ func TestOnlyAReleaseWhoseContextHasEndedIsAMiss(t *testing.T) {
 }
 
 func TestAllReadersAheadOfAWriterEnterAlthoughOthersHaveGivenUp(t *testing.T) {
-	const patience, firstWrite, secondWriter = 2 * time.Second, 3100 * time.Millisecond, 3 * time.Second
+	const patience, firstWrite, secondWriter = 2 * time.Second, 4200 * time.Millisecond, 4100 * time.Millisecond
 	withVirtualServerClock(t, func(w *world) {
 		readers, writers := w.user(), w.user()
 		guard := w.hold(writers.lock)
 		time.AfterFunc(secondWriter, func() { writers.lock.Acquire(w.Context()) })
 		time.AfterFunc(firstWrite, func() { guard.Release(w.Context()) })
+		// Attempts take longer than releases.
+		readers.set(each(wire.ShareAcquireScript, func(command) verdict {
+			time.Sleep(500 * time.Microsecond)
+			return pass
+		}))
 		var missed atomic.Int64
 		began := time.Now()
 		arrivals(100, secondWriter, func(int) {
-			hasTime := time.Since(began)+patience > firstWrite
+			// A reader without an entry needs some time for its attempt.
+			hasTime := time.Since(began)+patience > firstWrite+undoPatience
 			// These leave at once, so the writer is next unless the others are quick.
 			if readers.lock.Reader().RunWithin(w.Context(), patience, workFor[*Guard](0)) != nil && hasTime {
 				missed.Add(1)
@@ -142,6 +148,30 @@ func TestAllReadersAheadOfAWriterEnterAlthoughOthersHaveGivenUp(t *testing.T) {
 		})
 		w.check(missed.Load() == 0, "%d readers have missed their turn", missed.Load())
 		w.check(readers.reports() == 0, "readers have reported their misses")
+	})
+}
+
+func TestOverloadedReadersAndConstantWritersTakeTurns(t *testing.T) {
+	const read, write, wait, span = 20 * time.Millisecond, 300 * time.Millisecond, 200 * time.Millisecond, 3 * time.Second
+	withVirtualServerClock(t, func(w *world) {
+		readers, writers := w.user(), w.user()
+		var reads, writes atomic.Int64
+		began := time.Now()
+		together(3, func(i int) {
+			if i == 0 {
+				arrivals(1000, span, func(int) {
+					if readers.lock.Reader().RunWithin(w.Context(), wait, workFor[*Guard](read)) == nil {
+						reads.Add(1)
+					}
+				})
+			}
+			for time.Since(began) < span {
+				w.ok(writers.lock.Run(w.Context(), workFor[*Guard](write)))
+				writes.Add(1)
+			}
+		})
+		w.check(writes.Load() >= int64(span/(write+read))/2, "there were only %d writes", writes.Load())
+		w.check(reads.Load() > 2*overloadEntries*writes.Load(), "there were only %d reads", reads.Load())
 	})
 }
 

@@ -41,6 +41,8 @@ func (g *Guard) Slots() []int { return slices.Clone(g.slots) }
 
 func (l *Lock) isShare() bool { return l.share.isSet }
 
+func (l *Lock) isReader() bool { return l.share == readerShare }
+
 func (l *Lock) withShare(s share) *Lock {
 	changed := *l
 	changed.share = s
