@@ -27,6 +27,7 @@ use crate::{
         context::EngineContext,
         lease::{Grant, LeaseId, Leased},
         limits::{LAST_TRY, Limit, LimitRule},
+        local_queue::ServedWait,
         ops,
         protocol::Releasing as _,
         request::{AcquireRequest, ONE_ATTEMPT},
@@ -68,6 +69,10 @@ impl Acquiring for QuorumProtocol {
 
     fn give_back(self: &Rc<Self>, lease: LeaseId) {
         self.release(lease, None);
+    }
+
+    fn record_wait(&self, lease: LeaseId, wait: ServedWait) {
+        self.leases.record_wait(lease, wait);
     }
 
     fn holds(&self, key: &LockKey) -> bool {
