@@ -43,8 +43,11 @@ pub(in crate::engine) trait Applicant {
         None
     }
 
-    /// The attempts so far are undone, so another caller can make the next one instead.
-    fn give_way(&self) {}
+    /// The nodes have nothing of this acquisition, so another caller can make the next attempt instead.
+    /// Returns whether one does.
+    fn give_way(&self) -> bool {
+        false
+    }
 
     /// The acquisition has not got the lock at once.
     fn handle_delay(&self, _progress: &mut Progress<'_>) {}
@@ -87,6 +90,9 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 let room = await_room(&**protocol, request, &progress, &mut reservation, is_new);
                 if let Err(error) = Box::pin(room).await {
                     break 'attempt without_attempt(&**protocol, applicant, &mut progress, error);
+                }
+                if is_new && applicant.give_way() {
+                    break 'attempt Decision::Retry(Retry::default());
                 }
             }
             let decision = acquisition.attempt(&mut progress).await;
@@ -151,7 +157,8 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             return result;
         }
         if retry.connects_first {
-            let limit = progress.waiting.deadline().since(clock::now()).clamp(LAST_TRY, MAX_LIMIT);
+            // Not past the deadline, since the probe may wait behind the late reply.
+            let limit = progress.waiting.deadline().since(clock::now()).min(MAX_LIMIT);
             Box::pin(protocol.probe(&request.key, limit)).await;
         }
     }
