@@ -61,7 +61,8 @@ impl Entrant {
     /// Starts the programs and warms them up.
     fn start(row: BenchRow, side: Side, stage: &Stage, extent: Extent) -> Result<Self, Trouble> {
         let count = match row {
-            BenchRow::HotKeyFar | BenchRow::HotKey | BenchRow::Sale => HOT_PROCESSES,
+            BenchRow::HotKeyFar | BenchRow::HotKey => HOT_PROCESSES,
+            _ if row.is_sale() => sale::callers(row).len(),
             BenchRow::Semaphore | BenchRow::ReadWrite => HOT_PROCESSES,
             // Its client is in this process.
             BenchRow::Readers => 0,
@@ -109,7 +110,9 @@ impl Entrant {
             BenchRow::Burst => self.burst(),
             BenchRow::HotKeyFar | BenchRow::HotKey => self.hot_key(row, stage, extent),
             BenchRow::Semaphore | BenchRow::ReadWrite => self.shares(row, stage, extent),
-            BenchRow::Sale => sale::measure(&mut self.programs, stage.only()?, extent.time),
+            BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
+                sale::measure(row, &mut self.programs, stage.only()?, extent.time)
+            }
             BenchRow::Readers => readers::measure(stage.only()?, extent),
             BenchRow::Leases => self.leases(stage, extent),
             BenchRow::Cluster => self.cluster(stage, extent),
