@@ -64,7 +64,8 @@ func (c *caller) accept(granted *grant) {
 	defer q.mu.Unlock()
 	q.overload.recordGrant()
 	q.dismiss(c)
-	if c.lock.isReader() {
+	// A reader that has not queued opens no turn. If it waited for followers too, the turn would hardly end.
+	if c.lock.isReader() && c.place.Ticket != "" {
 		granted.followers = q.admitFollowers()
 	} else {
 		q.admit(c.lock.share.peers(), nil)
