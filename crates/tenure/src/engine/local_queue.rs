@@ -108,9 +108,13 @@ type Rank = (i64, u64);
 pub(super) struct Member {
     rank: Rank,
     began: Timestamp,
-    /// Set while the caller has yet to take the place of its rank. Zero if it has not drawn.
-    head_start: Cell<Option<Duration>>,
+    /// Zero if it has not drawn.
+    head_start: Duration,
+    /// It has drawn or waited outside, and has yet to take the place of its rank.
+    needs_placement: Cell<bool>,
     is_inside: Cell<bool>,
+    /// It was admitted under overload.
+    was_chosen: Cell<bool>,
     last_try: RefCell<Option<Rc<Observation>>>,
     /// Wakes a caller outside. A caller inside ends its pause, or skips the next one.
     news: Notify,
@@ -196,18 +200,16 @@ impl LocalQueue {
     pub(super) fn add(&self, arrival: u64, began: Timestamp) -> Rc<Member> {
         let mut state = self.state.borrow_mut();
         let head_start = state.spread().map(|it| overload::head_start(it, random::jitter()));
-        let member = new_member(arrival, began, head_start);
+        let member = new_member(arrival, began, head_start.unwrap_or_default());
         state.outside.insert(member.rank, Rc::clone(&member));
         state.admit(0);
-        if !member.is_inside() {
-            member.head_start.set(Some(head_start.unwrap_or_default()));
-        }
+        member.needs_placement.set(head_start.is_some() || !member.is_inside());
         member
     }
 
     /// Adds a caller that has begun its attempts before the queue existed.
     pub(super) fn add_inside(&self, arrival: u64, began: Timestamp) -> Rc<Member> {
-        let member = new_member(arrival, began, None);
+        let member = new_member(arrival, began, Duration::ZERO);
         member.is_inside.set(true);
         self.state.borrow_mut().inside.insert(member.rank, Rc::clone(&member));
         member
@@ -242,14 +244,26 @@ impl LocalQueue {
         state.make_room(more);
     }
 
-    /// Sends a caller outside again, if it would only race better ones. It must have no entry.
-    pub(super) fn give_way(&self, member: &Rc<Member>) {
+    /// Sends a caller without an entry outside again, if it would only race better ones, or if an
+    /// overload has begun since it was admitted. Returns whether it did.
+    pub(super) fn give_way(&self, member: &Rc<Member>) -> bool {
         let mut state = self.state.borrow_mut();
-        if state.has_no_queue && !state.is_among(state.racers(), member.rank) {
-            state.inside.remove(&member.rank);
-            state.outside.insert(member.rank, Rc::clone(member));
-            member.is_inside.set(false);
+        let best = if state.has_no_queue {
+            state.racers()
+        } else if state.spread().is_some() && !member.was_chosen.get() {
+            BEST
+        } else {
+            return false;
+        };
+        if state.is_among(best, member.rank) {
+            return false;
         }
+        state.inside.remove(&member.rank);
+        state.outside.insert(member.rank, Rc::clone(member));
+        member.is_inside.set(false);
+        member.needs_placement.set(true);
+        state.make_room(0);
+        true
     }
 
     /// Whether the lock is overloaded, and this caller is one of the few that keep its queue filled.
@@ -260,9 +274,11 @@ impl LocalQueue {
 
     /// The place for a caller that has just been admitted.
     pub(super) fn take_placement(&self, member: &Member) -> Option<Placement> {
-        let head_start = member.head_start.take()?;
+        if !member.needs_placement.take() {
+            return None;
+        }
         // Earlier callers have got their tickets some time after their arrivals, and must stay ahead.
-        if head_start.is_zero()
+        if member.head_start.is_zero()
             && let Some(last) = &mut self.state.borrow_mut().last_join
             && member.began + last.lead <= last.answered
             && let Some(next) = Ticket::new(last.ticket.get() + 1)
@@ -270,18 +286,20 @@ impl LocalQueue {
             last.ticket = next;
             return Some(Placement::At(next));
         }
-        Some(Placement::HeadStart(head_start))
+        Some(Placement::HeadStart(member.head_start))
     }
 }
 
-fn new_member(arrival: u64, began: Timestamp, head_start: Option<Duration>) -> Rc<Member> {
+fn new_member(arrival: u64, began: Timestamp, head_start: Duration) -> Rc<Member> {
     let nanos = i64::try_from(began.as_nanos()).unwrap_or(i64::MAX);
-    let ahead = i64::try_from(head_start.unwrap_or_default().as_nanos()).unwrap_or(i64::MAX);
+    let ahead = i64::try_from(head_start.as_nanos()).unwrap_or(i64::MAX);
     Rc::new(Member {
         rank: (nanos - ahead, arrival),
         began,
-        head_start: Cell::new(head_start),
+        head_start,
+        needs_placement: Cell::new(false),
         is_inside: Cell::new(false),
+        was_chosen: Cell::new(false),
         last_try: RefCell::default(),
         news: Notify::new(),
     })
@@ -420,6 +438,7 @@ impl State {
         {
             self.on_last_try.remove(&rank);
             member.is_inside.set(true);
+            member.was_chosen.set(self.spread().is_some());
             member.news.notify_waiters();
             self.inside.insert(rank, member);
         }

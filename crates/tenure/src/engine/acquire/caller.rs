@@ -195,10 +195,8 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
         None
     }
 
-    fn give_way(&self) {
-        if let Some((queue, member)) = self.membership.get() {
-            queue.give_way(member);
-        }
+    fn give_way(&self) -> bool {
+        self.membership.get().is_some_and(|(queue, member)| queue.give_way(member))
     }
 
     fn handle_delay(&self, progress: &mut Progress<'_>) {
