@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tenure_system::{Hold, Program, new_key};
 
-use super::row::BenchRow;
+use super::row::{BenchRow, HOLD_MS};
 use super::sale;
 use crate::Trouble;
 
@@ -74,11 +74,5 @@ pub(super) fn order_to_share(row: BenchRow) -> Option<&'static str> {
     }
 }
 
-/// The processes among which contending workers are divided.
-pub(super) const HOT_PROCESSES: usize = 4;
-
 /// Longer than any worker waits for the lock after the time is over.
 const PATIENCE: Duration = Duration::from_secs(30);
-
-/// As long as a short transaction.
-pub(super) const HOLD_MS: u32 = 2;

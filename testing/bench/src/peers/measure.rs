@@ -7,10 +7,10 @@ use tenure_system::{End, Hold, Program, hand_over, longest_gap, new_key};
 use tenure_testkit::{Monitor, Rng, Server};
 
 use super::extent::Extent;
-use super::load::{HOT_PROCESSES, Load, order_to_share};
+use super::load::{Load, order_to_share};
 use super::readers;
 use super::record::RowRecord;
-use super::row::BenchRow;
+use super::row::{BenchRow, HOT_PROCESSES};
 use super::sale;
 use super::side::{Side, is_ours};
 use super::stage::{Stage, server_name};

@@ -302,3 +302,9 @@ const LOST: Measure = only_in_table("lost", Better::Low, Bilingual("leases lost"
 
 const CRASH: Measure =
     measure("after_ttl_ms", Better::Low, Bilingual("takeover delay, ms", "接管延迟，ms"));
+
+/// The processes among which contending workers are divided.
+pub(super) const HOT_PROCESSES: usize = 4;
+
+/// As long as a short transaction.
+pub(super) const HOLD_MS: u32 = 2;

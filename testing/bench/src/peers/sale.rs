@@ -5,8 +5,7 @@ use std::time::Duration;
 use tenure_system::{Program, new_key};
 use tenure_testkit::Server;
 
-use super::load::{HOLD_MS, HOT_PROCESSES};
-use super::row::BenchRow;
+use super::row::{BenchRow, HOLD_MS, HOT_PROCESSES};
 use crate::Trouble;
 use crate::process::scheduled_time;
 
