@@ -350,7 +350,15 @@ impl LocalQueue {
     }
 
     pub(super) fn record_miss(&self, waited: Duration) {
-        self.state.borrow_mut().misses.record_miss(waited);
+        let mut state = self.state.borrow_mut();
+        let is_in_crowd = state.callers() > CROWD;
+        state.misses.record_miss(waited, is_in_crowd);
+    }
+
+    /// Whether the last caller of an overloaded crowd has left.
+    pub(super) fn is_deserted(&self) -> bool {
+        let state = self.state.borrow();
+        state.callers() == 0 && state.spread().is_some()
     }
 
     pub(super) fn record_finished_hold(&self) {
@@ -413,8 +421,7 @@ impl State {
         let now = clock::now();
         match self.servers_spread {
             Some((spread, end)) if now < end => Some(spread),
-            _ if self.callers() > CROWD => self.misses.spread(now),
-            _ => None,
+            _ => self.misses.spread(now),
         }
     }
 
@@ -470,9 +477,9 @@ impl State {
     }
 }
 
-/// Under overload, so many callers are inside: one for the next grant, and one that keeps the server's
-/// queue filled meanwhile. Most others would leave it unserved.
-const BEST: usize = 2;
+/// Under overload, only the best caller is inside, since most others would leave unserved. The next one
+/// joins the server's queue while that one holds the lock.
+const BEST: usize = 1;
 
 /// So many more shares are admitted for each further grant in a row.
 const GROWTH: usize = 8;

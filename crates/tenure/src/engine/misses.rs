@@ -18,10 +18,12 @@ pub(super) struct RecentMisses {
     last_wait: Duration,
     /// Without another miss, the earlier ones say nothing about the time after this.
     until: Timestamp,
+    /// The same for the misses that happened in a crowd.
+    crowd_until: Timestamp,
 }
 
 impl RecentMisses {
-    pub(super) fn record_miss(&mut self, waited: Duration) {
+    pub(super) fn record_miss(&mut self, waited: Duration, is_in_crowd: bool) {
         let now = clock::now();
         if now > self.until {
             *self = Self::default();
@@ -33,6 +35,9 @@ impl RecentMisses {
         self.last_wait = waited.min(MAX_SPREAD);
         // Callers that came together give up together, one wait later.
         self.until = self.until.max(now + (2 * self.last_wait).min(MAX_SPREAD));
+        if is_in_crowd {
+            self.crowd_until = self.until;
+        }
     }
 
     pub(super) fn record_finished_hold(&mut self) {
@@ -43,8 +48,8 @@ impl RecentMisses {
         self.unreported.take().filter(|_| clock::now() <= self.until)
     }
 
-    /// The mean head start, if most callers miss.
+    /// The mean head start, if most callers of a crowd miss.
     pub(super) fn spread(&self, now: Timestamp) -> Option<Duration> {
-        (self.excess >= MISSES && now <= self.until).then_some(self.last_wait)
+        (self.excess >= MISSES && now < self.crowd_until).then_some(self.last_wait)
     }
 }

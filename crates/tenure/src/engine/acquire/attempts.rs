@@ -94,6 +94,10 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 if is_new && applicant.give_way() {
                     break 'attempt Decision::Retry(Retry::default());
                 }
+                // An overload that has begun meanwhile may make a last try needless.
+                if let Some(result) = applicant.pass_gate(&mut progress).await {
+                    return result;
+                }
             }
             let decision = acquisition.attempt(&mut progress).await;
             // An urgent attempt may have needed no request.

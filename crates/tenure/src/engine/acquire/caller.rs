@@ -237,8 +237,15 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
 
 impl<P: Acquiring> Drop for Caller<'_, P> {
     fn drop(&mut self) {
-        if let Some((queue, member)) = self.membership.get() {
-            queue.remove(member);
+        let Some((queue, member)) = self.membership.take() else { return };
+        queue.remove(&member);
+        if queue.is_deserted() {
+            let context = self.protocol.context();
+            let linger = context.timers.sleep_until(clock::now() + LINGER);
+            context.calls.spawn(async move {
+                linger.await;
+                drop(queue);
+            });
         }
     }
 }
@@ -261,3 +268,7 @@ async fn hand_over_locally(
 
 /// A single waiter's pauses grow to 250 ms, in which a crowd's lock would stay unused.
 const CROWD_POLL: Duration = Duration::from_millis(20);
+
+/// How long an empty queue remembers its overload. Callers that have given up together come back
+/// within this time.
+const LINGER: Duration = Duration::from_millis(500);
