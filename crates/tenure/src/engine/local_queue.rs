@@ -10,13 +10,14 @@
 use std::{
     cell::{Cell, OnceCell, RefCell},
     collections::BTreeMap,
+    future::poll_fn,
     rc::{Rc, Weak},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
 use foldhash::HashMap;
 use tenure_core::{Held, LockKey, Misses, Share, Ticket, Timestamp, overload};
-use tokio::sync::Notify;
 
 use super::{misses::RecentMisses, request::AcquireRequest};
 use crate::{clock, error::NoQuorum, platform::random};
@@ -116,8 +117,9 @@ pub(super) struct Member {
     /// It was admitted under overload.
     was_chosen: Cell<bool>,
     last_try: RefCell<Option<Rc<Observation>>>,
-    /// Wakes a caller outside. A caller inside ends its pause, or skips the next one.
-    news: Notify,
+    /// It should end its pause, or skip the next one.
+    is_hurried: Cell<bool>,
+    waker: RefCell<Option<Waker>>,
 }
 
 /// Where a caller joins the server's queue, if not where the server would put it.
@@ -175,16 +177,26 @@ impl Member {
     }
 
     /// Resolves once the caller is inside, or has the outcome of its last try.
-    pub(super) async fn admitted_or_answered(&self) {
-        while !self.is_inside() && self.last_try.borrow().is_none() {
-            self.news.notified().await;
-        }
+    pub(super) fn admitted_or_answered(&self) -> impl Future<Output = ()> {
+        poll_fn(|cx| self.ready_if(self.is_inside() || self.last_try.borrow().is_some(), cx))
     }
 
-    /// Resolves if the pause before the caller's next attempt should end.
-    pub(super) async fn hurried(&self) {
-        if self.is_inside() {
-            self.news.notified().await;
+    /// Ready if the pause before the caller's next attempt should end.
+    pub(super) fn poll_hurried(&self, cx: &Context<'_>) -> Poll<()> {
+        self.ready_if(!self.is_inside() || self.is_hurried.take(), cx)
+    }
+
+    fn ready_if(&self, is_ready: bool, cx: &Context<'_>) -> Poll<()> {
+        if is_ready {
+            return Poll::Ready(());
+        }
+        self.waker.replace(Some(cx.waker().clone()));
+        Poll::Pending
+    }
+
+    fn wake(&self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
         }
     }
 
@@ -301,7 +313,8 @@ fn new_member(arrival: u64, began: Timestamp, head_start: Duration) -> Rc<Member
         is_inside: Cell::new(false),
         was_chosen: Cell::new(false),
         last_try: RefCell::default(),
-        news: Notify::new(),
+        is_hurried: Cell::new(false),
+        waker: RefCell::default(),
     })
 }
 
@@ -446,7 +459,7 @@ impl State {
             self.on_last_try.remove(&rank);
             member.is_inside.set(true);
             member.was_chosen.set(self.spread().is_some());
-            member.news.notify_waiters();
+            member.wake();
             self.inside.insert(rank, member);
         }
     }
@@ -464,7 +477,7 @@ impl State {
     fn publish(&mut self, observation: Rc<Observation>) {
         while let Some((_, member)) = self.on_last_try.pop_first() {
             member.last_try.replace(Some(Rc::clone(&observation)));
-            member.news.notify_waiters();
+            member.wake();
         }
         self.latest = Some(observation);
     }
@@ -472,7 +485,8 @@ impl State {
     /// The last caller asks, since an earlier one may be the successor watch, which must ask later.
     fn try_now(&self) {
         if let Some((_, member)) = self.inside.last_key_value() {
-            member.news.notify_one();
+            member.is_hurried.set(true);
+            member.wake();
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Serves one call: it passes the gate of its local queue, and makes its own attempts.
 
-use std::{cell::OnceCell, future::pending, rc::Rc, sync::Arc, time::Duration};
+use std::{cell::OnceCell, future::poll_fn, rc::Rc, sync::Arc, task::Poll, time::Duration};
 
 use tenure_core::{Backoff, Held, Holder, Timestamp, TtlLeft, wire};
 
@@ -92,9 +92,8 @@ impl<'a, P: Acquiring> Caller<'a, P> {
     }
 
     /// Records the miss before the acquisition is dropped, so that its undo reports it.
-    async fn cancelled(&self, reply: &mut AcquireReply) {
-        reply.closed().await;
-        self.record_miss();
+    fn cancelled(&self, reply: &mut AcquireReply) -> impl Future<Output = ()> {
+        poll_fn(move |cx| reply.poll_closed(cx).map(|()| self.record_miss()))
     }
 
     fn record_miss(&self) {
@@ -184,7 +183,7 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
         let deadline = progress.waiting.deadline();
         self.protocol.context().timers.timeout_at(deadline, member.admitted_or_answered()).await;
         if clock::now() >= deadline
-            && let Some(answer) = self.answer_at(deadline).await
+            && let Some(answer) = Box::pin(self.answer_at(deadline)).await
         {
             self.record_miss();
             return Some(answer);
@@ -224,14 +223,21 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
         queue.latest()?.outcome.as_ref().ok().cloned()
     }
 
-    async fn hurried(&self) {
-        let Some((queue, member)) = self.membership.get() else { return pending().await };
-        let mut next_poll = Timestamp::MAX;
-        if queue.polls_for_crowd() {
+    /// Not `async`, since waiters must be small.
+    fn hurried(&self) -> impl Future<Output = ()> {
+        let mut next_poll = None;
+        if self.membership.get().is_some_and(|(queue, _)| queue.polls_for_crowd()) {
             let pause = Backoff::new(CROWD_POLL, CROWD_POLL).next_delay(random::jitter());
-            next_poll = clock::now() + pause;
+            let timers = &self.protocol.context().timers;
+            next_poll = Some(Box::pin(timers.sleep_until(clock::now() + pause)));
         }
-        self.protocol.context().timers.timeout_at(next_poll, member.hurried()).await;
+        poll_fn(move |cx| {
+            let Some((_, member)) = self.membership.get() else { return Poll::Pending };
+            if member.poll_hurried(cx).is_ready() {
+                return Poll::Ready(());
+            }
+            next_poll.as_mut().map_or(Poll::Pending, |sleep| sleep.as_mut().poll(cx))
+        })
     }
 }
 
