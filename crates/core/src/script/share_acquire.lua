@@ -68,8 +68,7 @@ local reply = acquire_share({
   retention = ARGV[4] - ARGV[3],
   entry = given(ARGV[5]),
   others = given(ARGV[7]),
-  ticket = string.match(ARGV[8] or '', '^%d+$'),
-  lead = string.match(ARGV[8] or '', '^%-(%d+)$'),
+  ticket = given(ARGV[8]),
   previous = given(ARGV[9]),
   suspect = given(ARGV[10]),
 })

@@ -52,11 +52,8 @@ impl Forms {
                 _ => "shared: several slots",
             }),
             Reply::Held(held) => self.held(held),
-            Reply::Queued { held, position, spread, .. } => {
+            Reply::Queued { held, position, .. } => {
                 self.held(held);
-                if spread.is_some() {
-                    self.add("queued: overloaded");
-                }
                 self.add(if *position == 0 { "queued: the first" } else { "queued: behind" });
             }
             Reply::Cancelled => self.add("cancelled"),
@@ -160,14 +157,6 @@ fn released(release: &Release, next: Next) -> &'static str {
 }
 
 pub(crate) const FREE_BATCH: &str = "a batch of free locks";
-
-/// The forms that the sequences with reports of misses must reach.
-pub(crate) const FORMS_OF_OVERLOAD: [&str; 4] = [
-    "queued: overloaded",
-    "released: handed over",
-    "not released: another's",
-    "inspected: waiters",
-];
 
 /// The forms that the sequences with shares must reach.
 pub(crate) const FORMS_OF_SHARES: [&str; 16] = [

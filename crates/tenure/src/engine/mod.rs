@@ -41,7 +41,6 @@ mod lease;
 mod limits;
 mod local_queue;
 mod marker_use;
-mod misses;
 pub(crate) mod ops;
 mod primary;
 mod protocol;

@@ -5,10 +5,8 @@ use std::time::Duration;
 use tenure_core::Wait;
 
 use super::{
-    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed,
-    run::{OnCancel, unless},
-    set_acquisition::acquire_all,
-    set_guard::LockSetGuard,
+    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed, run::unless,
+    set_acquisition::acquire_all, set_guard::LockSetGuard,
 };
 use crate::{
     engine::ONE_ATTEMPT,
@@ -139,12 +137,7 @@ impl LockSet {
         W: Future<Output = T>,
     {
         let guard = self.acquire().await.map_err(RunError::Acquire)?;
-        let on_cancel = OnCancel::new(|| {
-            guard.guards().for_each(|member| member.cell().record_cancelled_work());
-        });
-        let outcome = unless(work(guard.leases()), guard.lost()).await;
-        on_cancel.disarm();
-        match outcome {
+        match unless(work(guard.leases()), guard.lost()).await {
             Ok(output) => finish(output, guard.release().await),
             Err(loss) => Err(RunError::Lost { loss, output: None }),
         }

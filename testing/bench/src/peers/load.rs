@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use tenure_system::{Hold, Program, new_key};
 
-use super::row::{BenchRow, HOLD_MS};
-use super::sale;
+use super::row::BenchRow;
 use crate::Trouble;
 
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +28,7 @@ impl Load {
             BenchRow::Semaphore | BenchRow::ReadWrite => Self::at_one_lock(50),
             BenchRow::Burst => Self::at_one_lock(100),
             // Only for the warm-up, in which each process needs a worker.
-            _ if row.is_sale() => Self::with_own_locks(sale::callers(row).len()),
+            BenchRow::Sale => Self::with_own_locks(HOT_PROCESSES as usize),
             _ => Self::with_own_locks(1),
         }
     }
@@ -74,5 +73,11 @@ pub(super) fn order_to_share(row: BenchRow) -> Option<&'static str> {
     }
 }
 
+/// The processes among which contending workers are divided.
+pub(super) const HOT_PROCESSES: u32 = 4;
+
 /// Longer than any worker waits for the lock after the time is over.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// As long as a short transaction.
+pub(super) const HOLD_MS: u32 = 2;

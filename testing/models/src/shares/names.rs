@@ -55,8 +55,7 @@ impl ClientNames {
 impl Requests {
     fn new(token: Token, ttl: Ttl, entry: &Entry) -> Self {
         let policy = policy();
-        let place =
-            Place { entry: entry.clone(), ticket: None, lead: None, previous: None, suspect: None };
+        let place = Place { entry: entry.clone(), ticket: None, previous: None, suspect: None };
         let lease = RenewRequest { key: key(), token: token.clone(), ttl, retention: None };
         Self {
             acquire: Op::Acquire {
@@ -77,7 +76,6 @@ impl Requests {
                 leave_tombstone: true,
                 cool_down: None,
                 number: None,
-                misses: None,
             },
             token,
         }

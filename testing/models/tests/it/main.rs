@@ -12,7 +12,6 @@ mod guarded;
 mod heads;
 mod numbered_grants;
 mod numbers;
-mod order;
 mod periods;
 mod pooled;
 mod protocol;

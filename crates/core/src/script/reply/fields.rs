@@ -22,11 +22,7 @@ impl Fields {
                 let ticket = Ticket::new(self.whole()?)?;
                 let position = self.count()?;
                 let last_number = self.number_or_none()?;
-                let spread = match self.0.as_slice() {
-                    [Answer::Int(_), ..] => Some(Duration::from_millis(self.count()?)),
-                    _ => None,
-                };
-                Some(Reply::Queued { held, ticket, position, last_number, spread })
+                Some(Reply::Queued { held, ticket, position, last_number })
             }
             "more" => Some(Reply::More),
             form @ ("granted" | "shared") => self.granted(form, token),
@@ -387,7 +383,5 @@ fn whole(digits: &[u8]) -> Option<u64> {
 /// Parses a waiter's entry and ticket.
 fn waiter(pair: &[Answer]) -> Option<Waiter> {
     let [Answer::Bytes(member), Answer::Bytes(ticket)] = pair else { return None };
-    let drawn = ticket.strip_prefix(b"-");
-    let ticket = Ticket::new(whole(drawn.unwrap_or(ticket))?)?;
-    Some(Waiter::of_member(member, ticket, drawn.is_some()))
+    Some(Waiter::of_member(member, Ticket::new(whole(ticket)?)?))
 }

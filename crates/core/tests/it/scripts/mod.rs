@@ -144,7 +144,6 @@ fn release_under(number: Option<FencingToken>) -> Op {
         leave_tombstone,
         cool_down: None,
         number,
-        misses: None,
     }
 }
 

@@ -113,7 +113,6 @@ pub(super) fn release() -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down,
             number,
-            misses: None,
         })
 }
 
@@ -122,7 +121,6 @@ pub(super) fn place() -> impl Strategy<Value = Place> {
         |(entry, ticket, previous, suspect)| Place {
             entry,
             ticket: ticket.and_then(wire::ticket),
-            lead: None,
             previous,
             suspect,
         },

@@ -78,7 +78,6 @@ fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down: None,
             number: None,
-            misses: None,
         },
     )
 }

@@ -14,7 +14,6 @@ mod refusals;
 mod replies;
 mod rights;
 mod silence;
-mod stalls;
 mod testing;
 
 use std::{fmt::Debug, time::Duration};

@@ -23,7 +23,6 @@ mod queue_keys;
 mod queued_once;
 mod requests;
 mod sale;
-mod shapes;
 mod shards;
 mod unacknowledged;
 mod unlimited;

@@ -37,9 +37,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{
-    Channel, LockKey, MARKER_KEY, Op, Timestamp, topology::HostPort, topology::Slot,
-};
+use tenure_core::{Channel, LockKey, MARKER_KEY, Op, topology::HostPort, topology::Slot};
 use tokio::sync::Notify;
 
 use self::{
@@ -131,23 +129,24 @@ impl RedisNode {
         limit: Duration,
     ) -> PendingReply {
         let id = self.next_request_id.replace(self.next_request_id.get() + 1);
-        let began = clock::now();
-        let deadline = began + limit;
+        let deadline = clock::now() + limit;
+        // The waiter's next op must not share a connection with a lost one, so a single time-out
+        // ends the connection.
+        let max_in_a_row = if waiter.is_some() { 1 } else { MAX_TIME_OUTS };
         let destination = self.destination_of(&op);
-        let (request, receipt) = Request::new(op, id, waiter, began, limit);
+        let (request, receipt) = Request::new(op, id, waiter, deadline);
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
-        let mut timer = self.context.timers.sleep_until(deadline);
+        let mut limit = self.context.timers.sleep_until(deadline);
         Box::pin(poll_fn(move |cx| {
             let disconnected = || Err(NodeError::new(&name, NodeErrorKind::Disconnected));
             if let Poll::Ready(answer) = receipt.poll_answer(cx) {
-                let answer = answer.unwrap_or_else(disconnected);
-                return Poll::Ready(answer.map_err(|error| with_time(error, began, deadline)));
+                return Poll::Ready(answer.unwrap_or_else(disconnected));
             }
-            ready!(Pin::new(&mut timer).poll(cx));
+            ready!(Pin::new(&mut limit).poll(cx));
             let Some(node) = node.upgrade() else { return Poll::Ready(disconnected()) };
-            Poll::Ready(Err(node.time_out(&receipt, destination, limit)))
+            Poll::Ready(Err(node.time_out(&receipt, destination, max_in_a_row)))
         }))
     }
 
@@ -201,7 +200,12 @@ impl RedisNode {
     }
 
     /// Records that a request has got no answer, and returns its error.
-    fn time_out(&self, receipt: &Receipt, destination: Destination, limit: Duration) -> NodeError {
+    fn time_out(
+        &self,
+        receipt: &Receipt,
+        destination: Destination,
+        max_in_a_row: u32,
+    ) -> NodeError {
         let timed_out = || NodeError::new(&self.name, NodeErrorKind::TimedOut);
         self.refresh_topology();
         let Some(id) = receipt.sent_by() else {
@@ -211,7 +215,7 @@ impl RedisNode {
             };
         };
         let Some(link) = self.links.by_id(id) else { return timed_out().maybe_applied() };
-        link.command(LinkCommand::TimeOut(limit));
+        link.command(LinkCommand::TimeOut { max_in_a_row });
         link.server.error(NodeErrorKind::TimedOut).maybe_applied()
     }
 
@@ -365,14 +369,5 @@ struct NoLink;
 
 impl Link for NoLink {}
 
-/// Adds how long a request has waited, if its connection has timed out before its own deadline.
-fn with_time(error: NodeError, began: Timestamp, deadline: Timestamp) -> NodeError {
-    let now = clock::now();
-    let is_bare = std::error::Error::source(&error).is_none();
-    if error.kind() != NodeErrorKind::TimedOut || !is_bare || now >= deadline {
-        return error;
-    }
-    let waited_ms = u64::try_from(now.since(began).as_millis()).unwrap_or(u64::MAX);
-    let waited = Duration::from_millis(waited_ms);
-    error.with_source(format!("no answer within {waited:?}, when the connection timed out"))
-}
+/// A single time-out may be caused by a slow script. Two mean a dead connection or a hung server.
+const MAX_TIME_OUTS: u32 = 2;
