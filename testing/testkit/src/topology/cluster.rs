@@ -76,6 +76,13 @@ impl Cluster {
         self.wait_until_known("the replica is connected", &id_of(replica), |node| {
             node.is_connected
         });
+        // The replica refuses the order while its own link to the primary is missing.
+        eventually(LIMIT, "the replica reaches its primary", || {
+            let nodes = nodes_known_to(replica);
+            let Some(own) = nodes.iter().find(|node| node.has("myself")) else { return false };
+            let mut primaries = nodes.iter().filter(|node| node.id == own.primary);
+            primaries.any(|primary| primary.is_connected && !primary.has("fail"))
+        });
         self.promote(replica, &["CLUSTER", "FAILOVER"]);
     }
 
