@@ -50,6 +50,7 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 	const hold, span = 50 * time.Millisecond, 2 * time.Second
 	for _, holders := range []int{1, 6} {
 		onOneServer(t, func(w *world) {
+			w.useVirtualServerClock()
 			users := []user{w.user(), w.user()}
 			var holds [2]atomic.Int64
 			var inside, refusals atomic.Int64

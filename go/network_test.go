@@ -226,7 +226,7 @@ func (r *relay) forward(request frame) ([]byte, error) {
 	if reply := r.network.world.standIn(r.address, request.words); reply != nil {
 		return []byte(encode(reply)), nil
 	}
-	if _, err := r.server.Write(request.raw); err != nil {
+	if _, err := r.server.Write(r.network.world.serverClock.Load().rewrite(request)); err != nil {
 		return nil, err
 	}
 	if request.words[0] == "subscribe" {

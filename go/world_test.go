@@ -68,6 +68,8 @@ type world struct {
 	admin redis.UniversalClient
 	// suspended is how far the lease clock is ahead of Go's.
 	suspended atomic.Int64
+	// serverClock is nil while the scripts read the real clock.
+	serverClock atomic.Pointer[serverClock]
 
 	mu       sync.Mutex
 	networks []*network

@@ -1,0 +1,45 @@
+package tenure
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// serverClock gives the scripts the virtual time. By the real one, a slow host would reach the queue's
+// pause for other libraries within a short test. Keys still expire in real time.
+type serverClock struct {
+	// copies has the hash of a script's copy that takes the time from its last arguments.
+	copies map[string]string
+}
+
+// useVirtualServerClock must come before the first user.
+func (w *world) useVirtualServerClock() {
+	const prelude = "local virtual_micros = table.remove(ARGV)\nlocal virtual_time = {table.remove(ARGV), virtual_micros}\n"
+	clock := &serverClock{copies: map[string]string{}}
+	for _, s := range []*wire.Script{wire.AcquireScript, wire.AcquireBatchScript, wire.RenewScript, wire.ReleaseScript,
+		wire.ReleaseBatchScript, wire.ShareAcquireScript, wire.ShareRenewScript, wire.ShareReleaseScript} {
+		text := strings.ReplaceAll(s.Text, "redis.call('TIME')", "(virtual_time)")
+		w.check(!strings.Contains(text, "'TIME')"), "a script reads the clock in another way")
+		hash, err := w.admin.ScriptLoad(w.Context(), prelude+text).Result()
+		w.ok(err)
+		clock.copies[s.Hash] = hash
+	}
+	w.serverClock.Store(clock)
+}
+
+// rewrite returns what the server gets for a request.
+func (c *serverClock) rewrite(request frame) []byte {
+	if c == nil || request.words[0] != "evalsha" || c.copies[request.words[1]] == "" {
+		return request.raw
+	}
+	words := []any{"evalsha", c.copies[request.words[1]]}
+	for _, word := range request.words[2:] {
+		words = append(words, word)
+	}
+	micros := time.Now().UnixMicro()
+	words = append(words, strconv.FormatInt(micros/1e6, 10), strconv.FormatInt(micros%1e6, 10))
+	return []byte(encode(words))
+}
