@@ -123,7 +123,7 @@ class Several:
         return getattr(next(self._others[name]) if name in self._others else self._usual, name)
 
     def __bool__(self) -> bool:
-        return self._usual.__bool__()
+        return bool(self._usual.__bool__())
 
     def __enter__(self) -> Any:
         self._block = ExitStack()
