@@ -73,10 +73,13 @@ fn compile(release: &Release) -> Result<PathBuf, Trouble> {
     share_dependencies(&release.source())?;
     let mut build = cargo(&release.source());
     build.args(["build", "-p", "tenure-cli", "-p", FEATURES, "--bin", "tenure"]);
-    // These settings also give the results other file names than those of today's crates.
+    // These settings also give the results other file names than those of today's crates. Each
+    // release has its own number of units, or cargo would run the previous release's build scripts.
+    let units = format!("codegen-units={}", 16 + release.position());
     for package in ["tenure-core", "tenure", "tenure-cli"] {
-        for setting in ["opt-level=0", "debug=false", "debug-assertions=false", "incremental=false"]
-        {
+        let settings =
+            ["opt-level=0", "debug=false", "debug-assertions=false", "incremental=false"];
+        for setting in settings.into_iter().chain([units.as_str()]) {
             build.args(["--config", &format!("profile.dev.package.{package}.{setting}")]);
         }
     }

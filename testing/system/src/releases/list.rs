@@ -78,6 +78,11 @@ impl Release {
         position(self.commit) >= Some(position(commit).expect("the commit of a release"))
     }
 
+    /// The number of earlier releases.
+    pub(super) fn position(&self) -> usize {
+        RELEASES.iter().take_while(|release| release.commit != self.commit).count()
+    }
+
     pub(crate) fn is_latest(&self) -> bool {
         let [.., latest] = &RELEASES;
         self.commit == latest.commit
