@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::command::{CommandFailure, cargo, run as run_command};
+use crate::command::{CommandFailure, cargo, checking_cargo, run as run_command};
 use crate::cross::Targets;
 use crate::dependencies::{self, Coverage};
 use crate::install::InstallOptions;
@@ -61,8 +61,8 @@ const CHECKS: &[(&str, CiStep)] = &[
     ("windows", |args| cross::windows(InstallOptions::leading(args).0, Targets::Product)),
     ("macos", |args| cross::macos(InstallOptions::leading(args).0, Targets::Product)),
     ("doc", |_| {
-        let mut doc = cargo(&["doc", "--all-features", "--no-deps", "--document-private-items"]);
-        doc.args(["-p", "tenure-core", "-p", "tenure"]);
+        let mut doc = checking_cargo(&["doc", "--all-features", "--no-deps"]);
+        doc.args(["--document-private-items", "-p", "tenure-core", "-p", "tenure"]);
         complete(run_command(doc.env("RUSTDOCFLAGS", "-Dwarnings")))
     }),
     ("deny", |args| dependencies::deny(InstallOptions::leading(args).0)),
@@ -91,7 +91,7 @@ fn complete(outcome: Result<(), CommandFailure>) -> Result<Coverage, CommandFail
 }
 
 fn clippy(what: &[&str]) -> Result<(), CommandFailure> {
-    let mut command = cargo(&["clippy"]);
+    let mut command = checking_cargo(&["clippy"]);
     run_command(command.args(what).args(["--", "-D", "warnings", "-D", "clippy::unimplemented"]))
 }
 

@@ -43,6 +43,14 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
     command
 }
 
+/// The same for a command that only checks the code. Cargo locks its target directory, so checks
+/// have their own, and tests need not wait for them.
+pub(crate) fn checking_cargo(args: &[&str]) -> Command {
+    let mut command = cargo(args);
+    command.env("CARGO_TARGET_DIR", root().join("target/checks"));
+    command
+}
+
 /// Keeps the testkit's cryptography out of a build of tests that lacks the feature `tls`.
 pub(crate) fn without_tls(mut cargo: Command) -> Command {
     let mut flags = env::var_os("RUSTFLAGS").unwrap_or_default();

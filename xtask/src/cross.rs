@@ -3,7 +3,7 @@
 //! The feature `tls` is left out, since its cryptography compiles C for the target. Its code has
 //! no condition on the system.
 
-use crate::command::{CommandFailure, cargo, run, without_tls};
+use crate::command::{CommandFailure, checking_cargo, run, without_tls};
 use crate::dependencies::Coverage;
 use crate::install::{self, InstallOptions, wine::WINDOWS};
 
@@ -43,7 +43,8 @@ fn check(options: InstallOptions, target: &str, what: &[&str]) -> Result<Coverag
     if !install::rust_target(options, target)? {
         return Ok(Coverage::Without(format!("{target}: run `rustup target add {target}`")));
     }
-    let mut clippy = without_tls(cargo(&["clippy", "--no-default-features", "--target", target]));
+    let clippy = checking_cargo(&["clippy", "--no-default-features", "--target", target]);
+    let mut clippy = without_tls(clippy);
     // SQLite's bindings then expect a library of the system, and compile no C.
     clippy.env("LIBSQLITE3_SYS_USE_PKG_CONFIG", "1");
     run(clippy.args(what).args(["--", "-D", "warnings"]))?;

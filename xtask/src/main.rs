@@ -88,11 +88,12 @@ usage: cargo xtask TASK
                                  run all tests, and fail if one is skipped; ARGS are for
                                  `cargo test`
   test --remaining [--install]   the same without the scenarios, which `test` runs in full
-  test --no-run                  only compile the basic tests
+  test [--remaining] --no-run    only compile the basic tests, or the remaining ones
   test --portable [--install]    run the tests with the replacements for other Unix systems
   test --windows [--install] [-- ARGS]
                                  run the contract for Windows under Wine; ARGS are for the tests
   compat [--install] [FILTER]    check today's code against the releases
+  compat build                   only build the commands of the releases
   compat freeze COMMIT           write the program that uses the new public items of a release
   python [--install] [-- ARGS]   lint and type-check all Python, build the package's wheel, and
                                  test it as installed; ARGS are for pytest

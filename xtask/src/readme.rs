@@ -61,7 +61,10 @@ fn cargo_install(args: &[&str], prefix: &Path) -> Result<Command, CommandFailure
     let url = format!("file://{}", root().display());
     let args: Vec<_> = args.iter().map(|&arg| if arg == "URL" { &url } else { arg }).collect();
     let mut install = cargo(&args);
-    install.args(["--debug", UNOPTIMIZED, "--target-dir", "target", "--root"]).arg(prefix);
+    install.args(["--debug", UNOPTIMIZED, "--root"]).arg(prefix);
+    // The result must not replace `target/debug/tenure`, which a test may be using.
+    install.args(["--target-dir", "target/installing"]);
+    install.env("CARGO_BUILD_BUILD_DIR", root().join("target"));
     run(&mut install)?;
     let mut holder = Command::new(prefix.join("bin/tenure"));
     holder.args(["run", "--wait", "60s", "demo", "--", "sh", "-c", "echo \"$TENURE_TOKEN\"; cat"]);

@@ -47,8 +47,10 @@ fn all(args: &[String]) -> Result<(), CommandFailure> {
 }
 
 /// Runs all tests except [`COMPLETE_IN_BASIC`]. Cargo cannot exclude a target, so this names the
-/// others.
+/// others. With `--no-run`, it only prepares and compiles them.
 pub(crate) fn remaining(args: &[String]) -> Result<(), CommandFailure> {
+    let only_compiles = args.first().is_some_and(|first| first == "--no-run");
+    let args = if only_compiles { args.get(1..).unwrap_or_default() } else { args };
     let (options, rest) = InstallOptions::parse(args)?;
     let mut report = Report::new()?;
     report.phase("servers", || prepare_all(options))?;
@@ -59,6 +61,9 @@ pub(crate) fn remaining(args: &[String]) -> Result<(), CommandFailure> {
         command::run(of_workspace(&targets, &[]).arg("--no-run"))?;
         command::run(&mut cargo(&["build", "--workspace", "--all-features", "--examples"]))
     })?;
+    if only_compiles {
+        return Ok(());
+    }
     report.tests("tests", of_workspace(&targets, rest).env(SUITE, "all"))?;
     // `--doc` overrides the testkit's `doctest = false`.
     let docs = ["--doc", "--", "--skip", "testkit"];

@@ -116,9 +116,14 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
 }
 
 /// The target directory in which this program was built.
-pub(super) fn target_dir() -> PathBuf {
+fn target_dir() -> PathBuf {
     let program = env::current_exe().expect("the path of this program");
     program.ancestors().nth(2).expect("a target directory").to_owned()
+}
+
+/// The target directory of `cargo xtask check`.
+pub(super) fn checks_dir() -> PathBuf {
+    target_dir().join("checks")
 }
 
 /// The cargo that runs this program.

@@ -34,7 +34,7 @@ use crate::{Trouble, cases};
 /// A check spends about half of its time waiting for servers and commands.
 const CHECKS_PER_PROCESSOR: usize = 2;
 
-/// Reads `[FILTER | freeze COMMIT]`. Returns whether all checks passed.
+/// Reads `[FILTER | build | freeze COMMIT]`. Returns whether all checks passed.
 ///
 /// # Errors
 /// For other arguments, and if a build fails.
@@ -44,9 +44,15 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             freeze::run(Release::named(commit)?)?;
             Ok(true)
         }
+        [verb] if verb == "build" => {
+            for release in &RELEASES {
+                command(release.commit)?;
+            }
+            Ok(true)
+        }
         [] => check(""),
         [filter] if filter != "freeze" => check(filter),
-        _ => Err("usage: cargo xtask compat [--install] [FILTER | freeze COMMIT]".into()),
+        _ => Err("usage: cargo xtask compat [--install] [FILTER | build | freeze COMMIT]".into()),
     }
 }
 

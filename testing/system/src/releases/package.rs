@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::releases::build::{FEATURES, cargo, output, share_dependencies, target_dir};
+use crate::releases::build::{FEATURES, cargo, checks_dir, output, share_dependencies};
 use crate::releases::list::{Release, work_dir};
 
 /// The frozen programs of releases, their examples and the programs in their documents.
@@ -40,10 +40,10 @@ impl Package {
         Self { dir }
     }
 
-    /// A cargo command for the package. The workspace's target directory has most dependencies.
+    /// A cargo command for the package. `cargo xtask check` has checked most dependencies.
     pub(crate) fn cargo(&self, verb: &str) -> Command {
         let mut command = cargo(&self.dir);
-        command.args([verb, "--quiet", "--target-dir"]).arg(target_dir());
+        command.args([verb, "--quiet", "--target-dir"]).arg(checks_dir());
         command
     }
 

@@ -13,7 +13,7 @@ use std::{fs, slice};
 
 use serde_json::Value;
 
-use crate::releases::build::{self, output, target_dir};
+use crate::releases::build::{self, checks_dir, output};
 use crate::releases::list::{RELEASES, Release};
 use crate::releases::package::Package;
 
@@ -68,7 +68,7 @@ fn documented(release: &Release) -> Result<[Value; 2], String> {
     let mut doc = package.cargo("doc");
     output(doc.args(["--no-deps", "-p", "tenure", "-p", "tenure-core"]).env("RUSTDOC", rustdoc))?;
     let read = |name: &str| {
-        let path = target_dir().join("doc").join(name);
+        let path = checks_dir().join("doc").join(name);
         let text = fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let json: Value = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
         let version = &json["format_version"];
