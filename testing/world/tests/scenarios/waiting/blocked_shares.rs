@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use tenure::{Lock, LockGuard};
+use tenure_testkit::scale;
 use tenure_world::{Client, Setup, Task, World};
 
 use super::line::{AT_ONCE, GRANT_TTL};
@@ -120,7 +121,8 @@ fn a_head_that_runs_is_never_passed() {
         let beside = wait_for(world, &bob, head.small(&bob));
         let behind = wait_for(world, &carol, head.small(&carol));
 
-        world.throughout(secs(100), "they wait", || !beside.is_finished() && !behind.is_finished());
+        let span = secs(scale(25, 100) as u64);
+        world.throughout(span, "they wait", || !beside.is_finished() && !behind.is_finished());
         world.finish(held.release()).unwrap();
 
         world.within(ms(50), "the head has the lock", || large.is_finished());
