@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the tests that anybody can run, in a few minutes and with one server.
+//! `cargo xtask test`: the tests that anybody can run, in about ten minutes and with one server.
 
 use std::path::Path;
 use std::process::Command;
