@@ -233,6 +233,11 @@ impl Builder {
         if self.durable {
             set("--appendfsync", "always".into());
         }
+        if self.clock.is_some() {
+            // The allocator's thread sleeps until a time of the wall clock. If that clock is behind
+            // the kernel's, each sleep ends at once, and the thread takes a whole processor.
+            set("--jemalloc-bg-thread", "no".into());
+        }
         if matches!(self.mode, Mode::WholeCluster | Mode::ClusterNode) {
             set("--cluster-enabled", "yes".into());
             // By default the bus has the server's port plus 10 000, which may not exist.

@@ -1,5 +1,6 @@
 //! The wall clock of a server.
 
+use std::fs;
 use std::time::Duration;
 
 use tenure_testkit::{Clock, Server, ServerKind};
@@ -37,6 +38,20 @@ fn a_frozen_clock_is_exact_on_every_kind() {
         clock.step_ms(-1_000_000);
         assert!(time_us(&server) <= clock.now_us(), "{kind}: stepped back while it runs");
         assert!(time_us(&server) < 1_234_567_890_123_456 - 900_000_000, "{kind}");
+    }
+}
+
+/// That thread would never sleep while the clock is frozen.
+#[test]
+fn a_server_with_a_clock_has_no_thread_of_the_allocator() {
+    for kind in ServerKind::ALL {
+        let server = Server::builder(kind).shim().start();
+
+        let threads = fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap();
+        let name = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("comm")).unwrap();
+        let names: Vec<_> = threads.flatten().map(name).collect();
+
+        assert!(!names.iter().any(|name| name.starts_with("jemalloc")), "{kind}: {names:?}");
     }
 }
 
