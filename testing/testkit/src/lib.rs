@@ -73,6 +73,8 @@ mod raw;
 mod refusing_proxy;
 #[cfg(unix)]
 mod region;
+#[cfg(unix)]
+mod relay;
 #[cfg(windows)]
 mod remote;
 #[cfg_attr(windows, expect(dead_code, reason = "only fakes and proxies read commands"))]
@@ -142,6 +144,8 @@ pub use raw::Raw;
 pub use refusing_proxy::{Refusal, RefusingProxy};
 #[cfg(unix)]
 pub use region::Region;
+#[cfg(unix)]
+pub use relay::{Relay, Relayed};
 #[cfg(windows)]
 pub use remote::Server;
 pub use restriction::Restriction;

@@ -54,6 +54,24 @@ pub(crate) fn read_command(from: &mut impl BufRead) -> io::Result<Option<Vec<Vec
     Ok(Some(args))
 }
 
+/// Passes the complete frames of each read to `take`, until the stream ends.
+pub(crate) fn read_frames(
+    mut from: impl Read,
+    mut take: impl FnMut(Vec<Vec<u8>>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut input = Vec::new();
+    let mut chunk = vec![0; 16 * 1_024];
+    while let length @ 1.. = from.read(&mut chunk)? {
+        input.extend(chunk.split_at(length).0);
+        let mut frames = Vec::new();
+        while let Some(length) = frame_len(&input) {
+            frames.push(input.drain(..length).collect());
+        }
+        take(frames)?;
+    }
+    Ok(())
+}
+
 /// The length of the first complete frame in `bytes`, in RESP2 or RESP3; `None` if it is
 /// incomplete.
 pub(crate) fn frame_len(bytes: &[u8]) -> Option<usize> {

@@ -1,25 +1,22 @@
 //! Counts the TLS sessions that clients resume.
 
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{HandshakeKind, ServerConfig, ServerConnection, crypto::aws_lc_rs};
 
-use crate::{Certificate, Server, ServerEndpoint, SocketStream};
+use crate::{Certificate, Relay, Relayed, Server, SocketStream};
 
 /// Accepts TLS connections on a port of 127.0.0.1 and forwards them to a server, like stunnel. It
 /// counts resumed sessions, which servers do not report.
-///
-/// It runs until the test process ends.
 #[derive(Debug)]
 pub struct TlsProxy {
-    port: u16,
+    relay: Relay,
     resumed: Arc<AtomicUsize>,
 }
 
@@ -27,22 +24,13 @@ impl TlsProxy {
     /// Starts a proxy for a server, with this certificate.
     #[must_use]
     pub fn to(server: &Server, certificate: &Certificate) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("find a free port");
-        let port = listener.local_addr().expect("the address of a listener").port();
         let config = Arc::new(config(certificate));
-        let server = server.address().clone();
         let resumed = Arc::<AtomicUsize>::default();
         let counter = Arc::clone(&resumed);
-        thread::spawn(move || {
-            for client in listener.incoming().flatten() {
-                let config = Arc::clone(&config);
-                let server = server.clone();
-                let counter = Arc::clone(&counter);
-                // An error ends the connection, so the client sees it.
-                thread::spawn(move || drop(serve(&client, &server, config, &counter)));
-            }
+        let relay = Relay::to(server.address(), move |connection| {
+            serve(connection, Arc::clone(&config), &counter)
         });
-        Self { port, resumed }
+        Self { relay, resumed }
     }
 
     /// The number of connections that resumed the session of an earlier one.
@@ -54,7 +42,7 @@ impl TlsProxy {
     /// Its port on 127.0.0.1.
     #[must_use]
     pub fn port(&self) -> u16 {
-        self.port
+        self.relay.port()
     }
 }
 
@@ -71,13 +59,8 @@ fn config(certificate: &Certificate) -> ServerConfig {
 }
 
 /// Forwards bytes both ways until one side closes the connection.
-fn serve(
-    client: &TcpStream,
-    server: &ServerEndpoint,
-    config: Arc<ServerConfig>,
-    resumed: &AtomicUsize,
-) -> io::Result<()> {
-    client.set_nodelay(true)?;
+fn serve(connection: &Relayed, config: Arc<ServerConfig>, resumed: &AtomicUsize) -> io::Result<()> {
+    let client = &connection.client;
     let mut tls = ServerConnection::new(config).map_err(io::Error::other)?;
     while tls.is_handshaking() {
         tls.complete_io(&mut { client })?;
@@ -86,10 +69,7 @@ fn serve(
         resumed.fetch_add(1, Ordering::Relaxed);
     }
     client.set_nonblocking(true)?;
-    let server = server.connect()?;
-    let moved = pump(client, &server, tls);
-    server.shutdown(Shutdown::Both)?;
-    moved
+    pump(client, &connection.server, tls)
 }
 
 fn pump(

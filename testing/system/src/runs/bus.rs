@@ -1,17 +1,15 @@
 //! Relays the bus of a cluster, so that a node can be cut off from the others but not from clients.
 
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 
-use tenure_testkit::Server;
+use tenure_testkit::{Relay, Relayed, Server, ServerEndpoint};
 
-/// A relay before the bus port of each node. Its threads end with the process.
+/// A relay before the bus port of each node.
 #[derive(Debug)]
 pub(super) struct Bus {
-    /// The id of each node, and the port of its relay.
-    relays: Vec<(String, u16)>,
+    /// The id of each node, and its relay.
+    relays: Vec<(String, Relay)>,
     links: Arc<Mutex<Links>>,
 }
 
@@ -20,8 +18,8 @@ pub(super) struct Bus {
 struct Links {
     /// The id of the node that is cut off.
     isolated: Option<String>,
-    /// The ids at both ends of each connection, and one of its sockets.
-    open: Vec<([String; 2], Arc<TcpStream>)>,
+    /// The ids at both ends of each connection.
+    open: Vec<([String; 2], Arc<Relayed>)>,
 }
 
 impl Bus {
@@ -29,14 +27,13 @@ impl Bus {
     pub(super) fn between(nodes: &[Server]) -> Self {
         let mut bus = Self { relays: Vec::new(), links: Arc::default() };
         for node in nodes {
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-            bus.relays.push((id_of(node), listener.local_addr().expect("its address").port()));
             let setting = node.cmd(&["CONFIG", "GET", "cluster-port"]);
             let port = setting.array().last().and_then(|port| u16::try_from(port.int()).ok());
             let port = port.expect("the port of the bus");
             let receiver = id_of(node);
             let links = Arc::clone(&bus.links);
-            thread::spawn(move || accept(&listener, &receiver, port, &links));
+            let carry = move |link: &Arc<Relayed>| carry(link, &receiver, &links);
+            bus.relays.push((id_of(node), Relay::to(&ServerEndpoint::Tcp(port), carry)));
             bus.announce(node);
         }
         bus
@@ -52,8 +49,8 @@ impl Bus {
     pub(super) fn isolate(&self, node: &Server) {
         let id = id_of(node);
         let mut links = lock(&self.links);
-        for (_, socket) in links.open.iter().filter(|(ends, _)| ends.contains(&id)) {
-            drop(socket.shutdown(Shutdown::Both));
+        for (_, link) in links.open.iter().filter(|(ends, _)| ends.contains(&id)) {
+            link.close();
         }
         links.isolated = Some(id);
     }
@@ -64,56 +61,25 @@ impl Bus {
     }
 
     fn relay_of(&self, id: &str) -> u16 {
-        self.relays.iter().find(|(own, _)| own == id).expect("a node of the cluster").1
+        self.relays.iter().find(|(own, _)| own == id).expect("a node of the cluster").1.port()
     }
 }
 
-fn accept(listener: &TcpListener, receiver: &str, port: u16, links: &Arc<Mutex<Links>>) {
-    for socket in listener.incoming().flatten() {
-        let receiver = receiver.to_owned();
-        let links = Arc::clone(links);
-        thread::spawn(move || {
-            let socket = Arc::new(socket);
-            // An error only ends this link, and its node connects again.
-            drop(relay(&socket, receiver, port, &links));
-            lock(&links).open.retain(|(_, open)| !Arc::ptr_eq(open, &socket));
-        });
-    }
-}
-
-fn relay(
-    from: &Arc<TcpStream>,
-    receiver: String,
-    port: u16,
-    links: &Mutex<Links>,
-) -> io::Result<()> {
+fn carry(link: &Arc<Relayed>, receiver: &str, links: &Mutex<Links>) -> io::Result<()> {
     let mut header = [0; SENDER_END];
-    from.as_ref().read_exact(&mut header)?;
+    (&link.client).read_exact(&mut header)?;
     let sender = String::from_utf8_lossy(header.split_at(SENDER_BEGIN).1).into_owned();
-    let ends = [sender, receiver];
-    let mut links = lock(links);
-    if links.isolated.as_ref().is_some_and(|isolated| ends.contains(isolated)) {
+    let ends = [sender, receiver.to_owned()];
+    let mut known = lock(links);
+    if known.isolated.as_ref().is_some_and(|isolated| ends.contains(isolated)) {
         return Ok(());
     }
-    links.open.push((ends, Arc::clone(from)));
-    drop(links);
+    known.open.push((ends, Arc::clone(link)));
+    drop(known);
 
-    let to = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    from.set_nodelay(true)?;
-    to.set_nodelay(true)?;
-    (&to).write_all(&header)?;
-    thread::scope(|scope| {
-        scope.spawn(|| forward(&to, from));
-        forward(from, &to);
-    });
-    Ok(())
-}
-
-/// Copies until either side ends, and then ends the other direction, too.
-fn forward(mut from: &TcpStream, mut to: &TcpStream) {
-    drop(io::copy(&mut from, &mut to));
-    drop(from.shutdown(Shutdown::Both));
-    drop(to.shutdown(Shutdown::Both));
+    let outcome = (&link.server).write_all(&header).and_then(|()| link.forward(|_| true, |_| true));
+    lock(links).open.retain(|(_, open)| !Arc::ptr_eq(open, link));
+    outcome
 }
 
 fn id_of(node: &Server) -> String {

@@ -4,16 +4,13 @@ mod pump;
 mod rules;
 mod state;
 
-use std::io::{self, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::io::Write;
 use std::sync::{Arc, PoisonError};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
-
-use rustix::net::{Shutdown, listen, shutdown};
 
 use self::rules::{Dropping, Rules};
 use self::state::{Link, ProxyShared};
+use crate::relay::Acceptor;
 use crate::{Raw, Server, ServerEndpoint};
 
 /// A TCP proxy on 127.0.0.1 for one server.
@@ -24,10 +21,8 @@ use crate::{Raw, Server, ServerEndpoint};
 /// [`heal`]: Self::heal
 #[derive(Debug)]
 pub struct Proxy {
-    port: u16,
-    listener: Arc<TcpListener>,
+    acceptor: Acceptor,
     shared: Arc<ProxyShared>,
-    acceptor: Option<JoinHandle<()>>,
 }
 
 impl Proxy {
@@ -40,15 +35,10 @@ impl Proxy {
     /// Creates a proxy for any address.
     #[must_use]
     pub fn to_address(target: &ServerEndpoint) -> Self {
-        let (port, listener) = bind();
-        let listener = Arc::new(listener);
         let shared = Arc::new(ProxyShared::new(target.clone()));
-        let acceptor = {
-            let listener = Arc::clone(&listener);
-            let shared = Arc::clone(&shared);
-            thread::spawn(move || pump::accept(&listener, &shared))
-        };
-        Self { port, listener, shared, acceptor: Some(acceptor) }
+        let for_thread = Arc::clone(&shared);
+        let acceptor = Acceptor::start(move |client| pump::open(client.into(), &for_thread));
+        Self { acceptor, shared }
     }
 
     /// Sends new connections to another server, as a load balancer does. Open ones stay.
@@ -94,11 +84,7 @@ impl Proxy {
 
     /// Refuses new connections, and keeps existing ones. The port stays reserved.
     pub fn refuse(&self) {
-        self.change(|rules| {
-            rules.refuse = true;
-            // A socket that stops listening stays bound.
-            shutdown(&*self.listener, Shutdown::Read).expect("stop listening");
-        });
+        self.acceptor.refuse();
     }
 
     /// Forwards requests, and drops all replies.
@@ -152,13 +138,8 @@ impl Proxy {
     /// Ends all faults. Delayed data is delivered at once. Connections that have lost data in a
     /// black hole are cut.
     pub fn heal(&self) {
-        let mut state = self.shared.lock();
-        let before = std::mem::take(&mut state.rules);
-        // Under the lock, since another thread may call `refuse`.
-        if before.refuse {
-            listen(&*self.listener, BACKLOG).expect("listen again at a port that is ours");
-        }
-        drop(state);
+        let before = std::mem::take(&mut self.shared.lock().rules);
+        self.acceptor.resume();
         self.shared.forget_kept();
         if before.black_hole || before.silenced > 0 {
             self.cut();
@@ -169,13 +150,13 @@ impl Proxy {
     /// The port on 127.0.0.1.
     #[must_use]
     pub fn port(&self) -> u16 {
-        self.port
+        self.acceptor.port()
     }
 
     /// Where the proxy listens.
     #[must_use]
     pub fn address(&self) -> ServerEndpoint {
-        ServerEndpoint::Tcp(self.port)
+        ServerEndpoint::Tcp(self.port())
     }
 
     /// The URL for clients, without a password.
@@ -217,38 +198,8 @@ impl Proxy {
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.shared.lock().closed = true;
-        // Wakes up the accepting thread. Fails if the proxy refuses connections, since the thread
-        // then waits for a change.
-        shutdown(&*self.listener, Shutdown::Read).ok();
-        self.shared.changed.notify_all();
-        if let Some(acceptor) = self.acceptor.take() {
-            // A panic in the thread is a bug in the proxy, which the test has noticed as refused
-            // connections.
-            drop(acceptor.join());
-        }
+        self.acceptor.close();
         self.cut();
         self.shared.forget_kept();
     }
 }
-
-/// Binds a port by its number. Only then does the kernel keep it bound while we do not listen, and
-/// give it to no process that asks for any free port.
-fn bind() -> (u16, TcpListener) {
-    for _ in 0..PORTS_TO_TRY {
-        let any = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("find a free port");
-        let port = any.local_addr().expect("the address of a listener").port();
-        drop(any);
-        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            Ok(listener) => return (port, listener),
-            Err(e) if e.kind() == io::ErrorKind::AddrInUse => {}
-            Err(e) => panic!("cannot listen at port {port}: {e}"),
-        }
-    }
-    panic!("{PORTS_TO_TRY} free ports in a row were taken at once");
-}
-
-/// Another process takes the port about once in a thousand times, but never five times in a row.
-const PORTS_TO_TRY: usize = 5;
-/// The same backlog as in the standard library.
-const BACKLOG: i32 = 128;

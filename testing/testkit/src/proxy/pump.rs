@@ -1,34 +1,17 @@
-//! The threads of a proxy: one accepts, and each connection has two for reading and two for
-//! writing.
+//! The threads of a proxy: each connection has two for reading and two for writing.
 
 use std::io::{self, Read, Write};
-use std::net::TcpListener;
 use std::sync::{Arc, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use super::rules::{Chunk, Direction};
-use super::state::{Link, ProxyShared, ProxyState, reset};
+use super::state::{Link, ProxyShared, reset};
+use crate::relay::LARGEST_WRITE;
 use crate::{SocketStream, resp};
 
-/// Accepts connections until the proxy is closed.
-pub(super) fn accept(listener: &TcpListener, shared: &Arc<ProxyShared>) {
-    loop {
-        let refusing = |state: &mut ProxyState| state.rules.refuse && !state.closed;
-        let waited = shared.changed.wait_while(shared.lock(), refusing);
-        if waited.unwrap_or_else(PoisonError::into_inner).closed {
-            return;
-        }
-        // Fails if the proxy has stopped listening. The state then says when to continue.
-        if let Ok((client, _)) = listener.accept() {
-            // Otherwise the kernel would delay small replies.
-            drop(client.set_nodelay(true));
-            open(SocketStream::from(client), shared);
-        }
-    }
-}
-
-fn open(client: SocketStream, shared: &Arc<ProxyShared>) {
+/// Connects a new client to the server, and starts their threads.
+pub(super) fn open(client: SocketStream, shared: &Arc<ProxyShared>) {
     let (id, black_hole) = {
         let mut state = shared.lock();
         state.accepted += 1;
@@ -149,10 +132,6 @@ fn write_all(
     }
     Ok(())
 }
-
-/// Large enough for each write of a client to stay one chunk. The largest writes are scripts in
-/// full.
-const LARGEST_WRITE: usize = 64 * 1024;
 
 /// The longest time that a cut waits for a thread that writes to a client which does not read.
 const LOOK_UP: Duration = Duration::from_millis(50);

@@ -12,7 +12,6 @@ pub(super) struct Rules {
     pub(super) silenced: u64,
     /// Connections with numbers up to this one are reset at their next request.
     pub(super) forgotten: u64,
-    pub(super) refuse: bool,
     pub(super) dropping: Dropping,
 }
 

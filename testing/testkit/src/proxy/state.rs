@@ -26,7 +26,6 @@ pub(super) struct ProxyState {
     /// The server sides of half-open connections, with the data that was on its way there.
     pub(super) kept: Vec<(Arc<SocketStream>, Vec<u8>)>,
     pub(super) accepted: u64,
-    pub(super) closed: bool,
 }
 
 /// A client's connection, and the matching one to the server.

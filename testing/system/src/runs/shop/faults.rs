@@ -5,9 +5,9 @@ use std::thread::sleep;
 use tenure_testkit::ServerKind;
 
 use super::books::{SALES, STOCK};
-use super::relay::Relay;
 use super::seller::Checkpoint::{self, Reading, Writing};
 use super::seller::{Seller, TTL};
+use super::tap::Tap;
 use super::{Setting, Shop};
 use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
 use crate::runs::run::wait_until;
@@ -20,11 +20,11 @@ pub(super) fn disturb_sellers(shop: &Shop<'_>) {
         for at in [Reading, Writing] {
             stop(shop, seller, at);
         }
-        let Some(relay) = &seller.relay else { continue };
+        let Some(tap) = &seller.tap else { continue };
         for at in [Reading, Writing] {
-            stop_with_a_late_request(shop, seller, relay, at);
+            stop_with_a_late_request(shop, seller, tap, at);
         }
-        lose_reply(shop, seller, relay);
+        lose_reply(shop, seller, tap);
     }
 }
 
@@ -57,12 +57,12 @@ fn stop(shop: &Shop<'_>, seller: &Seller, at: Checkpoint) {
 
 /// The same with a request under way. The client has found its lease valid, so only the server can
 /// refuse.
-fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, relay: &Relay, at: Checkpoint) {
+fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, tap: &Tap, at: Checkpoint) {
     seller.catch(at);
-    relay.withhold_request(|| seller.let_go());
+    tap.withhold_request(|| seller.let_go());
     seller.process.pause();
     wait_for_successors(shop, seller, at);
-    relay.deliver();
+    tap.deliver();
     seller.process.resume();
     seller.wait_for_a_sale();
 }
@@ -81,10 +81,10 @@ fn wait_for_successors(shop: &Shop<'_>, stopped: &Seller, at: Checkpoint) {
 }
 
 /// The sale is stored, but its seller does not hear of that. A Redis client may send it again.
-fn lose_reply(shop: &Shop<'_>, seller: &Seller, relay: &Relay) {
+fn lose_reply(shop: &Shop<'_>, seller: &Seller, tap: &Tap) {
     let word = if matches!(shop.case.setting, Setting::Sql(_)) { "COMMIT" } else { SALES };
     seller.catch(Writing);
-    relay.lose_reply(word, || seller.let_go());
+    tap.lose_reply(word, || seller.let_go());
     seller.wait_for_a_sale();
 }
 

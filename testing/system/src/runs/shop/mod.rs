@@ -3,8 +3,8 @@
 
 mod books;
 mod faults;
-mod relay;
 mod seller;
+mod tap;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -13,8 +13,8 @@ use tenure_testkit::ServerKind::{self, Redis70, Redis88, Valkey91};
 use tenure_testkit::{SqlKind, SqlServer};
 
 use self::books::{Audit, Books};
-use self::relay::Relay;
 use self::seller::{Language, Seller};
+use self::tap::Tap;
 use super::Load;
 use super::failures::Failures;
 use super::stage::{Site, Stage, port_of};
@@ -203,11 +203,11 @@ impl<'a> Shop<'a> {
             Books::Redis(servers) => (servers.url(), port_of(servers.primary_of(TAG))),
         };
         let hire = |language| {
-            // Clusters and sentinels announce their own addresses, so no relay fits before them.
-            let relay = (case.setting.stage() == Stage::Server).then(|| Relay::to(port));
-            let ours = relay.as_ref().map_or(port, Relay::port);
+            // Clusters and sentinels announce their own addresses, so no tap fits before them.
+            let tap = (case.setting.stage() == Stage::Server).then(|| Tap::to(port));
+            let ours = tap.as_ref().map_or(port, Tap::port);
             let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
-            Seller::hire(language, [&locks, &data, case.mode()], relay)
+            Seller::hire(language, [&locks, &data, case.mode()], tap)
         };
         let sellers = case.languages().into_iter().map(hire).collect();
         let shop = Self { case, site, sellers, books };

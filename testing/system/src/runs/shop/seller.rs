@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use tenure_testkit::{Process, workspace_dir};
 
-use super::relay::Relay;
+use super::tap::Tap;
 use crate::runs::run::{millis, secs, wait_until};
 use crate::toolchains::{
     build_go_seller, build_sqlx_seller, ensure_node_package, go_seller, node_program, sqlx_seller,
@@ -89,7 +89,7 @@ pub(super) struct Seller {
     language: Language,
     pub(super) process: Process,
     /// Before the server of the data. The lock's connections do not pass it.
-    pub(super) relay: Option<Relay>,
+    pub(super) tap: Option<Tap>,
     socket: Arc<UnixStream>,
     state: Arc<Mutex<State>>,
     listener: JoinHandle<()>,
@@ -108,7 +108,7 @@ struct State {
 
 impl Seller {
     /// Starts a seller with the addresses of the lock and the data, and its mode.
-    pub(super) fn hire(language: Language, arguments: [&str; 3], relay: Option<Relay>) -> Self {
+    pub(super) fn hire(language: Language, arguments: [&str; 3], tap: Option<Tap>) -> Self {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let theirs = OwnedFd::from(theirs);
         let mut command = language.command();
@@ -122,7 +122,7 @@ impl Seller {
             let state = Arc::clone(&state);
             thread::spawn(move || listen(&socket, &state))
         };
-        Self { language, process, relay, socket, state, listener }
+        Self { language, process, tap, socket, state, listener }
     }
 
     /// Returns when the seller waits at this checkpoint, where it stays until [`Seller::let_go`].

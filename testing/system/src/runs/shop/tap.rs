@@ -1,19 +1,16 @@
-//! Carries a seller's connections to its data, in any protocol, and disturbs a single request.
-//!
-//! The testkit's proxy cannot do that: it forwards only replies in RESP.
+//! Disturbs a single request of a seller to its data, in any protocol.
 
-use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
+
+use tenure_testkit::{Relay, Relayed, ServerEndpoint};
 
 use crate::runs::run::wait_until;
 
-/// Its accepting thread ends with the process.
-pub(super) struct Relay {
-    port: u16,
+pub(super) struct Tap {
+    relay: Relay,
     order: Arc<Mutex<Order>>,
 }
 
@@ -27,27 +24,19 @@ enum Order {
     LosingReply,
 }
 
-impl Relay {
+impl Tap {
     pub(super) fn to(server: u16) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let port = listener.local_addr().expect("its address").port();
         let order = Arc::new(Mutex::new(Order::Forward));
         let shared = Arc::clone(&order);
-        thread::spawn(move || {
-            for client in listener.incoming().flatten() {
-                let order = Arc::clone(&shared);
-                // An error only ends this connection.
-                thread::spawn(move || drop(carry(&client, server, &order)));
-            }
-        });
-        Self { port, order }
+        let relay = Relay::to(&ServerEndpoint::Tcp(server), move |link| carry(link, &shared));
+        Self { relay, order }
     }
 
     pub(super) fn port(&self) -> u16 {
-        self.port
+        self.relay.port()
     }
 
-    /// Keeps the first request after `cause` from the server, until [`Relay::deliver`].
+    /// Keeps the first request after `cause` from the server, until [`Tap::deliver`].
     pub(super) fn withhold_request(&self, cause: impl FnOnce()) {
         *lock(&self.order) = Order::Withhold;
         cause();
@@ -67,10 +56,7 @@ impl Relay {
     }
 }
 
-fn carry(client: &TcpStream, port: u16, order: &Mutex<Order>) -> io::Result<()> {
-    let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    client.set_nodelay(true)?;
-    server.set_nodelay(true)?;
+fn carry(connection: &Relayed, order: &Mutex<Order>) -> io::Result<()> {
     let loses_reply = AtomicBool::new(false);
     let admit_request = |request: &[u8]| {
         let mut current = lock(order);
@@ -88,27 +74,11 @@ fn carry(client: &TcpStream, port: u16, order: &Mutex<Order>) -> io::Result<()> 
         }
         true
     };
-    thread::scope(|scope| {
-        scope.spawn(|| forward(client, &server, admit_request));
-        forward(&server, client, |_| !loses_reply.load(SeqCst));
-    });
+    let outcome = connection.forward(admit_request, |_| !loses_reply.load(SeqCst));
     if loses_reply.load(SeqCst) {
         *lock(order) = Order::Forward;
     }
-    Ok(())
-}
-
-/// Copies until either side ends or `admit` objects, and then ends the other direction, too.
-fn forward(mut from: &TcpStream, mut to: &TcpStream, admit: impl Fn(&[u8]) -> bool) {
-    let mut buffer = vec![0; LARGEST_REQUEST];
-    while let Ok(length @ 1..) = from.read(&mut buffer) {
-        let (bytes, _) = buffer.split_at(length);
-        if !admit(bytes) || to.write_all(bytes).is_err() {
-            break;
-        }
-    }
-    drop(from.shutdown(Shutdown::Both));
-    drop(to.shutdown(Shutdown::Both));
+    outcome
 }
 
 fn contains(request: &[u8], word: &str) -> bool {
@@ -118,6 +88,3 @@ fn contains(request: &[u8], word: &str) -> bool {
 fn lock(order: &Mutex<Order>) -> MutexGuard<'_, Order> {
     order.lock().unwrap_or_else(PoisonError::into_inner)
 }
-
-/// Enough for a script in full.
-const LARGEST_REQUEST: usize = 64 * 1024;
