@@ -3,6 +3,7 @@
 //! The checks work on plain text, with only a rough understanding of its syntax. If a line must
 //! break a rule, it can contain the marker below.
 
+mod bindings;
 mod circles;
 mod crates;
 mod docs;
@@ -49,6 +50,7 @@ fn check(sources: &[SourceFile]) -> Vec<Finding> {
         sources.iter().flat_map(|source| one_file.iter().flat_map(|check| check(source))).collect();
     let all_files = [promises::unproven, names::dangling, lists::incomplete, circles::of_modules];
     findings.extend(all_files.iter().flat_map(|check| check(sources)));
+    findings.extend(circles::of_bindings(sources));
     findings.extend(packages::dead_ends(sources));
     findings.extend(packages::without_licences(sources));
     findings.extend(versions::different(sources));

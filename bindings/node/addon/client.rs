@@ -8,11 +8,12 @@ use tenure::options::Credentials;
 use tenure_bridge::{self as bridge, Bell, Failure, Log, Mode, Provider, Service, Value};
 
 use crate::{
-    call::{Call, to_javascript},
+    call::Call,
     convert::{Bytes, Options, bytes, limit, lock_options, words},
     host::Host,
     lock::{Lock, LockSet},
     outcome::{Outcome, outcome},
+    results::to_javascript,
     servers::{self, ServerSettings},
 };
 

@@ -22,5 +22,6 @@ mod host;
 mod lock;
 mod metrics;
 mod outcome;
+mod results;
 mod servers;
 mod terms;

@@ -1,9 +1,9 @@
 // The waiters and holders of one client, for its close.
 
 import { onAbort } from "./abort.js";
-import { errorOf, TenureError } from "./errors.js";
+import { errorOf, type Outcome, TenureError } from "./errors.js";
 import { Lease } from "./lease.js";
-import type { Call, Held, Outcome } from "./native.js";
+import type { Call, Held } from "./native.js";
 import { begin, nextTurn } from "./thread.js";
 
 export class Callers {

@@ -1,5 +1,3 @@
-import type { Failure, Outcome } from "./native.js";
-
 /**
  * - `busy`: another holder had the lock for the whole wait.
  * - `unavailable`: too few servers answered, so the outcome is unknown.
@@ -12,6 +10,21 @@ export type ErrorCode = "busy" | "unavailable" | "lost" | "invalid" | "closed";
 /** Why a lease has ended. */
 export type LossReason =
   "expired" | "paused" | "gone" | "taken" | "max_hold" | "released" | "stopped";
+
+/** What the addon returns instead of throwing. @internal */
+export interface Failure {
+  code: ErrorCode;
+  message: string;
+  reason?: LossReason;
+  /** Whether a loss has refused a guarded call, which has then written nothing. */
+  isRefusal: boolean;
+  /** For a busy lock, its key on the servers and its holder. */
+  key?: Uint8Array;
+  holder?: string;
+}
+
+/** @internal */
+export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
 const BRAND = Symbol.for("tenure.error");
 

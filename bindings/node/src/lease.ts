@@ -1,7 +1,7 @@
 // The part of a guard that must outlive it: whoever has a `Lease` keeps the lock held.
 
-import { errorOf, hasCode, type TenureError, valueOf } from "./errors.js";
-import type { Failure, Held } from "./native.js";
+import { errorOf, type Failure, hasCode, type TenureError, valueOf } from "./errors.js";
+import type { Held } from "./native.js";
 import { begin, outcomeOf } from "./thread.js";
 
 const RELEASED: Failure = {

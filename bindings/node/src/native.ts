@@ -3,21 +3,8 @@
 // Under Jest, the addon's objects belong to another realm than the caller's. So it throws no errors
 // of its own, and whatever a user gets is built in JavaScript.
 
-import type { ErrorCode, LossReason } from "./errors.js";
+import type { Failure, Outcome } from "./errors.js";
 import type { ServerSettings } from "./servers.js";
-
-export interface Failure {
-  code: ErrorCode;
-  message: string;
-  reason?: LossReason;
-  /** Whether a loss has refused a guarded call, which has then written nothing. */
-  isRefusal: boolean;
-  /** For a busy lock, its key on the servers and its holder. */
-  key?: Uint8Array;
-  holder?: string;
-}
-
-export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
 /** A request, which begins at its first poll. Bad input is the outcome of that poll. */
 export interface Call<T> {

@@ -3,8 +3,8 @@
 import { setImmediate as importedSetImmediate } from "node:timers";
 
 import { addon } from "./addon.js";
-import { valueOf } from "./errors.js";
-import type { Call, Host, Outcome } from "./native.js";
+import { type Outcome, valueOf } from "./errors.js";
+import type { Call, Host } from "./native.js";
 
 // Taken now, before a test installs fake timers.
 const setImmediate = importedSetImmediate;

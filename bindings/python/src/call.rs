@@ -1,11 +1,9 @@
 //! Calls, and the bells that say when to poll them.
 
-use std::{io::Write as _, sync::Arc, task::Poll, time::Instant};
+use std::{io::Write as _, sync::Arc, time::Instant};
 
 use pyo3::prelude::*;
 use tenure_bridge::{self as bridge, Value};
-
-use crate::convert::{Plain, Result};
 
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Bell(pub(crate) Arc<bridge::Bell>);
@@ -44,28 +42,13 @@ fn adopt(socket: RawSocket) -> std::net::TcpStream {
     unsafe { std::os::windows::io::FromRawSocket::from_raw_socket(socket) }
 }
 
+/// Its methods are in `results.rs`, since a result may be an object that starts further calls.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Call(pub(crate) bridge::Call<Value>);
 
 impl From<bridge::Call<()>> for Call {
     fn from(call: bridge::Call<()>) -> Self {
         Self(call.converted())
-    }
-}
-
-#[pymethods]
-impl Call {
-    /// The result in a tuple; `None` if the bell will ring.
-    #[pyo3(signature = (bell, number = None))]
-    fn poll(&self, bell: &Bell, number: Option<u64>) -> Result<Option<(Plain,)>> {
-        match self.0.poll(&bell.0.waker(number)) {
-            Poll::Ready(result) => Ok(Some((Plain(result?),))),
-            Poll::Pending => Ok(None),
-        }
-    }
-
-    fn cancel(&self) {
-        self.0.cancel();
     }
 }
 

@@ -1,11 +1,8 @@
-//! Turns values into Python's objects, and failures into its exceptions.
+//! Turns failures into Python's exceptions.
 
-use pyo3::{IntoPyObjectExt as _, import_exception, prelude::*, types::PyDict};
+use pyo3::{import_exception, prelude::*};
 use tenure::error::ErrorKind;
-use tenure_bridge::{Failure, Value};
-
-// A call may give one of these, whose methods give further calls.
-use crate::{guarded::RedisCall, held::Held}; // tidy: allow
+use tenure_bridge::Failure;
 
 import_exception!(tenure._errors, Busy);
 import_exception!(tenure._errors, Closed);
@@ -48,36 +45,5 @@ impl From<Failure> for Raised {
             ErrorKind::Invalid => Invalid::new_err(message),
             ErrorKind::Closed => Closed::new_err(message),
         })
-    }
-}
-
-/// A value on its way to Python.
-pub(crate) struct Plain(pub(crate) Value);
-
-impl<'py> IntoPyObject<'py> for Plain {
-    type Target = PyAny;
-    type Output = Bound<'py, PyAny>;
-    type Error = PyErr;
-
-    fn into_pyobject(self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        match self.0 {
-            Value::Nothing => Ok(py.None().into_bound(py)),
-            Value::Flag(flag) => flag.into_bound_py_any(py),
-            Value::Whole(number) => number.into_bound_py_any(py),
-            Value::Seconds(seconds) => seconds.into_bound_py_any(py),
-            Value::Text(text) => text.into_bound_py_any(py),
-            Value::List(values) => {
-                values.into_iter().map(Self).collect::<Vec<_>>().into_bound_py_any(py)
-            }
-            Value::Record(members) => {
-                let record = PyDict::new(py);
-                for (name, value) in members {
-                    record.set_item(name, Self(value))?;
-                }
-                Ok(record.into_any())
-            }
-            Value::Held(held) => Held::from(held).into_bound_py_any(py),
-            Value::RedisCall(call) => RedisCall(call).into_bound_py_any(py),
-        }
     }
 }

@@ -12,6 +12,7 @@ mod held;
 mod host;
 mod lock;
 mod nesting;
+mod results;
 mod service;
 mod settings;
 mod terms;
@@ -21,7 +22,7 @@ use std::sync::{Arc, LazyLock};
 use pyo3::prelude::*;
 use tenure_bridge::{Host, Log, metrics};
 
-use crate::{convert::Plain, host::HOST};
+use crate::{host::HOST, results::Plain};
 
 // The GIL keeps a thread from forking while another one has locked a mutex of this module.
 #[pymodule(gil_used = true)]

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{
-    Finding, SourceFile,
-    modules::{Arrow, Modules, OWN_FILE},
+    Finding, SourceFile, bindings,
+    modules::{Modules, OWN_FILE},
 };
 
 /// Finds circles among the modules of one directory, each together with its children.
@@ -18,7 +18,8 @@ pub(super) fn of_modules(sources: &[SourceFile]) -> Vec<Finding> {
         for arrow in modules.arrows() {
             let (room, [from, to]) = arrow.between();
             if room.is_empty() || ![from, to].contains(&OWN_FILE) {
-                rooms.entry(room).or_default().entry(from).or_default().entry(to).or_insert(arrow);
+                let used = rooms.entry(room).or_default().entry(from).or_default();
+                used.entry(to).or_insert((arrow.source, arrow.line));
             }
         }
         findings.extend(rooms.values().flat_map(circles));
@@ -26,8 +27,20 @@ pub(super) fn of_modules(sources: &[SourceFile]) -> Vec<Finding> {
     findings
 }
 
-/// The modules in a directory, with the modules that each uses, and where.
-type Room<'m> = BTreeMap<&'m str, BTreeMap<&'m str, Arrow<'m>>>;
+/// Finds circles among the TypeScript and Python files of the bindings. Imports of types count too.
+pub(super) fn of_bindings(sources: &[SourceFile]) -> Vec<Finding> {
+    let mut room = Room::new();
+    for source in sources {
+        for (line, imported) in bindings::imports(source, sources) {
+            let used = room.entry(&source.path).or_default();
+            used.entry(&imported.path).or_insert((source, line));
+        }
+    }
+    circles(&room)
+}
+
+/// Modules, with the modules that each uses, and the file and line of the first use.
+type Room<'m> = BTreeMap<&'m str, BTreeMap<&'m str, (&'m SourceFile, usize)>>;
 
 /// Finds one circle for each group of modules that depend on each other: the shortest one through
 /// the group's first module.
@@ -44,9 +57,9 @@ fn circles(room: &Room<'_>) -> Vec<Finding> {
         let words = circle.join(" → ");
         for pair in circle.windows(2) {
             let [from, to] = pair else { continue };
-            if let Some(arrow) = room.get(from).and_then(|used| used.get(to)) {
+            if let Some((source, line)) = room.get(from).and_then(|used| used.get(to)) {
                 let what = format!("{from} uses {to}, in a circle: {words}");
-                findings.push(arrow.source.finding(arrow.line, what));
+                findings.push(source.finding(*line, what));
             }
         }
     }
@@ -74,7 +87,7 @@ fn way<'m>(room: &Room<'m>, start: &'m str, end: &str) -> Option<Vec<&'m str>> {
 
 #[cfg(test)]
 mod tests {
-    use super::of_modules;
+    use super::{of_bindings, of_modules};
     use crate::tidy::testing::{lines, source};
 
     #[test]
@@ -93,6 +106,36 @@ mod tests {
             let first = format!("{crate_dir}/src/a.rs:2: a uses b, in a circle: a → b → a");
             assert_eq!(found[0].to_string(), first);
         }
+    }
+
+    #[test]
+    fn a_circle_is_found_in_the_addon() {
+        let files = [
+            source("bindings/node/addon/lib.rs", "mod a;\nmod b;\n"),
+            source("bindings/node/addon/a.rs", "use crate::b::B;\n"),
+            source("bindings/node/addon/b.rs", "use crate::a::A;\n"),
+        ];
+        assert_eq!(lines(&of_modules(&files)), [1, 1]);
+    }
+
+    #[test]
+    fn a_circle_is_found_in_typescript() {
+        let files = [
+            source("bindings/node/src/a.ts", "import {\n  b,\n} from \"./inner/b.js\";\n"),
+            source("bindings/node/src/inner/b.ts", "import type { A } from \"../a.js\";\n"),
+            source("bindings/node/src/c.ts", "export { a } from \"./a.js\";\n"),
+        ];
+        assert_eq!(lines(&of_bindings(&files)), [3, 1]);
+    }
+
+    #[test]
+    fn a_circle_is_found_in_python() {
+        let files = [
+            source("bindings/python/tenure/_a.py", "import os\nfrom . import _native, _b as b\n"),
+            source("bindings/python/tenure/_b.py", "    from .inner._c import C\n"),
+            source("bindings/python/tenure/inner/_c.py", "\n\nfrom .._a import A\n"),
+        ];
+        assert_eq!(lines(&of_bindings(&files)), [2, 1, 3]);
     }
 
     #[test]

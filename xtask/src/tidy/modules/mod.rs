@@ -146,7 +146,7 @@ fn directory_of(source: &SourceFile) -> &str {
 /// Stands for a module's own file beside its children.
 pub(super) const OWN_FILE: &str = "self";
 
-const ROOTS: [&str; 2] = ["src/lib.rs", "src/main.rs"];
+const ROOTS: [&str; 3] = ["src/lib.rs", "src/main.rs", "addon/lib.rs"];
 
 /// The longest chain of re-exports.
 const MAX_EXPORTS: usize = 16;
