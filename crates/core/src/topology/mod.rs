@@ -12,6 +12,4 @@ pub use host_port::HostPort;
 pub use monitored::{Health, Monitored};
 pub use redirection::Redirection;
 pub use sentinels::Opinion;
-#[expect(deprecated, reason = "released programs may call them")]
-pub use sentinels::{choose_primary, read_sentinels};
 pub use slot_map::SlotMap;
