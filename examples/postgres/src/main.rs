@@ -10,13 +10,15 @@
 //! refuses that sale. For MySQL, only the dialect and the placeholder differ.
 
 use std::error::Error;
+use std::sync::Arc;
 
-use sqlx::{Connection as _, Executor as _, PgConnection, Row as _};
+use sqlx::{Executor as _, PgPool, Postgres, Row as _, Transaction, postgres::PgPoolOptions};
 use tenure::{
     Client, LockGuard,
     error::GuardError,
     fence::{Dialect, FENCE_TABLE},
 };
+use tokio::sync::Mutex;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -36,7 +38,8 @@ async fn main() -> Result<(), Failure> {
 
 /// Lets two workers sell a piece. Returns whether the late sale was refused, and what is left.
 async fn sell_twice(database: String, server: String) -> Result<(bool, i64), Failure> {
-    let mut database = PgConnection::connect(&database).await?;
+    // One connection, which has the temporary table.
+    let database = PgPoolOptions::new().max_connections(1).connect(&database).await?;
     database.execute(FENCE_TABLE).await?;
     database.execute(STOCK).await?;
     let lock = Client::connect(&server)?.lock("stock:sku_1001");
@@ -44,29 +47,41 @@ async fn sell_twice(database: String, server: String) -> Result<(bool, i64), Fai
     let early = lock.acquire().await?;
     // The first worker is paused here. Its lease ends, and the next one gets the lock.
     let later = lock.steal().await?;
-    sell(&mut database, &later).await?;
+    sell(&database, &later).await?;
     later.release().await?;
     // The first worker wakes up.
-    let is_refused = match sell(&mut database, &early).await {
+    let is_refused = match sell(&database, &early).await {
         Ok(()) => false,
         Err(error) if matches!(error.downcast_ref(), Some(GuardError::Refused(_))) => true,
         Err(error) => return Err(error),
     };
-    Ok((is_refused, pieces(&mut database).await?))
+    Ok((is_refused, pieces(&database).await?))
 }
 
-async fn sell(database: &mut PgConnection, guard: &LockGuard) -> Result<(), Failure> {
-    let mut tx = database.begin().await?;
+async fn sell(database: &PgPool, guard: &LockGuard) -> Result<(), Failure> {
+    let tx = SharedTransaction(Arc::new(Mutex::new(database.begin().await?)));
+    let shared = tx.clone();
     // Before the first read. Otherwise an earlier holder could write between our read and our write.
-    let run =
-        async |sql: String| tx.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose();
-    guard.fence(Dialect::PostgreSql, run).await?;
-    let left = pieces(&mut tx).await?;
+    guard.fence(Dialect::PostgreSql, async move |sql| shared.first_value(&sql).await).await?;
+    let mut tx = Arc::into_inner(tx.0).ok_or("the fence has kept its closure")?.into_inner();
+    let left: i64 = sqlx::query_scalar("SELECT pieces FROM stock").fetch_one(&mut *tx).await?;
     sqlx::query("UPDATE stock SET pieces = $1").bind(left - 1).execute(&mut *tx).await?;
     Ok(tx.commit().await?)
 }
 
-async fn pieces(database: &mut PgConnection) -> sqlx::Result<i64> {
+/// In a spawned task, the fence's closure must capture no type with a lifetime, not even `'static`.
+/// Otherwise the compiler cannot prove that the fence's future is `Send`.
+#[derive(Clone)]
+struct SharedTransaction(Arc<Mutex<Transaction<'static, Postgres>>>);
+
+impl SharedTransaction {
+    async fn first_value(&self, sql: &str) -> sqlx::Result<Option<i64>> {
+        let row = self.0.lock().await.fetch_optional(sql).await?;
+        row.map(|row| row.try_get(0)).transpose()
+    }
+}
+
+async fn pieces(database: &PgPool) -> sqlx::Result<i64> {
     sqlx::query_scalar("SELECT pieces FROM stock").fetch_one(database).await
 }
 
