@@ -1,38 +1,49 @@
-# Tests each change on Linux, macOS and Windows. See docs/contributing/platforms.md.
+# Tests each change on Linux, macOS and Windows. xtask/src/ci/table.rs says what runs on Linux.
 name: ci
 on:
   push:
     branches: [main]
   pull_request:
-  # release.yml waits for these tests.
+  # These three also run the deep suites. release.yml calls this workflow, and waits for it.
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
   workflow_call:
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 env:
   CARGO_INCREMENTAL: 0
   CARGO_PROFILE_DEV_DEBUG: "false"
 jobs:
+  # Together, the jobs are `cargo xtask ci --full`, which would take too long for one job.
+  plan:
+    runs-on: ubuntu-latest
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        env:
+          # A called workflow sees the event of its caller, which is the push of a tag.
+          IS_FULL: ${{ github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+        run: |
+          deep=
+          if "$IS_FULL"; then deep=$(cargo xtask ci --list full); fi
+          echo "jobs=$(jq -cn --arg deep "$deep" '[""] + ($deep | split("\n"))')" >>"$GITHUB_OUTPUT"
+
   linux:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.suite || 'linux' }}
+    needs: plan
     strategy:
       fail-fast: false
       matrix:
-        include:
-          # The steps of .ci/run.
-          - { name: check, command: cargo xtask check && cargo xtask cross }
-          - { name: basic, command: cargo xtask test }
-          - { name: remaining, command: cargo xtask test --remaining --install }
-          # `python` needs a release that `compat` builds, and the later steps need the results of both.
-          - name: clients
-            command: cargo xtask compat && cargo xtask python && cargo xtask go && cargo xtask node && cargo xtask faults
-          - { name: readme, command: cargo xtask readme }
-          # Not part of .ci/run.
-          - { name: wine, command: cargo xtask test --windows --install }
+        # The empty name is the ordinary run.
+        suite: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.suite && 360 || 90 }}
     container:
       # The tests expect the packages of Debian 12, and some need namespaces and mounts.
       image: rust:1-bookworm
@@ -56,12 +67,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: apt-get update && apt-get install --yes python3-dev python3-venv
-      - uses: Swatinem/rust-cache@v2
-        with:
-          key: ${{ matrix.name }}
-      # The cache keeps only cargo's own files in target/, and leaves these directories incomplete.
-      - run: rm -rf target/compat target/python target/servers target/tools
-      - run: ${{ matrix.command }}
+      - run: .ci/run ${{ matrix.suite }}
 
   macos:
     runs-on: macos-latest

@@ -33,6 +33,7 @@ jobs:
           PYPI_TOKEN: ${{ secrets.PYPI_TOKEN && 'set' }}
           NPM_TOKEN: ${{ secrets.NPM_TOKEN && 'set' }}
 
+  # For a tag, this includes the deep suites.
   tests:
     needs: tag
     uses: ./.github/workflows/ci.yml

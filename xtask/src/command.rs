@@ -48,8 +48,24 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
 pub(crate) fn checking_cargo(args: &[&str]) -> Command {
     let mut command = cargo(args);
     command.env("CARGO_TARGET_DIR", root().join("target/checks"));
+    command.arg("--config").arg(root().join(SETTINGS_OF_CHECKS));
     command
 }
+
+pub(crate) const SETTINGS_OF_CHECKS: &str = ".cargo/checks.toml";
+
+/// Makes tests run at their full size, which the testkit calls the soak.
+pub(crate) fn with_full_size(mut tests: Command) -> Command {
+    tests.env("TENURE_TIER", "soak");
+    tests
+}
+
+/// Says what a check that passes has left out. The summary of CI repeats the line.
+pub(crate) fn not_checked(what: &str) {
+    println!("{NOT_CHECKED} {what}");
+}
+
+pub(crate) const NOT_CHECKED: &str = "NOT CHECKED:";
 
 /// Keeps the testkit's cryptography out of a build of tests that lacks the feature `tls`.
 pub(crate) fn without_tls(mut cargo: Command) -> Command {

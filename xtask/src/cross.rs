@@ -3,50 +3,41 @@
 //! The feature `tls` is left out, since its cryptography compiles C for the target. Its code has
 //! no condition on the system.
 
-use crate::command::{CommandFailure, checking_cargo, run, without_tls};
-use crate::dependencies::Coverage;
-use crate::install::{self, InstallOptions, wine::WINDOWS};
+use crate::command::{CommandFailure, checking_cargo, not_checked, run, without_tls};
+use crate::install::{self, wine::WINDOWS};
+use crate::invocation::Invocation;
 
 const MACOS: &str = "aarch64-apple-darwin";
 
-/// What is checked. The tests take longer than the product.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Targets {
-    Product,
-    WithTests,
-}
-
-/// Checks the library and the Python package for Windows. All tests but the contract need Unix.
-pub(crate) fn windows(
-    options: InstallOptions,
-    targets: Targets,
-) -> Result<Coverage, CommandFailure> {
-    let mut what = vec!["-p", "tenure", "-p", "tenure-python"];
-    what.extend(["--features", "tenure/cron,tenure/sqlite", "--lib"]);
-    if targets == Targets::WithTests {
-        what.extend(["--test", "contract"]);
-    }
-    check(options, WINDOWS, &what)
+/// Checks the library and the Python package for Windows.
+pub(crate) fn windows(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    check(invocation, WINDOWS, &[FOR_WINDOWS])
 }
 
 /// Checks the library and the command for macOS, and xtask, which runs their tests.
-pub(crate) fn macos(options: InstallOptions, targets: Targets) -> Result<Coverage, CommandFailure> {
-    let mut what = vec!["-p", "tenure-core", "-p", "tenure", "-p", "tenure-cli", "-p", "xtask"];
-    what.extend(["--features", "tenure-cli/cron,tenure-cli/sqlite"]);
-    if targets == Targets::WithTests {
-        what.push("--tests");
-    }
-    check(options, MACOS, &what)
+pub(crate) fn macos(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    check(invocation, MACOS, &[FOR_MACOS])
 }
 
-fn check(options: InstallOptions, target: &str, what: &[&str]) -> Result<Coverage, CommandFailure> {
-    if !install::rust_target(options, target)? {
-        return Ok(Coverage::Without(format!("{target}: run `rustup target add {target}`")));
+/// Checks both with their tests, which take longer. All tests but the contract need Unix.
+pub(crate) fn with_tests(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let windows = check(invocation, WINDOWS, &[FOR_WINDOWS, "--test contract"]);
+    let macos = check(invocation, MACOS, &[FOR_MACOS, "--tests"]);
+    windows.and(macos)
+}
+
+const FOR_WINDOWS: &str = "-p tenure -p tenure-python --features tenure/cron,tenure/sqlite --lib";
+
+const FOR_MACOS: &str =
+    "-p tenure-core -p tenure -p tenure-cli -p xtask --features tenure-cli/cron,tenure-cli/sqlite";
+
+fn check(invocation: Invocation<'_>, target: &str, what: &[&str]) -> Result<(), CommandFailure> {
+    if !install::rust_target(invocation.options, target)? {
+        not_checked(&format!("{target}: run `rustup target add {target}`"));
+        return Ok(());
     }
     let clippy = checking_cargo(&["clippy", "--no-default-features", "--target", target]);
     let mut clippy = without_tls(clippy);
-    // SQLite's bindings then expect a library of the system, and compile no C.
-    clippy.env("LIBSQLITE3_SYS_USE_PKG_CONFIG", "1");
-    run(clippy.args(what).args(["--", "-D", "warnings"]))?;
-    Ok(Coverage::Complete)
+    clippy.args(what.iter().flat_map(|words| words.split(' ')));
+    run(clippy.args(["--", "-D", "warnings"]))
 }

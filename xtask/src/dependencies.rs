@@ -6,27 +6,20 @@
 
 use std::process::Command;
 
-use crate::command::{CommandFailure, root, run, run_quietly};
-use crate::install::InstallOptions;
+use crate::command::{CommandFailure, SETTINGS_OF_CHECKS, not_checked, root, run, run_quietly};
 use crate::install::conda::{self, CondaPackage};
-
-/// How much of a check that has not failed was carried out.
-#[derive(Debug)]
-pub(crate) enum Coverage {
-    Complete,
-    /// What was left out, and why.
-    Without(String),
-}
+use crate::invocation::Invocation;
 
 /// Checks what `deny.toml` says.
-pub(crate) fn deny(options: InstallOptions) -> Result<Coverage, CommandFailure> {
+pub(crate) fn deny(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let dir = CARGO_DENY.tool_dir();
     let installed = dir.join("bin/cargo-deny");
     let is_in_path = run_quietly(Command::new("cargo-deny").arg("--version")).is_ok();
     if !is_in_path && !installed.is_file() {
         let advice = "run `cargo install --locked cargo-deny`";
-        if !options.install {
-            return Ok(missing("cargo-deny", advice));
+        if !invocation.options.install {
+            missing("cargo-deny", advice);
+            return Ok(());
         }
         conda::install(&CARGO_DENY, &dir, advice)?;
     }
@@ -40,14 +33,14 @@ pub(crate) fn deny(options: InstallOptions) -> Result<Coverage, CommandFailure> 
     // The database is in no package registry, and some hosts reach nothing else.
     if let Err(failure) = run_quietly(&mut deny(&["fetch", "db"])) {
         println!("{failure}");
-        return Ok(Coverage::Without("advisories, since their database cannot be fetched".into()));
+        not_checked("advisories, since their database cannot be fetched");
+        return Ok(());
     }
-    run(&mut deny(&["--all-features", "check", "advisories"]))?;
-    Ok(Coverage::Complete)
+    run(&mut deny(&["--all-features", "check", "advisories"]))
 }
 
 /// Compiles what is published with the oldest supported Rust.
-pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFailure> {
+pub(crate) fn oldest_rust(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let dir = RUST.tool_dir();
     let mut rustup = Command::new("rustup");
     rustup.args(["which", "--toolchain", OLDEST, "rustc"]).env("RUSTUP_AUTO_INSTALL", "0");
@@ -55,8 +48,9 @@ pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFa
         run_quietly(&mut rustup).map_or_else(|_| dir.join("bin/rustc"), |path| path.trim().into());
     if !rustc.is_file() {
         let advice = format!("run `rustup toolchain install {OLDEST} --profile minimal`");
-        if !options.install {
-            return Ok(missing(&format!("Rust {OLDEST}"), &advice));
+        if !invocation.options.install {
+            missing(&format!("Rust {OLDEST}"), &advice);
+            return Ok(());
         }
         let host = run_quietly(Command::new("rustc").args(["--print", "host-tuple"]))?;
         let library = CondaPackage { name: &format!("rust-std-{}", host.trim()), ..RUST };
@@ -71,30 +65,15 @@ pub(crate) fn oldest_rust(options: InstallOptions) -> Result<Coverage, CommandFa
     check.args(["--target-dir", "target/oldest"]);
     // Nothing here is debugged, so the macros compile faster without.
     check.args(["--config", "profile.dev.debug=false"]);
-    for setting in CRYPTOGRAPHY_SETTINGS {
-        check.args([
-            "--config",
-            &format!("target.x86_64-unknown-linux-gnu.{CRYPTOGRAPHY}.{setting}"),
-        ]);
-    }
-    // SQLite's bindings then expect a library of the system, and compile no C.
-    check.env("LIBSQLITE3_SYS_USE_PKG_CONFIG", "1");
-    run(&mut check)?;
-    Ok(Coverage::Complete)
+    run(check.args(["--config", SETTINGS_OF_CHECKS]))
 }
 
-fn missing(tool: &str, advice: &str) -> Coverage {
-    Coverage::Without(format!("{tool} is missing; add --install, or {advice}"))
+fn missing(tool: &str, advice: &str) {
+    not_checked(&format!("{tool} is missing; add --install, or {advice}"));
 }
 
 /// The oldest supported Rust, as the workspace's manifest says.
 const OLDEST: &str = env!("CARGO_PKG_RUST_VERSION");
-
-/// The `links` key of aws-lc-sys. Its build script compiles C for minutes, which a check never
-/// links, so cargo gets the script's results as settings instead.
-const CRYPTOGRAPHY: &str = "aws_lc_0_48_0";
-const CRYPTOGRAPHY_SETTINGS: [&str; 2] =
-    ["rustc-cfg=['universal','aws_lc_has_native_private_seed']", "include='unused'"];
 
 const CARGO_DENY: CondaPackage<'_> = CondaPackage { name: "cargo-deny", version: "0.19.0" };
 
@@ -103,12 +82,11 @@ const RUST: CondaPackage<'_> =
 
 #[cfg(test)]
 mod tests {
-    use super::CRYPTOGRAPHY;
-
     /// Cargo would ignore the settings for another version.
     #[test]
     fn the_settings_are_for_the_locked_cryptography() {
-        let version = CRYPTOGRAPHY.trim_start_matches("aws_lc_").replace('_', ".");
+        let (_, rest) = include_str!("../../.cargo/checks.toml").split_once(".aws_lc_").unwrap();
+        let version = rest.split(']').next().unwrap().replace('_', ".");
         let entry = format!("name = \"aws-lc-sys\"\nversion = \"{version}\"");
         assert!(include_str!("../../Cargo.lock").contains(&entry), "no {entry}");
     }

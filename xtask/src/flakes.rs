@@ -1,4 +1,4 @@
-//! `cargo xtask soak flakes`: runs the tests repeatedly on a host that is busy, or pauses.
+//! `cargo xtask flakes`: runs the tests repeatedly on a host that is busy, or pauses.
 
 mod stops;
 
@@ -9,23 +9,23 @@ use std::sync::mpsc;
 use std::time::Instant;
 use std::{env, hint, thread};
 
-use crate::command::{self, CommandFailure};
-use crate::install::{InstallOptions, servers};
-use crate::test::{self, basic, report};
+use crate::command::{self, CommandFailure, cargo};
+use crate::install::{self, InstallOptions, servers};
+use crate::test::{basic, many_at_once, report};
 
 /// Runs the tests in rounds. Every other round ignores the signals that `nohup` and scripts ignore.
 /// Failed tests are printed with their round, and never repeated.
 pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let (options, rest) = InstallOptions::leading(args);
     let plan = Plan::parse(rest)?;
-    let commands = if plan.is_basic {
+    let tests = if plan.is_basic {
         let server = servers::one()?;
         basic::compile()?;
-        basic::commands(&server).map(|(_, command)| command).into()
+        basic::command(&server)
     } else {
-        test::prepare(options)?;
-        command::run(test::of_workspace(&WITH_TIMING, &[]).arg("--no-run"))?;
-        vec![test::of_workspace(&WITH_TIMING, &[])]
+        install::all(options)?;
+        command::run(with_timing().arg("--no-run"))?;
+        with_timing()
     };
     let is_over = AtomicBool::new(false);
     let failed = thread::scope(|scope| {
@@ -36,7 +36,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
                 }
             });
         }
-        let rounds = (1..=plan.rounds).map(|number| round(number, &commands, plan.has_stops));
+        let rounds = (1..=plan.rounds).map(|number| round(number, &tests, plan.has_stops));
         let failed: Result<usize, _> = rounds.sum();
         is_over.store(true, Ordering::Relaxed);
         failed
@@ -85,27 +85,20 @@ impl Plan {
 }
 
 const USAGE: &str =
-    "usage: cargo xtask soak flakes [--install] [--basic] [--rounds N] [--busy N] [--stops]";
+    "usage: cargo xtask flakes [--install] [--basic] [--rounds N] [--busy N] [--stops]";
 
 /// Runs the tests once. Returns how many failed.
-fn round(number: usize, commands: &[Command], has_stops: bool) -> Result<usize, CommandFailure> {
+fn round(number: usize, command: &Command, has_stops: bool) -> Result<usize, CommandFailure> {
     let ignores_signals = number.is_multiple_of(2);
     let began = Instant::now();
     let log = env::temp_dir().join(format!("tenure-flakes-{}-{number}.log", std::process::id()));
     let at_log = |error| CommandFailure::at(&log, &error);
     let output = File::create(&log).map_err(at_log)?;
-    let mut has_succeeded = true;
-    let mut stops = 0;
-    for command in commands {
-        let mut tests = in_shell(command, ignores_signals);
-        tests.stdout(output.try_clone().map_err(at_log)?);
-        tests.stderr(output.try_clone().map_err(at_log)?);
-        // Notices of tests that are left out would break the lines that report failures.
-        tests.env(report::LEFT_OUT, "/dev/null");
-        let ended = run_once(&mut tests, has_stops)?;
-        has_succeeded &= ended.has_succeeded;
-        stops += ended.stops;
-    }
+    let mut tests = in_shell(command, ignores_signals);
+    tests.stdout(output.try_clone().map_err(at_log)?).stderr(output);
+    // Notices of tests that are left out would break the lines that report failures.
+    tests.env(report::LEFT_OUT, "/dev/null");
+    let Ended { has_succeeded, stops } = run_once(&mut tests, has_stops)?;
     let text = String::from_utf8_lossy(&fs::read(&log).map_err(at_log)?).into_owned();
     let failed: Vec<_> = text.lines().filter(|line| is_failure(line)).collect();
     // Also count a run that failed before its first test.
@@ -145,7 +138,11 @@ fn run_once(tests: &mut Command, has_stops: bool) -> Result<Ended, CommandFailur
 
 /// Selects the tests whose result may depend on timing: no searches, random sequences and doc
 /// tests, which always do the same.
-const WITH_TIMING: [&str; 3] = ["--tests", "--exclude=tenure-core", "--exclude=tenure-models"];
+fn with_timing() -> Command {
+    let mut tests = cargo(&["test", "--no-fail-fast", "--workspace", "--all-features", "--tests"]);
+    tests.args(["--exclude=tenure-core", "--exclude=tenure-models"]);
+    many_at_once(tests)
+}
 
 /// A copy of the command, which may ignore signals as one does under `nohup` or in the background
 /// of a script.

@@ -29,13 +29,10 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     if is_guided { guided(seconds, target) } else { random(seconds, target) }
 }
 
-/// The seconds in the soak.
-pub(crate) const IN_SOAK: u64 = 3_600;
-
 /// Gives the targets random mutations of their seeds, `seconds` in total. Needs no other build
 /// than the tests do.
 pub(crate) fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
-    let tests = || cargo(&["test", "--workspace", "--all-features", "--lib", "--bins", "--quiet"]);
+    let tests = || cargo(&["test", "--workspace", "--all-features", "--tests", "--quiet"]);
     let names = list(tests(), target)?;
     let milliseconds = share(seconds.saturating_mul(1_000), &names);
     println!("{} targets, {milliseconds} ms each", names.len());
@@ -47,7 +44,7 @@ pub(crate) fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
             .env("BOLERO_RANDOM_ITERATIONS", usize::MAX.to_string()),
     )
     .inspect_err(|_| {
-        eprintln!("`cargo xtask test --all` repeats a failure with its {SEED}, as printed above");
+        eprintln!("`cargo xtask rust:unit` repeats a failure with its {SEED}, as printed above");
     })
 }
 

@@ -3,23 +3,28 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command talks to its user")]
 
 mod address;
+mod checks;
 mod ci;
 mod command;
 mod cross;
+mod deep;
 mod dependencies;
 mod dist;
 mod files;
 mod flakes;
+mod frozen;
 mod fuzz;
 mod go;
 mod install;
+mod installed;
+mod invocation;
+mod newest;
 mod node;
 mod page;
 mod programs;
 mod python;
-mod readme;
 mod server;
-mod soak;
+mod system;
 mod test;
 mod tidy;
 mod version;
@@ -34,24 +39,10 @@ fn main() -> ExitCode {
     let (task, rest) = args.split_first().map_or(("", args.as_slice()), |(t, r)| (t.as_str(), r));
     let outcome = match task {
         "ci" => ci::run(rest),
-        "check" => ci::check(rest),
-        "cross" => ci::cross(rest),
-        "test" => test::run(rest),
-        "compat" => programs::compat(rest),
-        "faults" => programs::faults(rest),
-        "python" => python::check(rest),
-        "go" => go::check(rest),
-        "node" => node::check(rest),
-        "readme" => readme::check(rest),
+        "compat" if rest.first().is_some_and(|verb| verb == "freeze") => programs::freeze(rest),
+        "write-scripts" => programs::system_tool(rest, &["go", "write-scripts"]),
         "fuzz" => fuzz::run(rest),
-        "soak" => match rest.split_first() {
-            Some((first, rest)) if first == "flakes" => flakes::run(rest),
-            Some((first, rest)) if first == "faults" => programs::soak("", rest),
-            Some((first, rest)) if first == "failover" || first == "family" => {
-                programs::soak(first, rest)
-            }
-            _ => soak::run(rest),
-        },
+        "flakes" => flakes::run(rest),
         "tidy" => tidy::run(),
         "version" => version::write(rest),
         "address" => address::write(rest),
@@ -65,6 +56,7 @@ fn main() -> ExitCode {
             println!("{USAGE}");
             Ok(())
         }
+        suite if ci::has_suite(suite) => ci::run_suite(suite, rest),
         other => Err(CommandFailure::new(format!("unknown task {other:?}\n{USAGE}"))),
     };
     match outcome {
@@ -79,44 +71,25 @@ fn main() -> ExitCode {
 const USAGE: &str = "\
 usage: cargo xtask TASK
 
-  ci [--install]                 run all checks for a change, and print their times
-  check [--install]              the same without the tests, compat, python, go, node and readme
-  cross [--install]              its type checks for Windows and macOS, and those of the tests
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
-  test --all [--install] [-- ARGS]
-                                 run all tests, and fail if one is skipped; ARGS are for
-                                 `cargo test`
-  test --remaining [--install]   the same without the scenarios, which `test` runs in full
-  test [--remaining] --no-run    only compile the basic tests, or the remaining ones
-  test --portable [--install]    run the tests with the replacements for other Unix systems
-  test --windows [--install] [-- ARGS]
-                                 run the contract for Windows under Wine; ARGS are for the tests
-  compat [--install] [FILTER]    check today's code against the releases
-  compat build                   only build the commands of the releases
+  ci [--install] [SUITE...]      run all suites that a change must pass, or these, side by side
+  ci --since COMMIT              only those that the changes since a commit can affect
+  ci --full                      also the deep suites, whose names begin with `full:`
+  ci --list                      print the names of the suites instead, also with these options
+  SUITE [--no-build] [--install] [-- ARGS]
+                                 run one suite, such as python:test, after the builds that it
+                                 needs; ARGS are for its tests
+  GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, go, install,
+                                 node, python or rust
   compat freeze COMMIT           write the program that uses the new public items of a release
-  python [--install] [-- ARGS]   lint and type-check all Python, build the package's wheel, and
-                                 test it as installed; ARGS are for pytest
-  go [--install] [-- ARGS]       lint all Go, compile its snippets in the documents, and test the
-                                 Go client under the race detector; ARGS are for `go test`
-  go --lint, go --no-lint        only the linters, or all the rest
-  go --write-scripts             write the assembled Lua scripts into go/scripts
-  node [--install] [-- ARGS]     lint and type-check the Node.js package and its drivers, build
-                                 the package, and test it; ARGS are for `node --test`
-  readme                         run each install command of the README without optimization,
-                                 and hold a lock with the result
+  write-scripts                  write the assembled Lua scripts into go/scripts
   fuzz [--seconds N] [--guided] [TARGET]
                                  fuzz the parsers (default: 60 s in total); --guided uses
                                  libFuzzer, which needs a C++ compiler
-  faults [--install] [WORD...]   put each client through faults of real servers, and check its
-                                 holds; runs CI's cases whose names contain all the words
-  soak faults [--install] [--seconds N] [WORD...]
-                                 the same with all cases; N is the length of random faults
-  soak failover, soak family     the same with that word
-  soak flakes [--install] [--basic] [--rounds N] [--busy N] [--stops]
+  flakes [--install] [--basic] [--rounds N] [--busy N] [--stops]
                                  repeat all tests, or the basic ones, beside N busy loops, or
                                  with their programs and servers stopped at random moments
-  soak [--install] [-- ARGS]     run the tests at their full size, optimized
   sim [--seed N] [--minutes N]   run the engine in simulated worlds; with only a seed, print
                                  what happens in its world
   tidy                           check what compilers and lints do not

@@ -1,63 +1,69 @@
-//! `cargo xtask node`: checks the Node.js package and its drivers, builds the package, and tests it.
+//! Checks the Node.js package and its drivers, and tests the installed package.
 
-use std::env::consts::ARCH;
-use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, thread};
 
-use crate::command::{CommandFailure, cargo, root, run};
-use crate::install::{self, InstallOptions};
-use crate::programs;
+use crate::command::{CommandFailure, root, run};
+use crate::invocation::Invocation;
+use crate::{install, system};
 
-/// Takes `[--install] [-- ARGS]`, where `ARGS` are for `node --test`.
-pub(crate) fn check(args: &[String]) -> Result<(), CommandFailure> {
-    let (options, for_node_test) = InstallOptions::parse(args)?;
-    install::servers::all(options)?;
-    install::sql_servers(options)?;
-    install_tools(options)?;
-    run(tool("prettier").args(["--print-width=100", "--check", PACKAGE, DRIVERS]))?;
-    run(tool("tsc").args(["--project", PACKAGE]))?;
+/// Installs the package's development dependencies.
+pub(crate) fn install_tools(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    install::npm_packages(&root().join(PACKAGE))
+}
+
+pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    let directories = [PACKAGE, "testing/drivers/node"];
+    let frozen = "testing/system/frozen/**/*.mjs";
+    let mut prettier = tool("prettier");
+    prettier.args(["--print-width=100", "--check", frozen, "testing/system/frozen/**/*.mts"]);
+    run(prettier.args(directories))?;
+    run(tool("tsc").args(["--noEmit", "--project", PACKAGE]))?;
     let settings = format!("{PACKAGE}/eslint.config.mjs");
-    run(tool("eslint").args(["--max-warnings=0", "--config", &settings, PACKAGE, DRIVERS]))?;
-    build_addon()?;
-    run(programs::scenarios("node")?.arg("--").args(for_node_test))
+    run(tool("eslint").args(["--max-warnings=0", "--config", &settings, frozen]).args(directories))
 }
 
-fn install_tools(options: InstallOptions) -> Result<(), CommandFailure> {
-    let package = root().join(PACKAGE);
-    if options.install {
-        return install::npm_packages(&package);
-    }
-    if package.join("node_modules/.bin").is_dir() {
-        return Ok(());
-    }
-    let advice = format!("add --install, or run `npm ci --ignore-scripts` in {PACKAGE}");
-    Err(CommandFailure::new(format!("the package's tools are missing; {advice}")))
+/// The arguments are for `node --test`.
+pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    test_in(&root().join(PACKAGE), invocation)
 }
 
-/// Selects the features of the other tests, so that cargo compiles no dependency again. The example
-/// turns on those of dev-dependencies.
-pub(crate) const LIKE_THE_TESTS: [&str; 4] =
-    ["--workspace", "--all-features", "--lib", "--example=threads"];
+/// Runs the tests in a package's directory: all of them, unless the arguments name files.
+pub(crate) fn test_in(package: &Path, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let processors = thread::available_parallelism().map_or(1, usize::from);
+    let mut node = Command::new("node");
+    node.current_dir(package);
+    // The timeout only ends a hang. Node.js 20 applies it to a whole file, and not to each test.
+    node.args(["--test", "--test-reporter=spec", "--test-timeout=300000"]);
+    node.arg(format!("--test-concurrency={}", FILES_PER_PROCESSOR * processors));
+    node.args(invocation.args);
+    if !invocation.args.iter().any(|argument| argument.ends_with(TEST_SUFFIX)) {
+        node.args(test_files(&package.join("test"))?);
+    }
+    // The package has no call that opens a quorum.
+    run(&mut system::with_servers(&["--open-quorum"], &node))
+}
 
-fn build_addon() -> Result<(), CommandFailure> {
-    run(cargo(&["build"]).args(LIKE_THE_TESTS))?;
-    let addons = root().join(PACKAGE).join("addons");
-    fs::create_dir_all(&addons).map_err(|error| CommandFailure::at(&addons, &error))?;
-    let arch = if ARCH == "aarch64" { "arm64" } else { "x64" };
-    let addon = addons.join(format!("linux-{arch}-gnu.node"));
-    // Writing into the old file would crash a process that has loaded it.
-    drop(fs::remove_file(&addon));
-    let built = root().join("target/debug/libtenure_node.so");
-    fs::copy(&built, &addon).map(drop).map_err(|error| CommandFailure::at(&built, &error))
+/// Given only the directory, Node.js 20 would also run the shared code in it.
+fn test_files(directory: &Path) -> Result<Vec<PathBuf>, CommandFailure> {
+    let entries = fs::read_dir(directory).map_err(|error| CommandFailure::at(directory, &error))?;
+    let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
+    files.retain(|path| path.to_string_lossy().ends_with(TEST_SUFFIX));
+    files.sort();
+    Ok(files)
 }
 
 /// One of the package's tools, in the root of the workspace, so that it reaches the drivers too.
-fn tool(name: &str) -> Command {
+pub(crate) fn tool(name: &str) -> Command {
     let mut command = Command::new(root().join(PACKAGE).join("node_modules/.bin").join(name));
     command.current_dir(root());
     command
 }
 
-const PACKAGE: &str = "bindings/node";
+pub(crate) const PACKAGE: &str = "bindings/node";
 
-const DRIVERS: &str = "testing/drivers/node";
+/// The tests mostly wait.
+const FILES_PER_PROCESSOR: usize = 2;
+
+const TEST_SUFFIX: &str = ".test.mjs";

@@ -5,26 +5,26 @@
 
 use std::process::Command;
 
-use crate::command::{CommandFailure, root, run};
-use crate::dependencies::Coverage;
-use crate::install::{self, InstallOptions};
+use crate::command::{CommandFailure, not_checked, root, run};
+use crate::install;
+use crate::invocation::Invocation;
 
 /// Runs the formatter, the linter and the type checker.
-pub(crate) fn check(options: InstallOptions) -> Result<Coverage, CommandFailure> {
+pub(crate) fn check(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let programs = root().join(TOOLS).join("node_modules/.bin");
-    if options.install {
+    if invocation.options.install {
         install::npm_packages(&root().join(TOOLS))?;
     } else if !programs.is_dir() {
         let advice = format!("add --install, or run `npm ci` in {TOOLS}");
-        return Ok(Coverage::Without(format!("the page, whose tools are missing; {advice}")));
+        not_checked(&format!("the page, whose tools are missing; {advice}"));
+        return Ok(());
     }
     let tool = |name: &str, args: &[&str]| {
         run(Command::new(programs.join(name)).args(args).current_dir(root()))
     };
     tool("prettier", &["--print-width=100", "--check", ASSETS])?;
     tool("eslint", &["--config", &format!("{TOOLS}/eslint.config.js"), ASSETS])?;
-    tool("tsc", &["--project", TOOLS])?;
-    Ok(Coverage::Complete)
+    tool("tsc", &["--project", TOOLS])
 }
 
 /// The directory with the tools' versions and settings.

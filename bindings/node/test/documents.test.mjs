@@ -37,7 +37,7 @@ async function run(source, env = {}) {
     process.execPath,
     ["--input-type=module", "--test-reporter=tap", "--eval", code],
     {
-      cwd: fileURLToPath(new URL("..", import.meta.url)),
+      cwd: fileURLToPath(new URL(".", import.meta.url)),
       // With the variable of our own test runner, a test would report in a binary format.
       env: { ...process.env, NODE_TEST_CONTEXT: undefined, FORCE_COLOR: "0", ...env },
       timeout: 2 * PATIENCE,
@@ -100,7 +100,7 @@ test("the example for cloud logins keeps its lock while tokens expire", async (t
     return server.client("KILL", "USER", user);
   }
 
-  const tenure = JSON.stringify(new URL("../dist/index.mjs", import.meta.url));
+  const tenure = JSON.stringify(import.meta.resolve("tenure"));
   const source = snippets("docs/addresses.md")[0].replace('"tenure"', tenure);
   const { connect } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
   await replaceToken("first");

@@ -13,6 +13,7 @@ import ts from "typescript";
 
 const PACKAGE = fileURLToPath(new URL("..", import.meta.url));
 const REPOSITORY = join(PACKAGE, "../..");
+const BUILT = fileURLToPath(new URL(".", import.meta.resolve("tenure/package.json")));
 
 const application = mkdtempSync(join(tmpdir(), "tenure-application-"));
 after(() => rmSync(application, { recursive: true }));
@@ -34,12 +35,12 @@ function manifestOf(directory) {
 before(() => {
   // An unoptimized addon would take long to compress, so the installed package gets a link to it.
   for (const name of ["package.json", "dist"]) {
-    cpSync(join(PACKAGE, name), join(application, "staged", name), { recursive: true });
+    cpSync(join(BUILT, name), join(application, "staged", name), { recursive: true });
   }
   write("package.json", "{}");
   const archive = run("npm", "pack", "--ignore-scripts", "./staged").trim();
   run("npm", "install", "--offline", "--no-audit", `./${archive}`);
-  symlinkSync(join(PACKAGE, "addons"), join(application, "node_modules/tenure/addons"));
+  symlinkSync(join(BUILT, "addons"), join(application, "node_modules/tenure/addons"));
 });
 
 test("the package has no dependency and no install script", () => {

@@ -27,8 +27,9 @@ end
 def built_clone(directory):
     """Puts the builds of `cargo xtask python` where the tutorial's first step puts its own."""
     (directory / "docs").symlink_to(ROOT / "docs")
-    (directory / "target").mkdir()
-    (directory / "target/quick").symlink_to(ROOT / "target/debug")
+    (directory / "target/quick").mkdir(parents=True)
+    (directory / "target/quick/tenure").symlink_to(os.environ["TENURE_COMMAND"])
+    (directory / "target/quick/xtask").symlink_to(ROOT / "target/debug/xtask")
     (directory / "target/tutorial").symlink_to(sys.prefix)
     return directory
 

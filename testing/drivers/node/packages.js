@@ -9,7 +9,7 @@ function requireIn(directory) {
   return createRequire(path.resolve(directory, "package.json"));
 }
 
-/** The package in the directory that `TENURE_NODE_PACKAGE` names, or else in `bindings/node`. */
+/** The package as the directory in `TENURE_NODE_PACKAGE` has it, or else the build in `bindings/node`. */
 export const tenure = requireIn(process.env.TENURE_NODE_PACKAGE ?? sources)("tenure");
 
 /** Loads a development dependency of the package, such as ioredis. */

@@ -1,12 +1,11 @@
 // The seller in Node.js of the sale under faults. ../README.md describes its input and output.
 
-import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-// The package finds itself by its name, and has the drivers for its own tests.
-const load = createRequire(new URL("../../../bindings/node/package.json", import.meta.url));
-const { Client, TenureError } = load("tenure");
+import { library, tenure } from "./packages.js";
+
+const { Client, TenureError } = tenure;
 
 const LOCK = "{soak}lock";
 const STOCK = "{soak}stock";
@@ -42,7 +41,7 @@ class RedisShop {
 }
 
 function connectToRedis() {
-  const { Cluster, Redis } = load("ioredis");
+  const { Cluster, Redis } = library("ioredis");
   // `URL` cannot parse a list of hosts.
   const [, scheme, hosts, query] = dataUrl.match(/^(.+):\/\/([^/?]+)[^?]*(.*)$/);
   const nodes = hosts.split(",").map((node) => {
@@ -87,7 +86,7 @@ class SqlShop {
 }
 
 async function connectToPg() {
-  const pg = load("pg");
+  const pg = library("pg");
   const connection = new pg.Client(dataUrl).on("error", ignore);
   await connection.connect();
   return {
@@ -98,7 +97,7 @@ async function connectToPg() {
 }
 
 async function connectToMysql() {
-  const connection = await load("mysql2/promise").createConnection(dataUrl);
+  const connection = await library("mysql2/promise").createConnection(dataUrl);
   connection.on("error", ignore);
   return {
     connection,

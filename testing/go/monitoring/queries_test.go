@@ -25,7 +25,6 @@ import (
 const (
 	dashboardFile = root + "examples/monitoring/grafana.json"
 	alertsFile    = root + "examples/monitoring/alerts.yml"
-	commandFile   = root + "target/debug/tenure"
 )
 
 // troubles has the class of locks that each alert must name, and no other.
@@ -73,10 +72,11 @@ func clientSamples(t *testing.T) samples {
 // commandSamples scrapes `tenure dashboard` after a job has failed.
 func commandSamples(t *testing.T) samples {
 	environment := []string{"TENURE_SERVERS=redis://" + os.Getenv("TENURE_TEST_ADDR"), "TENURE_PREFIX=" + rand.Text() + ":"}
+	commandFile := os.Getenv("TENURE_COMMAND")
 	job := exec.Command(commandFile, "once", "--every", "1d", "report", "/bin/false")
 	job.Env = environment
 	if output, err := job.CombinedOutput(); job.ProcessState.ExitCode() != 1 {
-		t.Fatalf("%v: %s; `cargo xtask go` builds the command and starts a server", err, output)
+		t.Fatalf("%v: %s; `cargo xtask go` installs the command and starts a server", err, output)
 	}
 	dashboard := exec.CommandContext(t.Context(), commandFile, "dashboard", "--listen", "127.0.0.1:0")
 	dashboard.Env = environment

@@ -1,27 +1,17 @@
-//! Runs the programs of `testing/drivers/`, which use other lock libraries, beside tenure on the same keys.
+//! The tests with real processes. `cargo xtask` builds what they need, and starts this program.
 //!
 //! ```text
-//! cargo xtask interop [--install] [--quick] [PEER…]
-//! tenure-system releases [FILTER | freeze COMMIT]
-//! tenure-system faults [--soak] [--seconds N] [WORD…]
-//! tenure-system python [scenarios [FILTER] | frozen | pytest] [-- ARGUMENTS OF PYTEST]
-//! tenure-system go [scenarios [FILTER] | frozen | test | peers | scripts] [-- ARGUMENTS OF GO TEST]
-//! tenure-system node [scenarios [FILTER] | test] [-- ARGUMENTS OF NODE]
+//! tenure-system scenarios [FILTER]         the scenarios that all of tenure's clients share
+//! tenure-system faults [OPTION…] [WORD…]   the runs under faults
+//! tenure-system releases [FILTER | build | programs | freeze COMMIT]
+//! tenure-system with-servers [OPTION] -- PROGRAM [ARGUMENT…]
+//! tenure-system go check-scripts | write-scripts | peers
+//! tenure-system compare                    other libraries and tenure under the same faults
+//! tenure-system [--quick] [PEER…]          other libraries beside tenure, on the same keys
 //! ```
 //!
-//! Without names it runs all peers whose tools are installed. `--quick` takes less than a minute:
-//! one server, and fewer contenders for a shorter time.
-//!
-//! `compare` is `cargo xtask interop faults`: other libraries and tenure under the same faults.
-//!
-//! `python` tests the Python package in `TENURE_PYTHON` or `target/python`: with the shared
-//! scenarios, and then with pytest. `cargo xtask python` installs the package and runs this.
-//!
-//! `go` tests the Go client: that it has the library's scripts, with the shared scenarios, and then
-//! with `go test`. `go peers` runs it beside the Go libraries, and `go scripts` writes its scripts.
-//!
-//! `node` tests the Node.js package in `bindings/node`: with the shared scenarios, and then with
-//! `node --test`. `cargo xtask node` builds the package and runs this.
+//! Without names, the last runs all peers whose tools are installed. `--quick` takes less than a
+//! minute: one server, and fewer contenders for a shorter time.
 //!
 //! The exit code is 0 if all promises were kept, 1 if one was broken, and 2 for an error.
 #![expect(clippy::print_stderr, reason = "an error is for the user")]
@@ -41,10 +31,10 @@ fn main() -> ExitCode {
         }
         [first, args @ ..] if first == "sell" => tenure_system::sell(args).map(|()| true),
         [first, args @ ..] if first == "releases" => tenure_system::test_releases(args),
-        [first, args @ ..] if first == "python" => tenure_system::test_python(args),
+        [first, args @ ..] if first == "scenarios" => tenure_system::test_scenarios(args),
         [only] if only == "compare" => tenure_system::compare_under_faults().map(|()| true),
         [first, args @ ..] if first == "go" => tenure_system::test_go(args),
-        [first, args @ ..] if first == "node" => tenure_system::test_node(args),
+        [first, args @ ..] if first == "with-servers" => tenure_system::with_servers(args),
         [first, args @ ..] if first == "faults" => tenure_system::test_faults(args),
         _ => tenure_system::run_matrix(&words),
     };

@@ -179,7 +179,7 @@ pub(crate) fn ensure_node_package() -> Result<(), Trouble> {
     node.args(["tenure-node", "memory://", "1000"]).stdin(Stdio::null());
     let status = node.status().map_err(|e| format!("cannot run node: {e}; install Node.js"))?;
     if !status.success() {
-        let advice = format!("build it with `cargo xtask node`, or check {NODE_PACKAGE}");
+        let advice = format!("install it with `cargo xtask install:node`, or check {NODE_PACKAGE}");
         return Err(format!("Node.js cannot load the package; {advice}").into());
     }
     Ok(())
@@ -192,7 +192,7 @@ pub(crate) fn node_program(file: &str) -> Command {
     node
 }
 
-pub(crate) fn node_sources() -> PathBuf {
+fn node_sources() -> PathBuf {
     workspace_dir().join("bindings/node")
 }
 

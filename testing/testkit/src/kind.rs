@@ -83,7 +83,7 @@ impl ServerKind {
         Ok(slot.get_or_init(|| path).clone())
     }
 
-    /// The directory in `target/servers` where `cargo xtask test --all --install` puts the
+    /// The directory in `target/servers` where `cargo xtask rust --install` puts the
     /// program, in `bin`, and its libraries.
     #[must_use]
     pub fn install_dir(self) -> PathBuf {
@@ -181,7 +181,7 @@ impl fmt::Display for Missing {
         };
         write!(
             f,
-            "the tests need {kind} ({package}): run `cargo xtask test --all --install`, or name a \
+            "the tests need {kind} ({package}): run `cargo xtask rust --install`, or name a \
              {} in {}",
             kind.program(),
             kind.variable(),

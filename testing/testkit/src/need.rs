@@ -193,5 +193,5 @@ static HAS_NAMESPACES: LazyLock<bool> = LazyLock::new(|| {
     unshare.output().is_ok_and(|output| output.status.success())
 });
 
-/// `cargo xtask test --portable` builds the code for other Unix systems on Linux.
+/// `cargo xtask full:portable` builds the code for other Unix systems on Linux.
 const IS_LINUX: bool = cfg!(all(target_os = "linux", not(tenure_portable)));

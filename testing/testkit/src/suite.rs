@@ -9,7 +9,7 @@ pub enum Suite {
     Basic,
     /// A plain `cargo test`: whatever this host can run.
     Available,
-    /// `cargo xtask test --all`: everything, so a test fails if the host lacks what it needs.
+    /// `cargo xtask rust`: everything, so a test fails if the host lacks what it needs.
     All,
 }
 

@@ -7,7 +7,6 @@ use super::notices;
 use super::platform::Platform;
 use super::tools::{RELEASE, Tools};
 use crate::command::{CommandFailure, run, run_quietly};
-use crate::python::MANIFEST;
 
 /// Packs the Python package as a source archive, and as a wheel for each platform.
 pub(super) fn pack(platforms: &[Platform], tools: &Tools) -> Result<(), CommandFailure> {
@@ -47,3 +46,5 @@ pub(super) fn pack_wheel(
     run_quietly(pack.args(["pack", "--dest-dir"]).arg(files::output()).arg(&contents))?;
     Ok(contents)
 }
+
+const MANIFEST: &str = "bindings/python/Cargo.toml";

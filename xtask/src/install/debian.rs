@@ -20,7 +20,7 @@ fn apt_get(args: &[&str]) -> Result<(), CommandFailure> {
     if !root {
         command.args(["--non-interactive", "--preserve-env=DEBIAN_FRONTEND,RUNLEVEL", "apt-get"]);
     }
-    // In CI, the checks and the tests may install at the same time.
+    // The host may be installing its own updates.
     command.args(["--option", "DPkg::Lock::Timeout=600"]);
     // With this run level, the package does not start a server.
     command.args(args).env("DEBIAN_FRONTEND", "noninteractive").env("RUNLEVEL", "1");

@@ -42,27 +42,37 @@ impl InstallOptions {
 }
 
 /// A program that tests need, and the packages of Debian that provide it.
-pub(crate) struct Program {
+struct Program {
     name: &'static str,
     packages: &'static [&'static str],
 }
 
 const TWEMPROXY: Program = Program { name: "nutcracker", packages: &["nutcracker"] };
-pub(crate) const BROWSER: Program =
+const BROWSER: Program =
     Program { name: "chromedriver", packages: &["chromium", "chromium-driver"] };
-pub(crate) const CRON: Program = Program { name: "cron", packages: &["cron"] };
-pub(crate) const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] };
-pub(crate) const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
+const CRON: Program = Program { name: "cron", packages: &["cron"] };
+const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] };
+const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
+const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
+const MARIADB: Program = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
+const NPM: Program = Program { name: "npm", packages: &["npm"] };
 
-/// Checks that PostgreSQL and MariaDB are installed.
-pub(crate) fn sql_servers(options: InstallOptions) -> Result<(), CommandFailure> {
-    let postgres = Program { name: "initdb", packages: &["postgresql"] };
-    let mariadb = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
-    programs(options, &[postgres, mariadb])
+/// Checks that the host has all servers and programs that the suites use. Two calls of `apt-get`
+/// cannot run at once, so one suite installs for all.
+pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
+    programs(options, &[TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, MARIADB, NPM])?;
+    servers::all(options)?;
+    python(options)?;
+    c_compiler()
+}
+
+pub(crate) fn c_compiler() -> Result<(), CommandFailure> {
+    let version = run_quietly(Command::new("cc").arg("--version"));
+    version.map(drop).map_err(|failure| failure.within("the tests need a C compiler named cc"))
 }
 
 /// Checks that the programs are installed.
-pub(crate) fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {
+fn programs(options: InstallOptions, all: &[Program]) -> Result<(), CommandFailure> {
     let missing: Vec<_> = all.iter().filter(|program| !is_installed(program.name)).collect();
     if missing.is_empty() {
         return Ok(());
@@ -88,29 +98,9 @@ fn is_installed(program: &str) -> bool {
 
 /// Installs the packages that the `package-lock.json` in a directory pins.
 pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
-    if !has("npm") {
-        debian::install(&["npm"])?;
-    }
     let mut npm = Command::new("npm");
     npm.args(["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"]);
     run_quietly(npm.current_dir(dir)).map(drop)
-}
-
-/// Makes a virtual environment with the packages that a file pins. Only Python itself needs
-/// `--install`, since the rest stays in the environment.
-pub(crate) fn python_packages(
-    options: InstallOptions,
-    environment: &Path,
-    requirements: &Path,
-) -> Result<(), CommandFailure> {
-    let pip = environment.join("bin/pip");
-    if !pip.is_file() {
-        python(options)?;
-        run_quietly(Command::new("python3").args(["-m", "venv"]).arg(environment))?;
-    }
-    // Most modules are never imported, and compiling them all takes longer than installing them.
-    let install = ["install", "--quiet", "--no-compile", "--no-deps", "--requirement"];
-    run_quietly(Command::new(pip).args(install).arg(requirements)).map(drop)
 }
 
 /// Checks that Python can make virtual environments, for which Debian has a separate package.

@@ -19,7 +19,7 @@ pub(crate) fn prepare(options: InstallOptions) -> Result<(), CommandFailure> {
     if !has_programs() || !rust_target(options, WINDOWS)? {
         return Err(CommandFailure::new(format!(
             "these tests need the Debian packages {}, and the Rust target {WINDOWS}: run \
-             `cargo xtask test --windows --install`",
+             `cargo xtask full:wine --install`",
             PACKAGES.join(", ")
         )));
     }

@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the tests that anybody can run, in about ten minutes and with one server.
+//! `cargo xtask test`: the tests that anybody can run, in a few minutes and with one server.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,39 +6,36 @@ use std::process::Command;
 use super::report::Report;
 use super::{SUITE, many_at_once};
 use crate::command::{self, CommandFailure, cargo, without_tls};
-use crate::install::servers;
+use crate::install::{self, servers};
+use crate::invocation::Invocation;
 
-/// Runs the tests. `args` are for the test programs.
-pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
+/// The arguments are for the test programs. The server is fetched with or without `--install`.
+pub(crate) fn run(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut report = Report::new()?;
     let server = report.phase("server", servers::one)?;
     report.phase("compiling", compile)?;
-    for (name, mut tests) in commands(&server) {
-        report.tests(name, tests.args(args))?;
-    }
+    report.tests("tests", command(&server).args(invocation.args))?;
     report.finish(LEFT_OUT)
 }
 
-/// Compiles all but the doc tests, which rustdoc compiles in each run.
 pub(crate) fn compile() -> Result<(), CommandFailure> {
-    super::check_c_compiler()?;
-    command::run(cargo_test().args(targets()).arg("--no-run"))
+    install::c_compiler()?;
+    command::run(cargo_test().arg("--no-run"))
 }
 
-/// The commands that run the tests, with their names. Further arguments go to the test programs.
-pub(crate) fn commands(server: &Path) -> [(&'static str, Command); 2] {
-    [("tests", targets()), ("doc tests", vec!["--doc"])].map(|(name, targets)| {
-        let mut tests = many_at_once(cargo_test());
-        tests.args(targets).args(["--no-fail-fast", "--", "--format=terse"]);
-        tests.env(SUITE, "basic").env(servers::ONE_SERVER, server);
-        // Proptest's default. Some properties ask for many more, which needs an optimized build.
-        tests.env("PROPTEST_CASES", "256");
-        (name, tests)
-    })
+/// The command that runs the tests. Further arguments go to the test programs.
+pub(crate) fn command(server: &Path) -> Command {
+    let mut tests = many_at_once(cargo_test());
+    tests.args(["--no-fail-fast", "--", "--format=terse"]);
+    tests.args(CROWDS.iter().flat_map(|module| ["--skip", module]));
+    tests.env(SUITE, "basic").env(servers::ONE_SERVER, server);
+    tests
 }
 
 fn cargo_test() -> Command {
-    with_selection(&["test", "--profile", "basic"])
+    let mut test = with_selection(&["test", "--profile", "basic"]);
+    test.args(TARGETS.iter().flat_map(|target| ["--test", target]));
+    test
 }
 
 /// Every command has the same packages and features, or cargo would compile the dependencies again.
@@ -49,24 +46,30 @@ fn with_selection(args: &[&str]) -> Command {
     command
 }
 
-fn targets() -> Vec<&'static str> {
-    let mut targets = vec!["--lib", "--bins"];
-    targets.extend(TARGETS.iter().flat_map(|target| ["--test", target]));
-    targets
-}
-
-const PACKAGES: [&str; 4] = ["tenure-core", "tenure", "tenure-cli", "tenure-world"];
+const PACKAGES: [&str; 3] = ["tenure", "tenure-cli", "tenure-world"];
 
 /// Not `tls` and `dashboard`, whose dependencies take minutes to compile.
 const FEATURES: &str = "tenure-cli/cron,tenure-cli/sqlite,tenure/testing";
 
-/// The test targets besides the unit tests. Their tests survive a pause of the host at any moment.
-const TARGETS: [&str; 4] = ["lua", "scenarios", "contract", "main_paths"];
+/// Their tests survive a pause of the host at any moment.
+const TARGETS: [&str; 3] = ["contract", "main_paths", "scenarios"];
+
+/// The scenarios of these modules take two thirds of the time, since nothing is optimized here.
+const CROWDS: [&str; 8] = [
+    "lease::backlog::",
+    "quorum::crowds::",
+    "quorum::minority::",
+    "quorum::other_libraries::",
+    "topology::conditions::",
+    "waiting::blocked_shares::",
+    "waiting::overload",
+    "waiting::shapes",
+];
 
 const LEFT_OUT: &str = "\
-Not compiled: the tests of TLS, of the dashboard, of faults in real servers and processes, and of
-the project's own tools; the model checkers; and fuzzing beyond the seeds.
-`cargo xtask test --all --install` runs everything. It needs Debian 12 and root.";
+These were the library's contract and the command's main paths on a real server, and the scenarios
+on virtual time, except the largest crowds.
+`cargo xtask ci --install` runs all other tests too. It needs Debian 12 and root.";
 
 #[cfg(test)]
 mod tests {

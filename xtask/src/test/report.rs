@@ -12,7 +12,7 @@ use crate::command::{CommandFailure, root};
 
 /// What has happened so far.
 pub(super) struct Report {
-    phases: Vec<(&'static str, Duration)>,
+    phases: Vec<(String, Duration)>,
     total: Total,
     /// Each failed test, with its first panic.
     failures: Vec<String>,
@@ -30,20 +30,16 @@ impl Report {
     }
 
     /// Announces a phase, and measures it.
-    pub(super) fn phase<T>(&mut self, name: &'static str, work: impl FnOnce() -> T) -> T {
+    pub(super) fn phase<T>(&mut self, name: &str, work: impl FnOnce() -> T) -> T {
         println!("=== {name}");
         let started = Instant::now();
         let outcome = work();
-        self.phases.push((name, started.elapsed()));
+        self.phases.push((name.to_owned(), started.elapsed()));
         outcome
     }
 
     /// Runs `cargo test` as a phase. A failed test is counted, and is no error yet.
-    pub(super) fn tests(
-        &mut self,
-        name: &'static str,
-        tests: &mut Command,
-    ) -> Result<(), CommandFailure> {
+    pub(super) fn tests(&mut self, name: &str, tests: &mut Command) -> Result<(), CommandFailure> {
         tests.env(LEFT_OUT, &self.left_out);
         let run = self.phase(name, || run_and_record(tests));
         let (output, status) =
@@ -129,9 +125,9 @@ fn run_and_record(tests: &mut Command) -> io::Result<(String, ExitStatus)> {
 }
 
 /// `left_out` has lines with a test, a tab, and what the test needs.
-fn summary(phases: &[(&str, Duration)], total: Total, left_out: &str, remark: &str) -> String {
+fn summary(phases: &[(String, Duration)], total: Total, left_out: &str, remark: &str) -> String {
     let mut lines = vec!["=== summary".to_owned()];
-    let all_phases = ("total", phases.iter().map(|(_, time)| *time).sum());
+    let all_phases = ("total".to_owned(), phases.iter().map(|(_, time)| *time).sum());
     for (name, time) in phases.iter().chain([&all_phases]) {
         lines.push(format!("{name:<10}{:>8.1} s", time.as_secs_f64()));
     }
@@ -177,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_test_that_is_left_out_has_not_passed() {
-        let phases = [("compiling", Duration::from_secs(61)), ("tests", Duration::from_secs(2))];
+        let phases = [("compiling", 61), ("tests", 2)];
+        let phases = phases.map(|(name, seconds)| (name.to_owned(), Duration::from_secs(seconds)));
         let left_out = "it a\troot\nit b\troot\nit a\tcron\n";
         let summary = summary(&phases, Total { passed: 12, failed: 1 }, left_out, "Try this.");
         let lines = [

@@ -1,4 +1,4 @@
-//! `cargo xtask test --windows`: runs the contract for Windows under Wine, against Linux servers.
+//! Runs the contract for Windows under Wine, against Linux servers.
 //!
 //! `crates/tenure/tests/contract/windows/mod.rs` says how the two test programs work together.
 
@@ -8,18 +8,18 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::command::{self, CommandFailure, cargo, run_quietly};
-use crate::install::{self, InstallOptions, wine};
+use crate::install::wine;
+use crate::invocation::Invocation;
 
 /// Runs the tests, and names those of the contract that exist only on Linux.
-pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    let (options, rest) = InstallOptions::parse(args)?;
-    install::servers::all(options)?;
-    wine::prepare(options)?;
+pub(crate) fn run(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    wine::prepare(invocation.options)?;
 
-    let mut for_windows = cargo(&["test", "-p", "tenure", "--features", "cron,sqlite,tls"]);
+    let mut for_windows =
+        cargo(&["test", "--profile", "basic", "-p", "tenure", "--features", "cron,sqlite,tls"]);
     for_windows.args(["--target", wine::WINDOWS, "--target-dir"]).arg(wine::dir());
-    let windows = build(for_windows.env("CARGO_PROFILE_DEV_DEBUG", "0"))?;
-    let linux = build(&mut cargo(&["test", "-p", "tenure", "-p", "tenure-cli", "--all-features"]))?;
+    let windows = build(&mut for_windows)?;
+    let linux = build(&mut cargo(&["test", "--workspace", "--all-features"]))?;
 
     let on_linux = contract(Command::new(&linux))?;
     let on_windows = contract(wine::command(&windows))?;
@@ -29,7 +29,7 @@ pub(super) fn run(args: &[String]) -> Result<(), CommandFailure> {
     let outcome = with_servers(&linux, |offer| {
         // Not `many_at_once`: one process of Wine serves all sockets, and would delay the replies.
         let mut suite = wine::command(&windows);
-        command::run(suite.env("TENURE_TEST_OFFER", offer).args(rest))
+        command::run(suite.env("TENURE_TEST_OFFER", offer).args(invocation.args))
     });
     println!("{}\n", left_out.join("\n"));
     println!(

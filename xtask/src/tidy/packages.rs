@@ -39,7 +39,9 @@ fn published(sources: &[SourceFile]) -> impl Iterator<Item = (&SourceFile, &str)
     sources.iter().filter_map(|source| {
         let (directory, name) = source.path.rsplit_once('/')?;
         let top = directory.split('/').next()?;
-        let is_published = MANIFESTS.contains(&(top, name)) && !has_line(source, "publish = false");
+        let is_private =
+            has_line(source, "publish = false") || has_line(source, "  \"private\": true");
+        let is_published = MANIFESTS.contains(&(top, name)) && !is_private;
         is_published.then_some((source, directory))
     })
 }

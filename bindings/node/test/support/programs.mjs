@@ -14,7 +14,7 @@ import { fileURLToPath } from "node:url";
 import { OPTIONS, url } from "./servers.mjs";
 import { PATIENCE } from "./waits.mjs";
 
-const MANIFEST = fileURLToPath(new URL("../../package.json", import.meta.url));
+const MANIFEST = fileURLToPath(new URL("../package.json", import.meta.url));
 
 /** The script that calls `main`, for `node -e` or for `new Worker(script, { eval: true })`. */
 export function scriptOf(main, data = {}) {

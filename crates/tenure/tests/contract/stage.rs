@@ -125,7 +125,7 @@ fn over_tls(count: usize) -> String {
 /// twemproxy, which divides the keys among so many shared servers.
 fn twemproxy(count: usize) -> Twemproxy {
     Twemproxy::before_all(voters(count))
-        .expect("twemproxy is missing: run `cargo xtask test --all --install`")
+        .expect("twemproxy is missing: run `cargo xtask rust --install`")
 }
 
 #[cfg(feature = "tls")]

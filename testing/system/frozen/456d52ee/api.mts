@@ -1,5 +1,5 @@
 // Uses each type, option and signature of the release 456d52ee, the first one for Node.js.
-// `cargo xtask node` checks its types against today's package, and never runs it; do not edit.
+// `cargo xtask compat` checks its types against today's package, and never runs it; do not edit.
 // Arguments have the widest type that the release accepts.
 
 import {

@@ -1,5 +1,5 @@
 // The behaviour that users of the release 456d52ee rely on in Node.js, for each name in api.mts.
-// `cargo xtask node` runs it against today's package; do not edit. The server's clock stands still,
+// `cargo xtask compat` runs it against today's package; do not edit. The server's clock stands still,
 // so each TTL is exact.
 
 import assert from "node:assert/strict";

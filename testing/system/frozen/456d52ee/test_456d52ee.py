@@ -1,6 +1,6 @@
 """Uses each public name that the release 456d52ee introduced in Python, and checks its behaviour.
 
-`cargo xtask python` checks it with mypy and runs it, against today's package; do not edit.
+mypy checks it, and `cargo xtask compat` runs it, against today's package; do not edit.
 Arguments have the widest type that the release accepts. The server's clock stands still, so each
 TTL is exact.
 """

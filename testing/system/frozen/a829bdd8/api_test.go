@@ -1,5 +1,5 @@
 // The behaviour that users of the release a829bdd8 rely on in Go, for each name in api.go.
-// `cargo xtask go` runs it against today's modules; do not edit.
+// `cargo xtask compat` runs it against today's modules; do not edit.
 
 package frozen
 
@@ -217,7 +217,7 @@ func newWorld(t *testing.T) *world {
 	t.Parallel()
 	options, err := redis.ParseURL(os.Getenv("TENURE_TEST_URL"))
 	if err != nil {
-		t.Fatalf("TENURE_TEST_URL: %v; run `cargo xtask go`", err)
+		t.Fatalf("TENURE_TEST_URL: %v; run `cargo xtask compat`", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)

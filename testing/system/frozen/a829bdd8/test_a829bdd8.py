@@ -1,6 +1,6 @@
 """Runs each function of `api_a829bdd8`, and checks the behaviour that users of a829bdd8 rely on.
 
-`cargo xtask python` runs it against today's package; do not edit. Most tests run with the blocking
+`cargo xtask compat` runs it against today's package; do not edit. Most tests run with the blocking
 API and with that for asyncio. The server's clock stands still, so each TTL is exact.
 """
 

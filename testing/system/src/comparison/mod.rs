@@ -15,7 +15,7 @@ use self::trial::{Fault, Trial};
 use self::work::{Notice, Probe, TTL};
 use crate::history::{Figures, Micros, seconds};
 use crate::peers::{self, Peer, REDIS_PY, REDISSON_FENCED, REDSYNC, WATCHDOG};
-use crate::{OwnClient, Trouble, build_go_program, python};
+use crate::{OwnClient, Trouble, build_go_program, installed};
 
 /// A library, and how an application uses it.
 #[derive(Clone, Copy, Debug)]
@@ -77,7 +77,8 @@ impl Library {
 /// # Errors
 /// If a driver cannot be built, or fails before its fault.
 pub fn run() -> Result<(), Trouble> {
-    let python = python::interpreter()?;
+    installed::ensure_python_package()?;
+    let python = installed::python()?;
     let peers = [WATCHDOG, REDSYNC, REDIS_PY, REDISSON_FENCED];
     if peers::built(peers.into())?.len() < peers.len() {
         return Err("the comparison needs all its libraries".into());

@@ -22,7 +22,7 @@ pub(super) fn ensure_current() -> Result<(), Trouble> {
     for name in NAMES {
         let path = path_of(name);
         if fs::read_to_string(&path).ok().as_deref() != Some(named(name)?.text) {
-            let advice = "run `cargo xtask go --write-scripts`";
+            let advice = "run `cargo xtask write-scripts`";
             return Err(format!("{} is not the library's script; {advice}", path.display()).into());
         }
     }

@@ -4,13 +4,13 @@ use std::io::{self, BufRead, BufReader};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::{Command, Output, Stdio};
+use std::thread;
 use std::time::Duration;
-use std::{env, thread};
 
 use serde_json::json;
-use tenure_testkit::Tool;
 
 use super::rust::{RETRY, SETTINGS, Turn, Worker, is_over, next_step, now, read_tasks};
+use crate::installed;
 
 /// Performs the tasks on the standard input, with a thread for each worker.
 pub(super) fn main() {
@@ -79,7 +79,7 @@ fn command(turn: &Turn) -> Command {
     // The command must die with this process, as a library does.
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL"]);
-    command.arg(env::var_os("TENURE_COMMAND").unwrap_or_else(|| Tool::built().program().into()));
+    command.arg(installed::command().expect("the command").program());
     command.args(["run", &format!("--ttl={}ms", SETTINGS.ttl / 1000)]);
     command.args(turn.wait.map(|wait| match wait / 1000 {
         0 => "--no-wait".to_owned(),

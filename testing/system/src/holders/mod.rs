@@ -20,20 +20,20 @@ use self::rust::Settings;
 pub use self::workload::{TAG, Workload};
 use crate::history::micros;
 use crate::toolchains::{build_go_program, ensure_node_package, go_program, node_program};
-use crate::{Trouble, python, releases};
+use crate::{Trouble, installed, releases};
 
 /// One of tenure's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Client {
     /// The library, or the program that `TENURE_HOLDER` names.
     Rust,
-    /// The package's API for asyncio, in `TENURE_PYTHON` or `target/python`.
+    /// The package's API for asyncio, in `TENURE_PYTHON`.
     Python,
     /// The Go module, or that of the release that `TENURE_GO_RELEASE` names.
     Go,
-    /// The Node.js package, in `TENURE_NODE_PACKAGE` or `bindings/node`.
+    /// The Node.js package, in `TENURE_NODE_PACKAGE`.
     Node,
-    /// `tenure run`, or that of the program that `TENURE_COMMAND` names.
+    /// `tenure run`, of the program in `TENURE_COMMAND`.
     Command,
 }
 
@@ -62,7 +62,7 @@ impl Client {
             Self::Go => {
                 released_go_program().map_or_else(build_go_program, |built| built.map(drop))
             }
-            Self::Python => python::interpreter().map(drop),
+            Self::Python => installed::ensure_python_package(),
             Self::Node => ensure_node_package(),
             Self::Rust | Self::Command => Ok(()),
         }
@@ -99,7 +99,7 @@ impl Holder<'_> {
             (_, Some(commit), _) => Command::new(releases::go_program(commit)?),
             (Client::Rust, _, Some(program)) => Command::new(program),
             (Client::Rust | Client::Command, ..) => Command::new(env::current_exe()?),
-            (Client::Python, ..) => Command::new(python::interpreter_path()),
+            (Client::Python, ..) => Command::new(installed::python()?),
             (Client::Go, ..) => {
                 Command::new(released_go_program().transpose()?.unwrap_or_else(go_program))
             }

@@ -1,8 +1,8 @@
-//! Builds the command of each release from the repository's history, and today's.
+//! Builds the command of each release from the repository's history.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{self, Command};
 use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
 
@@ -56,15 +56,6 @@ pub(crate) fn go_program(commit: &str) -> Result<PathBuf, Trouble> {
         fs::rename(part, &program)?;
     }
     Ok(program)
-}
-
-/// Builds the command of the working tree. After `cargo xtask test --all`, this compiles nothing.
-pub(crate) fn today() -> Result<PathBuf, Trouble> {
-    let mut build = cargo(workspace_dir());
-    build.args(["build", "--workspace", "--all-features", "--bin", "tenure"]);
-    // With an example, cargo turns on the features of dev-dependencies, as it does for the tests.
-    output(build.args(["--example", "threads"]))?;
-    Ok(target_dir().join("debug/tenure"))
 }
 
 /// Compiles only the release's own crates, without optimization or debug information.
@@ -121,7 +112,7 @@ fn target_dir() -> PathBuf {
     program.ancestors().nth(2).expect("a target directory").to_owned()
 }
 
-/// The target directory of `cargo xtask check`.
+/// The target directory of the checks.
 pub(super) fn checks_dir() -> PathBuf {
     target_dir().join("checks")
 }
@@ -143,9 +134,19 @@ pub(crate) fn output(command: &mut Command) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Writes a release's files to [`Release::source`].
+/// Writes a release's files to [`Release::source`], unless they are there.
 pub(super) fn extract(release: &Release) -> Result<(), String> {
-    extract_to(release, &release.source())
+    let source = release.source();
+    if source.is_dir() {
+        return Ok(());
+    }
+    // Another suite may be extracting or reading them, so they must appear all at once.
+    let part = source.with_file_name(format!("source-{}", process::id()));
+    extract_to(release, &part)?;
+    if fs::rename(&part, &source).is_err() {
+        fs::remove_dir_all(&part).map_err(|error| format!("{}: {error}", part.display()))?;
+    }
+    Ok(())
 }
 
 fn extract_to(release: &Release, source: &Path) -> Result<(), String> {

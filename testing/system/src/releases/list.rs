@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tenure_testkit::workspace_dir;
+use tenure_testkit::{scale, workspace_dir};
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 5] = [
+pub(crate) const RELEASES: [Release; 6] = [
     Release {
         commit: "7f74ce7",
         store_layout: 1,
@@ -50,7 +50,12 @@ pub(crate) const RELEASES: [Release; 5] = [
     Release { commit: "dde96b7d", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "a829bdd8", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "4e649d77", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
+    Release { commit: "456d52ee", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
 ];
+
+/// These have introduced no stored format, and a later release has replaced them. Each build takes
+/// a minute, so only the soak runs their commands.
+const ONLY_IN_THE_SOAK: [&str; 2] = ["a829bdd8", "4e649d77"];
 
 /// Today's clients share a store with those of this layout. They migrate an older one.
 const OLDEST_SHARED_STORE_LAYOUT: u32 = 2;
@@ -72,6 +77,12 @@ impl Release {
         found.ok_or_else(|| format!("add {commit} to testing/system/src/releases/list.rs first"))
     }
 
+    /// The releases whose commands run beside today's.
+    pub(crate) fn checked() -> impl Iterator<Item = &'static Self> {
+        let is_soak = scale(0, 1) == 1;
+        RELEASES.iter().filter(move |it| is_soak || !ONLY_IN_THE_SOAK.contains(&it.commit))
+    }
+
     /// Whether this is the release of `commit`, or a later one.
     pub(crate) fn is_at_least(&self, commit: &str) -> bool {
         let position = |commit| RELEASES.iter().position(|release| release.commit == commit);
@@ -81,11 +92,6 @@ impl Release {
     /// The number of earlier releases.
     pub(super) fn position(&self) -> usize {
         RELEASES.iter().take_while(|release| release.commit != self.commit).count()
-    }
-
-    pub(crate) fn is_latest(&self) -> bool {
-        let [.., latest] = &RELEASES;
-        self.commit == latest.commit
     }
 
     /// Whether it has `tenure once` and `tenure init`.

@@ -15,26 +15,23 @@ mod freeze;
 mod jobs;
 mod list;
 mod package;
-mod programs;
 mod versions;
 
-use std::sync::{Arc, LazyLock};
-use std::thread;
-
 use libtest_mimic::Trial;
-use tenure_testkit::Tool;
+use tenure_testkit::{Tool, workspace_dir};
 
-pub(crate) use self::build::{command, go_program, output, today};
+pub(crate) use self::build::{command, go_program, output};
 use self::checks::CHECKS;
 use self::list::{RELEASES, Release};
-pub(crate) use self::programs::{run_frozen_go, run_frozen_python};
+use self::package::Package;
 use self::versions::Versions;
-use crate::{Trouble, cases};
+pub(crate) use self::versions::frozen_server;
+use crate::{Trouble, cases, installed};
 
 /// A check spends about half of its time waiting for servers and commands.
 const CHECKS_PER_PROCESSOR: usize = 2;
 
-/// Reads `[FILTER | build | freeze COMMIT]`. Returns whether all checks passed.
+/// Reads `[FILTER | build | programs | freeze COMMIT]`. Returns whether all checks passed.
 ///
 /// # Errors
 /// For other arguments, and if a build fails.
@@ -45,40 +42,47 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             Ok(true)
         }
         [verb] if verb == "build" => {
-            for release in &RELEASES {
+            for release in Release::checked() {
                 command(release.commit)?;
             }
             Ok(true)
         }
+        [verb] if verb == "programs" => compile_programs().map(|()| true),
         [] => check(""),
-        [filter] if filter != "freeze" => check(filter),
-        _ => Err("usage: cargo xtask compat [--install] [FILTER | build | freeze COMMIT]".into()),
+        [filter] => check(filter),
+        _ => Err("usage: cargo xtask compat:command [FILTER]".into()),
     }
 }
 
+/// The commits of the releases that this run checks, from this one on.
+pub(crate) fn checked_since(first: &str) -> impl Iterator<Item = &'static str> {
+    Release::checked().filter(|release| release.is_at_least(first)).map(|release| release.commit)
+}
+
 fn check(filter: &str) -> Result<bool, Trouble> {
-    let today = Tool::new("today", today()?);
+    let today = installed::command()?;
     let mut trials = Vec::new();
-    let mut needed = Vec::new();
-    for release in &RELEASES {
-        let program = Arc::new(LazyLock::new(|| command(release.commit)));
+    for release in Release::checked() {
+        let old = Tool::new(release.commit, command(release.commit)?);
         for check in CHECKS.iter().filter(|check| (check.applies)(release)) {
-            let name = format!("{} {}", release.commit, check.name);
-            if name.contains(filter) {
-                needed.push(Arc::clone(&program));
-            }
-            let program = Arc::clone(&program);
-            let today = today.clone();
-            trials.push(Trial::test(name, move || {
-                let old = Tool::new(release.commit, program.as_deref()?.to_owned());
-                (check.run)(&Versions { release, old, today });
+            let versions = Versions { release, old: old.clone(), today: today.clone() };
+            trials.push(Trial::test(format!("{} {}", release.commit, check.name), move || {
+                (check.run)(&versions);
                 Ok(())
             }));
         }
     }
-    thread::scope(|scope| {
-        // A build mostly uses one processor, so it runs beside the checks of earlier releases.
-        scope.spawn(|| needed.iter().all(|program| program.is_ok()));
-        cases::run(trials, filter, CHECKS_PER_PROCESSOR)
-    })
+    cases::run(trials, filter, CHECKS_PER_PROCESSOR)
+}
+
+/// Compiles the Rust programs of all releases against today's library, in one build.
+fn compile_programs() -> Result<(), Trouble> {
+    let mut api = String::new();
+    for release in &RELEASES {
+        build::extract(release)?;
+        api += &release.frozen_api()?;
+    }
+    Package::write(&RELEASES, workspace_dir(), &api).check()?;
+    println!("the programs of {} releases compile", RELEASES.len());
+    Ok(())
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
+use tenure_testkit::workspace_dir;
 
 use crate::releases::build::{FEATURES, cargo, checks_dir, output, share_dependencies};
 use crate::releases::list::{Release, work_dir};
@@ -44,6 +45,7 @@ impl Package {
     pub(crate) fn cargo(&self, verb: &str) -> Command {
         let mut command = cargo(&self.dir);
         command.args([verb, "--quiet", "--target-dir"]).arg(checks_dir());
+        command.arg("--config").arg(workspace_dir().join(".cargo/checks.toml"));
         command
     }
 

@@ -27,20 +27,23 @@ use crate::history::Violation;
 use crate::holders::Client;
 use crate::{Trouble, cases, releases};
 
-/// Takes `[--soak] [--seconds N] [WORD…]`, and runs the cases whose names contain all the words:
-/// those of CI, or all with `--soak`. Returns whether they passed.
+/// Takes `[--soak] [--family NAME] [--seconds N] [WORD…]`, and runs the cases whose names contain
+/// all the words: those of CI, or all with `--soak`. Returns whether they passed.
 ///
 /// # Errors
 /// If no case matches, or the program of a client is missing.
 pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let is_soak = args.iter().any(|arg| arg == "--soak");
     let mut storm = if is_soak { secs(120) } else { storms::BURST };
+    let mut family = None;
     let mut words = Vec::new();
     let mut args = args.iter().filter(|arg| *arg != "--soak");
     while let Some(arg) = args.next() {
         if arg == "--seconds" {
             let seconds = args.next().and_then(|seconds| seconds.parse().ok());
             storm = secs(seconds.ok_or("--seconds needs a number")?);
+        } else if arg == "--family" {
+            family = Some(args.next().ok_or("--family needs a name")?.as_str());
         } else {
             words.push(arg.as_str());
         }
@@ -50,8 +53,9 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
         Err(_) if is_soak => getrandom::u64().map_err(|e| e.to_string())?,
         Err(_) => 1,
     };
-    let mut selected = Case::all(is_soak, seed, storm);
-    let mut shops = shop::Case::all(is_soak);
+    let mut selected = Case::all(plans::of(family), is_soak, seed, storm);
+    let has_shops = family.is_none_or(|family| family == "shop");
+    let mut shops = if has_shops { shop::Case::all(is_soak) } else { Vec::new() };
     let is_wanted = |name: String| words.iter().all(|word| name.contains(word));
     selected.retain(|case| is_wanted(case.name()));
     shops.retain(|case| is_wanted(case.name()));
@@ -121,9 +125,9 @@ struct Case {
 }
 
 impl Case {
-    fn all(is_soak: bool, seed: u64, storm: Duration) -> Vec<Self> {
+    fn all(plans: Vec<Plan>, is_soak: bool, seed: u64, storm: Duration) -> Vec<Self> {
         let mut cases = Vec::new();
-        for mut plan in plans::all() {
+        for mut plan in plans {
             if !is_soak {
                 // Unlike the soak, CI may share its host.
                 plan.limits.delay = secs(2);
@@ -173,13 +177,13 @@ fn judge(mut violations: Vec<Violation>) -> Result<(), String> {
 mod tests {
     use std::time::Duration;
 
-    use super::Case;
+    use super::{Case, plans};
     use crate::history::Rule;
 
     /// A request times out after a quarter of the TTL.
     #[test]
     fn no_case_of_ci_blames_a_client_for_a_delay_that_it_grants_the_host() {
-        for case in Case::all(false, 1, Duration::ZERO) {
+        for case in Case::all(plans::of(None), false, 1, Duration::ZERO) {
             let limits = case.plan.limits;
             if case.plan.rules.contains(&Rule::NoFailedCall) {
                 assert!(limits.ttl / 4 >= limits.delay, "{}", case.name());

@@ -1,14 +1,11 @@
 //! Scenarios in which the Go client shares each kind of lock with today's command.
 
 use std::process::Command;
-use std::sync::LazyLock;
-
-use tenure_testkit::Tool;
 
 use super::scene::{LONG_TTL, Scene};
 use crate::program::Program;
-use crate::releases::{self, output};
-use crate::{Trouble, new_key};
+use crate::releases::output;
+use crate::{Trouble, installed, new_key};
 
 /// Readers of both hold the lock together, and a writer of either waits for the other's reader.
 pub(super) fn readers(scene: &Scene<'_>) -> Result<(), Trouble> {
@@ -126,7 +123,5 @@ fn start_job(scene: &Scene<'_>, arguments: &[&str]) -> Result<Program, Trouble> 
 }
 
 fn command(scene: &Scene<'_>) -> Result<Command, Trouble> {
-    static TODAY: LazyLock<Result<Tool, Trouble>> =
-        LazyLock::new(|| Ok(Tool::new("today", releases::today()?)));
-    Ok(TODAY.as_ref().map_err(ToString::to_string)?.command(&scene.url()))
+    Ok(installed::command()?.command(&scene.url()))
 }

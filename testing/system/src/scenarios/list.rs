@@ -18,7 +18,7 @@ pub(super) struct Scenario {
 /// The slowest are first, so that they run beside the others.
 pub(super) const SCENARIOS: &[Scenario] = &[
     scenario("a deleted key is reported as lost", holding::deleted),
-    // It has all clients at hand in its queue, so it runs once with Go and once without.
+    // It has all clients in its queue, so only its first holder differs.
     scenario("today's and released clients share a queue", waiting::mixed)
         .only(&[OwnClient::Rust, OwnClient::Go]),
     scenario("all languages and the command share a queue", waiting::all_languages)

@@ -18,32 +18,43 @@ use libtest_mimic::Trial;
 use tenure_testkit::{Clock, Deployment, DeploymentBuilder, Setup};
 
 use self::list::SCENARIOS;
-pub(crate) use self::scene::Cast;
 use self::scene::Scene;
-use crate::{Trouble, cases};
+use crate::{OwnClient, Trouble, build_go_program, cases};
 
 /// A case spends most of its time waiting.
 const CASES_PER_PROCESSOR: usize = 3;
 
-/// Runs the cases whose names contain `filter`. Returns whether all passed.
-pub(crate) fn run(cast: &Cast, filter: &str) -> Result<bool, Trouble> {
+/// Reads `[FILTER]`, and runs the cases whose names contain it. Returns whether all passed.
+///
+/// # Errors
+/// If no case matches, or Go is not installed.
+pub fn run(args: &[String]) -> Result<bool, Trouble> {
+    let filter = args.join(" ");
+    build_go_program()?;
     // Cases share their servers, and each has keys of its own.
     let mut shared = HashMap::<_, Arc<OnceLock<Deployment>>>::new();
     let mut trials = Vec::new();
     for scenario in SCENARIOS {
-        for &setup in cast.setups {
-            for &client in cast.tested.iter().filter(|client| scenario.clients.contains(client)) {
+        for &client in scenario.clients {
+            for &setup in setups_of(client) {
                 let name = format!("{}, {setup}: {}", client.name(), scenario.name);
                 let servers = Arc::clone(shared.entry((setup, scenario.needs_expiry)).or_default());
-                let cast = cast.clone();
                 trials.push(Trial::test(name, move || {
                     let servers = servers.get_or_init(|| start(setup, scenario.needs_expiry));
-                    Ok((scenario.play)(&Scene::new(client, servers, cast)?)?)
+                    Ok((scenario.play)(&Scene::new(client, servers)?)?)
                 }));
             }
         }
     }
-    cases::run(trials, filter, CASES_PER_PROCESSOR)
+    cases::run(trials, &filter, CASES_PER_PROCESSOR)
+}
+
+/// The other clients run the library's engine, whose own tests cover all setups.
+fn setups_of(client: OwnClient) -> &'static [Setup] {
+    if client == OwnClient::Go {
+        return &[Setup::Server, Setup::Cluster, Setup::Sentinel];
+    }
+    &[Setup::Server]
 }
 
 /// A setup with the fewest replicas that it needs.

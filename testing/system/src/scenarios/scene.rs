@@ -1,46 +1,28 @@
 //! What a scenario works with: programs, servers, and the state of its locks.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use tenure::inspect::Inspection;
-use tenure_testkit::{Deployment, PATIENCE, Proxy, Server, Setup, eventually};
+use tenure_testkit::{Deployment, PATIENCE, Proxy, Server, eventually};
 
 use crate::program::Program;
-use crate::{OwnClient, Trouble};
+use crate::{OwnClient, Trouble, installed};
 
 /// Outlasts every scenario, so that no renewal is due and no lease ends by itself.
 pub(super) const LONG_TTL: Duration = Duration::from_secs(3_600);
-
-/// The clients and setups of a run.
-#[derive(Clone, Debug)]
-pub(crate) struct Cast {
-    /// Each scenario runs once for each of these clients.
-    pub(crate) tested: &'static [OwnClient],
-    /// The clients whose programs can run, and so can share a queue.
-    pub(crate) at_hand: &'static [OwnClient],
-    pub(crate) setups: &'static [Setup],
-    /// An interpreter with the package, if a client at hand needs one.
-    pub(crate) python: PathBuf,
-}
 
 /// One run of a scenario.
 pub(super) struct Scene<'a> {
     /// The client under test.
     client: OwnClient,
     servers: &'a Deployment,
-    cast: Cast,
     inspector: tenure::blocking::Client,
 }
 
 impl<'a> Scene<'a> {
-    pub(super) fn new(
-        client: OwnClient,
-        servers: &'a Deployment,
-        cast: Cast,
-    ) -> Result<Self, Trouble> {
+    pub(super) fn new(client: OwnClient, servers: &'a Deployment) -> Result<Self, Trouble> {
         let inspector = tenure::blocking::Client::connect(&servers.url())?;
-        Ok(Self { client, servers, cast, inspector })
+        Ok(Self { client, servers, inspector })
     }
 
     /// Starts a program of the client under test.
@@ -64,21 +46,22 @@ impl<'a> Scene<'a> {
     }
 
     fn start_at(&self, url: &str, ttl: Duration) -> Result<Program, Trouble> {
-        Program::start_at(self.client.name(), self.client.command(&self.cast.python)?, url, ttl)
+        Program::start_at(self.client.name(), self.client.command(&installed::python()?)?, url, ttl)
     }
 
     /// Starts a program of any client.
     pub(super) fn start_other(&self, client: OwnClient) -> Result<Program, Trouble> {
-        Program::start_at(client.name(), client.command(&self.cast.python)?, &self.url(), LONG_TTL)
+        Program::start_at(
+            client.name(),
+            client.command(&installed::python()?)?,
+            &self.url(),
+            LONG_TTL,
+        )
     }
 
     /// Starts a program that contends with the client under test.
     pub(super) fn start_rival(&self) -> Result<Program, Trouble> {
         self.start_other(OwnClient::Rust)
-    }
-
-    pub(super) fn clients_at_hand(&self) -> &[OwnClient] {
-        self.cast.at_hand
     }
 
     pub(super) fn url(&self) -> String {

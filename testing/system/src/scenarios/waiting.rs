@@ -6,7 +6,7 @@ use tenure_testkit::Tool;
 
 use super::scene::{LONG_TTL, Scene};
 use crate::program::Program;
-use crate::{OwnClient, Trouble, new_key, releases};
+use crate::{OwnClient, Trouble, installed, new_key, releases};
 
 pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
@@ -20,22 +20,20 @@ pub(super) fn in_order(scene: &Scene<'_>) -> Result<(), Trouble> {
 /// another of today's.
 pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
-    let clients = scene.clients_at_hand();
-    for release in RELEASED_COMMANDS {
+    let clients = OwnClient::ALL;
+    for release in releases::checked_since("dde96b7d") {
         for client in clients {
             queue.add_released_command(release)?;
             queue.add(scene.start_other(*client)?)?;
         }
         queue.add_released_command(release)?;
     }
-    if clients.contains(&OwnClient::Go) {
-        let [.., latest] = RELEASED_GO_CLIENTS;
-        for client in clients {
-            queue.add(start_released_go(scene, latest)?)?;
-            queue.add(scene.start_other(*client)?)?;
-        }
+    let [.., latest] = RELEASED_GO_CLIENTS;
+    for client in clients {
         queue.add(start_released_go(scene, latest)?)?;
+        queue.add(scene.start_other(*client)?)?;
     }
+    queue.add(start_released_go(scene, latest)?)?;
     for client in clients.iter().chain(clients.first()) {
         queue.add(scene.start_other(*client)?)?;
     }
@@ -44,9 +42,9 @@ pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
 
 /// The client and today's command each take the lock over from every client, and hand it over.
 pub(super) fn all_languages(scene: &Scene<'_>) -> Result<(), Trouble> {
-    let command = Tool::new("today", releases::today()?);
+    let command = installed::command()?;
     let mut queue = Line::behind(scene, scene.start(LONG_TTL)?)?;
-    for client in scene.clients_at_hand() {
+    for client in OwnClient::ALL {
         queue.add(scene.start_other(*client)?)?;
         queue.add_command("the command", &command)?;
         queue.add(scene.start_other(*client)?)?;
@@ -196,6 +194,4 @@ fn start_released_go(scene: &Scene<'_>, release: &str) -> Result<Program, Troubl
     Program::start_at("released Go", program, &scene.url(), LONG_TTL)
 }
 
-const RELEASED_COMMANDS: [&str; 2] = ["dde96b7d", "4e649d77"];
-
-const RELEASED_GO_CLIENTS: [&str; 2] = ["a829bdd8", "4e649d77"];
+const RELEASED_GO_CLIENTS: [&str; 3] = ["a829bdd8", "4e649d77", "456d52ee"];

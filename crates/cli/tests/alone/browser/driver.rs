@@ -51,7 +51,7 @@ impl Browser {
         eventually(PATIENCE, "chromedriver listens", || {
             let said = fs::read_to_string(&log).unwrap();
             let has_ended = browser.driver.has_ended();
-            assert!(!has_ended, "{said}\n`cargo xtask test --all --install` installs chromedriver");
+            assert!(!has_ended, "{said}\n`cargo xtask rust --install` installs chromedriver");
             port = port_in(&said);
             port.is_some()
         });

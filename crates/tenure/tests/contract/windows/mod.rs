@@ -1,6 +1,6 @@
 //! The contract on Windows, where the testkit cannot start servers.
 //!
-//! `cargo xtask test --windows` runs two builds of this program. In the one for Linux, `host`
+//! `cargo xtask full:wine` runs two builds of this program. In the one for Linux, `host`
 //! starts the servers of all places and prints an offer: where they listen. The one for Windows
 //! gets that offer in a variable, and runs the cases under Wine. There, `stage.rs` of this folder
 //! replaces the crate's module `stage`.
@@ -20,7 +20,7 @@ mod host;
 #[cfg(windows)]
 pub(crate) fn offered(name: &str) -> Vec<String> {
     let offer = std::env::var("TENURE_TEST_OFFER")
-        .expect("the servers run on Linux: use `cargo xtask test --windows` there");
+        .expect("the servers run on Linux: use `cargo xtask full:wine` there");
     let entries = offer.split('|').filter_map(|entry| entry.split_once('\t'));
     entries.filter(|(own, _)| *own == name).map(|(_, value)| value.to_owned()).collect()
 }

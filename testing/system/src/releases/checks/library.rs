@@ -1,5 +1,4 @@
-//! Programs that were written against a release compile, and their metrics and events keep their
-//! names.
+//! A release's features, metrics and events keep their names.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,22 +6,8 @@ use std::path::Path;
 
 use tenure_testkit::workspace_dir;
 
-use crate::releases::build;
-use crate::releases::list::RELEASES;
-use crate::releases::package::{Package, described, features};
+use crate::releases::package::{described, features};
 use crate::releases::versions::Versions;
-
-/// One build serves all releases.
-pub(super) fn programs_compile(_: &Versions) {
-    let mut api = String::new();
-    for release in &RELEASES {
-        build::command(release.commit).expect("extract and build a release");
-        api += &release.frozen_api().expect("read a frozen program");
-    }
-    if let Err(messages) = Package::write(&RELEASES, workspace_dir(), &api).check() {
-        panic!("{messages}");
-    }
-}
 
 pub(super) fn features_remain(versions: &Versions) {
     for name in ["tenure", "tenure-cli"] {

@@ -68,7 +68,6 @@ pub(crate) const CHECKS: &[Check] = &[
     check("command: flags, variables and settings", always, flags::all_are_accepted),
     check("command: exit codes and JSON", always, answers::are_the_same),
     check("command: the documented ACL", acl::is_documented, acl::is_enough),
-    check("library: programs of all releases", Release::is_latest, library::programs_compile),
     check("library: features", always, library::features_remain),
     check("library: metrics and events", always, library::metrics_and_events_remain),
 ];

@@ -73,8 +73,7 @@ fn collect_exports<'a>(
     exports: &mut Vec<Export<'a>>,
 ) {
     let [library, _] = crates;
-    for id in list(&module["inner"]["module"]["items"]) {
-        let member = item(library, id);
+    for member in public_items(library, &module["inner"]["module"]["items"]) {
         match tagged(&member["inner"]) {
             ("module", _) => {
                 let path = format!("{path}::{}", text(&member["name"]));
@@ -111,6 +110,15 @@ fn item<'a>(krate: &'a Value, id: &Value) -> &'a Value {
     &krate["index"][id.to_string()]
 }
 
+/// The items with these ids, without the hidden ones, which are no part of the API.
+fn public_items<'a>(krate: &'a Value, ids: &'a Value) -> impl Iterator<Item = &'a Value> {
+    list(ids).iter().map(|id| item(krate, id)).filter(|item| !is_hidden(item))
+}
+
+fn is_hidden(item: &Value) -> bool {
+    list(&item["attrs"]).iter().any(|attribute| attribute["other"] == "#[doc(hidden)]")
+}
+
 fn is_exhaustive(item: &Value) -> bool {
     !list(&item["attrs"]).iter().any(|attribute| attribute == "non_exhaustive")
 }
@@ -144,8 +152,8 @@ impl ItemWriter<'_> {
             "enum" => self.variants(export, inner),
             _ => panic!("{}: an unknown kind of item: {kind}", self.path),
         }
-        for id in list(&inner["impls"]) {
-            let block = &item(self.syntax.krate, id)["inner"]["impl"];
+        for block in public_items(self.syntax.krate, &inner["impls"]) {
+            let block = &block["inner"]["impl"];
             if block["trait"].is_null() {
                 self.members(block);
             } else if block["blanket_impl"].is_null() && block["is_negative"] == false {
@@ -171,8 +179,7 @@ impl ItemWriter<'_> {
 
     fn variants(&mut self, export: &Value, inner: &Value) {
         let mut arms = String::new();
-        for id in list(&inner["variants"]) {
-            let variant = item(self.syntax.krate, id);
+        for variant in public_items(self.syntax.krate, &inner["variants"]) {
             let suffix = format!("::{}", text(&variant["name"]));
             self.fields(&suffix, variant, &variant["inner"]["variant"]["kind"]);
             let shape = &variant["inner"]["variant"]["kind"];
@@ -196,12 +203,14 @@ impl ItemWriter<'_> {
         let generics = in_angles(&self.generics);
         let (form, content) = tagged(shape);
         let ids = if form == "tuple" { list(content) } else { list(&content["fields"]) };
-        let has_private = content["has_stripped_fields"] == true || ids.contains(&Value::Null);
+        let is_private = |id: &Value| id.is_null() || is_hidden(item(self.syntax.krate, id));
+        let has_private = content["has_stripped_fields"] == true || ids.iter().any(is_private);
+        let public: Vec<_> = ids.iter().filter(|id| !is_private(id)).collect();
         let matched = pattern(&path, owner, shape);
         self.add(suffix, &format!("fn f{generics}(x: {own}) {{ if let {matched} = x {{}} }}"));
         let mut names = Vec::new();
         let mut parameters = Vec::new();
-        for id in ids.iter().filter(|id| !id.is_null()) {
+        for id in public {
             let field = item(self.syntax.krate, id);
             let name = text(&field["name"]);
             let ty = self.syntax.ty(&field["inner"]["struct_field"]);
@@ -229,8 +238,7 @@ impl ItemWriter<'_> {
     fn members(&mut self, block: &Value) {
         let own_type = self.syntax.ty(&block["for"]);
         let general = std::mem::replace(&mut self.syntax.own_type, own_type);
-        for id in list(&block["items"]) {
-            let member = item(self.syntax.krate, id);
+        for member in public_items(self.syntax.krate, &block["items"]) {
             let suffix = format!("::{}", text(&member["name"]));
             match tagged(&member["inner"]) {
                 ("function", function) => self.function(&suffix, &block["generics"], function),

@@ -60,8 +60,9 @@ fn documented(release: &Release) -> Result<[Value; 2], String> {
     let package = Package::write(slice::from_ref(release), &release.source(), "");
     // Set for cargo itself, the variable would make it build all dependencies again.
     let rustdoc = release.dir().join("rustdoc");
-    let script = "#!/bin/sh\n\
-        RUSTC_BOOTSTRAP=1 exec rustdoc -Zunstable-options --output-format json \"$@\"\n";
+    // Without hidden items, the JSON would lack the public ones that a hidden module defines.
+    let script = "#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc -Zunstable-options \
+        --output-format json --document-hidden-items \"$@\"\n";
     fs::write(&rustdoc, script)
         .and_then(|()| fs::set_permissions(&rustdoc, fs::Permissions::from_mode(0o755)))
         .map_err(|error| format!("{}: {error}", rustdoc.display()))?;

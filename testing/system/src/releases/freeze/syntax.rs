@@ -135,6 +135,7 @@ impl Syntax<'_> {
                 })
             }
             ["std" | "core" | "alloc", module, .., name] => format!("std::{module}::{name}"),
+            ["redis", "aio", .., name] => format!("redis::aio::{name}"),
             [krate, .., name] => format!("{krate}::{name}"),
             _ => panic!("an item without a path: {id}"),
         }

@@ -17,7 +17,7 @@ use crate::runs::run::{millis, secs, wait_until};
 use crate::toolchains::{
     build_go_seller, build_sqlx_seller, ensure_node_package, go_seller, node_program, sqlx_seller,
 };
-use crate::{Trouble, python};
+use crate::{Trouble, installed};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Language {
@@ -37,7 +37,7 @@ impl Language {
         match self {
             Self::Rust => Ok(()),
             Self::RustWithSqlx => build_sqlx_seller(),
-            Self::Python => python::interpreter().map(drop),
+            Self::Python => installed::ensure_python_package(),
             Self::Go => build_go_seller(),
             Self::Node => ensure_node_package(),
         }
@@ -54,7 +54,7 @@ impl Language {
             Self::Go => Command::new(go_seller()),
             Self::Node => node_program("seller.mjs"),
             Self::Python => {
-                let mut python = Command::new(python::interpreter_path());
+                let mut python = Command::new(installed::python().expect("an interpreter"));
                 python.arg(workspace_dir().join("testing/drivers/python/seller.py"));
                 python
             }

@@ -1,0 +1,105 @@
+//! `with-servers`: runs the own tests of another language, with servers in their environment.
+
+use std::process::Command;
+use std::time::Duration;
+
+use tenure_testkit::{
+    Authority, SentinelGroup, Server, ServerKind, Setup, SqlKind, SqlServer, Twemproxy,
+};
+
+use crate::go::Services;
+use crate::releases::frozen_server;
+use crate::scenarios::smallest;
+use crate::{Trouble, ports};
+
+/// Reads `[--frozen-clock | --open-quorum] -- PROGRAM [ARGUMENT…]`. Returns whether the program
+/// has succeeded.
+///
+/// # Errors
+/// For other arguments, and if a server or the program cannot start.
+pub fn run(args: &[String]) -> Result<bool, Trouble> {
+    let dashes = args.iter().position(|arg| arg == "--").ok_or(USAGE)?;
+    let (options, [_, program, arguments @ ..]) = args.split_at(dashes) else {
+        return Err(USAGE.into());
+    };
+    let mut tests = Command::new(program);
+    tests.args(arguments);
+    let [postgres, mariadb] = [SqlKind::Postgres, SqlKind::MariaDb].map(SqlServer::start);
+    tests.env("TENURE_TEST_POSTGRES_URL", postgres.url());
+    tests.env("TENURE_TEST_MYSQL_URL", mariadb.url());
+    match options {
+        [] => with_every_setup(&mut tests, false),
+        [option] if option == "--open-quorum" => with_every_setup(&mut tests, true),
+        [option] if option == "--frozen-clock" => {
+            let server = frozen_server(ServerKind::any());
+            passes(tests.env("TENURE_TEST_URL", server.url()))
+        }
+        _ => Err(USAGE.into()),
+    }
+}
+
+fn with_every_setup(tests: &mut Command, opens_quorum: bool) -> Result<bool, Trouble> {
+    let [plain, cluster, sentinels, quorum] =
+        [Setup::Server, Setup::Cluster, Setup::Sentinel, Setup::Quorum(3)]
+            .map(|setup| smallest(setup).kind(ServerKind::any()).start());
+    if opens_quorum {
+        tenure::blocking::Client::connect(&quorum.url())?.open_new(MAX_TTL)?;
+    }
+    let group = sentinels.sentinel_group().ok_or("no sentinels")?;
+    let services = Services::start();
+    let server = || Server::builder(ServerKind::any()).tcp();
+    let guarded = server().password(PASSWORD).start();
+    let authority = Authority::new();
+    let certificate = authority.sign(&["127.0.0.1", "localhost"]);
+    let secure = server().tls(&certificate).start();
+    let tls_port = secure.tls_port().ok_or("no port for TLS")?;
+    let ca = authority.ca();
+    let mutual = server().tls(&certificate).args(["--tls-auth-clients", "yes"]).start();
+    let mutual_url = format!(
+        "rediss://127.0.0.1:{}?ca={}&cert={}&key={}",
+        mutual.tls_port().ok_or("no port for TLS")?,
+        ca.display(),
+        certificate.cert.display(),
+        certificate.key.display(),
+    );
+    let shards = [(); 2].map(|()| Server::builder(ServerKind::any()).start());
+    let twemproxy = Twemproxy::before_all(&shards).ok_or("install Debian's package nutcracker")?;
+
+    tests.envs([
+        ("TENURE_TEST_URL", plain.url()),
+        ("TENURE_TEST_PASSWORD_URL", guarded.url().replace("://", &format!("://:{PASSWORD}@"))),
+        ("TENURE_TEST_CLUSTER_URL", cluster.url()),
+        ("TENURE_TEST_SENTINEL_URL", sentinels.url()),
+        ("TENURE_TEST_QUORUM_URL", quorum.url()),
+        ("TENURE_TEST_TLS_URL", format!("rediss://127.0.0.1:{tls_port}?ca={}", ca.display())),
+        ("TENURE_TEST_MUTUAL_TLS_URL", mutual_url),
+        ("TENURE_TEST_TWEMPROXY_URL", twemproxy.url()),
+        // go-redis takes hosts and ports.
+        ("TENURE_TEST_ADDR", addresses(plain.servers())),
+        ("TENURE_TEST_CLUSTER_ADDRS", addresses(cluster.servers())),
+        ("TENURE_TEST_SENTINEL_ADDRS", addresses(group.sentinels())),
+        ("TENURE_TEST_MASTER_NAME", SentinelGroup::NAME.to_owned()),
+        ("TENURE_TEST_SERVICES", services.listed()),
+    ]);
+    passes(tests)
+}
+
+fn passes(tests: &mut Command) -> Result<bool, Trouble> {
+    let status = tests.status();
+    let program = tests.get_program().display();
+    Ok(status.map_err(|error| format!("cannot run {program}: {error}"))?.success())
+}
+
+/// As `HOST:PORT,HOST:PORT`.
+fn addresses(servers: &[Server]) -> String {
+    let all: Vec<String> = ports(servers).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    all.join(",")
+}
+
+/// The longest TTL of a test on the quorum.
+const MAX_TTL: Duration = Duration::from_secs(60);
+
+const USAGE: &str = "usage: with-servers [--frozen-clock | --open-quorum] -- PROGRAM [ARGUMENT…]";
+
+/// The tests look for it in messages.
+const PASSWORD: &str = "sesame";

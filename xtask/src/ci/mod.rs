@@ -1,0 +1,108 @@
+//! `cargo xtask ci` runs the suites of [`table`] side by side, and `cargo xtask SUITE` runs one.
+
+mod runner;
+mod schedule;
+mod selection;
+mod suite;
+mod summary;
+mod table;
+
+use crate::command::CommandFailure;
+use crate::install::InstallOptions;
+use crate::invocation::Invocation;
+
+/// Takes `[--full] [--since COMMIT] [--list] [--install] [SUITE…]`.
+pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
+    let request = Request::parse(args)?;
+    let mut suites = match request.names.as_slice() {
+        [] => selection::all(request.is_full),
+        names => selection::named(names)?,
+    };
+    if let Some(commit) = request.since {
+        let paths = selection::changed_since(commit)?;
+        if let Some(path) = selection::unclaimed(&paths) {
+            eprintln!("no suite claims {path}, so the change may affect all of them");
+        }
+        selection::retain_affected(&mut suites, &paths);
+        eprintln!("changed files: {}; affected suites: {}", paths.len(), suites.len());
+    }
+    if request.only_lists {
+        suites.iter().for_each(|suite| println!("{}", suite.name));
+        return Ok(());
+    }
+    runner::run(&selection::with_needs(&suites), request.options)
+}
+
+/// Whether a suite or a group has this name.
+pub(crate) fn has_suite(name: &str) -> bool {
+    selection::is_known(name)
+}
+
+/// Takes `[--no-build] [--install] [ARGS]`. Runs a suite or a group in this process, after the
+/// suites that it needs, and stops at the first failure.
+pub(crate) fn run_suite(name: &str, args: &[String]) -> Result<(), CommandFailure> {
+    let (mut options, _) = InstallOptions::leading(&[]);
+    let mut builds = true;
+    let mut args = args;
+    while let Some((first, rest)) = args.split_first() {
+        match first.as_str() {
+            "--install" => options.install = true,
+            "--no-build" => builds = false,
+            _ => break,
+        }
+        args = rest;
+    }
+    let wanted = selection::named(&[name])?;
+    if wanted.len() > 1 && !args.is_empty() {
+        let names: Vec<_> = wanted.iter().map(|suite| suite.name).collect();
+        let advice = format!("give them to one of {}", names.join(", "));
+        return Err(CommandFailure::new(format!("the group {name} takes no arguments; {advice}")));
+    }
+    let args = args.strip_prefix(&["--".to_owned()]).unwrap_or(args);
+    let suites = if builds { selection::with_needs(&wanted) } else { wanted };
+    for suite in &suites {
+        if suites.len() > 1 {
+            println!("=== {}", suite.name);
+        }
+        let args = if suite.answers_to(name) { args } else { &[] };
+        (suite.run)(Invocation { options, args }).map_err(|failure| failure.within(suite.name))?;
+    }
+    Ok(())
+}
+
+/// The command line of `cargo xtask ci`.
+struct Request<'a> {
+    names: Vec<&'a str>,
+    since: Option<&'a str>,
+    is_full: bool,
+    only_lists: bool,
+    options: InstallOptions,
+}
+
+impl<'a> Request<'a> {
+    fn parse(args: &'a [String]) -> Result<Self, CommandFailure> {
+        let (options, _) = InstallOptions::leading(&[]);
+        let mut request =
+            Self { names: Vec::new(), since: None, is_full: false, only_lists: false, options };
+        let mut args = args.iter().map(String::as_str);
+        while let Some(arg) = args.next() {
+            match arg {
+                "--full" => request.is_full = true,
+                "--install" => request.options.install = true,
+                "--list" => request.only_lists = true,
+                "--since" => {
+                    let missing = || CommandFailure::new("--since needs a commit, such as HEAD");
+                    request.since = Some(args.next().ok_or_else(missing)?);
+                }
+                option if option.starts_with('-') => {
+                    return Err(CommandFailure::new(format!("unknown option {option}\n{USAGE}")));
+                }
+                name => request.names.push(name),
+            }
+        }
+        Ok(request)
+    }
+}
+
+const USAGE: &str =
+    "usage: cargo xtask ci [--full] [--since COMMIT] [--list] [--install] [SUITE...]";

@@ -1,0 +1,165 @@
+//! Decides which suites run at the same time.
+
+use std::time::Duration;
+
+use super::suite::{Load, Suite};
+
+/// The suites of a run, in the order of the table.
+#[derive(Debug)]
+pub(super) struct Schedule<'a> {
+    pub(super) rows: Vec<(&'a Suite, Progress)>,
+    processors: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Pending,
+    Running,
+    Passed(Duration),
+    Failed(Duration),
+    /// This suite, which it needs, has failed or was skipped.
+    Skipped(&'static str),
+}
+
+impl<'a> Schedule<'a> {
+    pub(super) fn new(suites: &[&'a Suite], processors: usize) -> Self {
+        let rows = suites.iter().map(|suite| (*suite, Progress::Pending)).collect();
+        Self { rows, processors }
+    }
+
+    /// The first suite that may start now. It counts as running from here on.
+    pub(super) fn start_next(&mut self) -> Option<&'a Suite> {
+        let mut is_crowd_waiting = false;
+        for suite in self.ready() {
+            // Otherwise smaller suites could keep that one waiting until the end.
+            if is_crowd_waiting && suite.load == Load::Waits {
+                continue;
+            }
+            if self.has_room_for(suite.load) {
+                self.set(suite.name, Progress::Running);
+                return Some(suite);
+            }
+            is_crowd_waiting |= suite.load == Load::Crowds;
+        }
+        None
+    }
+
+    /// Records a result. After a failure, the suites that need this one are skipped.
+    pub(super) fn finish(&mut self, name: &'static str, result: Progress) {
+        self.set(name, result);
+        if matches!(result, Progress::Passed(_)) {
+            return;
+        }
+        let pending = self.with(Progress::Pending);
+        let dependants: Vec<_> = pending.filter(|suite| suite.needs.contains(&name)).collect();
+        for suite in dependants {
+            self.finish(suite.name, Progress::Skipped(name));
+        }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.with(Progress::Running).next().is_some()
+    }
+
+    fn ready(&self) -> Vec<&'a Suite> {
+        let is_open = |(suite, progress): &(&Suite, Progress), name: &str| {
+            suite.name == name && !matches!(progress, Progress::Passed(_))
+        };
+        let waits_for = |name: &&str| self.rows.iter().any(|row| is_open(row, name));
+        self.with(Progress::Pending).filter(|suite| !suite.needs.iter().any(waits_for)).collect()
+    }
+
+    fn has_room_for(&self, load: Load) -> bool {
+        let running = |load| self.with(Progress::Running).filter(|it| it.load == load).count();
+        if running(Load::Alone) > 0 {
+            return false;
+        }
+        match load {
+            Load::Builds => running(Load::Builds) == 0,
+            // Each has phases in which it uses only one processor.
+            Load::Busy => running(Load::Busy) < self.processors,
+            Load::Waits => running(Load::Crowds) == 0 && running(Load::Waits) < WAITING_AT_ONCE,
+            Load::Crowds => running(Load::Crowds) + running(Load::Waits) == 0,
+            Load::Alone => !self.is_running(),
+        }
+    }
+
+    fn with(&self, wanted: Progress) -> impl Iterator<Item = &'a Suite> {
+        self.rows.iter().filter(move |(_, progress)| *progress == wanted).map(|(suite, _)| *suite)
+    }
+
+    fn set(&mut self, name: &str, progress: Progress) {
+        if let Some(row) = self.rows.iter_mut().find(|(suite, _)| suite.name == name) {
+            row.1 = progress;
+        }
+    }
+}
+
+/// On any host, since each suite starts more tests at once where there are more processors.
+const WAITING_AT_ONCE: usize = 2;
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::iter;
+    use std::time::Duration;
+
+    use super::{Progress, Schedule};
+    use crate::ci::suite::{Load, Suite};
+
+    const PASSED: Progress = Progress::Passed(Duration::ZERO);
+    const FAILED: Progress = Progress::Failed(Duration::ZERO);
+
+    pub(in crate::ci) fn suite(name: &'static str, load: Load) -> Suite {
+        Suite { name, needs: &[], reads: &[], load, run: |_| Ok(()) }
+    }
+
+    fn started(schedule: &mut Schedule<'_>) -> Vec<&'static str> {
+        iter::from_fn(|| schedule.start_next()).map(|suite| suite.name).collect()
+    }
+
+    #[test]
+    fn suites_that_wait_overlap_each_other_and_one_build() {
+        let loads = [Load::Builds, Load::Builds, Load::Waits, Load::Waits, Load::Waits, Load::Busy];
+        let names = ["a", "b", "c", "d", "e", "f"].into_iter();
+        let suites: Vec<_> = names.zip(loads).map(|(name, load)| suite(name, load)).collect();
+        let mut schedule = Schedule::new(&suites.iter().collect::<Vec<_>>(), 2);
+        assert_eq!(started(&mut schedule), ["a", "c", "d", "f"]);
+        schedule.finish("c", PASSED);
+        assert_eq!(started(&mut schedule), ["e"]);
+    }
+
+    #[test]
+    fn a_crowd_is_not_overtaken_and_has_no_neighbour_that_waits() {
+        let suites = [suite("a", Load::Waits), suite("b", Load::Crowds), suite("c", Load::Waits)];
+        let mut schedule = Schedule::new(&suites.each_ref(), 2);
+        assert_eq!(started(&mut schedule), ["a"]);
+        schedule.finish("a", PASSED);
+        assert_eq!(started(&mut schedule), ["b"]);
+    }
+
+    #[test]
+    fn nothing_runs_beside_a_suite_that_needs_a_quiet_host() {
+        let suites = [suite("a", Load::Busy), suite("b", Load::Alone), suite("c", Load::Alone)];
+        let mut schedule = Schedule::new(&suites.each_ref(), 2);
+        assert_eq!(started(&mut schedule), ["a"]);
+        schedule.finish("a", PASSED);
+        assert_eq!(started(&mut schedule), ["b"]);
+    }
+
+    #[test]
+    fn a_failure_skips_only_the_suites_that_need_the_failed_one() {
+        let suites = [
+            suite("a", Load::Builds),
+            Suite { needs: &["a"], ..suite("b", Load::Waits) },
+            Suite { needs: &["b"], ..suite("c", Load::Waits) },
+            suite("d", Load::Builds),
+        ];
+        let mut schedule = Schedule::new(&suites.each_ref(), 2);
+        assert_eq!(started(&mut schedule), ["a"]);
+        schedule.finish("a", FAILED);
+        assert_eq!(started(&mut schedule), ["d"]);
+        let results: Vec<_> = schedule.rows.iter().map(|(_, progress)| *progress).collect();
+        let skipped = ["a", "b"].map(Progress::Skipped);
+        assert_eq!(results, [FAILED, skipped[0], skipped[1], Progress::Running]);
+    }
+}

@@ -1,0 +1,136 @@
+//! Chooses the suites of a run.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use super::suite::Suite;
+use super::table::{READ_EVERY_FILE, SUITES};
+use crate::command::{CommandFailure, root, run_quietly};
+
+/// The suites of the ordinary run, and with `is_full` also the deep ones.
+pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
+    let wanted = |suite: &&Suite| !suite.is_preparation() && (is_full || !suite.is_deep());
+    SUITES.iter().filter(wanted).collect()
+}
+
+/// The suites and groups with these names.
+pub(super) fn named(names: &[&str]) -> Result<Vec<&'static Suite>, CommandFailure> {
+    if let Some(name) = names.iter().find(|name| !is_known(name)) {
+        let advice = "`cargo xtask ci --full --list` has their names";
+        return Err(CommandFailure::new(format!("there is no suite {name:?}; {advice}")));
+    }
+    Ok(SUITES.iter().filter(|suite| names.iter().any(|name| suite.answers_to(name))).collect())
+}
+
+pub(super) fn is_known(name: &str) -> bool {
+    SUITES.iter().any(|suite| suite.answers_to(name))
+}
+
+/// Adds the suites that these need, and puts all into the order of the table.
+pub(super) fn with_needs(suites: &[&Suite]) -> Vec<&'static Suite> {
+    let mut names: BTreeSet<_> = suites.iter().map(|suite| suite.name).collect();
+    for suite in SUITES.iter().rev() {
+        if names.contains(suite.name) {
+            names.extend(suite.needs);
+        }
+    }
+    SUITES.iter().filter(|suite| names.contains(suite.name)).collect()
+}
+
+/// The first path of which the table does not know what it affects.
+pub(super) fn unclaimed(paths: &[String]) -> Option<&String> {
+    paths.iter().find(|path| !SUITES.iter().any(|suite| suite.claims(path)))
+}
+
+/// Keeps the suites that a change of these files can affect.
+pub(super) fn retain_affected(suites: &mut Vec<&'static Suite>, paths: &[String]) {
+    if unclaimed(paths).is_some() {
+        return;
+    }
+    let mut affected = BTreeSet::new();
+    for suite in SUITES {
+        let reads = |path: &String| READ_EVERY_FILE.contains(&suite.name) || suite.claims(path);
+        if paths.iter().any(reads) || suite.needs.iter().any(|need| affected.contains(need)) {
+            affected.insert(suite.name);
+        }
+    }
+    suites.retain(|suite| affected.contains(suite.name));
+}
+
+/// The files of the working tree that differ from a commit, including new and deleted ones.
+pub(super) fn changed_since(commit: &str) -> Result<Vec<String>, CommandFailure> {
+    let git = |args: &[&str]| run_quietly(Command::new("git").args(args).current_dir(root()));
+    let revision = format!("{commit}^{{commit}}");
+    let Ok(id) = git(&["rev-parse", "--verify", "--quiet", "--end-of-options", &revision]) else {
+        let advice = "name one such as HEAD or origin/main";
+        return Err(CommandFailure::new(format!("--since: {commit:?} is no commit; {advice}")));
+    };
+    // Git would list only the new path of a renamed file.
+    let tracked = git(&["diff", "--name-only", "--no-renames", "-z", id.trim(), "--"])?;
+    let untracked = git(&["ls-files", "--others", "--exclude-standard", "-z"])?;
+    Ok((tracked + &untracked).split_terminator('\0').map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{all, named, retain_affected, with_needs};
+
+    fn affected_by(path: &str) -> Vec<&'static str> {
+        let mut suites = all(false);
+        retain_affected(&mut suites, &[path.to_owned()]);
+        suites.iter().map(|suite| suite.name).collect()
+    }
+
+    #[test]
+    fn a_document_for_contributors_affects_only_the_suites_that_read_every_file() {
+        assert_eq!(affected_by("docs/contributing/faults.md"), ["check:tidy", "rust:xtask"]);
+    }
+
+    #[test]
+    fn a_page_of_the_manual_affects_the_suites_that_run_its_programs() {
+        let affected = affected_by("docs/fencing.md");
+        for name in ["rust:doc", "python:test", "node:test", "go:test"] {
+            assert!(affected.contains(&name), "{name} is not in {affected:?}");
+        }
+        assert!(!affected.contains(&"faults"));
+    }
+
+    #[test]
+    fn the_go_client_affects_no_suite_of_another_language() {
+        let mut affected = affected_by("go/lock.go");
+        affected.sort_unstable();
+        let expected =
+            ["check:tidy", "clients", "compat:go", "faults", "go:lint", "go:test", "rust:xtask"];
+        assert_eq!(affected, expected);
+    }
+
+    #[test]
+    fn the_lua_affects_the_suites_that_only_need_an_installed_package() {
+        let affected = affected_by("crates/core/src/script/lib/queue.lua");
+        for name in ["rust:lua", "rust:world", "python:test", "node:test", "go:test", "faults"] {
+            assert!(affected.contains(&name), "{name} is not in {affected:?}");
+        }
+    }
+
+    #[test]
+    fn a_test_of_the_library_affects_no_package() {
+        let affected = affected_by("crates/tenure/tests/it/main.rs");
+        assert!(affected.contains(&"rust:library"));
+        assert!(!affected.contains(&"python:test"));
+    }
+
+    #[test]
+    fn a_file_that_no_suite_claims_affects_all() {
+        for path in ["Cargo.lock", "xtask/src/main.rs", ".ci/run", "crates/new/src/lib.rs"] {
+            assert_eq!(affected_by(path).len(), all(false).len(), "{path}");
+        }
+    }
+
+    #[test]
+    fn a_suite_brings_the_needs_of_its_needs() {
+        let suites = with_needs(&named(&["python:lint"]).unwrap());
+        let names: Vec<_> = suites.iter().map(|suite| suite.name).collect();
+        assert_eq!(names, ["build:servers", "install:python", "python:lint"]);
+        assert!(named(&["pyhton"]).is_err());
+    }
+}

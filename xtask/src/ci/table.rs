@@ -1,0 +1,178 @@
+//! The table of suites. Nothing else says what CI runs.
+//!
+//! Of the suites that may start, the earliest in the table does. So builds stand before their
+//! users, and long suites before short ones.
+
+use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
+use super::suite::{Paths, Suite};
+use crate::test::built::{self, Part};
+use crate::{checks, cross, deep, dependencies, go, install, installed, newest, node, page};
+use crate::{frozen, python, system, test};
+
+// One row a suite reads better than the five lines that rustfmt would give it.
+#[rustfmt::skip]
+pub(super) const SUITES: &[Suite] = &[
+    // The README's test command needs no preparation, as on a newcomer's host.
+    Suite { name: "test", needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
+
+    // Builds. Those named `install` run the README's lines, and the later suites test the results.
+    Suite { name: "build:servers", needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
+    Suite { name: "build:system", needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
+    Suite { name: "install:command", needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
+    Suite { name: "install:python", needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
+    Suite { name: "build:rust", needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
+    Suite { name: "build:node", needs: SERVERS, reads: &[NODE], load: Busy, run: node::install_tools },
+    Suite { name: "install:node", needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
+    Suite { name: "build:releases", needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
+    Suite { name: "install:git", needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
+    Suite { name: "build:go", needs: &[], reads: &[GO], load: Busy, run: go::build },
+
+    // Tests in real time.
+    Suite { name: "python:test", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
+    Suite { name: "go:test", needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, TOPOLOGY, MONITORING, MANUAL], load: Waits, run: go::test },
+    Suite { name: "rust:library", needs: RUST, reads: &[LIBRARY_TESTS, MANUAL], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:alone", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
+    Suite { name: "rust:command", needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "rust:lua", needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::run(Part::Lua, it) },
+    Suite { name: "compat:command", needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
+    Suite { name: "node:test", needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
+    Suite { name: "clients", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
+    Suite { name: "rust:unit", needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, TOPOLOGY, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "compat:python", needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
+    Suite { name: "compat:go", needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
+    Suite { name: "compat:node", needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "faults", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::faults },
+
+    // Checks, and tests that do not depend on the clock. The quick checks come first.
+    Suite { name: "check:tidy", needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
+    Suite { name: "check:fmt", needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
+    Suite { name: "check:clippy", needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
+    Suite { name: "go:lint", needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
+    Suite { name: "rust:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
+    Suite { name: "rust:world", needs: RUST, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
+    Suite { name: "rust:doc", needs: RUST, reads: &[WORLD, MANUAL], load: Builds, run: built::doc_tests },
+    Suite { name: "rust:xtask", needs: &[], reads: &[], load: Builds, run: built::of_xtask },
+    Suite { name: "check:oldest", needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
+    Suite { name: "check:plain", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
+    Suite { name: "python:lint", needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, MANUAL], load: Busy, run: python::lint },
+    Suite { name: "check:windows", needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON], load: Busy, run: cross::windows },
+    Suite { name: "node:lint", needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN], load: Busy, run: node::lint },
+    Suite { name: "check:macos", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: cross::macos },
+    Suite { name: "check:page", needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
+    Suite { name: "check:doc", needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
+    Suite { name: "compat:rust", needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
+    Suite { name: "check:deny", needs: &[], reads: ALL_RUST, load: Busy, run: dependencies::deny },
+
+    // The deep run: the same tests at their full size, and what takes too long for each change.
+    Suite { name: "full:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::soak(Part::Models, it) },
+    Suite { name: "full:world", needs: RUST, reads: &[WORLD], load: Busy, run: |it| built::soak(Part::World, it) },
+    Suite { name: "full:lua", needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::soak(Part::Lua, it) },
+    Suite { name: "full:unit", needs: RUST, reads: &[COMMAND], load: Waits, run: |it| built::soak(Part::Unit, it) },
+    Suite { name: "full:library", needs: RUST, reads: &[LIBRARY_TESTS], load: Crowds, run: |it| built::soak(Part::Library, it) },
+    Suite { name: "full:command", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Waits, run: |it| built::soak(Part::Command, it) },
+    Suite { name: "full:alone", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Alone, run: |it| built::soak(Part::Alone, it) },
+    Suite { name: "full:fuzz", needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
+    Suite { name: "full:compat", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
+    Suite { name: "full:examples", needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:first-run", needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
+    Suite { name: "full:cross", needs: &[], reads: ALL_RUST, load: Busy, run: cross::with_tests },
+    Suite { name: "full:portable", needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
+    Suite { name: "full:wine", needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
+    Suite { name: "full:newest-rust", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
+    Suite { name: "full:newest-python", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
+    Suite { name: "full:newest-node", needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
+    Suite { name: "full:newest-go", needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "full:shop", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("shop", it) },
+    Suite { name: "full:addresses", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("addresses", it) },
+    Suite { name: "full:administration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("administration", it) },
+    Suite { name: "full:overloads", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("overloads", it) },
+    Suite { name: "full:storms", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("storms", it) },
+    Suite { name: "full:failovers", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("failovers", it) },
+];
+
+/// Any change affects these suites. That is no claim to know what else a file affects.
+pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
+
+// What several suites need.
+const SERVERS: &[&str] = &["build:servers"];
+const RUST: &[&str] = &["build:rust"];
+const CLIENTS: &[&str] =
+    &["build:system", "install:command", "install:python", "install:node", "build:go"];
+const WITH_RELEASES: &[&str] =
+    &["build:releases", "install:command", "install:python", "install:node", "build:go"];
+
+// The product. The workspace's manifests, `xtask` and `.ci` are in no list, so they affect all.
+const LIBRARY: Paths =
+    &["crates/core/", "crates/tenure/", "!crates/core/tests/", "!crates/tenure/tests/"];
+const COMMAND: Paths = &["crates/cli/", "!crates/cli/tests/"];
+const BRIDGE: Paths = &["bindings/bridge/"];
+const PYTHON: Paths = &["bindings/python/", "!bindings/python/tests/"];
+const NODE: Paths = &["bindings/node/", "package.json", "!bindings/node/test/"];
+const GO: Paths = &["go/"];
+
+// Its tests and their tools.
+const CORE_TESTS: Paths = &["crates/core/tests/"];
+const LIBRARY_TESTS: Paths = &["crates/tenure/tests/"];
+const COMMAND_TESTS: Paths = &["crates/cli/tests/"];
+const PYTHON_TESTS: Paths = &["bindings/python/tests/", "mypy.ini", "ruff.toml"];
+const NODE_TESTS: Paths = &["bindings/node/test/"];
+const GO_TESTS: Paths = &["testing/go/"];
+const BENCH: Paths = &["testing/bench/"];
+const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
+const FROZEN: Paths = &["testing/system/frozen/"];
+const MODELS: Paths = &["testing/models/"];
+const SEEDS: Paths = &["fuzz/"];
+const SYSTEM: Paths = &["testing/system/", "!testing/system/frozen/"];
+const TESTKIT: Paths = &["testing/testkit/"];
+const TOPOLOGY: Paths = &["testing/topology/"];
+const WORLD: Paths = &["testing/world/"];
+
+#[rustfmt::skip]
+const ALL_RUST: &[Paths] = &[
+    LIBRARY, COMMAND, BRIDGE, &["bindings/python/src/", "bindings/node/addon/"],
+    &["bindings/python/Cargo.toml", "bindings/node/Cargo.toml"],
+    CORE_TESTS, LIBRARY_TESTS, COMMAND_TESTS, BENCH, MODELS, SYSTEM, TESTKIT, WORLD,
+];
+
+// Documents. Tests run the programs in the manual, and compare its tables with the code.
+const README: Paths = &["README.md"];
+const MANUAL: Paths = &["README.", "docs/", "!docs/contributing/"];
+const MONITORING: Paths = &["examples/monitoring/"];
+const EXAMPLES: Paths = &["examples/postgres/", "examples/service/"];
+const FOR_CONTRIBUTORS: Paths = &[
+    "ARCHITECTURE.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "GLOSSARY.md",
+    "SAFETY.md",
+    "SECURITY.md",
+    "docs/contributing/",
+    "testing/drivers/README.md",
+];
+
+#[cfg(test)]
+mod tests {
+    use super::SUITES;
+    use crate::command::root;
+
+    #[test]
+    fn names_are_unique_and_needs_stand_earlier() {
+        let mut earlier = Vec::new();
+        for suite in SUITES {
+            assert!(!earlier.contains(&suite.name), "{} is there twice", suite.name);
+            for need in suite.needs {
+                assert!(earlier.contains(need), "{} needs {need}", suite.name);
+            }
+            earlier.push(suite.name);
+        }
+    }
+
+    #[test]
+    fn each_path_exists() {
+        let paths = SUITES.iter().flat_map(|suite| suite.reads).flat_map(|paths| paths.iter());
+        for path in paths.map(|path| path.trim_start_matches('!')) {
+            let whole = if path.ends_with('.') { format!("{path}md") } else { path.to_owned() };
+            assert!(root().join(whole).exists(), "{path}");
+        }
+    }
+}

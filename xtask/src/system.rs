@@ -1,0 +1,69 @@
+//! Runs `tenure-system`, which has the tests with real processes, on the installed packages.
+
+use std::env;
+use std::process::Command;
+
+use crate::command::{CommandFailure, root, run, with_full_size};
+use crate::installed;
+use crate::invocation::Invocation;
+use crate::test::built;
+
+pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    // With an example, cargo turns on the features of dev-dependencies, so the libraries serve for
+    // the tests too.
+    run(&mut built::cargo_build(&["--bin", "tenure-system", "--example", "threads"]))
+}
+
+pub(crate) fn build_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(&mut command(&["releases", "build"]))
+}
+
+/// Takes `[FILTER]`.
+pub(crate) fn compat(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["releases"]).args(invocation.args))
+}
+
+/// `compat:command` and `clients`, with the releases that the ordinary run leaves out.
+pub(crate) fn all_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(&mut with_full_size(command(&["releases", "build"])))?;
+    let checks = run(&mut with_full_size(command(&["releases"])));
+    let scenarios = run(&mut with_full_size(command(&["scenarios", "released"])));
+    checks.and(scenarios)
+}
+
+/// Takes `[FILTER]`.
+pub(crate) fn clients(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["scenarios"]).args(invocation.args))
+}
+
+/// Takes `[--soak] [--seconds N] [WORD…]`.
+pub(crate) fn faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["faults"]).args(invocation.args))
+}
+
+/// Runs all cases of one family of plans. Takes `[--seconds N] [WORD…]`.
+pub(crate) fn all_faults(family: &str, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["faults", "--soak", "--family", family]).args(invocation.args))
+}
+
+/// A command that starts servers of every setup, and runs `tests` with their addresses in its
+/// environment. `options` are those of `tenure-system with-servers`.
+pub(crate) fn with_servers(options: &[&str], tests: &Command) -> Command {
+    let mut system = command(&["with-servers"]);
+    system.args(options).arg("--").arg(tests.get_program()).args(tests.get_args());
+    system.envs(tests.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    system.current_dir(tests.get_current_dir().unwrap_or_else(|| root()));
+    system
+}
+
+/// The program gets the installed packages, unless the caller's environment names others.
+pub(crate) fn command(args: &[&str]) -> Command {
+    let mut system = Command::new(root().join("target/debug/tenure-system"));
+    system.args(args).current_dir(root());
+    for (variable, path) in installed::VARIABLES {
+        if env::var_os(variable).is_none() {
+            system.env(variable, root().join(path));
+        }
+    }
+    system
+}
