@@ -44,9 +44,9 @@ pub(crate) fn lint_go(invocation: Invocation<'_>) -> Result<(), CommandFailure> 
 }
 
 /// Copies each program into the application that has the package, since Node.js looks for packages
-/// only above the importing file.
+/// only above the importing file. In `node_modules`, no linter finds the copies.
 pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let copies = root().join(NODE_APPLICATION).join("frozen");
+    let copies = root().join(NODE_APPLICATION).join("node_modules/.frozen");
     drop(fs::remove_dir_all(&copies));
     run(Command::new("cp").args(["-R", FROZEN]).arg(&copies).current_dir(root()))?;
     let mut tsc = node::tool("tsc");
@@ -61,8 +61,6 @@ pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     }
     let types = run(tsc.current_dir(&copies));
     let behaviour = run_with_servers(&tests);
-    // The linters would find them.
-    drop(fs::remove_dir_all(&copies));
     types.and(behaviour)
 }
 

@@ -2,7 +2,6 @@
 
 pub(crate) mod basic;
 pub(crate) mod built;
-mod failures;
 pub(crate) mod portable;
 pub(crate) mod report;
 pub(crate) mod windows;

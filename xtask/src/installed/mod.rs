@@ -107,6 +107,8 @@ pub(crate) fn snapshot(directory: &Path) -> Result<PathBuf, CommandFailure> {
     let git = |args: &[&str]| {
         let mut git = Command::new("git");
         git.arg("--git-dir").arg(&repository).args(["--work-tree", "."]).current_dir(root());
+        // In a hook of git, this names the index of the clone.
+        git.env_remove("GIT_INDEX_FILE");
         git.args(["-c", "user.name=xtask", "-c", "user.email=", "-c", "commit.gpgSign=false"]);
         run_quietly(git.args(args))
     };

@@ -7,15 +7,12 @@ use std::path::PathBuf;
 use std::process::{self, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use super::failures::first_panics;
 use crate::command::{CommandFailure, root};
 
 /// What has happened so far.
 pub(super) struct Report {
     phases: Vec<(String, Duration)>,
     total: Total,
-    /// Each failed test, with its first panic.
-    failures: Vec<String>,
     /// The testkit appends a line for each test that is left out.
     left_out: PathBuf,
 }
@@ -26,7 +23,7 @@ impl Report {
         let left_out = dir.join(format!("left-out-{}", process::id()));
         let created = fs::create_dir_all(dir).and_then(|()| fs::write(&left_out, ""));
         created.map_err(|error| CommandFailure::at(&left_out, &error))?;
-        Ok(Self { phases: Vec::new(), total: Total::default(), failures: Vec::new(), left_out })
+        Ok(Self { phases: Vec::new(), total: Total::default(), left_out })
     }
 
     /// Announces a phase, and measures it.
@@ -44,7 +41,6 @@ impl Report {
         let run = self.phase(name, || run_and_record(tests));
         let (output, status) =
             run.map_err(|e| CommandFailure::new(format!("cannot run the {name}: {e}")))?;
-        self.failures.extend(first_panics(&output));
         let total = Total::of(&output, status.success());
         self.total.passed += total.passed;
         self.total.failed += total.failed;
@@ -56,9 +52,6 @@ impl Report {
         let left_out = fs::read_to_string(&self.left_out);
         let left_out = left_out.map_err(|error| CommandFailure::at(&self.left_out, &error))?;
         println!("{}", summary(&self.phases, self.total, &left_out, remark));
-        for failure in &self.failures {
-            println!("\n{failure}");
-        }
         if self.total.failed > 0 {
             return Err(CommandFailure::new("tests have failed; their output is above"));
         }
