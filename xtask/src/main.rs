@@ -78,8 +78,8 @@ usage: cargo xtask TASK
   ci --full                      also the deep suites, whose names begin with `full:`
   ci --list                      print the names of the suites instead, also with these options
   SUITE [--no-build] [--install] [-- ARGS]
-                                 run one suite, such as python:test, after the builds that it
-                                 needs; ARGS are for its tests
+                                 run one suite, such as clients, faults or python:test, after the
+                                 builds that it needs; ARGS are for its tests
   GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, go, install,
                                  node, python or rust
   compat freeze COMMIT           write the program that uses the new public items of a release

@@ -7,6 +7,7 @@ mod suite;
 mod summary;
 mod table;
 
+use self::suite::Suite;
 use crate::command::CommandFailure;
 use crate::install::InstallOptions;
 use crate::invocation::Invocation;
@@ -53,12 +54,7 @@ pub(crate) fn run_suite(name: &str, args: &[String]) -> Result<(), CommandFailur
         args = rest;
     }
     let wanted = selection::named(&[name])?;
-    if wanted.len() > 1 && !args.is_empty() {
-        let names: Vec<_> = wanted.iter().map(|suite| suite.name).collect();
-        let advice = format!("give them to one of {}", names.join(", "));
-        return Err(CommandFailure::new(format!("the group {name} takes no arguments; {advice}")));
-    }
-    let args = args.strip_prefix(&["--".to_owned()]).unwrap_or(args);
+    let args = arguments_for(&wanted, name, args)?;
     let suites = if builds { selection::with_needs(&wanted) } else { wanted };
     for suite in &suites {
         if suites.len() > 1 {
@@ -68,6 +64,32 @@ pub(crate) fn run_suite(name: &str, args: &[String]) -> Result<(), CommandFailur
         (suite.run)(Invocation { options, args }).map_err(|failure| failure.within(suite.name))?;
     }
     Ok(())
+}
+
+/// Checks the arguments for the suites of this name, and removes a leading `--`.
+fn arguments_for<'a>(
+    suites: &[&Suite],
+    name: &str,
+    args: &'a [String],
+) -> Result<&'a [String], CommandFailure> {
+    let Some((first, rest)) = args.split_first() else { return Ok(args) };
+    let mut takers: Vec<_> = suites.iter().map(|suite| suite.name).collect();
+    takers.retain(|taker| selection::takes_arguments(taker));
+    if takers.is_empty() {
+        return Err(CommandFailure::new(format!("{name} takes no arguments, but got {first:?}")));
+    }
+    if suites.len() > 1 {
+        let advice = format!("give them to one of its suites: {}", takers.join(", "));
+        return Err(CommandFailure::new(format!("the group {name} takes no arguments; {advice}")));
+    }
+    if first == "--" {
+        return Ok(rest);
+    }
+    if first.starts_with('-') {
+        let advice = "options for the tests follow --, and `cargo xtask help` has the others";
+        return Err(CommandFailure::new(format!("unknown option {first}; {advice}")));
+    }
+    Ok(args)
 }
 
 /// The command line of `cargo xtask ci`.
@@ -106,3 +128,28 @@ impl<'a> Request<'a> {
 
 const USAGE: &str =
     "usage: cargo xtask ci [--full] [--since COMMIT] [--list] [--install] [SUITE...]";
+
+#[cfg(test)]
+mod tests {
+    use super::{arguments_for, selection};
+
+    fn arguments(name: &str, line: &str) -> Result<String, String> {
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        let taken = arguments_for(&selection::named(&[name]).unwrap(), name, &words);
+        taken.map(|words| words.join(" ")).map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn tests_get_their_filters_and_options() {
+        assert_eq!(arguments("faults", "go:: sentinel").unwrap(), "go:: sentinel");
+        assert_eq!(arguments("python:test", "-- -k fork").unwrap(), "-k fork");
+        assert_eq!(arguments("check", "").unwrap(), "");
+    }
+
+    #[test]
+    fn no_argument_is_ignored() {
+        assert!(arguments("test", "--all").unwrap_err().starts_with("unknown option --all"));
+        assert!(arguments("check:fmt", "-- a").unwrap_err().contains("takes no arguments"));
+        assert!(arguments("go", "-- -run Close").unwrap_err().ends_with("its suites: go:test"));
+    }
+}

@@ -66,21 +66,38 @@ fn command(xtask: &Path, suite: &Suite, options: InstallOptions) -> Command {
         Load::Builds => "10",
         Load::Busy => "19",
     };
-    let mut command = Command::new("nice");
-    command.args(["-n", niceness]).arg(xtask).args([suite.name, "--no-build"]);
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", WATCHDOG, "sh", "nice", "-n", niceness])
+        .arg(xtask)
+        .args([suite.name, "--no-build"]);
     if options.install {
         command.arg("--install");
     }
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
     command
 }
 
+/// Runs its arguments, and ends their process group when its input ends. This program holds that
+/// pipe, so no suite outlives it, whichever signal it gets.
+const WATCHDOG: &str = r#"exec 3<&0 </dev/null; (read -r _ <&3; kill 0) & exec "$@" 3<&-"#;
+
 fn run_logged(name: &str, mut command: Command) -> Progress {
     let began = Instant::now();
-    let status = File::create(log(name))
-        .and_then(|log| command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).status());
+    let status = File::create(log(name)).and_then(|log| {
+        command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
+        let mut suite = command.spawn()?;
+        // `wait` would close it first.
+        let _watchdog = suite.stdin.take();
+        suite.wait()
+    });
     match status {
         Ok(status) if status.success() => Progress::Passed(began.elapsed()),
-        Ok(_) => Progress::Failed(began.elapsed()),
+        Ok(status) => {
+            println!("{name} has ended with {status}");
+            Progress::Failed(began.elapsed())
+        }
         Err(error) => {
             println!("cannot run {name}: {error}");
             Progress::Failed(began.elapsed())

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use super::suite::Suite;
-use super::table::{READ_EVERY_FILE, SUITES};
+use super::table::{READ_EVERY_FILE, SUITES, WITHOUT_ARGUMENTS};
 use crate::command::{CommandFailure, root, run_quietly};
 
 /// The suites of the ordinary run, and with `is_full` also the deep ones.
@@ -24,6 +24,10 @@ pub(super) fn named(names: &[&str]) -> Result<Vec<&'static Suite>, CommandFailur
 
 pub(super) fn is_known(name: &str) -> bool {
     SUITES.iter().any(|suite| suite.answers_to(name))
+}
+
+pub(super) fn takes_arguments(name: &str) -> bool {
+    !WITHOUT_ARGUMENTS.iter().any(|beginning| name.starts_with(beginning))
 }
 
 /// Adds the suites that these need, and puts all into the order of the table.

@@ -61,7 +61,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:page", needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
     Suite { name: "check:doc", needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
     Suite { name: "compat:rust", needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
-    Suite { name: "check:deny", needs: &[], reads: ALL_RUST, load: Busy, run: dependencies::deny },
+    Suite { name: "check:deny", needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The deep run: the same tests at their full size, and what takes too long for each change.
     Suite { name: "full:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::soak(Part::Models, it) },
@@ -92,6 +92,13 @@ pub(super) const SUITES: &[Suite] = &[
 
 /// Any change affects these suites. That is no claim to know what else a file affects.
 pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
+
+/// The beginnings of the names of the suites that have no use for arguments.
+#[rustfmt::skip]
+pub(super) const WITHOUT_ARGUMENTS: [&str; 13] = [
+    "build:", "check:", "install:", "go:lint", "node:lint", "python:lint", "compat:rust",
+    "full:compat", "full:cross", "full:examples", "full:first-run", "full:fuzz", "full:newest-rust",
+];
 
 // What several suites need.
 const SERVERS: &[&str] = &["build:servers"];
@@ -126,6 +133,13 @@ const SYSTEM: Paths = &["testing/system/", "!testing/system/frozen/"];
 const TESTKIT: Paths = &["testing/testkit/"];
 const TOPOLOGY: Paths = &["testing/topology/"];
 const WORLD: Paths = &["testing/world/"];
+const TOOLS: Paths = &[
+    "testing/bench/Cargo.toml",
+    "testing/models/Cargo.toml",
+    "testing/system/Cargo.toml",
+    "testing/testkit/Cargo.toml",
+    "testing/world/Cargo.toml",
+];
 
 #[rustfmt::skip]
 const ALL_RUST: &[Paths] = &[

@@ -134,7 +134,7 @@ fn summary(phases: &[(String, Duration)], total: Total, left_out: &str, remark: 
         }
     }
     if !tests.is_empty() {
-        lines.push("Left out, by what the tests need:".to_owned());
+        lines.push("Left out, though libtest counts them as passed, since they need:".to_owned());
         lines.extend(by_need.iter().map(|(need, count)| format!("{count:>6}  {need}")));
     }
     if !remark.is_empty() {
@@ -176,7 +176,7 @@ mod tests {
             "tests          2.0 s",
             "total         63.0 s",
             "",
-            "Left out, by what the tests need:",
+            "Left out, though libtest counts them as passed, since they need:",
             "     2  root",
             "Try this.",
             "",
