@@ -64,6 +64,9 @@ fn why(test: &str) -> Result<String, CommandFailure> {
     if test.starts_with("file::") {
         return Ok(format!("left out {test}: the embedded store needs Unix"));
     }
+    if test.contains("::guarded::") {
+        return Ok(format!("left out {test}: it uses the servers directly, which run on Linux"));
+    }
     Err(CommandFailure::new(format!("{test} is missing on Windows, and no reason is known")))
 }
 
@@ -94,8 +97,9 @@ mod tests {
     use super::why;
 
     #[test]
-    fn only_the_store_may_be_missing_on_windows() {
+    fn only_the_store_and_guarded_data_may_be_missing_on_windows() {
         assert!(why("file::run::a_case").unwrap().contains("needs Unix"));
+        assert!(why("tls::guarded::a_case").is_ok());
         assert!(why("tls::run::a_case").is_err());
     }
 }
