@@ -81,8 +81,7 @@ pub(crate) fn go(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 fn new_directory(name: &str) -> Result<PathBuf, CommandFailure> {
-    let directory = root().join("target").join(name);
-    drop(fs::remove_dir_all(&directory));
+    let directory = installed::emptied(&format!("target/{name}"));
     fs::create_dir_all(&directory).map_err(|error| CommandFailure::at(&directory, &error))?;
     Ok(directory)
 }

@@ -25,7 +25,6 @@ pub(crate) fn compat(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 
 /// `compat:command` and `clients`, with the releases that the ordinary run leaves out.
 pub(crate) fn all_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(&mut with_full_size(command(&["releases", "build"])))?;
     let checks = run(&mut with_full_size(command(&["releases"])));
     let scenarios = run(&mut with_full_size(command(&["scenarios", "released"])));
     checks.and(scenarios)

@@ -132,7 +132,7 @@ fn arguments(line: &str) -> Vec<&str> {
 }
 
 /// Removes a directory, so that the result of an earlier install cannot be found.
-fn emptied(path: &str) -> PathBuf {
+pub(crate) fn emptied(path: &str) -> PathBuf {
     let directory = root().join(path);
     drop(fs::remove_dir_all(&directory));
     directory
