@@ -4,8 +4,9 @@
 //! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
 //! readers and permits, [`search_pooled`] the hand-over to a client with several connections,
 //! [`search_order`] head starts and waiters that leave,
-//! [`search_guarded`] guarded reads and commits, and `repair.rs` the keys that a holder restores on
-//! a quorum. Migrations and failovers are in `testing/world`, with the real client.
+//! [`search_guarded`] guarded reads and commits, [`search_confirmation`] their replication, and
+//! `repair.rs` the keys that a holder restores on a quorum. Migrations and failovers of locks are in
+//! `testing/world`, with the real client.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -77,6 +78,7 @@ mod attempt;
 mod check;
 mod client;
 mod config;
+mod confirmation;
 mod fair;
 mod forgetting;
 mod grant;
@@ -110,6 +112,9 @@ mod walk;
 mod world;
 
 pub use config::{Config, Faults, Flaw, HandOver};
+pub use confirmation::{
+    ConfirmationConfig, ConfirmationFlaw, ConfirmationHazard, search_confirmation,
+};
 pub use forgetting::{ForgettingConfig, ForgettingFault, ForgettingRule, search_forgetting};
 pub use guarded::{GuardedConfig, GuardedFlaw, GuardedHazard, search_guarded};
 pub use heads::{HeadsConfig, HeadsFlaw, search_heads};

@@ -75,4 +75,6 @@ pub enum Kind {
     OutsideGrant,
     /// A commit that was reported as refused is never applied.
     RefusedButStored,
+    /// With `?replicas=N`, a commit that was reported as successful survives a failover.
+    AcknowledgedButLost,
 }

@@ -7,6 +7,7 @@
 )]
 
 mod broken_protocols;
+mod confirmation;
 mod forgetting;
 mod guarded;
 mod heads;
