@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, env, error::Error, fmt::Write, fs, path::Path};
 
 /// The main file of each script in `src/script`.
-const SCRIPTS: [&str; 19] = [
+const SCRIPTS: [&str; 20] = [
     "acquire",
     "acquire_batch",
     "confirm",
@@ -23,6 +23,7 @@ const SCRIPTS: [&str; 19] = [
     "read_fence",
     "read_record",
     "write_record",
+    "touch_receipt",
     "share_acquire",
     "share_resume",
     "share_renew",

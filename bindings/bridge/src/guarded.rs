@@ -30,37 +30,21 @@ impl RedisCall {
         Call::new(engine, async move { Ok(Self { call: Arc::new(call.await?), engine: shared }) })
     }
 
-    /// The request to send first.
-    pub fn by_digest(&self) -> Words {
-        self.request("EVALSHA", guarded::RedisCall::script().sha1)
+    /// The command to send.
+    pub fn request(&self) -> Words {
+        self.call.request()
     }
 
-    /// The request to send if the first one's error [needs it](Self::needs_text).
-    pub fn with_text(&self) -> Words {
-        self.request("EVAL", guarded::RedisCall::script().text)
+    /// Judges the reply to a commit, and waits for the replicas.
+    pub fn committed(&self, reply: Vec<u8>) -> Call<()> {
+        let call = Arc::clone(&self.call);
+        Call::new(&self.engine, async move { Ok(call.committed(&reply).await?) })
     }
 
-    pub fn needs_text(error: &str) -> bool {
-        guarded::RedisCall::needs_text(error)
-    }
-
-    /// Judges the reply to a commit.
-    pub fn committed(&self, reply: &[u8]) -> Result<(), Failure> {
-        Ok(self.call.committed(reply)?)
-    }
-
-    /// The call fails with the meaning of this error, and never succeeds.
+    /// The call fails with the meaning of this error, unless the request must be sent again.
     pub fn failed(&self, error: String) -> Call<()> {
         let call = Arc::clone(&self.call);
-        Call::new(&self.engine, async move { Err(call.failed(&error).await.into()) })
-    }
-
-    fn request(&self, name: &str, script: &str) -> Words {
-        let key_count = self.call.keys().len().to_string();
-        let mut words: Words = vec![name.into(), script.into(), key_count.into()];
-        words.extend_from_slice(self.call.keys());
-        words.extend_from_slice(self.call.arguments());
-        words
+        Call::new(&self.engine, async move { Ok(call.failed(&error).await?) })
     }
 }
 
@@ -83,8 +67,8 @@ impl SqlFence {
             "mysql" | "mariadb" => Dialect::MySql,
             "sqlite" => Dialect::Sqlite,
             other => {
-                let why = format!("fence needs PostgreSQL, MySQL, MariaDB or SQLite, not {other}");
-                return Err(Failure::invalid("db", why));
+                let why = format!("it must be postgresql, mysql, mariadb or sqlite, not {other:?}");
+                return Err(Failure::invalid("dialect", why));
             }
         };
         let steps = Mutex::new(guarded::SqlFence::new(leases, dialect)?);
@@ -93,7 +77,7 @@ impl SqlFence {
 
     /// The statement to run next; `None` once the transaction is fenced.
     pub fn statement(&self) -> Option<String> {
-        locked(&self.steps).statement().map(str::to_owned)
+        locked(&self.steps).statement()
     }
 
     pub fn answered(&self, first_value: Option<i64>) -> Result<(), Failure> {

@@ -2,7 +2,7 @@
 
 use napi::bindgen_prelude::{Buffer, Null};
 use napi_derive::napi;
-use tenure_bridge::{self as bridge, Words};
+use tenure_bridge as bridge;
 
 use crate::{
     call::Call,
@@ -27,33 +27,19 @@ impl From<bridge::RedisCall> for RedisCall {
 #[napi]
 impl RedisCall {
     #[napi]
-    pub fn by_digest(&self) -> Vec<Buffer> {
-        buffers(self.call.by_digest())
+    pub fn request(&self) -> Vec<Buffer> {
+        self.call.request().into_iter().map(Buffer::from).collect()
     }
 
     #[napi]
-    pub fn needs_text(&self, error: String) -> bool {
-        bridge::RedisCall::needs_text(&error)
-    }
-
-    #[napi]
-    pub fn with_text(&self) -> Vec<Buffer> {
-        buffers(self.call.with_text())
-    }
-
-    #[napi]
-    pub fn committed(&self, reply: Bytes) -> Outcome<Null> {
-        outcome(self.call.committed(&bytes(reply)).map(|()| Null))
+    pub fn committed(&self, reply: Bytes) -> Call {
+        Ok(self.call.committed(bytes(reply)).converted()).into()
     }
 
     #[napi]
     pub fn failed(&self, error: String) -> Call {
         Ok(self.call.failed(error).converted()).into()
     }
-}
-
-fn buffers(words: Words) -> Vec<Buffer> {
-    words.into_iter().map(Buffer::from).collect()
 }
 
 #[napi]

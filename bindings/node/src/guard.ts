@@ -5,7 +5,7 @@ import { addDisposal } from "./disposal.js";
 import { hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { commit, read, type RedisClient, type RedisCommand } from "./redis-data.js";
-import { fence, type SqlConnection } from "./sql-data.js";
+import { fence, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";
 import { finish } from "./thread.js";
 
 /** A collected guard releases nothing, since the work that it protects may still run. */
@@ -106,7 +106,8 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Runs writes in one step, at most once, and only under this lease.
+   * Runs writes in one step, at most once, and only under this lease. With `?replicas=N`, it also
+   * waits until the replicas have them.
    * @example await guard.commit(redis, [["SET", "stock:7", left - 1]]);
    * @throws {TenureError} `lost` with `refused`, and nothing was written; `invalid` as for `read`,
    * or if a command has failed after those before it; `unavailable` if the writes may have run.
@@ -120,10 +121,17 @@ export abstract class BaseGuard {
    * `BEGIN`, and before the first read. It needs the table of `fenceTable()`. Roll back after any
    * error; those of the database are thrown as they are.
    * @throws {TenureError} `lost` with `refused`; `invalid` if there is no transaction, table or
-   * permission, or the lock is a semaphore.
+   * permission, or the lock is a semaphore; `unavailable` if a transaction of MySQL has read too
+   * early.
    */
-  fence(db: SqlConnection): Promise<void> {
-    return this.#lease.reporting(fence(this.#lease.held, db));
+  fence(db: SqlConnection): Promise<void>;
+  /**
+   * The same through a function that runs one statement in the transaction, as for an ORM.
+   * @example await guard.fence((s) => tx.$queryRawUnsafe(s), "postgresql");
+   */
+  fence(run: RunSql, dialect: SqlDialect): Promise<void>;
+  fence(db: SqlConnection | RunSql, dialect?: SqlDialect): Promise<void> {
+    return this.#lease.reporting(fence(this.#lease.held, db, dialect));
   }
 }
 

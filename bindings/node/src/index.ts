@@ -11,4 +11,4 @@ export type { LockOptions } from "./options.js";
 export type { Inspection, Server } from "./records.js";
 export type { RedisClient, RedisCommand } from "./redis-data.js";
 export type { ServerOptions } from "./servers.js";
-export { fenceTable, type SqlConnection } from "./sql-data.js";
+export { fenceTable, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";

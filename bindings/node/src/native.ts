@@ -100,19 +100,16 @@ export interface Held {
   detach(): Outcome<string>;
   read(command: Key[]): Call<RedisCall>;
   commit(commands: Key[][]): Call<RedisCall>;
-  fence(dialect: "postgresql" | "mysql"): Outcome<SqlFence>;
+  fence(dialect: string): Outcome<SqlFence>;
 }
 
 /** A guarded read or commit, for the user's connection. */
 export interface RedisCall {
-  /** The request to send first: `EVALSHA`, the digest, the number of keys, keys and arguments. */
-  byDigest(): Buffer[];
-  /** Whether this error of the first request calls for the second one. */
-  needsText(error: string): boolean;
-  withText(): Buffer[];
-  /** Judges the reply to a commit. */
-  committed(reply: Key): Outcome<null>;
-  /** Fails with the meaning of this error, and never succeeds. */
+  /** The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, keys and arguments. */
+  request(): Buffer[];
+  /** Judges the reply to a commit, and waits for the replicas. */
+  committed(reply: Key): Call<null>;
+  /** Fails with the meaning of this error, unless the request must be sent again. */
   failed(error: string): Call<null>;
 }
 

@@ -3,7 +3,7 @@
 
 import { types } from "node:util";
 
-import { invalid, valueOf, wrongType } from "./errors.js";
+import { invalid, wrongType } from "./errors.js";
 import { has } from "./members.js";
 import type { Held, Key, RedisCall } from "./native.js";
 import { finish } from "./thread.js";
@@ -64,27 +64,17 @@ export async function commit(held: Held, redis: unknown, commands: unknown): Pro
   });
   const call = await finish(held.commit(checked));
   const reply = await run(call, connection);
-  valueOf(call.committed(String(reply)));
+  await finish(call.committed(String(reply)));
 }
 
 async function run(call: RedisCall, connection: Connection): Promise<unknown> {
-  try {
-    return await sendScript(call, connection);
-  } catch (error) {
-    // This rejects with the error's meaning.
-    return finish(call.failed(lineOf(error)));
-  }
-}
-
-async function sendScript(call: RedisCall, connection: Connection): Promise<unknown> {
-  try {
-    return await connection.send(call.byDigest());
-  } catch (error) {
-    if (!call.needsText(lineOf(error))) {
-      throw error;
+  for (;;) {
+    try {
+      return await connection.send(call.request());
+    } catch (error) {
+      await finish(call.failed(lineOf(error)));
     }
   }
-  return connection.send(call.withText());
 }
 
 /** The error as the server has sent it, or else its description. */

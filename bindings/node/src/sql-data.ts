@@ -1,12 +1,23 @@
-// Runs the statements of a fence on the user's pg or mysql2 connection, without loading either
-// package. The engine has the rules.
+// Runs the statements of a fence through the user's function, or on a connection of pg or mysql2,
+// without loading either package. The engine has the rules.
 
 import { addon } from "./addon.js";
-import { types } from "node:util";
-
 import { valueOf, wrongType } from "./errors.js";
 import { has } from "./members.js";
 import type { Held } from "./native.js";
+
+/** The kind of a database. `"mysql"` includes MariaDB. */
+export type SqlDialect = "postgresql" | "mysql" | "sqlite";
+
+/**
+ * Runs one statement in the transaction, returns whatever the library gives, and passes on errors.
+ *
+ * @example
+ * ```ts
+ * const run: RunSql = (s) => tx.$queryRawUnsafe(s);
+ * ```
+ */
+export type RunSql = (statement: string) => unknown;
 
 /**
  * One connection, inside a transaction: a `Client` or `PoolClient` of pg, or a connection of mysql2
@@ -18,33 +29,86 @@ export type SqlConnection =
 
 /** What we need of the user's connection. */
 interface Driver {
-  dialect: "postgresql" | "mysql";
-  /** Returns the rows as arrays of text, whichever conversions the user has set. */
-  run(statement: string): Promise<string[][]>;
+  dialect: string;
+  run: RunSql;
 }
 
 /** @internal */
-export async function fence(held: Held, db: unknown): Promise<void> {
-  const driver = driverOf(db);
-  const steps = valueOf(held.fence(driver.dialect));
+export async function fence(held: Held, db: unknown, given: unknown): Promise<void> {
+  const { dialect, run } = driverOf(db, given);
+  const steps = valueOf(held.fence(dialect));
   for (let statement = steps.statement(); statement !== null; statement = steps.statement()) {
-    let rows: string[][];
+    let result: unknown;
     try {
-      rows = await driver.run(statement);
+      result = await run(statement);
     } catch (error) {
-      const message = types.isNativeError(error) ? error.message : String(error);
-      if (valueOf(steps.failed(message))) {
+      if (valueOf(steps.failed(describe(error)))) {
         continue;
       }
       // The user's retry logic may know this error, such as a serialization failure.
       throw error;
     }
-    const firstValue = rows[0]?.[0];
-    valueOf(steps.answered(firstValue === undefined ? undefined : Number(firstValue)));
+    valueOf(steps.answered(firstValue(result)));
   }
 }
 
-function driverOf(db: unknown): Driver {
+/** The first value of the first row. The engine refuses a wrong guess. */
+function firstValue(result: unknown): number | undefined {
+  let value = result;
+  for (let depth = 0; depth < MAX_DEPTH && typeof value === "object" && value !== null; depth++) {
+    value = "rows" in value ? value.rows : Object.values(value)[0];
+  }
+  const number = ["number", "bigint", "string"].includes(typeof value) ? Number(value) : NaN;
+  return Number.isSafeInteger(number) ? number : undefined;
+}
+
+interface DriverError {
+  cause?: unknown;
+  code?: unknown;
+  errno?: unknown;
+  message?: unknown;
+}
+
+/** The code and the message of the innermost error, since ORMs wrap that of their driver. */
+function describe(error: unknown): string {
+  let inner = error as DriverError;
+  for (let depth = 0; depth < MAX_DEPTH && has(inner?.cause, "message"); depth++) {
+    inner = inner.cause as DriverError;
+  }
+  if (!has(inner, "message")) {
+    return String(error);
+  }
+  const code = inner.errno ?? inner.code;
+  const message = String(inner.message).trim();
+  return typeof code === "number" || typeof code === "string" ? `${code} ${message}` : message;
+}
+
+const MAX_DEPTH = 5;
+
+/** The functions of ORMs, by a member of their transaction. */
+const FUNCTIONS = {
+  $queryRawUnsafe: "(s) => tx.$queryRawUnsafe(s)",
+  selectFrom: "(s) => sql.raw(s).execute(tx)",
+  $with: "(s) => tx.execute(sql.raw(s))",
+  queryBuilder: "(s) => tx.raw(s)",
+  getRepository: "(s) => tx.query(s)",
+  afterCommit: "(s) => sequelize.query(s, { transaction: tx })",
+  unsafe: "(s) => tx.unsafe(s)",
+};
+
+function driverOf(db: unknown, dialect: unknown): Driver {
+  for (const [member, line] of Object.entries(FUNCTIONS)) {
+    // The transactions of Knex and postgres.js are functions themselves.
+    if (member in Object(db)) {
+      throw new TypeError(`db: with this ORM, write guard.fence(${line}, "postgresql"), ${OTHERS}`);
+    }
+  }
+  if (typeof db === "function") {
+    if (typeof dialect !== "string") {
+      throw wrongType("dialect", `"postgresql", ${OTHERS}`, dialect);
+    }
+    return { dialect, run: db as RunSql };
+  }
   if (has(db, "idleCount")) {
     throw poolError("pool.connect()");
   }
@@ -57,8 +121,14 @@ function driverOf(db: unknown): Driver {
   if (has(db, "query") && has(db, "unprepare")) {
     return overMysql2(db as Mysql2);
   }
-  throw wrongType("db", "a client of pg or a connection of mysql2", db);
+  throw wrongType("db", EXPECTED, db);
 }
+
+const OTHERS = 'or "mysql" or "sqlite"';
+
+const EXPECTED =
+  "a client of pg, a connection of mysql2, or a function that runs a statement in the " +
+  'transaction, as in guard.fence((s) => tx.query(s), "postgresql")';
 
 function poolError(takeConnection: string): TypeError {
   return new TypeError(
@@ -68,24 +138,22 @@ function poolError(takeConnection: string): TypeError {
 }
 
 interface Pg {
-  query(query: object): Promise<{ rows: string[][] }>;
+  query(query: object): Promise<unknown>;
 }
 
+/** Reads the rows as text, whichever conversions the user has set. */
 function overPg(client: Pg): Driver {
   const asText = { getTypeParser: (): unknown => String };
   return {
     dialect: "postgresql",
-    async run(text): Promise<string[][]> {
-      const result = await client.query({ text, rowMode: "array", types: asText });
-      return result.rows;
-    },
+    run: (text) => client.query({ text, rowMode: "array", types: asText }),
   };
 }
 
 interface Mysql2 {
   /** Only a connection with callbacks has it. */
   promise?(): Mysql2;
-  query(query: object): Promise<[result: unknown]>;
+  query(query: object): Promise<unknown>;
 }
 
 function overMysql2(connection: Mysql2): Driver {
@@ -93,11 +161,7 @@ function overMysql2(connection: Mysql2): Driver {
   const typeCast = (field: { string(): string }): string => field.string();
   return {
     dialect: "mysql",
-    async run(sql): Promise<string[][]> {
-      const query = { sql, rowsAsArray: true, nestTables: false, typeCast };
-      const [result] = await withPromises.query(query);
-      return Array.isArray(result) ? (result as string[][]) : [];
-    },
+    run: (sql) => withPromises.query({ sql, rowsAsArray: true, nestTables: false, typeCast }),
   };
 }
 

@@ -85,6 +85,18 @@ async function assertRefuses(guard, redis, stock, expected) {
   await assert.rejects(guard.commit(redis, [["DECR", stock]]), expected);
 }
 
+test("a commit with replicas needs its receipt at the lock's primary", async (t) => {
+  const { stock, guard } = await openShop(t, `${addressOf("sentinel")}&replicas=1`);
+  const redis = await nodeRedisSentinel(t);
+  await guard.commit(redis, [["SET", stock, 9]]);
+  // As from a former primary, this reply is about a commit that the lock's primary lacks.
+  const formerPrimary = { isOpen: true, sendCommand: async () => "" };
+  await assert.rejects(guard.commit(formerPrimary, [["SET", stock, 8]]), {
+    code: "unavailable",
+    message: /primary does not have it/,
+  });
+});
+
 const pipelining = { enableAutoPipelining: true };
 const CLIENTS = [
   ["ioredis, RESP2", url, (t, options) => ioredis(t, { ...options, protocol: 2 })],

@@ -43,7 +43,7 @@ const MYSQL = {
     "SELECT variable_value FROM information_schema.global_status " +
     "WHERE variable_name = 'innodb_row_lock_current_waits'",
   repeatableRead: "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
-  oldSnapshot: { code: "invalid", message: /before its first read/ },
+  oldSnapshot: { code: "unavailable", message: /READ COMMITTED/ },
   user: `${DATABASE}@'127.0.0.1'`,
 };
 
@@ -177,10 +177,24 @@ for (const driver of [POSTGRES, MYSQL]) {
 
     test("a connection outside a transaction is refused", async (t) => {
       const guard = await connect(t).lock(uniqueKey()).acquire();
-      await admin.query("DELETE FROM tenure_fences");
       await assert.rejects(guard.fence(admin), { code: "invalid", message: /begin a transaction/ });
-      assert.equal(await numberFrom(admin, "SELECT count(*) FROM tenure_fences"), 0);
-      guard.ensureHeld();
+      await sell(guard, admin);
+      assert.equal(await stock(), 9);
+    });
+
+    test("a function's error is known through the wrapper of an ORM", async (t) => {
+      const guard = await connect(t).lock(uniqueKey()).acquire();
+      const db = await open(t);
+      const dialect = driver === MYSQL ? "mysql" : "postgresql";
+      const run = (statement) =>
+        db.query(statement).catch((cause) => {
+          throw new Error(`Failed query: ${statement}`, { cause });
+        });
+      await assert.rejects(guard.fence(run), { name: "TypeError", message: /^dialect: / });
+      await assert.rejects(guard.fence(run, "oracle"), { code: "invalid", message: /^dialect: / });
+      await assert.rejects(guard.fence(run, "sqlite"), { code: "invalid", message: /dialect/ });
+      await admin.query("DROP TABLE tenure_fences");
+      await assert.rejects(guard.fence(run, dialect), { code: "invalid", message: /create the/ });
     });
 
     test("a missing permission or table is named with its remedy", async (t) => {
@@ -221,6 +235,27 @@ for (const driver of [POSTGRES, MYSQL]) {
         const sales = Array.from({ length: 5 }, (_, n) => deductInSql(clients[n % 2], pool));
         assert.equal((await Promise.all(sales)).filter(Boolean).length, 3);
         assert.equal(await stock(), 0);
+      });
+
+      test("the manual's recipe survives the end of its session", async (t) => {
+        const pool = driver.openPool(address).on("error", () => {});
+        t.after(() => pool.end());
+        // The session ends between two statements, as at the timeout for idle transactions.
+        pool.once("acquire", (db) => {
+          const query = db.query.bind(db);
+          db.query = async (statement, ...rest) => {
+            if (String(statement).startsWith("UPDATE")) {
+              const ended = new Promise((resolve) => db.once("end", resolve));
+              await admin.query(`SELECT pg_terminate_backend(${db.processID})`);
+              await ended;
+            }
+            return query(statement, ...rest);
+          };
+        });
+        const client = connect(t, url, { prefix: uniqueKey() });
+        await assert.rejects(recipe("deductInSql")(client, pool));
+        assert.equal(await recipe("deductInSql")(client, pool), true);
+        assert.equal(await stock(), 9);
       });
     }
   });

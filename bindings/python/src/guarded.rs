@@ -10,21 +10,12 @@ pub(crate) struct RedisCall(pub(crate) bridge::RedisCall);
 
 #[pymethods]
 impl RedisCall {
-    fn by_digest(&self) -> Words {
-        self.0.by_digest()
+    fn request(&self) -> Words {
+        self.0.request()
     }
 
-    fn with_text(&self) -> Words {
-        self.0.with_text()
-    }
-
-    #[staticmethod]
-    fn needs_text(error: &str) -> bool {
-        bridge::RedisCall::needs_text(error)
-    }
-
-    fn committed(&self, reply: &[u8]) -> Result<()> {
-        Ok(self.0.committed(reply)?)
+    fn committed(&self, reply: Vec<u8>) -> Call {
+        self.0.committed(reply).into()
     }
 
     fn failed(&self, error: String) -> Call {

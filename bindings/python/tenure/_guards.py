@@ -58,7 +58,7 @@ class _Block(_base.Hold, _native.Block):
         """Collects writes as a pipeline does, and runs them at the end of a ``with`` block.
 
         They run in one step, at most once, and only under this lease. If the block raises an
-        error, nothing is sent.
+        error, nothing is sent. With ``?replicas=N``, the block ends once the replicas have them.
 
         Raises:
             Refused: The lease has ended, and nothing was written.
@@ -67,20 +67,24 @@ class _Block(_base.Hold, _native.Block):
         """
         return _redis_data.Commit(self._held, redis)
 
-    def fence(self, db: object, /) -> None:
+    def fence(self, db: object, model: object = None, /, *, dialect: str | None = None) -> None:
         """Orders an SQL transaction after those of earlier holders, and before later ones.
 
         Call it before the transaction's first read. It needs the table of `FENCE_TABLE`.
         Other errors of the database are raised as they are. After any error, roll back.
 
         Args:
-            db: A connection of DB-API, Django or SQLAlchemy, or a session of SQLAlchemy.
+            db: A connection of DB-API, Django or SQLAlchemy, a session of SQLAlchemy, or a function
+                that runs one statement in the transaction and returns its rows or its cursor.
+            model: A mapped class of the guarded data, if the session has several databases.
+            dialect: With a function: ``"postgresql"``, ``"mysql"`` or ``"sqlite"``.
 
         Raises:
             Refused: The lease has ended.
             Invalid: There is no transaction, table or permission, or the lock is shared.
+            Unavailable: On MySQL, the transaction has read too early. Repeat it.
         """
-        _sql_data.fence(self._held, db)
+        _sql_data.fence(self._held, db, model, dialect)
 
     @_native.Exit
     def __exit__(

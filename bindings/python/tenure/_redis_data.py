@@ -1,8 +1,10 @@
-"""Sends guarded reads and commits through the user's redis-py client. The engine has the rules."""
+"""Sends guarded reads and commits through the user's client. The engine has the rules."""
 
 from __future__ import annotations
 
 import functools
+import importlib
+import secrets
 import warnings
 import weakref
 from collections.abc import Generator, Iterable
@@ -14,32 +16,41 @@ from ._wait import wait
 
 # redis-py removes these codes from an error's text, and older versions keep them nowhere else.
 _CODES = {
+    "AskError": "ASK",
     "ClusterCrossSlotError": "CROSSSLOT",
     "NoPermissionError": "NOPERM",
     "NoScriptError": "NOSCRIPT",
+    "TryAgainError": "TRYAGAIN",
 }
+
+# valkey-py is a fork of redis-py. The names of its classes begin with another word.
+_NAMES = {"redis": "Redis", "valkey": "Valkey"}
+
+# Stands for nil in the reply to a read. redis-py cannot parse Kvrocks' own in RESP3.
+_NIL = f"tenure:nil:{secrets.token_hex(16)}"
 
 
 class Connection:
-    """The user's client. Only its use imports redis-py."""
+    """The user's client of redis-py or valkey-py. Only its use imports that package."""
 
     def __init__(self, client: Any, *, is_async: bool) -> None:
-        package = "redis.asyncio" if is_async else "redis"
-        expected = f"a {package}.Redis or {package}.RedisCluster"
-        if not any(kind.__module__.startswith("redis.") for kind in client.__class__.__mro__):
-            raise _arguments.wrong_type("redis", expected, client)
-        import redis.asyncio
-
-        blocking = (redis.Redis, redis.RedisCluster)
-        asynchronous = (redis.asyncio.Redis, redis.asyncio.RedisCluster)
+        packages = (kind.__module__.partition(".")[0] for kind in client.__class__.__mro__)
+        package = next((name for name in packages if name in _NAMES), None)
+        self.package = package or "redis"
+        name = _NAMES[self.package]
+        module = f"{self.package}.asyncio" if is_async else self.package
+        expected = f"a {module}.{name} or {module}.{name}Cluster"
+        if package is None:
+            raise _arguments.wrong_type("redis", f"{expected}, or the same of valkey-py", client)
         if hasattr(client, "execute"):
             raise TypeError("redis: a pipeline would send the call later; pass the client itself")
-        if not isinstance(client, asynchronous if is_async else blocking):
+        if not isinstance(client, _client_classes(module, name)):
             found = f"{type(client).__module__}.{type(client).__name__}"
             raise TypeError(f"redis: this guard needs {expected}, not {found}")
         self._client: Any = client
+        errors = importlib.import_module(f"{package}.exceptions")
         # Any other exception, such as that of a signal handler, is not ours to explain.
-        self.errors = (redis.RedisError, redis.exceptions.RedisClusterException)
+        self.errors = (getattr(errors, f"{name}Error"), getattr(errors, f"{name}ClusterException"))
 
     def encoded(self, command: Iterable[object]) -> list[bytes]:
         encoder = self._client.get_encoder()
@@ -48,9 +59,21 @@ class Connection:
         except self.errors as error:
             raise Invalid(f"command: {error}") from None
 
-    def send(self, words: list[bytes]) -> Any:
-        name, script, key_count, *rest = words
+    def send(self, call: _native.RedisCall, *, is_read: bool) -> Any:
+        name, script, key_count, *rest = call.request()
+        if is_read:
+            rest.append(_NIL.encode())
         return self._client.execute_command(name.decode(), script, int(key_count), *rest)
+
+
+@functools.cache
+def _client_classes(module: str, name: str) -> tuple[type, type]:
+    try:
+        imported = importlib.import_module(module)
+        return getattr(imported, name), getattr(imported, f"{name}Cluster")
+    except (ImportError, AttributeError):
+        needed = "redis-py 4.3 or later, or valkey-py 6 or later"
+        raise TypeError(f"redis: read and commit need {needed}; upgrade that package") from None
 
 
 def error_line(error: Exception) -> str:
@@ -59,30 +82,35 @@ def error_line(error: Exception) -> str:
     if kind == "ResponseError":
         return str(error)
     # A cluster's client refuses such a call itself.
-    if kind == "RedisClusterException" and "same key slot" in str(error):
+    if kind.endswith("ClusterException") and "same key slot" in str(error):
         return f"CROSSSLOT {error}"
     return f"{_CODES.get(kind, kind + ':')} {error}"
 
 
-def judge_commit(call: _native.RedisCall, reply: str | bytes) -> None:
-    call.committed(reply.encode() if isinstance(reply, str) else reply)
+def judge_commit(call: _native.RedisCall, reply: str | bytes) -> _native.Call[None]:
+    return call.committed(reply.encode() if isinstance(reply, str) else reply)
+
+
+def with_none(reply: object) -> Any:
+    """The reply to a read, with `None` for each missing value."""
+    if isinstance(reply, list):
+        return [with_none(value) for value in reply]
+    nil = _NIL.encode() if isinstance(reply, bytes) else _NIL
+    return None if reply == nil else reply
 
 
 def read(held: _native.Held, client: object, command: Iterable[object]) -> Any:
     connection = Connection(client, is_async=False)
-    return _run(wait(held.read(connection.encoded(command))), connection)
+    call = wait(held.read(connection.encoded(command)))
+    return with_none(_run(call, connection, is_read=True))
 
 
-def _run(call: _native.RedisCall, connection: Connection) -> Any:
-    try:
+def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
+    while True:
         try:
-            return connection.send(call.by_digest())
+            return connection.send(call, is_read=is_read)
         except connection.errors as error:
-            if not call.needs_text(error_line(error)):
-                raise
-        return connection.send(call.with_text())
-    except connection.errors as error:
-        wait(call.failed(error_line(error)))
+            wait(call.failed(error_line(error)))
 
 
 class _Writes:
@@ -113,10 +141,9 @@ class _Writes:
 
 
 @functools.cache
-def _writes_class() -> type[_Writes]:
-    from redis.commands.core import CoreCommands
-
-    return type("Writes", (_Writes, CoreCommands), {})
+def _writes_class(package: str) -> type[_Writes]:
+    commands = importlib.import_module(f"{package}.commands.core").CoreCommands
+    return type("Writes", (_Writes, commands), {})
 
 
 class CommitBase:
@@ -125,7 +152,7 @@ class CommitBase:
     def __init__(self, held: _native.Held, connection: Connection) -> None:
         self._held = held
         self._connection = connection
-        self._writes = _writes_class()(connection)
+        self._writes = _writes_class(connection.package)(connection)
         # Not `__del__`, which would run for each commit, and swallow a signal handler's exception.
         message = "guard.commit() was never entered, so it has written nothing; use it in `with`"
         self._warning = weakref.finalize(self, warnings.warn, message, RuntimeWarning, 2)
@@ -147,4 +174,4 @@ class Commit(CommitBase):
         commands = self._writes._close()
         if kind is None:
             call = wait(self._held.commit(commands))
-            judge_commit(call, _run(call, self._connection))
+            wait(judge_commit(call, _run(call, self._connection, is_read=False)))

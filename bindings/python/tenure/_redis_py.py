@@ -1,4 +1,4 @@
-"""Reads the settings of a redis-py client, without importing that package."""
+"""Reads the settings of a client of redis-py or valkey-py, without importing that package."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def arguments_of(redis: object) -> dict[str, Any]:
         raise TypeError(f"redis: it must be a redis.Redis, not {type(redis).__name__}; {_ADVICE}")
     kind = pool.connection_class
     # Any other class may connect to another server than its settings name.
-    if not kind.__module__.startswith("redis.") or kind.__name__ not in _SCHEMES:
+    if not kind.__module__.startswith(("redis.", "valkey.")) or kind.__name__ not in _SCHEMES:
         raise Invalid(f"connection_class: {kind.__name__} is not supported; {_ADVICE}")
     settings = pool.connection_kwargs
     _refuse_unsupported(settings)
@@ -59,7 +59,7 @@ def _refuse_unsupported(settings: dict[str, Any]) -> None:
         raise Invalid("encoding: it would change the keys; use an address, and keys as bytes")
     for name, value in settings.items():
         is_unknown_tls = name.startswith("ssl_") and name not in _KNOWN_OF_TLS
-        if value and (is_unknown_tls or name == "redis_connect_func"):
+        if value and (is_unknown_tls or name in {"redis_connect_func", "valkey_connect_func"}):
             remedy = _REMEDIES.get(name, "pass a client without it, or give tenure an address")
             raise Invalid(f"{name}: tenure cannot follow this setting; {remedy}")
 

@@ -9,6 +9,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 import redis
 import redis.asyncio
+import valkey
+import valkey.asyncio
 from redis.backoff import NoBackoff
 
 import tenure
@@ -117,9 +119,43 @@ async def test_reads_and_commits(shop, server, key, protocol, decodes):
         expected = ["é", "1.5"] if decodes else ["é".encode(), b"1.5"]
         assert await shop.read(guard, r, "HGETALL", f"{key}:h") == expected
         assert await shop.read(guard, r, "GET", f"{key}:none") is None
+        assert await shop.read(guard, r, "HMGET", f"{key}:h", "none", "é") == [None, expected[1]]
         with pytest.raises(tenure.Invalid, match=r"command 2 has failed.*before it were applied"):
             await shop.commit(guard, r, lambda tx: tx.decr(key).lpush(key, 1).decr(key))
     assert server.get(key) == "7"
+
+
+async def test_a_client_of_valkey_py(shop, server, url, key):
+    package = valkey if shop.api is Blocking else valkey.asyncio
+    async with shop:
+        r = await shop.open(package.Valkey.from_url(url))
+        client = await shop.open(shop.api.tenure.Client.from_redis(r, **OPTIONS))
+        guard = await shop.hold(client.lock(shop.lock_key).acquire())
+        server.script_flush()
+        await shop.deduct(guard, r)
+        server.delete(shop.lock_key)
+        await shop.assert_refuses(guard, r, tenure.Refused, "nothing was written")
+
+        cluster = await shop.open(package.ValkeyCluster(*first_address("CLUSTER")))
+        await shop.api.done(cluster.set(key, 10))
+        await shop.deduct(await shop.guard(os.environ["TENURE_TEST_CLUSTER_URL"]), cluster)
+        assert await shop.api.done(cluster.get(key)) == b"9"
+    assert server.get(key) == "9"
+
+
+async def test_a_commit_with_replicas_needs_its_receipt_at_the_locks_primary(shop, key):
+    address = os.environ["TENURE_TEST_SENTINEL_URL"]
+    [name] = parse_qs(urlsplit(address).query)["master_name"]
+    async with shop:
+        sentinel = shop.api.redis.Sentinel([first_address("SENTINEL")])
+        await shop.open(sentinel.sentinels[0])
+        r = await shop.open(sentinel.master_for(name))
+        guard = await shop.guard(f"{address}&replicas=1")
+        await shop.commit(guard, r)
+        # As from a former primary, this reply is about a commit that the lock's primary lacks.
+        r.execute_command = lambda *_: b"" if shop.api is Blocking else asyncio.sleep(0, b"")
+        with pytest.raises(tenure.Unavailable, match="primary does not have it"):
+            await shop.commit(guard, r)
 
 
 async def test_each_exclusive_guard(shop, server, key):

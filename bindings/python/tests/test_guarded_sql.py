@@ -11,6 +11,8 @@ from pathlib import Path
 import aiomysql
 import aiosqlite
 import asyncpg
+import flask
+import flask_sqlalchemy
 import mysql.connector
 import mysql.connector.aio
 import psycopg
@@ -183,7 +185,7 @@ def test_a_release_before_the_commit_is_harmless(blocking, database, key):
 def test_an_old_snapshot_fails(blocking, database, key, kind):
     errors = {
         "postgres": pytest.raises(psycopg.errors.SerializationFailure),
-        "mysql": pytest.raises(tenure.Invalid, match="before its first read"),
+        "mysql": pytest.raises(tenure.Unavailable, match="READ COMMITTED"),
     }
     with database.connect() as early, database.connect() as db:
         run(early, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
@@ -236,10 +238,215 @@ def test_what_is_no_connection(blocking, database, key):
                 guard.fence(wrong)
 
 
-@pytest.mark.parametrize(
+@pytest.mark.parametrize("kind", ["sqlite"])
+async def test_a_function_needs_its_dialect_and_the_right_guard(aio, blocking, database, key):
+    async with aiosqlite.connect(**database.settings) as db:
+        with blocking.lock(key).acquire() as guard:
+            with pytest.raises(TypeError, match=r"^dialect: "):
+                guard.fence(print, "sqlite")
+            with pytest.raises(tenure.Invalid, match=r"^dialect: .*oracle"):
+                guard.fence(print, dialect="oracle")
+            with pytest.raises(TypeError, match=r"tenure\.asyncio"):
+                guard.fence(lambda statement: asyncio.sleep(0), dialect="sqlite")
+        async with aio.lock(key).acquire() as guard:
+            await guard.fence(db.execute, dialect="sqlite")
+            await db.rollback()
+            # A blocking function is done without an `await`.
+            with database.connect() as plain:
+                guard.fence(plain.execute, dialect="sqlite")
+                assert run(plain, "SELECT max(fence) FROM tenure_fences") == guard.fencing_token
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@each_kind
+async def test_a_function_without_its_await_is_refused(aio, database, key, kind):
+    async def forgetful(statement):
+        asyncio.to_thread(database.run, statement)
+
+    async with aio.lock(key).acquire() as guard:
+        with pytest.raises(tenure.Invalid, match="function"):
+            await guard.fence(forgetful, dialect=kind.replace("postgres", "postgresql"))
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+async def test_an_async_pipeline_needs_a_transaction(aio, database, key):
+    db = await psycopg.AsyncConnection.connect(**database.settings, autocommit=True)
+    async with db, aio.lock(key).acquire() as guard, db.pipeline():
+        async with db.transaction():
+            await guard.fence(db)
+        with pytest.raises(tenure.Invalid, match="autocommit"):
+            await guard.fence(db.execute, dialect="postgresql")
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+def test_mysql_sees_no_error_and_a_table_without_transactions_is_refused(blocking, database, key):
+    with blocking.lock(key).acquire() as guard, database.connect() as db:
+        errors = "SELECT variable_value FROM information_schema.session_status "
+        errors += "WHERE variable_name = 'com_set_option'"
+        before = run(db, errors)
+        guard.fence(db)
+        assert run(db, errors) == before
+        db.rollback()
+
+        database.run("ALTER TABLE tenure_fences ENGINE=MyISAM")
+        with pytest.raises(tenure.Invalid, match="InnoDB"):
+            guard.fence(db)
+        db.rollback()
+        run(db, "DROP TABLE tenure_fences")
+        run(db, "SET default_storage_engine = MyISAM")
+        run(db, tenure.FENCE_TABLE)
+        guard.fence(db)
+
+
+@each_kind
+def test_a_row_from_the_future_has_a_remedy(blocking, database, key):
+    with blocking.lock(key).acquire() as guard, database.connect() as db:
+        guard.fence(db)
+        db.commit()
+        database.run(f"UPDATE tenure_fences SET fence = fence + {8 * 3600 * 10**6}")
+        with pytest.raises(tenure.Invalid, match="minutes ahead") as caught:
+            guard.fence(db)
+        db.rollback()
+        database.run(str(caught.value).partition("run: ")[2])
+        deduct(guard, db)
+        db.commit()
+    assert database.stock() == 9
+
+
+each_engine = pytest.mark.parametrize(
     ("kind", "scheme"),
     [("postgres", "postgresql+psycopg"), ("mysql", "mariadb+pymysql"), ("sqlite", "sqlite")],
 )
+
+
+def engine_of(database, scheme):
+    return sqlalchemy.create_engine(database.url(scheme), poolclass=sqlalchemy.NullPool)
+
+
+@pytest.fixture
+def default(kind, scheme, tmp_path):
+    """The engine of a second database, for a session that has its stock in the first."""
+    other = Database(kind, tmp_path)
+    other.reset()
+    return engine_of(other, scheme)
+
+
+@each_engine
+@pytest.mark.parametrize("reads_first", [False, True])
+def test_a_session_may_read_but_not_write_beside_its_fence(
+    blocking, database, key, scheme, default, reads_first
+):
+    session = orm.Session(default, binds={Stock: engine_of(database, scheme)})
+    with session, blocking.lock(key).acquire() as guard:
+        if reads_first:
+            session.get(Stock, 1)
+        guard.fence(session)
+        session.execute(sqlalchemy.text("UPDATE stock SET n = n"))
+        stock = session.get(Stock, 1)
+        # The read has locked nothing, or this would wait.
+        with database.connect() as other:
+            guard.fence(other)
+        stock.n -= 1
+        with pytest.raises(tenure.Invalid, match=r"fence\(session, Item\)"):
+            session.commit()
+        session.rollback()
+
+        guard.fence(session)
+        guard.fence(session, Stock)
+        session.get(Stock, 1).n -= 2
+        session.commit()
+        # The next transaction has no fence.
+        session.get(Stock, 1).n -= 3
+        session.commit()
+    assert database.stock() == 5
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("postgres", "postgresql+psycopg")])
+def test_a_write_beside_the_fence_is_known_in_any_spelling(
+    blocking, database, key, scheme, default
+):
+    session = orm.Session(default, binds={Stock: engine_of(database, scheme)})
+    with session, blocking.lock(key).acquire() as guard:
+        guard.fence(session)
+        other = session.connection({"mapper": Stock})
+        other.exec_driver_sql("SELECT replace('UPDATE', 'a', 'b') FROM stock FOR UPDATE -- DELETE")
+        for write in [
+            "-- sell\nUPDATE stock SET n = 0",
+            "/* it's a sale */ insert into stock VALUES (2, 0)",
+            "WITH sold AS (DELETE FROM stock RETURNING n) SELECT * FROM sold",
+            "WITH two AS (SELECT 2, 0) INSERT INTO stock SELECT * FROM two",
+            "SELECT 1; TRUNCATE stock",
+            "DO $$BEGIN PERFORM 1; END$$",
+        ]:
+            with pytest.raises(tenure.Invalid, match="outside its fence"):
+                other.exec_driver_sql(write)
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("postgres", "postgresql+psycopg")])
+def test_a_session_that_reads_and_writes_on_different_engines(blocking, database, key, scheme):
+    reader, writer = engine_of(database, scheme), engine_of(database, scheme)
+
+    class Routing(orm.Session):
+        def get_bind(self, *_, **__):
+            return writer if self._flushing else reader
+
+    with Routing() as session:
+        with blocking.lock(key).acquire() as guard:
+            guard.fence(session, Stock)
+            session.get(Stock, 1).n -= 1
+        with pytest.raises(tenure.Invalid, match="to one engine"):
+            session.commit()
+    assert database.stock() == 10
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("sqlite", "sqlite")])
+def test_flask_with_all_its_models_in_another_database(blocking, database, key, scheme, default):
+    app = flask.Flask("shop")
+    app.config["SQLALCHEMY_BINDS"] = {None: default.url, "shop": database.url(scheme)}
+    db = flask_sqlalchemy.SQLAlchemy(app)
+
+    class Item(db.Model):
+        __bind_key__ = "shop"
+        id = db.Column(db.Integer, primary_key=True)
+
+    with app.app_context(), blocking.lock(key).acquire() as guard:
+        with pytest.raises(tenure.Invalid, match="has no models"):
+            guard.fence(db.session)
+        db.session.rollback()
+        # Now only plain SQL on the default database can be meant.
+        database.run("DROP TABLE tenure_fences")
+        guard.fence(db.session)
+        db.session.rollback()
+        for engine in db.engines.values():
+            engine.dispose()
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("sqlite", "sqlite")])
+def test_a_model_chooses_the_database(blocking, database, key, scheme):
+    session = orm.Session(binds={Stock: engine_of(database, scheme)})
+    with session, blocking.lock(key).acquire() as guard:
+        with pytest.raises(tenure.Invalid, match="no default database"):
+            guard.fence(session)
+        with pytest.raises(TypeError, match=r"^model: "):
+            guard.fence(session, "stock")
+        guard.fence(session, Stock)
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+async def test_an_async_session_reads_its_objects_again(aio, database, key):
+    engine = async_orm.create_async_engine(database.url("postgresql+asyncpg"))
+    database.run("INSERT INTO stock VALUES (2, 0)")
+    async with async_orm.AsyncSession(engine) as session, aio.lock(key).acquire() as guard:
+        stock, deleted = await session.get(Stock, 1), await session.get(Stock, 2)
+        database.run("UPDATE stock SET n = 5; DELETE FROM stock WHERE id = 2")
+        await guard.fence(session)
+        assert stock.n == 5
+        assert deleted is not None
+        assert await session.get(Stock, 2) is None
+    await engine.dispose()
+
+
+@each_engine
 def test_sqlalchemy(blocking, database, key, scheme):
     engine = sqlalchemy.create_engine(database.url(scheme), poolclass=sqlalchemy.NullPool)
     sessions = orm.sessionmaker(engine, expire_on_commit=False)
@@ -291,9 +498,10 @@ async def test_async_sqlalchemy(aio, database, key, scheme):
                 finally:
                     await asyncio.sleep(0)
         await db.close()
-    async with aio.lock(key).acquire() as guard:
-        with pytest.warns(RuntimeWarning, match="fence.* was never awaited"):
-            guard.fence(sessions())
+    with pytest.raises(RuntimeError, match="was not fenced"):
+        async with aio.lock(key).acquire() as guard:
+            with pytest.warns(RuntimeWarning, match="fence.* was never awaited"):
+                guard.fence(sessions())
     await engine.dispose()
 
 

@@ -10,13 +10,17 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
+import fastapi
+import httpx
 import pytest
 import redis
 import redis.asyncio
+import sqlalchemy
+from sqlalchemy import orm
 
 import tenure
 from support import OPTIONS, PATIENCE
-from support.databases import Database
+from support.databases import Database, run
 from support.waits import in_thread
 
 ROOT = Path(__file__).parents[3]
@@ -169,6 +173,50 @@ def test_the_view_for_django_sells_exactly_the_stock(
     view = snippet("def buy(")
     assert programs.run(django_shop, view, url, key, json.dumps(settings), BUYERS) == [str(stock)]
     assert database.run("SELECT quantity FROM stock") == 0
+
+
+async def test_the_handler_for_fastapi_serves_more_customers_than_it_has_threads(
+    url, key, database
+):
+    customers = 100
+    database.run(f"INSERT INTO stock VALUES (7, {customers})")
+    engine = sqlalchemy.create_engine(database.url("postgresql+psycopg"))
+
+    class Base(orm.DeclarativeBase):
+        pass
+
+    class Item(Base):
+        __tablename__ = "stock"
+        sku: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        quantity: orm.Mapped[int]
+
+    app = fastapi.FastAPI()
+    with tenure.Client(url, prefix=key, **OPTIONS) as client:
+        scope = {"app": app, "client": client, "Session": orm.sessionmaker(engine), "Item": Item}
+        exec(snippet("def order("), scope)
+        transport = httpx.ASGITransport(app)
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as browser:
+            replies = await asyncio.gather(*(browser.post("/order/7") for _ in range(customers)))
+    engine.dispose()
+    assert [reply.json() for reply in replies] == [True] * customers
+    assert database.run("SELECT quantity FROM stock") == 0
+
+
+def test_the_clean_up_for_mysql_passes_an_open_transaction(blocking, key, tmp_path):
+    database = Database("mysql", tmp_path)
+    database.reset()
+    database.run("INSERT INTO tenure_fences VALUES ('old', 1, '', 0)")
+    page = (ROOT / "docs/fencing.md").read_text(encoding="utf-8")
+    (statements,) = re.findall(
+        r"^```sql\n(SET TRANSACTION.*?);\n```", page, re.DOTALL | re.MULTILINE
+    )
+    with blocking.lock(key).acquire() as guard, database.connect() as selling:
+        guard.fence(selling)
+        with database.connect(autocommit=True) as cleaning:
+            for statement in statements.replace("…", "2").split(";"):
+                run(cleaning, statement)
+        selling.commit()
+    assert database.run("SELECT min(fence) FROM tenure_fences") == guard.fencing_token
 
 
 def test_of_200_callers_of_a_cache_only_one_takes_the_lock(blocking, r, key):

@@ -71,7 +71,8 @@ pub use marker::{
     MarkerVerdict, ReplicaHistory, ServerIdentity,
 };
 pub use op::{
-    Confirm, CoolDown, ForceRelease, Inspect, Op, Poll, ReadRecord, RenewRequest, WriteRecord,
+    Confirm, CoolDown, ForceRelease, Inspect, Op, Poll, ReadRecord, RenewRequest, TouchReceipt,
+    WriteRecord,
 };
 pub use overload::Misses;
 pub use policy::{OtherLibraries, Policy, Retention};

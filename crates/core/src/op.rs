@@ -100,6 +100,9 @@ pub enum Op {
     /// Write the record of a run, if this very token holds the lock. It becomes the record of the
     /// last run too.
     WriteRecord(WriteRecord),
+    /// Give the receipt of a commit a new TTL, if the node has it. A replica that has this write
+    /// also has the commit. Only servers have receipts.
+    TouchReceipt(TouchReceipt),
     /// Read the node's wall clock.
     Clock,
     /// Carry out an op, and report in the same atomic step whether the answer counts as a vote.
@@ -130,6 +133,7 @@ impl Op {
             | Self::Poll(_)
             | Self::ReadRecord(_)
             | Self::WriteRecord(_)
+            | Self::TouchReceipt(_)
             | Self::Checked { .. } => self,
         }
     }
@@ -166,7 +170,8 @@ impl Op {
             | Self::ForceRelease(ForceRelease { key, .. })
             | Self::Inspect(Inspect { key, .. })
             | Self::ReadRecord(ReadRecord { key, .. })
-            | Self::WriteRecord(WriteRecord { key, .. }) => Some(key),
+            | Self::WriteRecord(WriteRecord { key, .. })
+            | Self::TouchReceipt(TouchReceipt { key, .. }) => Some(key),
             Self::Renew(leases) => leases.first().map(|lease| &lease.key),
             Self::Poll(polls) => polls.first().map(|poll| &poll.key),
             Self::Clock => None,
@@ -279,6 +284,18 @@ pub struct WriteRecord {
     pub keep: Ttl,
     /// How long to keep it as the record of the last run.
     pub keep_last: Ttl,
+}
+
+/// See [`Op::TouchReceipt`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "every node must obey every field")]
+pub struct TouchReceipt {
+    /// The lock beside which the receipt is.
+    pub key: LockKey,
+    /// The commit's random number.
+    pub id: u64,
+    /// The receipt's TTL afterwards.
+    pub ttl: Ttl,
 }
 
 /// One lease to renew.

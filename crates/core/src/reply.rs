@@ -70,6 +70,11 @@ pub enum Reply {
     Record(StoredRecord),
     /// What became of a record that was to be written.
     Recorded(Recorded),
+    /// The answer to [`Op::TouchReceipt`](crate::Op::TouchReceipt).
+    Touched {
+        /// Whether the node has the receipt.
+        has_receipt: bool,
+    },
     /// One answer per renewal, in order.
     Renewed(Vec<RenewalAnswer>),
     /// The answer to a release or a forced release.

@@ -54,6 +54,7 @@ impl Table {
                 }
                 (Reply::Recorded(recorded), Vec::new())
             }
+            Op::TouchReceipt(_) => (Reply::Touched { has_receipt: false }, Vec::new()),
             // The table loses its rows only when all its clients end, so it is always eligible.
             Op::Checked { op, .. } => {
                 let (reply, notifications) = self.apply(at, present, op);

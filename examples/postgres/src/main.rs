@@ -10,15 +10,13 @@
 //! refuses that sale. For MySQL, only the dialect and the placeholder differ.
 
 use std::error::Error;
-use std::sync::Arc;
 
-use sqlx::{Executor as _, PgPool, Postgres, Row as _, Transaction, postgres::PgPoolOptions};
+use sqlx::{Executor as _, PgPool, postgres::PgPoolOptions};
 use tenure::{
     Client, LockGuard,
     error::GuardError,
     fence::{Dialect, FENCE_TABLE},
 };
-use tokio::sync::Mutex;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -59,26 +57,15 @@ async fn sell_twice(database: String, server: String) -> Result<(bool, i64), Fai
 }
 
 async fn sell(database: &PgPool, guard: &LockGuard) -> Result<(), Failure> {
-    let tx = SharedTransaction(Arc::new(Mutex::new(database.begin().await?)));
-    let shared = tx.clone();
+    let mut tx = database.begin().await?;
     // Before the first read. Otherwise an earlier holder could write between our read and our write.
-    guard.fence(Dialect::PostgreSql, async move |sql| shared.first_value(&sql).await).await?;
-    let mut tx = Arc::into_inner(tx.0).ok_or("the fence has kept its closure")?.into_inner();
+    let fenced = guard.fence_with(Dialect::PostgreSql, &mut *tx, |db, sql| {
+        Box::pin(async move { sqlx::query_scalar(&sql).fetch_optional(db).await })
+    });
+    fenced.await?;
     let left: i64 = sqlx::query_scalar("SELECT pieces FROM stock").fetch_one(&mut *tx).await?;
     sqlx::query("UPDATE stock SET pieces = $1").bind(left - 1).execute(&mut *tx).await?;
     Ok(tx.commit().await?)
-}
-
-/// In a spawned task, the fence's closure must capture no type with a lifetime, not even `'static`.
-/// Otherwise the compiler cannot prove that the fence's future is `Send`.
-#[derive(Clone)]
-struct SharedTransaction(Arc<Mutex<Transaction<'static, Postgres>>>);
-
-impl SharedTransaction {
-    async fn first_value(&self, sql: &str) -> sqlx::Result<Option<i64>> {
-        let row = self.0.lock().await.fetch_optional(sql).await?;
-        row.map(|row| row.try_get(0)).transpose()
-    }
 }
 
 async fn pieces(database: &PgPool) -> sqlx::Result<i64> {

@@ -321,7 +321,8 @@ fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Cont
         | Reply::Clock { .. }
         | Reply::Inspected(_)
         | Reply::Record(_)
-        | Reply::Recorded(_)) => {
+        | Reply::Recorded(_)
+        | Reply::Touched { .. }) => {
             return Err(Violation::new(Kind::Row, format!("the reply {reply:?}")));
         }
     })

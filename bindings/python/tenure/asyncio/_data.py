@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable, Coroutine, Generator, Iterable
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
 from typing import Any, NoReturn, TypeAlias
 
-from .. import _native, _sql_data
-from .._redis_data import CommitBase, Connection, error_line, judge_commit
+from .. import _native, _sql_data, _sql_steps
+from .._redis_data import CommitBase, Connection, error_line, judge_commit, with_none
 from ._wait import wait
 
 # Awaits a guarded call on behalf of its guard.
@@ -17,19 +17,16 @@ Runner: TypeAlias = Callable[[Coroutine[Any, Any, None]], Coroutine[Any, Any, No
 
 async def read(held: _native.Held, client: object, command: Iterable[object]) -> Any:
     connection = Connection(client, is_async=True)
-    return await _run(await wait(held.read(connection.encoded(command))), connection)
+    call = await wait(held.read(connection.encoded(command)))
+    return with_none(await _run(call, connection, is_read=True))
 
 
-async def _run(call: _native.RedisCall, connection: Connection) -> Any:
-    try:
+async def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
+    while True:
         try:
-            return await connection.send(call.by_digest())
+            return await connection.send(call, is_read=is_read)
         except connection.errors as error:
-            if not call.needs_text(error_line(error)):
-                raise
-        return await connection.send(call.with_text())
-    except connection.errors as error:
-        await wait(call.failed(error_line(error)))
+            await wait(call.failed(error_line(error)))
 
 
 class Commit(CommitBase):
@@ -47,56 +44,78 @@ class Commit(CommitBase):
 
     async def _send(self, commands: list[list[bytes]]) -> None:
         call = await wait(self._held.commit(commands))
-        judge_commit(call, await _run(call, self._connection))
+        await wait(judge_commit(call, await _run(call, self._connection, is_read=False)))
 
 
-def fence(held: _native.Held, db: Any, runner: Runner) -> Coroutine[Any, Any, None]:
-    # Whoever has a blocking connection cannot await, and would skip the fence.
-    if not _sql_data.is_async(db):
-        _sql_data.fence(held, db)
-        return _Done()
+def begin_fence(
+    held: _native.Held, db: Any, model: object, dialect: str | None
+) -> Callable[[], Coroutine[Any, Any, None]] | None:
+    """Returns the rest of the fence, unless it is done.
 
-    # Python warns by this name if it is never awaited.
-    async def fence() -> None:
-        await runner(_fence(held, db))
+    Whoever has a blocking connection or function cannot await, and would skip the fence.
+    """
+    _sql_data.check_arguments(db, model, dialect)
+    if dialect is not None and _sql_data.is_function(db):
+        steps = held.fence(dialect)
+        pending = _sql_steps.advance(steps, db)
+        return None if pending is None else functools.partial(_finish, steps, db, pending)
+    if _sql_data.is_async(db):
+        return functools.partial(_fence, held, db, model)
+    _sql_data.fence(held, db, model, None)
+    return None
 
-    return fence()
 
-
-async def _fence(held: _native.Held, db: Any) -> None:
+async def _fence(held: _native.Held, db: Any, model: object) -> None:
     is_scoped_session = hasattr(db, "session_factory")
     if is_scoped_session:
         db = db()
     if hasattr(db, "run_sync"):
-        await db.run_sync(functools.partial(_sql_data.fence, held))
+        await db.run_sync(lambda blocking: _sql_data.fence(held, blocking, model, None))
         return
     steps = held.fence(_sql_data.driver_dialect(db))
-    while statement := steps.statement():
+    is_of_asyncpg = hasattr(db, "fetchrow")
+    run = db.fetch if is_of_asyncpg else functools.partial(_run_in_cursor, db)
+    await _finish(steps, run, _sql_steps.advance(steps, run))
+
+
+async def _finish(
+    steps: _native.SqlFence, run: _sql_steps.RunSql, pending: Awaitable[object] | None
+) -> None:
+    while pending is not None:
         try:
-            row = await _first_row(db, statement)
+            rows = await _rows_of(steps.statement() or "", pending)
         except Exception as error:
-            if not _sql_data.is_expected(steps, error):
+            if not _sql_steps.is_expected(steps, error):
                 raise
         else:
-            steps.answered(_sql_data.first_value(row))
+            steps.answered(_sql_steps.first_value(rows))
+        pending = _sql_steps.advance(steps, run)
 
 
-async def _first_row(connection: Any, statement: str) -> object:
-    is_of_asyncpg = hasattr(connection, "fetchrow")
-    if is_of_asyncpg:
-        return await connection.fetchrow(statement)
-    cursor = connection.cursor()
-    if inspect.isawaitable(cursor):
-        cursor = await cursor
+async def _rows_of(statement: str, result: object) -> object:
+    cursor = await _settled(result)
+    if _sql_steps.is_in_pipeline(cursor):
+        async with cursor.connection.pipeline():
+            pass
+    return await _settled(_sql_steps.fetch(statement, cursor))
+
+
+async def _run_in_cursor(connection: Any, statement: str) -> object:
+    cursor = await _settled(connection.cursor())
     try:
         await cursor.execute(statement)
-        rows = await cursor.fetchall() if cursor.description else ()
-        return rows[0] if rows else None
+        return await _rows_of(statement, cursor)
     finally:
         await cursor.close()
 
 
-class _Done(Coroutine[Any, Any, None]):
+async def _settled(value: Any) -> Any:
+    while inspect.isawaitable(value):
+        value = await value
+    return value
+
+
+class Done(Coroutine[Any, Any, None]):
     """A coroutine that has nothing left to do, and so need not be awaited."""
 
     def __await__(self) -> Generator[Any, None, None]:

@@ -24,6 +24,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
     _loop: asyncio.AbstractEventLoop | None = None
     _watch: LossWatch | None = None
     _cancels = True
+    _unawaited_fences = 0
 
     def without_cancellation(self) -> Self:
         """Returns this guard, whose block a loss then does not cancel. Call it before the block.
@@ -86,21 +87,37 @@ class _Block(_base.Hold, _native.AsyncBlock):
         """
         return _data.Commit(self._held, redis, self._to_the_end)
 
-    def fence(self, db: object, /) -> Coroutine[Any, Any, None]:
+    def fence(
+        self, db: object, model: object = None, /, *, dialect: str | None = None
+    ) -> Coroutine[Any, Any, None]:
         """Orders an SQL transaction after those of earlier holders, and before later ones.
 
         Await it before the transaction's first read. It needs the table of `tenure.FENCE_TABLE`.
         Other errors of the database are raised as they are. After any error, roll back.
 
         Args:
-            db: An async connection, or an async session of SQLAlchemy. A blocking one is fenced
-                before this method returns, so ``run_sync`` and ``sync_to_async`` may call it.
+            db: An async connection, an async session of SQLAlchemy, or a function that runs one
+                statement in the transaction and returns its rows. What blocks is fenced before
+                this method returns, so ``run_sync`` and ``sync_to_async`` may call it.
+            model: A mapped class of the guarded data, if the session has several databases.
+            dialect: With a function: ``"postgresql"``, ``"mysql"`` or ``"sqlite"``.
 
         Raises:
             Refused: The lease has ended.
             Invalid: There is no transaction, table or permission, or the lock is shared.
+            Unavailable: On MySQL, the transaction has read too early. Repeat it.
         """
-        return _data.fence(self._held, db, self._to_the_end)
+        rest = _data.begin_fence(self._held, db, model, dialect)
+        if rest is None:
+            return _data.Done()
+        self._unawaited_fences += 1
+
+        # Python warns by this name if it is never awaited.
+        async def fence() -> None:
+            self._unawaited_fences -= 1
+            await self._to_the_end(rest())
+
+        return fence()
 
     async def _to_the_end(self, call: Coroutine[Any, Any, T]) -> T:
         """Lets a guarded call report its own outcome, which says more than a cancellation."""
@@ -152,6 +169,8 @@ class _Block(_base.Hold, _native.AsyncBlock):
                 await wait(call)
         except Error as failure:
             self._judge(failure, error)
+        if error is None and self._unawaited_fences:
+            raise RuntimeError("guard.fence() was never awaited, so its transaction was not fenced")
 
 
 def _refusal_before(error: BaseException | None) -> Refused | None:

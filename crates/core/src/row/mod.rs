@@ -142,6 +142,7 @@ impl Row {
             Op::WriteRecord(WriteRecord { token, .. }) => {
                 Reply::Recorded(self.may_record(at, token))
             }
+            Op::TouchReceipt(_) => Reply::Touched { has_receipt: false },
             // The marker belongs to the node, not to a row.
             Op::Checked { op, .. } => {
                 let (reply, notifications) = self.apply_within(most, at, present, op);

@@ -3,7 +3,8 @@
 use super::word::CallWord::{self, Bytes, Fence, Member, Negative, Number, Queue, Report, Shares};
 use crate::{
     Confirm, ForceRelease, Inspect, Inspection, MARKER_KEY, MarkerCheck, MarkerMode, Op, Place,
-    Poll, ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, Ttl, WriteRecord,
+    Poll, ReadRecord, RecordName, RenewRequest, ReplicaHistory, Retention, TouchReceipt, Ttl,
+    WriteRecord, wire,
 };
 
 /// Receives the next words of a request.
@@ -32,6 +33,9 @@ pub(super) fn keys(op: &Op, add: WordSink<'_>) {
         Op::ReadRecord(ReadRecord { key, name }) => add(&[key.into(), (&key.record(name)).into()]),
         Op::WriteRecord(WriteRecord { key, name, .. }) => {
             add(&[key, &key.record(name), &key.record(&RecordName::last())].map(CallWord::from));
+        }
+        Op::TouchReceipt(TouchReceipt { key, id, .. }) => {
+            add(&[Bytes(&wire::receipt_key(key, *id))]);
         }
         // Some proxies accept no script without a key.
         Op::Clock => add(&[Bytes(MARKER_KEY)]),
@@ -121,6 +125,7 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 add(&[Bytes(&record.without_calendar().to_bytes())]);
             }
         }
+        Op::TouchReceipt(TouchReceipt { ttl, .. }) => add(&[ttl.into()]),
         Op::ReadRecord(_) | Op::Clock => {}
         Op::Renew(leases) if op.is_of_share() => {
             add(&[leases.iter().filter_map(|lease| lease.retention).max().into()]);

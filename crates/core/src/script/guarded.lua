@@ -5,7 +5,8 @@
 --         The data comes first, so that a sharding proxy chooses the server that has the data.
 -- ARGV    1 the number of locks, 2 the receipt's TTL (ms), or 0 for a read;
 --         for each lock, the SHA-1 of its lock token, and its fencing token;
---         for each command, its name, the number of arguments after its key, and those arguments
+--         for each command, its name, the number of arguments after its key, and those arguments;
+--         for a read, optionally a text that stands for each nil in the reply
 -- Replies the command's own reply to a read
 --         '' to a commit, or the number of the command that failed, a space, and its error
 --         These errors say that nothing ran:
@@ -126,7 +127,13 @@ end
 if not receipt then
   local reply = redis.pcall(unpack(commands[1]))
   if error_of(reply) then return redis.error_reply('NOTALLOWED the read has failed: ' .. reply.err) end
-  return reply
+  -- Kvrocks sends a script's nil as in RESP2, for which a client in RESP3 may wait forever.
+  local for_nil = ARGV[at]
+  if not for_nil then return reply end
+  if type(reply) == 'table' then
+    for i, value in ipairs(reply) do reply[i] = value or for_nil end
+  end
+  return reply or for_nil
 end
 
 -- A full server refuses only a script's first write: this one, or none.

@@ -25,7 +25,8 @@ pub use texts::{ALL, FENCE_READER, GUARDED, Script};
 use texts::{
     ACQUIRE, CHECKED_ACQUIRE, CHECKED_CLOCK, CHECKED_CONFIRM, CHECKED_RENEW, CHECKED_RESUME,
     CHECKED_STEAL, CLOCK, CONFIRM, FORCE_RELEASE, INSPECT, POLL, READ_RECORD, RELEASE, RENEW,
-    RESUME, SHARE_ACQUIRE, SHARE_RELEASE, SHARE_RENEW, SHARE_RESUME, STEAL, WRITE_RECORD,
+    RESUME, SHARE_ACQUIRE, SHARE_RELEASE, SHARE_RENEW, SHARE_RESUME, STEAL, TOUCH_RECEIPT,
+    WRITE_RECORD,
 };
 
 use self::{arguments::WordSink, word::CallWord};
@@ -133,6 +134,7 @@ fn script_of(op: &Op) -> &'static Script {
         Op::Poll(_) => &POLL,
         Op::ReadRecord(_) => &READ_RECORD,
         Op::WriteRecord(_) => &WRITE_RECORD,
+        Op::TouchReceipt(_) => &TOUCH_RECEIPT,
         Op::Checked { op, .. } => match **op {
             Op::Acquire { .. } => &CHECKED_ACQUIRE,
             Op::Confirm(_) => &CHECKED_CONFIRM,

@@ -87,8 +87,8 @@ impl Forms {
                     self.add(waits[usize::from(*position > 0)]);
                 }
             }),
-            // Records have keys and tests of their own.
-            Reply::Record(_) | Reply::Recorded(_) => {}
+            // Records and receipts have keys and tests of their own.
+            Reply::Record(_) | Reply::Recorded(_) | Reply::Touched { .. } => {}
             Reply::Released(Released { release, next }) => self.add(released(release, *next)),
             Reply::Inspected(Inspection { held, last_number, waiters, shares, .. }) => {
                 if shares.as_ref().is_some_and(|shares| shares.count > 1) {

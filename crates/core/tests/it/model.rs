@@ -51,7 +51,7 @@ impl Model {
         let present = |channel: &Channel| open.contains(channel);
         let (reply, notifications) = match op {
             Op::Clock => (Reply::Clock { wall_us: at.wall_us }, Vec::new()),
-            Op::Checked { .. } | Op::ReadRecord(_) | Op::WriteRecord(_) => {
+            Op::Checked { .. } | Op::ReadRecord(_) | Op::WriteRecord(_) | Op::TouchReceipt(_) => {
                 unreachable!("no sequence has it")
             }
             Op::Acquire { key, .. }

@@ -67,6 +67,7 @@ use self::{
     admission::Admission,
     exit::{EXIT_FLUSH, EXIT_GRACE},
     inbox::{Commands, Inbox, WeakInbox},
+    ops::Recipient as _,
     status::EngineStatus,
 };
 pub(crate) use self::{
@@ -78,7 +79,7 @@ pub(crate) use self::{
 };
 use crate::{
     address::Address,
-    error::{ConfigError, InspectError},
+    error::{ConfigError, InspectError, NodeError},
     node::{KeySpace, Survey, SurveyWork},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
@@ -98,6 +99,8 @@ struct Inner {
     protocol: ProtocolKind,
     /// Whether each lock is on one Redis primary.
     has_one_primary: bool,
+    /// How many replicas must acknowledge a write.
+    replicas: u32,
     /// What the primaries have, once they have proved not to be a sharding proxy.
     key_space: OnceLock<KeySpace>,
     admission: Admission,
@@ -171,6 +174,33 @@ impl Engine {
 
     pub(crate) fn has_one_primary(&self) -> bool {
         self.0.has_one_primary
+    }
+
+    pub(crate) fn replicas(&self) -> u32 {
+        self.0.replicas
+    }
+
+    /// The name of the lock's primary, as far as the engine knows without asking.
+    pub(crate) async fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
+        let key = key.clone();
+        self.survey(async move |survey: Survey| survey.nodes.first()?.node.owner_of(&key)).await?
+    }
+
+    /// Whether `owner` is still the lock's primary, and has this receipt, and so do its replicas;
+    /// `None` if the engine has stopped.
+    pub(crate) async fn touch_receipt(
+        &self,
+        touch: ops::TouchReceipt,
+        owner: Arc<str>,
+    ) -> Option<Result<bool, NodeError>> {
+        let ask = async move |survey: Survey| {
+            let node = survey.nodes.into_iter().next()?.node;
+            let key = touch.key.clone();
+            let answer = node.ask(touch, limits::MAX_LIMIT).await;
+            // Only an answer of the current owner arrives.
+            Some(answer.map(|has_receipt| has_receipt && node.owner_of(&key) == Some(owner)))
+        };
+        self.survey(ask).await?
     }
 
     /// Which keys a script may use together with this lock's; `None` if its server does not answer,
@@ -286,6 +316,10 @@ impl Inner {
         let end = End { status, reports };
         let protocol = ProtocolKind::of(&nodes);
         let has_one_primary = matches!(nodes.as_slice(), [Address::Server(_)]);
+        let replicas = match nodes.as_slice() {
+            [Address::Server(server)] => server.replicas,
+            _ => 0,
+        };
         let setup = Setup { nodes, protocol, commands, inbox: inbox.downgrade(), end };
         let thread = std::thread::current().id();
         let reports = Mutex::new(receiver);
@@ -295,6 +329,7 @@ impl Inner {
             servers,
             protocol,
             has_one_primary,
+            replicas,
             key_space,
             admission,
             inbox,

@@ -12,7 +12,7 @@ use std::{
 };
 
 pub(crate) use tenure_core::{
-    Confirm, ForceRelease, Inspect, ReadRecord, Released, StoredRecord, WriteRecord,
+    Confirm, ForceRelease, Inspect, ReadRecord, Released, StoredRecord, TouchReceipt, WriteRecord,
 };
 use tenure_core::{
     Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, LockKey, Misses, Op,
@@ -378,6 +378,20 @@ impl Request for WriteRecord {
     fn read(reply: Reply) -> Option<Recorded> {
         let Reply::Recorded(recorded) = reply else { return None };
         Some(recorded)
+    }
+}
+
+impl Request for TouchReceipt {
+    /// Whether the node has the receipt.
+    type Answer = bool;
+
+    fn into_op(self) -> Op {
+        Op::TouchReceipt(self)
+    }
+
+    fn read(reply: Reply) -> Option<bool> {
+        let Reply::Touched { has_receipt } = reply else { return None };
+        Some(has_receipt)
     }
 }
 

@@ -1,22 +1,22 @@
 //! `read`, `commit` and `fence`, for every type that has exclusive leases.
 
-use std::slice;
+use std::{pin::Pin, slice};
 
 #[cfg(feature = "redis-1")]
 use redis::{Cmd, FromRedisValue, Pipeline};
 
 #[cfg(feature = "redis-1")]
 use super::redis_1;
-use super::{
-    leases::Leases,
-    sql_fence::{Dialect, SqlFence},
-};
+use super::{leases::Leases, sql_fence::SqlFence, sql_statements::Dialect};
 use crate::{
     blocking,
     error::{BoxError, GuardError},
     guard::{Lease, LockGuard},
     lock::{LockSetGuard, PeriodRun, ReentrantGuard, ReentrantSetGuard},
 };
+
+/// A statement that runs in a transaction, for [`Lease::fence_with`].
+type RunningSql<'a, E> = Pin<Box<dyn Future<Output = Result<Option<i64>, E>> + Send + 'a>>;
 
 /// Data in Redis and in SQL. The manual's page on fencing has complete recipes.
 impl Lease {
@@ -51,13 +51,14 @@ impl Lease {
     /// Runs the pipeline's commands in one step and at most once, if the server still has this
     /// grant. Each command writes one key, and gets no reply.
     ///
-    /// Read the data with [`read`](Self::read), whose conditions apply here too. A failover can
-    /// forget a commit, even the first of two, so commit once in each hold.
+    /// Read the data with [`read`](Self::read), whose conditions apply here too. With `?replicas=N`,
+    /// the commit succeeds only once the replicas have it. Otherwise a failover can forget a commit,
+    /// even the first of two, so commit once in each hold.
     ///
     /// # Errors
     ///
-    /// [`GuardError::Refused`] if the lease has ended, and [`GuardError::Invalid`] as for a read;
-    /// then nothing was written. [`GuardError::CommandFailed`] if a command fails, for example at a
+    /// [`GuardError::Refused`] if the lease has ended, and [`GuardError::Invalid`] as for a read,
+    /// or for more than 10 000 commands; then nothing was written. [`GuardError::CommandFailed`] if a command fails, for example at a
     /// key of another type. [`GuardError::Unavailable`] if the outcome is unknown.
     ///
     /// # Cancel safety
@@ -92,15 +93,15 @@ impl Lease {
     /// first read. The database needs [the table](crate::fence::FENCE_TABLE).
     ///
     /// `run` executes one statement in the transaction, and returns the integer in its first row if
-    /// there is a row. Send the statement as plain text: it differs for each lease, and MySQL
-    /// cannot prepare all of them.
+    /// there is a row. It may prepare the statement, but plain text is cheaper, since each fence has
+    /// new statements. In a spawned task, use [`fence_with`](Self::fence_with).
     ///
     /// # Errors
     ///
     /// Roll the transaction back after each of these. [`GuardError::Refused`] if the lease has
     /// ended. [`GuardError::Invalid`] for a reader or a permit, autocommit, a missing table or
-    /// permission, and in MySQL a transaction that has read too early. [`GuardError::Unavailable`]
-    /// has any other error of `run`.
+    /// permission, and a closure that hides rows or errors. [`GuardError::Unavailable`] has any other
+    /// error of `run`, and in MySQL reports a transaction that has read too early.
     ///
     /// # Cancel safety
     ///
@@ -129,6 +130,45 @@ impl Lease {
         run: impl AsyncFnMut(String) -> Result<Option<i64>, E>,
     ) -> Result<(), GuardError> {
         self.alone().fence(dialect, run).await
+    }
+
+    /// Like [`fence`](Self::fence), but lends the transaction to the closure. So the future is
+    /// `Send`, as a spawned task needs. The compiler cannot prove that for an async closure that
+    /// captures a reference.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    ///
+    /// # Cancel safety
+    ///
+    /// As there.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use std::io::Result;
+    /// # struct Transaction<'a>(&'a str);
+    /// # impl Transaction<'_> {
+    /// #     async fn first_value(&mut self, _: &str) -> Result<Option<i64>> { Ok(None) }
+    /// # }
+    /// use tenure::{Lease, fence::Dialect};
+    ///
+    /// fn sell(lease: Lease, mut tx: Transaction<'static>) {
+    ///     tokio::spawn(async move {
+    ///         lease.fence_with(Dialect::PostgreSql, &mut tx, |tx, sql| {
+    ///             Box::pin(async move { tx.first_value(&sql).await })
+    ///         }).await
+    ///     });
+    /// }
+    /// ```
+    pub async fn fence_with<T: ?Sized, E: Into<BoxError>>(
+        &self,
+        dialect: Dialect,
+        transaction: &mut T,
+        run: impl FnMut(&mut T, String) -> RunningSql<'_, E>,
+    ) -> Result<(), GuardError> {
+        self.alone().fence_with(dialect, transaction, run).await
     }
 
     fn alone(&self) -> Leases {
@@ -188,8 +228,30 @@ impl Leases {
         mut run: impl AsyncFnMut(String) -> Result<Option<i64>, E>,
     ) -> Result<(), GuardError> {
         let mut fence = SqlFence::new(self.all(), dialect)?;
-        while let Some(statement) = fence.statement().map(str::to_owned) {
+        while let Some(statement) = fence.statement() {
             fence.take(run(statement).await)?;
+        }
+        Ok(())
+    }
+
+    /// [`Lease::fence_with`] for all leases.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    ///
+    /// # Cancel safety
+    ///
+    /// As there.
+    pub async fn fence_with<T: ?Sized, E: Into<BoxError>>(
+        &self,
+        dialect: Dialect,
+        transaction: &mut T,
+        mut run: impl FnMut(&mut T, String) -> RunningSql<'_, E>,
+    ) -> Result<(), GuardError> {
+        let mut fence = SqlFence::new(self.all(), dialect)?;
+        while let Some(statement) = fence.statement() {
+            fence.take(run(transaction, statement).await)?;
         }
         Ok(())
     }
@@ -253,6 +315,25 @@ macro_rules! async_methods {
             ) -> Result<(), GuardError> {
                 let $this = self;
                 Leases::new(&$leases).fence(dialect, run).await
+            }
+
+            /// The same in a spawned task. See [`Lease::fence_with`].
+            ///
+            /// # Errors
+            ///
+            /// As there.
+            ///
+            /// # Cancel safety
+            ///
+            /// As there.
+            pub async fn fence_with<T: ?Sized, E: Into<BoxError>>(
+                &self,
+                dialect: Dialect,
+                transaction: &mut T,
+                run: impl FnMut(&mut T, String) -> RunningSql<'_, E>,
+            ) -> Result<(), GuardError> {
+                let $this = self;
+                Leases::new(&$leases).fence_with(dialect, transaction, run).await
             }
         }
     };

@@ -5,11 +5,16 @@
 
 mod guards;
 mod leases;
+mod placement;
+mod receipt;
 #[cfg(feature = "redis-1")]
 mod redis_1;
 mod redis_call;
+mod sql_errors;
 mod sql_fence;
+mod sql_statements;
 
 pub use leases::Leases;
 pub use redis_call::RedisCall;
-pub use sql_fence::{Dialect, FENCE_TABLE, SqlFence};
+pub use sql_fence::SqlFence;
+pub use sql_statements::{Dialect, FENCE_TABLE};

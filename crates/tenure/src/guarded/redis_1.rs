@@ -52,27 +52,23 @@ pub(super) async fn commit(
     let commands = commands.cmd_iter().map(words).collect();
     let call = RedisCall::commit(leases.all(), commands).await?;
     match send(&call, connection).await? {
-        Value::BulkString(reply) => call.committed(&reply),
-        other => Err(call.failed(&format!("unexpected reply: {other:?}")).await),
+        Value::BulkString(reply) => call.committed(&reply).await,
+        other => Err(call.unknown(&format!("unexpected reply: {other:?}"))),
     }
 }
 
 async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value, GuardError> {
-    let script = RedisCall::script();
-    let mut result = connection.query(&evaluate("EVALSHA", script.sha1, call)).await;
-    if result.as_ref().is_err_and(|error| RedisCall::needs_text(&line(error))) {
-        result = connection.query(&evaluate("EVAL", script.text, call)).await;
+    loop {
+        let mut command = Cmd::new();
+        command.arg(call.request());
+        let error = match connection.query(&command).await {
+            Ok(reply) => return Ok(reply),
+            Err(error) => error,
+        };
+        if let Err(failure) = call.failed(&line(&error)).await {
+            return Err(failure.caused_by(error.into()));
+        }
     }
-    match result {
-        Ok(reply) => Ok(reply),
-        Err(error) => Err(call.failed(&line(&error)).await.caused_by(error.into())),
-    }
-}
-
-fn evaluate(name: &str, script: &str, call: &RedisCall) -> Cmd {
-    let mut command = redis::cmd(name);
-    command.arg(script).arg(call.keys().len()).arg(call.keys()).arg(call.arguments());
-    command
 }
 
 fn words(command: &Cmd) -> Vec<Vec<u8>> {

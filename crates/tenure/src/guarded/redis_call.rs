@@ -1,22 +1,25 @@
 //! One read or commit in Redis: the call of `guarded.lua`, and the meaning of its reply.
 
-use std::time::Duration;
-
-use tenure_core::{
-    LockKey, LossReason, Shown, Timestamp, Ttl,
-    script::{GUARDED, Script},
-    topology::Slot,
-    wire,
+use std::{
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
 };
 
-use super::leases::{Leases, digest, invalid, refuse, unavailable};
+use tenure_core::{LockKey, LossReason, Shown, Timestamp, Ttl, script::GUARDED, wire};
+
+use super::{
+    leases::{Leases, digest, invalid, refuse, unavailable},
+    placement::{ONE_TAG, check_placement},
+    receipt::CommitReceipt,
+};
 use crate::{
     clock,
     engine::{Command, ops},
     error::GuardError,
     guard::Lease,
-    node::KeySpace,
-    platform::random,
 };
 
 /// What to send for a read or a commit, and how to judge the answer.
@@ -27,17 +30,15 @@ pub struct RedisCall {
     lock: LockKey,
     keys: Vec<Vec<u8>>,
     arguments: Vec<Vec<u8>>,
-    /// When a commit's receipt may have expired; `None` for a read.
-    receipt_end: Option<Timestamp>,
+    /// `None` for a read.
+    receipt: Option<CommitReceipt>,
+    /// Whether the server needs the script's text.
+    needs_text: AtomicBool,
+    /// When to stop waiting for the end of a slot's migration.
+    patience_end: OnceLock<Timestamp>,
 }
 
 impl RedisCall {
-    /// The script to call.
-    #[must_use]
-    pub fn script() -> &'static Script {
-        &GUARDED
-    }
-
     /// Prepares the read with these words: a command's name, its key, and its other arguments.
     ///
     /// # Errors
@@ -48,7 +49,7 @@ impl RedisCall {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn read(leases: &[Lease], command: Vec<Vec<u8>>) -> Result<Self, GuardError> {
-        Self::new(leases, vec![command], None).await
+        Self::new(leases, vec![command], false).await
     }
 
     /// The same for a commit. Send it at once, since the time of its receipt is running.
@@ -61,21 +62,29 @@ impl RedisCall {
     ///
     /// Cancel safe: it changes nothing.
     pub async fn commit(leases: &[Lease], commands: Vec<Vec<Vec<u8>>>) -> Result<Self, GuardError> {
-        Self::new(leases, commands, Some(RECEIPT_TTL)).await
+        Self::new(leases, commands, true).await
     }
 
     async fn new(
         leases: &[Lease],
         commands: Vec<Vec<Vec<u8>>>,
-        receipt_ttl: Option<Duration>,
+        is_commit: bool,
     ) -> Result<Self, GuardError> {
         let leases = Leases::new(leases);
         let lock = leases.check()?.clone();
         if commands.is_empty() {
             return Err(invalid(&lock, "the commit is empty; queue at least one command"));
         }
+        if commands.len() > MAX_COMMANDS {
+            let reason = format!(
+                "the commit has {} commands, and would block the server; the limit is \
+                 {MAX_COMMANDS}, so give each command several values, or split the work",
+                commands.len()
+            );
+            return Err(invalid(&lock, reason));
+        }
         let mut keys = Vec::new();
-        let receipt_ms = receipt_ttl.unwrap_or_default().as_millis();
+        let receipt_ms = if is_commit { CommitReceipt::TTL.as_millis() } else { 0 };
         let mut arguments = vec![word(leases.all().len()), word(receipt_ms)];
         for lease in leases.all() {
             arguments.extend([word(digest(lease)), word(lease.fencing_token().get())]);
@@ -94,42 +103,43 @@ impl RedisCall {
         for lease in leases.all() {
             keys.extend([lease.key().as_bytes().to_vec(), wire::fence_key(lease.key())]);
         }
-        if receipt_ttl.is_some() {
-            let no_id =
-                |error| unavailable(&lock, format!("the system has no randomness: {error}"));
-            keys.push(wire::receipt_key(&lock, random::id().map_err(no_id)?));
-        }
-        let receipt_end = receipt_ttl.map(|ttl| clock::now() + ttl);
-        Ok(Self { leases, lock, keys, arguments, receipt_end })
+        let receipt =
+            if is_commit { Some(CommitReceipt::new(&leases, &lock).await?) } else { None };
+        keys.extend(receipt.iter().map(CommitReceipt::key));
+        let needs_text = AtomicBool::new(false);
+        let patience_end = OnceLock::new();
+        Ok(Self { leases, lock, keys, arguments, receipt, needs_text, patience_end })
     }
 
-    /// The script's `KEYS`.
+    /// The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, the keys, and the
+    /// arguments.
     #[must_use]
-    pub fn keys(&self) -> &[Vec<u8>] {
-        &self.keys
+    pub fn request(&self) -> Vec<Vec<u8>> {
+        let mut words = if self.needs_text.load(Relaxed) {
+            vec![word("EVAL"), word(GUARDED.text)]
+        } else {
+            vec![word("EVALSHA"), word(GUARDED.sha1)]
+        };
+        words.push(word(self.keys.len()));
+        words.extend_from_slice(&self.keys);
+        words.extend_from_slice(&self.arguments);
+        words
     }
 
-    /// The script's `ARGV`.
-    #[must_use]
-    pub fn arguments(&self) -> &[Vec<u8>] {
-        &self.arguments
-    }
-
-    /// Whether to send `EVAL` after `EVALSHA` has got this error.
-    #[must_use]
-    pub fn needs_text(error: &str) -> bool {
-        let is_about_command = error.starts_with("NOPERM") || error.contains("unknown command");
-        error.starts_with("NOSCRIPT")
-            || is_about_command && error.to_ascii_lowercase().contains("evalsha")
-    }
-
-    /// Judges the reply to a commit.
+    /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
     ///
     /// # Errors
     ///
     /// [`GuardError`] unless all commands were applied once.
-    pub fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
-        self.check_receipt()?;
+    ///
+    /// # Cancel safety
+    ///
+    /// The commit has run, but a failover may lose it.
+    pub async fn committed(&self, reply: &[u8]) -> Result<(), GuardError> {
+        let Some(receipt) = &self.receipt else { return Ok(()) };
+        receipt.check_age()?;
+        // Also after a failed command, whose error says that the earlier ones were applied.
+        receipt.await_replicas().await.map_err(|why| self.unknown(&why))?;
         if reply.is_empty() {
             return Ok(());
         }
@@ -145,42 +155,73 @@ impl RedisCall {
         Err(failure.unwrap_or_else(|| self.unknown(&format!("unexpected reply: {reply}"))))
     }
 
-    /// Explains an error: that of a server, which begins with its code, or that of the client.
+    /// Takes an error: that of a server, which begins with its code, or that of the client. Succeeds
+    /// if [the request](Self::request) must be sent again, which its receipt makes safe.
+    ///
+    /// # Errors
+    ///
+    /// The meaning of any other error.
     ///
     /// # Cancel safety
     ///
     /// Cancel safe: it changes nothing.
-    pub async fn failed(&self, error: &str) -> GuardError {
-        if let Err(outlasted) = self.check_receipt() {
-            return outlasted;
+    pub async fn failed(&self, error: &str) -> Result<(), GuardError> {
+        if let Some(receipt) = &self.receipt {
+            receipt.check_age()?;
+        }
+        // Garnet puts this before the error of a script.
+        let error = error.strip_prefix("ERR ").unwrap_or(error);
+        if lacks_script(error) && !self.needs_text.swap(true, Relaxed) {
+            return Ok(());
+        }
+        if is_of_migration(error) {
+            return self.await_migration(error).await;
         }
         let (code, words) = error.split_once(' ').unwrap_or((error, ""));
         // The list of commands is longer than other messages.
         let words = Shown::new(words).at_most(2 * Shown::MAX);
-        match code {
+        Err(match code {
             "NOTHELD" => self.explain_missing_grant(true).await,
             "NOLOCK" => self.explain_missing_grant(false).await,
             "NOTALLOWED" => invalid(&self.lock, words.to_string()),
             "CROSSSLOT" => invalid(&self.lock, format!("{words}; {ONE_TAG}")),
             "NOPERM" => invalid(&self.lock, format!("{words}; {PERMISSIONS}")),
+            _ if refuses_scripts(error) => {
+                invalid(&self.lock, format!("{}; {SCRIPTS}", Shown::new(error)))
+            }
             // Even a refusal may be that of a second copy, whose first was applied.
             _ => self.unknown(error),
-        }
+        })
     }
 
-    /// Without the receipt, a second copy may have been applied again, or refused.
-    fn check_receipt(&self) -> Result<(), GuardError> {
-        if self.receipt_end.is_some_and(|end| clock::now() >= end) {
-            let reason = "the commit took over two minutes, so it may have been applied twice, or \
-                          not at all; give the Redis client a shorter timeout";
-            return Err(unavailable(&self.lock, reason));
+    /// While a slot migrates key by key, a script runs only where all its keys are. A commit's
+    /// receipt is nowhere yet.
+    async fn await_migration(&self, error: &str) -> Result<(), GuardError> {
+        let now = clock::now();
+        let end = *self.patience_end.get_or_init(|| now + MIGRATION_PATIENCE);
+        let engine = self.leases.all().first().and_then(|lease| lease.engine().upgrade());
+        if let Some(engine) = engine.filter(|_| now < end) {
+            engine.ask(|reply| Command::Sleep { until: now + MIGRATION_PAUSE, reply }).await;
+            return Ok(());
         }
-        Ok(())
+        let outcome = match self.receipt {
+            Some(_) => {
+                "nothing was written, unless the Redis client has resent the commit, so \
+                        release the lock, acquire it again, and read before you retry"
+            }
+            None => "retry it",
+        };
+        let reason = format!(
+            "the cluster refuses the call while the keys' slot migrates: {}; {outcome}; if the \
+             migration is stuck, run `redis-cli --cluster fix`",
+            Shown::new(error)
+        );
+        Err(unavailable(&self.lock, reason))
     }
 
-    fn unknown(&self, error: &str) -> GuardError {
-        let error = Shown::new(error);
-        let reason = match self.receipt_end {
+    pub(super) fn unknown(&self, error: &str) -> GuardError {
+        let error = Shown::new(error).at_most(2 * Shown::MAX);
+        let reason = match self.receipt {
             // Under this lease, the commit could still arrive after a read.
             Some(_) => format!(
                 "the commit may have been applied: {error}; to find out, release the lock, acquire \
@@ -232,7 +273,7 @@ impl RedisCall {
 async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     let inspect = ops::Inspect { key: lease.key().clone(), allow_stale: false };
     // Only a quorum uses it.
-    let max_ttl = Ttl::new(RECEIPT_TTL).ok()?;
+    let max_ttl = Ttl::new(CommitReceipt::TTL).ok()?;
     let asked = lease.engine().ask(|reply| Command::Inspect { inspect, max_ttl, reply });
     let inspection = asked.await?.ok()?;
     let Some(held) = inspection.held else { return Some(Some(LossReason::Gone)) };
@@ -243,56 +284,39 @@ async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
     Some(Some(LossReason::Taken { holder: held.holder }))
 }
 
-/// Checks that one server can have all locks and these keys.
-async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
-    for lease in leases.all() {
-        let lock = lease.key();
-        let Some(engine) = lease.engine().upgrade() else { break };
-        if !engine.has_one_primary() {
-            let reason = "read and commit need the lock and the data on one Redis primary, which a \
-                          quorum, the embedded store and memory:// are not; use fence for SQL";
-            return Err(invalid(lock, reason));
-        }
-        let locks = leases.all().iter().map(|other| other.key().as_bytes());
-        let mut keys = data.iter().map(Vec::as_slice).chain(locks);
-        let tag = wire::hashed_part(lock.as_bytes());
-        let Some(apart) = keys.clone().find(|key| wire::hashed_part(key) != tag) else { continue };
-        match engine.key_space(lock).await {
-            Some(KeySpace::Whole) => {}
-            Some(KeySpace::Slots) => {
-                if let Some(apart) = keys.find(|key| Slot::of(key) != Slot::of(tag)) {
-                    let apart = Shown::quoted(apart);
-                    return Err(invalid(lock, format!("{apart} is in another slot; {ONE_TAG}")));
-                }
-            }
-            Some(KeySpace::MayBeSharded) => {
-                let apart = Shown::quoted(apart);
-                let reason = format!(
-                    "its server may be a sharding proxy that keeps {apart} elsewhere; {ONE_TAG}"
-                );
-                return Err(invalid(lock, reason));
-            }
-            None => {
-                leases.check()?;
-                let reason = "its server has not said whether it shards keys, so nothing was \
-                              sent; retry, or give the lock and the data one hash tag";
-                return Err(unavailable(lock, reason));
-            }
-        }
-    }
-    // The question takes time, and a lease without an engine is lost.
-    leases.check().map(drop)
+fn lacks_script(error: &str) -> bool {
+    let is_about_command = error.starts_with("NOPERM") || error.contains("unknown command");
+    error.starts_with("NOSCRIPT")
+        || is_about_command && error.to_ascii_lowercase().contains("evalsha")
+}
+
+/// Clients of a cluster repeat such a request themselves, and then report it in their own words.
+fn is_of_migration(error: &str) -> bool {
+    error.starts_with("TRYAGAIN ")
+        || error.starts_with("ASK ")
+        || error.contains("ReplyError: TRYAGAIN ")
+        || error.contains("ReplyError: ASK ")
+        || error.starts_with("ClusterError: TTL exhausted")
+}
+
+fn refuses_scripts(error: &str) -> bool {
+    let signs = ["unknown command", "bad lua script", "Lua scripting support disabled"];
+    signs.iter().any(|sign| error.contains(sign))
 }
 
 fn word(value: impl ToString) -> Vec<u8> {
     value.to_string().into_bytes()
 }
 
-/// It outlasts the default retries of go-redis and redis-py.
-const RECEIPT_TTL: Duration = Duration::from_secs(120);
+/// The server does nothing else during a commit, not even the renewal of its lease.
+const MAX_COMMANDS: usize = 10_000;
 
-const ONE_TAG: &str =
-    "give the lock and the data one hash tag, as in \"{stock:7}:lock\" and \"stock:7\"";
+/// As long as the lock's own requests wait for a migration. Most take milliseconds.
+const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
+const MIGRATION_PAUSE: Duration = Duration::from_millis(50);
+
+const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \
+                       set script_check_enable to 0";
 
 const PERMISSIONS: &str = "the user of the Redis client needs EVAL, the data's keys, the lock's \
                            key, and the keys beside the lock";

@@ -1,71 +1,55 @@
-//! The statements that order a transaction between those of earlier and later holders.
+//! The steps that order a transaction between those of earlier and later holders.
 //!
 //! Each lock has a row in `tenure_fences`. A transaction locks that row until its end, and stores
 //! its holder's fencing token there, unless a later holder has been there before.
+//!
+//! The user's function runs the statements, and may get that wrong: it may use a pool, return no
+//! rows or swallow errors. So a fence succeeds only on a random number that the last statement
+//! computes, and only if the earlier ones have run in the same transaction.
 
-use std::{collections::VecDeque, fmt::Write as _};
+use std::collections::VecDeque;
 
-use sha2::{Digest as _, Sha256};
 use tenure_core::{LockKey, LossReason, Shown};
 
-use super::leases::{Leases, digest, invalid, refuse, unavailable};
+use super::{
+    leases::{Leases, invalid, refuse, unavailable},
+    sql_errors::{SqlError, with_causes},
+    sql_statements::{self as sql, Dialect, FenceRow},
+};
 use crate::{
+    clock,
     error::{BoxError, GuardError},
     guard::Lease,
+    platform::random,
 };
 
-/// Creates the table that [`Lease::fence`] needs, in any [`Dialect`].
-pub const FENCE_TABLE: &str = "CREATE TABLE IF NOT EXISTS tenure_fences (name CHAR(64) PRIMARY \
-                               KEY, fence BIGINT NOT NULL, holder CHAR(40) NOT NULL, turn BIGINT \
-                               NOT NULL)";
-
-/// The kind of database that [`Lease::fence`] writes its statements for.
-///
-/// ```
-/// use tenure::fence::Dialect;
-///
-/// fn dialect(url: &str) -> Dialect {
-///     if url.starts_with("mysql:") { Dialect::MySql } else { Dialect::PostgreSql }
-/// }
-/// ```
-#[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Dialect {
-    /// PostgreSQL 9.5 or later.
-    PostgreSql,
-    /// MySQL or MariaDB, with InnoDB.
-    MySql,
-    /// SQLite 3.24 or later.
-    Sqlite,
-}
-
 /// The statements of one fence, and how to judge their results.
-///
-/// Only digits and hex digits enter the statements, so no driver's style of parameters matters.
 #[derive(Debug)]
 pub struct SqlFence {
     leases: Leases,
     /// The first lock, which errors name.
     lock: LockKey,
-    steps: VecDeque<(String, Expected)>,
-    /// The row's `turn` in the transaction's snapshot.
-    seen_turn: Option<i64>,
+    dialect: Dialect,
+    rows: Vec<FenceRow>,
+    nonce: i64,
+    steps: VecDeque<FenceStep>,
+    /// Whether MySQL has refused the savepoint, which it cannot prepare.
+    lacks_savepoints: bool,
 }
 
-/// What the result of a statement must be.
-#[derive(Debug)]
-enum Expected {
-    Success,
-    /// A row, unless this lease has a successor.
-    Claim(Lease),
-    /// The row's `turn` in the snapshot.
-    SeenTurn,
-    /// The same `turn` in the current row, unless this lease has a successor.
-    CurrentTurn(Lease),
-    /// An error, since a transaction is open already.
-    FailedBegin,
-    /// The end of a transaction that the statement before has begun by mistake.
-    Rollback,
+/// One statement. A number is the position of a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FenceStep {
+    LockRows,
+    ReadTurn(usize),
+    Savepoint,
+    Probe(usize),
+    RollBackProbe,
+    Release,
+    /// Its error proves that a transaction is open, and that the function passes errors on.
+    MustFail,
+    Claim(usize),
+    ReadVerdict(usize),
 }
 
 impl SqlFence {
@@ -77,19 +61,33 @@ impl SqlFence {
     pub fn new(leases: &[Lease], dialect: Dialect) -> Result<Self, GuardError> {
         let leases = Leases::new(leases);
         let lock = leases.check()?.clone();
-        let rows: Vec<_> = leases.all().iter().map(Row::of).collect();
-        let steps = match dialect {
-            Dialect::PostgreSql => for_postgresql(&rows),
-            Dialect::MySql => for_mysql(&rows),
-            Dialect::Sqlite => for_sqlite(&rows),
-        };
-        Ok(Self { leases, lock, steps: steps.into(), seen_turn: None })
+        let no_id = |error| unavailable(&lock, format!("the system has no randomness: {error}"));
+        let nonce = (MIN_NONCE + random::id().map_err(no_id)? % MIN_NONCE).cast_signed();
+        let rows: Vec<_> = leases.all().iter().map(FenceRow::of).collect();
+        let steps = steps(dialect, rows.len());
+        Ok(Self { leases, lock, dialect, rows, nonce, steps, lacks_savepoints: false })
     }
 
-    /// The statement to run next; `None` once the transaction is fenced.
+    /// The statement to run next; `None` once the transaction is fenced. Only the result of a
+    /// `SELECT` matters.
     #[must_use]
-    pub fn statement(&self) -> Option<&str> {
-        self.steps.front().map(|(statement, _)| statement.as_str())
+    pub fn statement(&self) -> Option<String> {
+        let Self { dialect, rows, nonce, .. } = self;
+        Some(match *self.steps.front()? {
+            FenceStep::LockRows => sql::lock_rows(rows, *dialect, *nonce),
+            FenceStep::ReadTurn(row) => self.row(row).read_turn(*nonce),
+            FenceStep::Savepoint => sql::SAVEPOINT.to_owned(),
+            FenceStep::Probe(row) => self.row(row).probe_in_mysql(),
+            FenceStep::RollBackProbe => sql::ROLL_BACK_PROBE.to_owned(),
+            FenceStep::Release => sql::RELEASE.to_owned(),
+            FenceStep::MustFail if *dialect == Dialect::MySql => sql::FAILS_IN_MYSQL.to_owned(),
+            FenceStep::MustFail => sql::FAILS_IN_SQLITE.to_owned(),
+            FenceStep::Claim(row) => self.row(row).claim_in_mysql(),
+            FenceStep::ReadVerdict(row) => {
+                let condition = if self.lacks_savepoints { sql::FOLLOWS_THE_CLAIM } else { "" };
+                self.row(row).read_verdict(*dialect, *nonce, condition)
+            }
+        })
     }
 
     /// Takes the value in the first row of that statement's result, if it has a row.
@@ -98,51 +96,58 @@ impl SqlFence {
     ///
     /// [`GuardError`] if the transaction must not go on.
     pub fn answered(&mut self, first_value: Option<i64>) -> Result<(), GuardError> {
-        match self.steps.pop_front().map(|(_, expected)| expected) {
-            Some(Expected::Claim(lease) | Expected::CurrentTurn(lease))
-                if first_value.is_none() =>
-            {
-                return Err(refuse(&lease, LossReason::Superseded));
+        match self.steps.pop_front() {
+            Some(FenceStep::ReadTurn(row)) => {
+                let turn = self.number_in(first_value, row)?;
+                self.row_mut(row).seen_turn = turn;
             }
-            Some(Expected::SeenTurn) => self.seen_turn = first_value,
-            Some(Expected::CurrentTurn(_)) if first_value != self.seen_turn => {
-                let reason = "the transaction has read before the previous holder committed; roll \
-                              it back, and fence it before its first read";
-                return Err(invalid(&self.lock, reason));
-            }
-            Some(Expected::FailedBegin) => {
-                self.steps.push_front(("ROLLBACK".to_owned(), Expected::Rollback));
-            }
-            Some(Expected::Rollback) => return Err(invalid(&self.lock, AUTOCOMMIT)),
+            Some(FenceStep::MustFail) => return Err(self.no_transaction()),
+            Some(FenceStep::ReadVerdict(row)) => match self.number_in(first_value, row)? {
+                sql::FENCED => {}
+                sql::OLD_SNAPSHOT => {
+                    self.leases.check()?;
+                    return Err(unavailable(&self.lock, OLD_SNAPSHOT));
+                }
+                _ => return Err(self.no_transaction()),
+            },
             _ => {}
         }
-        self.check_at_end()
+        if self.steps.is_empty() {
+            // Again under the locks of the rows: a later holder may have rolled back, or its row
+            // may have been deleted.
+            self.leases.check()?;
+        }
+        Ok(())
     }
 
-    /// Takes the driver's message if the statement has failed.
+    /// Takes the driver's message, with its code, if the statement has failed.
     ///
     /// # Errors
     ///
-    /// [`GuardError`] unless the statement had to fail.
+    /// [`GuardError`] unless the fence can go on.
     pub fn failed(&mut self, message: &str) -> Result<(), GuardError> {
-        let expected = self.steps.pop_front().map(|(_, expected)| expected);
-        let has = |words: &[&str]| words.iter().any(|word| message.contains(word));
-        if matches!(expected, Some(Expected::FailedBegin)) && has(&["within a transaction"]) {
-            return self.check_at_end();
+        let error = SqlError::new(message, &self.statement().unwrap_or_default());
+        match self.steps.pop_front() {
+            Some(FenceStep::MustFail) if error.proves_transaction() => return Ok(()),
+            Some(FenceStep::Savepoint) if error.cannot_prepare() => {
+                let is_of_probe =
+                    |step| matches!(step, FenceStep::Probe(_) | FenceStep::RollBackProbe);
+                self.steps.retain(|step| !is_of_probe(*step));
+                self.steps.push_front(FenceStep::MustFail);
+                self.lacks_savepoints = true;
+                return Ok(());
+            }
+            Some(FenceStep::RollBackProbe | FenceStep::Release) if error.lacks_savepoint() => {
+                return Err(self.no_transaction());
+            }
+            _ => {}
         }
-        let shown = Shown::new(message);
-        let is_missing = has(&["does not exist", "doesn't exist", "no such table"]);
-        Err(if has(&["in transaction blocks"]) || is_missing && has(&[SAVEPOINT]) {
-            invalid(&self.lock, AUTOCOMMIT)
-        } else if is_missing && has(&["tenure_fences"]) {
-            invalid(&self.lock, format!("{shown}; create the table once: {FENCE_TABLE}"))
-        } else if has(&["denied"]) && has(&["tenure_fences"]) {
-            let advice = "grant SELECT, INSERT and UPDATE on tenure_fences to this user";
-            invalid(&self.lock, format!("{shown}; {advice}"))
-        } else {
-            let advice = "roll the transaction back, and retry it";
-            unavailable(&self.lock, format!("the fence has failed: {shown}; {advice}"))
-        })
+        let shown = Shown::new(error.message());
+        if let Some(remedy) = error.remedy() {
+            return Err(invalid(&self.lock, format!("{shown}; {remedy}")));
+        }
+        let advice = "roll the transaction back, and retry it if that error is temporary";
+        Err(unavailable(&self.lock, format!("the fence has failed: {shown}; {advice}")))
     }
 
     /// The same with the driver's error itself.
@@ -152,118 +157,99 @@ impl SqlFence {
     ) -> Result<(), GuardError> {
         match result.map_err(Into::into) {
             Ok(first_value) => self.answered(first_value),
-            Err(error) => self.failed(&error.to_string()).map_err(|ours| ours.caused_by(error)),
+            Err(error) => self.failed(&with_causes(&*error)).map_err(|ours| ours.caused_by(error)),
         }
     }
 
-    /// Checks the leases again under the locks of the rows: a later holder may have rolled back, or
-    /// its row may have been deleted.
-    fn check_at_end(&self) -> Result<(), GuardError> {
-        if self.steps.is_empty() {
-            self.leases.check()?;
+    /// What a `SELECT` has added to the nonce, unless the row has a later holder.
+    fn number_in(&self, first_value: Option<i64>, row: usize) -> Result<i64, GuardError> {
+        let row = self.row(row);
+        let value = first_value.unwrap_or_default();
+        if value < 0 && value.unsigned_abs() >= row.lease.fencing_token().get() {
+            return Err(self.superseded(row, value.unsigned_abs()));
         }
-        Ok(())
-    }
-}
-
-/// What a lease stores in the table.
-struct Row {
-    lease: Lease,
-    /// The key's SHA-256, so that neither its length nor the collation matters.
-    name: String,
-    fence: u64,
-    holder: String,
-}
-
-impl Row {
-    fn of(lease: &Lease) -> Self {
-        let mut name = String::new();
-        for byte in Sha256::digest(lease.key().as_bytes()) {
-            // Writing to a string cannot fail.
-            _ = write!(name, "{byte:02x}");
+        let number = value.saturating_sub(self.nonce);
+        if !(sql::OLD_SNAPSHOT..MAX_TURN).contains(&number) {
+            return Err(invalid(&self.lock, NO_ROWS));
         }
-        let fence = lease.fencing_token().get();
-        Self { lease: lease.clone(), name, fence, holder: digest(lease) }
+        Ok(number)
     }
 
-    /// The condition that no later holder has been at the row `f`. A server that has lost its data
-    /// may issue a fencing token twice; then only the first holder is admitted.
-    fn is_latest(&self) -> String {
-        let Self { fence, holder, .. } = self;
-        format!("(f.fence < {fence} OR (f.fence = {fence} AND f.holder = '{holder}'))")
-    }
-
-    fn upsert(&self) -> String {
-        let Self { name, fence, holder, .. } = self;
-        format!(
-            "INSERT INTO tenure_fences AS f {COLUMNS} VALUES ('{name}', {fence}, '{holder}', 0) \
-             ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder \
-             WHERE {}",
-            self.is_latest()
-        )
-    }
-
-    fn select_if_latest(&self) -> String {
-        let name = &self.name;
-        format!("SELECT turn FROM tenure_fences f WHERE name = '{name}' AND {}", self.is_latest())
-    }
-}
-
-fn for_postgresql(rows: &[Row]) -> Vec<(String, Expected)> {
-    // Every write takes this lock anyway. The statement fails in autocommit.
-    let lock = "LOCK TABLE tenure_fences IN ROW EXCLUSIVE MODE";
-    let mut steps = vec![(lock.to_owned(), Expected::Success)];
-    for row in rows {
-        steps.push((row.upsert() + " RETURNING turn", Expected::Claim(row.lease.clone())));
-    }
-    steps
-}
-
-/// A write sees the current row, but under REPEATABLE READ the transaction's reads see its
-/// snapshot. So this compares the two, by a counter that each fence raises.
-fn for_mysql(rows: &[Row]) -> Vec<(String, Expected)> {
-    // The second statement fails in autocommit.
-    let mut steps = vec![
-        (format!("SAVEPOINT {SAVEPOINT}"), Expected::Success),
-        (format!("RELEASE SAVEPOINT {SAVEPOINT}"), Expected::Success),
-    ];
-    // All rows are locked before the first read makes the snapshot.
-    for Row { name, .. } in rows {
-        let lock = format!(
-            "INSERT INTO tenure_fences {COLUMNS} VALUES ('{name}', 0, '', 0) \
-             ON DUPLICATE KEY UPDATE turn = turn"
+    /// A fencing token is about the time of its grant. One from the future refuses every holder
+    /// until that time, so a retry would not help.
+    fn superseded(&self, row: &FenceRow, token: u64) -> GuardError {
+        let latest_known = clock::node_time().wall_us.max(row.lease.fencing_token().get());
+        let minutes_ahead = token.saturating_sub(latest_known) / 60_000_000;
+        if minutes_ahead < MAX_MINUTES_AHEAD || self.leases.check().is_err() {
+            return refuse(&row.lease, LossReason::Superseded);
+        }
+        let reason = format!(
+            "its row in tenure_fences is {minutes_ahead} minutes ahead of the clocks, so a lock \
+             server's clock was wrong; correct the clocks, let all holders end, and run: {}",
+            row.reset(token)
         );
-        steps.push((lock, Expected::Success));
+        invalid(row.lease.key(), reason)
     }
-    for row in rows {
-        let Row { lease, name, fence, holder } = row;
-        let seen = format!("SELECT turn FROM tenure_fences WHERE name = '{name}'");
-        let update = format!(
-            "UPDATE tenure_fences SET fence = {fence}, holder = '{holder}', turn = turn + 1 \
-             WHERE name = '{name}'"
-        );
-        steps.push((seen, Expected::SeenTurn));
-        steps.push((row.select_if_latest() + " FOR UPDATE", Expected::CurrentTurn(lease.clone())));
-        steps.push((update, Expected::Success));
+
+    fn no_transaction(&self) -> GuardError {
+        let engine = match self.dialect {
+            Dialect::MySql => "; tenure_fences must also use InnoDB",
+            Dialect::PostgreSql | Dialect::Sqlite => "",
+        };
+        invalid(&self.lock, format!("{NO_TRANSACTION}{engine}"))
+    }
+
+    #[expect(clippy::indexing_slicing, reason = "the steps are made for the rows")]
+    fn row(&self, position: usize) -> &FenceRow {
+        &self.rows[position]
+    }
+
+    #[expect(clippy::indexing_slicing, reason = "the steps are made for the rows")]
+    fn row_mut(&mut self, position: usize) -> &mut FenceRow {
+        &mut self.rows[position]
+    }
+}
+
+fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
+    let mut steps = VecDeque::from([FenceStep::LockRows]);
+    match dialect {
+        Dialect::PostgreSql => {}
+        // A write sees the current row, but under REPEATABLE READ the transaction's reads see its
+        // snapshot. So the claim compares the two, by a counter that each fence raises. Only an
+        // open transaction, on a table that has transactions, can undo the probe.
+        Dialect::MySql => {
+            steps.extend((0..rows).map(FenceStep::ReadTurn));
+            steps.extend([FenceStep::Savepoint, FenceStep::Probe(0), FenceStep::RollBackProbe]);
+        }
+        // After the write, since some drivers begin the transaction only then. The savepoint does
+        // not outlast a transaction for each statement.
+        Dialect::Sqlite => {
+            steps.extend([FenceStep::MustFail, FenceStep::Savepoint, FenceStep::Release]);
+        }
+    }
+    for row in 0..rows {
+        if dialect == Dialect::MySql {
+            steps.push_back(FenceStep::Claim(row));
+        }
+        steps.push_back(FenceStep::ReadVerdict(row));
     }
     steps
 }
 
-fn for_sqlite(rows: &[Row]) -> Vec<(String, Expected)> {
-    let mut steps = Vec::new();
-    for row in rows {
-        // RETURNING would need version 3.35.
-        steps.push((row.upsert(), Expected::Success));
-        steps.push((row.select_if_latest(), Expected::Claim(row.lease.clone())));
-    }
-    // This comes last, since some drivers begin the transaction at its first write.
-    steps.push(("BEGIN".to_owned(), Expected::FailedBegin));
-    steps
-}
+/// No count of rows comes near a nonce, and JavaScript's numbers hold each answer exactly.
+const MIN_NONCE: u64 = 1 << 48;
+const MAX_TURN: i64 = 1 << 40;
 
-const COLUMNS: &str = "(name, fence, holder, turn)";
+/// More than working clocks differ.
+const MAX_MINUTES_AHEAD: u64 = 10;
 
-const SAVEPOINT: &str = "tenure_needs_a_transaction";
+const NO_TRANSACTION: &str = "the statements did not run in one open transaction, as in autocommit \
+                              mode or on a pool; begin a transaction, and fence it before its \
+                              first read; a function must use that transaction, and pass on errors";
 
-const AUTOCOMMIT: &str = "the connection is in autocommit mode, where a fence would end at once; \
-                          begin a transaction, and fence it before its first read";
+const NO_ROWS: &str = "the function has not returned the rows of its statement; it must run the \
+                       statement, wait for it, return its rows, and pass on its errors";
+
+const OLD_SNAPSHOT: &str = "the transaction's snapshot is older than the previous holder's commit; \
+                            roll the transaction back, and retry it; to avoid this, fence it once \
+                            for all its locks before its first read, or use READ COMMITTED";

@@ -99,6 +99,10 @@ impl Node for FaultyNode {
         Rc::clone(&self.node).link(key)
     }
 
+    fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
+        self.node.owner_of(key)
+    }
+
     fn sharding(&self) -> Option<&Sharding> {
         self.node.sharding()
     }

@@ -94,6 +94,12 @@ pub(crate) trait Node: fmt::Debug {
     /// The link to the server that has this lock now, or without a lock to any of its servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;
 
+    /// The name of the server that has this lock now, as far as the node knows; `None` if it knows
+    /// none, or is no server.
+    fn owner_of(&self, _key: &LockKey) -> Option<Arc<str>> {
+        None
+    }
+
     /// `None` if all locks are certainly in one place.
     fn sharding(&self) -> Option<&Sharding> {
         None

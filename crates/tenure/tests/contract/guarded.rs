@@ -21,7 +21,7 @@ pub(super) fn a_commit_is_stored_only_under_its_grant(at: &Place) {
         if !has_one_primary(at) {
             assert_invalid(sold, "one Redis primary");
         } else if matches!(at.store, Store::Refusing(Restriction::ChecksScripts)) {
-            assert!(sold.unwrap_err().to_string().contains("bad lua script"));
+            assert_invalid(sold, "bad lua script");
         } else if matches!(at.store, Store::Sharded) && sold.is_err() {
             // This proxy ignores hash tags, so only some keys share their lock's server.
             assert_invalid(sold, "another database or server");

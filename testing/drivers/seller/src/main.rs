@@ -66,7 +66,6 @@ impl Shop {
         let mut tx = self.pool.begin().await?;
         checkpoint("reading", sale).await;
         if self.is_guarded {
-            // As plain text: some versions of MySQL cannot prepare a SAVEPOINT.
             let run = async |sql: String| {
                 let row = tx.fetch_optional(sql.as_str()).await?;
                 row.map(|row| row.try_get::<i64, _>(0)).transpose()

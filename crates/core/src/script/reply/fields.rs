@@ -232,6 +232,14 @@ impl Fields {
         }
     }
 
+    pub(super) fn touched(&mut self) -> Option<Reply> {
+        match self.text()?.as_str() {
+            "renewed" => Some(Reply::Touched { has_receipt: true }),
+            "gone" => Some(Reply::Touched { has_receipt: false }),
+            _ => None,
+        }
+    }
+
     pub(super) fn poll(&mut self, token: &Token) -> Option<PollAnswer> {
         match self.text()?.as_str() {
             "go" => Some(PollAnswer::Go),

@@ -88,6 +88,7 @@ pub fn read(op: &Op, request: u64, answer: Answer) -> Result<Reply, Misread> {
         }
         Op::ReadRecord(_) => fields.record(),
         Op::WriteRecord(WriteRecord { token, .. }) => fields.recorded(token).map(Reply::Recorded),
+        Op::TouchReceipt(_) => fields.touched(),
         Op::Renew(leases) => fields.renewals(leases).map(Reply::Renewed),
         Op::Poll(polls) => {
             let answers = fields.each(polls, |fields, poll| fields.poll(&poll.token));

@@ -280,6 +280,7 @@ fn carry_out(op: &Op, table: &StoredTable<'_>) -> Result<(Reply, Vec<Notificatio
             }
             (Reply::Recorded(recorded), Vec::new())
         }
+        Op::TouchReceipt(_) => (Reply::Touched { has_receipt: false }, Vec::new()),
         Op::Inspect(Inspect { key, .. }) => table.with(key, |row| {
             // Waiters that are gone must not be listed.
             row.forget_absent(&|channel| (table.present)(channel) || old_waiter::is_alive(channel));

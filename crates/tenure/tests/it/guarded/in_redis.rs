@@ -8,7 +8,7 @@ use tenure::{
     fence::Leases,
     job::{Once, Period},
 };
-use tenure_testkit::{Proxy, Server, ServerKind, unique_key};
+use tenure_testkit::{Need, Proxy, Server, ServerKind, needs, unique_key};
 
 use super::assert_fails;
 use crate::{
@@ -240,6 +240,41 @@ fn misuse_changes_no_data() {
     refuses(&guard, &mut data, &["INCR", &stock], "another database");
     assert_eq!(data.exists(&stock), Ok(false));
     guard.release().unwrap();
+}
+
+#[test]
+fn a_commit_has_at_most_ten_thousand_commands() {
+    let [key, stock] = ["lock", "stock"].map(unique_key);
+    let guard = lock_at(any(), &key).acquire().unwrap();
+    let mut data = open(&any().url());
+    let mut commands = pipe();
+    for _ in 0..10_000 {
+        commands.incr(&stock, 1);
+    }
+    guard.commit(&mut data, &commands).unwrap();
+    let too_many = guard.commit(&mut data, commands.incr(&stock, 1));
+    assert_fails(too_many, ErrorKind::Invalid, "the limit is 10000");
+    assert_eq!(data.get(&stock), Ok(10_000));
+}
+
+#[test]
+fn a_commit_succeeds_only_once_the_replica_has_it() {
+    if !needs(Need::SeveralServers) {
+        return;
+    }
+    let primary = private().tcp().args(["--repl-diskless-sync-delay", "0"]).start();
+    let replica = private().tcp().start();
+    replica.cmd(&["REPLICAOF", "127.0.0.1", &primary.port().unwrap().to_string()]);
+    let lock = connect(&(primary.url() + "?replicas=1")).lock("lock").with_options(unwatched());
+    let guard = lock.acquire_within(LONG).unwrap();
+    let mut data = open(&primary.url());
+    guard.commit(&mut data, pipe().set("stock", 9)).unwrap();
+    assert_eq!(get(&replica, "stock").text(), Some("9"));
+
+    replica.cmd(&["REPLICAOF", "NO", "ONE"]);
+    let unconfirmed = guard.commit(&mut data, pipe().set("stock", 8));
+    assert_fails(unconfirmed, ErrorKind::Unavailable, "replicas have not confirmed");
+    assert_eq!(get(&replica, "stock").text(), Some("9"));
 }
 
 #[test]

@@ -117,14 +117,70 @@ fn what_cannot_be_fenced_is_named() {
     assert_fails(enter(&reader, &database), ErrorKind::Invalid, "readers and permit holders");
     let empty = Connection::open_in_memory().unwrap();
     assert_fails(enter(&guard, &empty), ErrorKind::Invalid, FENCE_TABLE);
+    let transaction = database.unchecked_transaction().unwrap();
+    let other_dialect = guard.fence(Dialect::MySql, |sql| first_value(&transaction, sql));
+    assert_fails(other_dialect, ErrorKind::Invalid, "dialect");
+    drop(transaction);
+    database.execute_batch("PRAGMA query_only = yes").unwrap();
+    assert_fails(enter(&guard, &database), ErrorKind::Invalid, "for writing");
     guard.release().unwrap();
 }
 
 #[test]
 fn any_other_error_of_the_driver_is_passed_on() {
     let database = database();
-    database.execute_batch("PRAGMA query_only = yes").unwrap();
+    let trigger = "CREATE TRIGGER t BEFORE INSERT ON tenure_fences \
+                   BEGIN SELECT RAISE(ABORT, 'deadlock at 127.0.0.1:1146'); END";
+    database.execute_batch(trigger).unwrap();
     let error = enter(&hold("stock"), &database).unwrap_err();
     let GuardError::Unavailable { cause: Some(cause), .. } = error else { panic!("{error}") };
     assert!(cause.is::<rusqlite::Error>());
+}
+
+#[test]
+fn a_closure_that_hides_rows_or_errors_is_refused() {
+    let database = database();
+    let guard = hold("stock");
+    let transaction = database.unchecked_transaction().unwrap();
+    for constant in [None, Some(0), Some(1), Some(-1)] {
+        let hides_rows = |sql: &str| first_value(&transaction, sql).map(|_| constant);
+        assert_fails(guard.fence(Dialect::Sqlite, hides_rows), ErrorKind::Invalid, "the rows");
+    }
+    let hides_errors =
+        |sql: &str| Ok::<_, rusqlite::Error>(first_value(&transaction, sql).unwrap_or_default());
+    assert_fails(guard.fence(Dialect::Sqlite, hides_errors), ErrorKind::Invalid, "pass on errors");
+    guard.ensure_held().unwrap();
+}
+
+#[test]
+fn a_row_from_the_future_is_no_loss_and_its_error_has_the_remedy() {
+    const HOUR_US: i64 = 3_600_000_000;
+    let database = database();
+    let guard = hold("stock");
+    enter(&guard, &database).unwrap();
+    database.execute("UPDATE tenure_fences SET fence = fence + ?", [8 * HOUR_US]).unwrap();
+
+    let error = enter(&guard, &database).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
+    let message = error.to_string();
+    database.execute_batch(message.split_once("run: ").unwrap().1).unwrap();
+    enter(&guard, &database).unwrap();
+}
+
+#[tokio::test]
+async fn a_spawned_task_lends_its_transaction_to_the_fence() {
+    struct Borrowing<'a>(&'a mut Connection);
+    let client = tenure::Client::connect("memory://").unwrap();
+    let fencing = tokio::spawn(async move {
+        let mut database = database();
+        database.execute_batch("BEGIN").unwrap();
+        let guard = client.lock("stock").ttl(LONG).acquire().await.unwrap();
+        let mut transaction = Borrowing(&mut database);
+        let fenced = guard.fence_with(Dialect::Sqlite, &mut transaction, |transaction, sql| {
+            Box::pin(async move { first_value(transaction.0, &sql) })
+        });
+        fenced.await.unwrap();
+        first_value(&database, "SELECT count(*) FROM tenure_fences")
+    });
+    assert_eq!(fencing.await.unwrap(), Ok(Some(1)));
 }

@@ -13,16 +13,16 @@ fn words(line: &str) -> Vec<Vec<u8>> {
 }
 
 fn send(server: &Server, call: &RedisCall) -> Value {
-    let count = call.keys().len().to_string();
-    let head = ["EVAL", RedisCall::script().text, &count].map(|word| word.as_bytes().to_vec());
-    server.cmd(&[&head, call.keys(), call.arguments()].concat())
+    server.cmd(&call.request())
 }
 
 /// The reply, or what its error means.
 fn ask(world: &World, server: &Server, call: &RedisCall) -> Result<Vec<u8>, GuardError> {
-    match send(server, call) {
-        Value::Error(error) => Err(world.finish(call.failed(&error))),
-        reply => Ok(reply.bytes().unwrap().to_vec()),
+    loop {
+        match send(server, call) {
+            Value::Error(error) => world.finish(call.failed(&error))?,
+            reply => return Ok(reply.bytes().unwrap().to_vec()),
+        }
     }
 }
 
@@ -38,7 +38,7 @@ fn setting_stock(world: &World, lease: &Lease, left: u32) -> RedisCall {
 }
 
 fn commit(world: &World, server: &Server, call: &RedisCall) -> Result<(), GuardError> {
-    call.committed(&ask(world, server, call)?)
+    world.finish(call.committed(&ask(world, server, call)?))
 }
 
 fn shop(world: &World) -> Server {
@@ -109,7 +109,7 @@ fn a_repeated_commit_succeeds_while_its_receipt_lasts_and_is_unknown_afterwards(
     let guard = hold(&world, &world.client("alice", &server.url()).lock("k"));
     let call = setting_stock(&world, &guard.lease(), 9);
     // The reply is lost.
-    send(&server, &call);
+    ask(&world, &server, &call).unwrap();
     world.finish(guard.release()).unwrap();
 
     world.advance(secs(119));
@@ -120,4 +120,140 @@ fn a_repeated_commit_succeeds_while_its_receipt_lasts_and_is_unknown_afterwards(
     let outcome = commit(&world, &server, &call);
     assert!(matches!(outcome, Err(GuardError::Unavailable { .. })), "{outcome:?}");
     assert_eq!(server.get("{k}:stock").unwrap(), "9");
+}
+
+#[track_caller]
+fn assert_unknown(outcome: Result<(), GuardError>, cause: &str) {
+    let error = outcome.unwrap_err();
+    assert!(matches!(error, GuardError::Unavailable { .. }), "{error}");
+    assert!(error.to_string().contains(cause), "{error}");
+}
+
+#[test]
+fn a_commit_waits_for_the_replicas_only_if_the_address_asks_for_them() {
+    let world = World::new();
+    let server = shop(&world);
+    let replica = server.add_replica();
+    replica.set_lag(ms(100));
+    for (setting, left, at_replica) in [("?replicas=1", 9, "9"), ("", 8, "9")] {
+        let alice = world.client("alice", &(server.url() + setting));
+        let guard = hold(&world, &alice.lock("k").ttl(LONG));
+        let call = setting_stock(&world, &guard.lease(), left);
+        let reply = ask(&world, &server, &call).unwrap();
+        let scripts = server.scripts();
+        world.finish(call.committed(&reply)).unwrap();
+        assert_eq!(server.scripts() - scripts, usize::from(!setting.is_empty()));
+        assert_eq!(replica.get("{k}:stock").unwrap(), at_replica);
+        world.finish(guard.release()).unwrap();
+    }
+}
+
+#[test]
+fn a_commit_that_no_replica_has_is_unknown_even_if_a_command_has_failed() {
+    let world = World::new();
+    let server = shop(&world);
+    let replica = server.add_replica();
+    let alice = world.client("alice", &(server.url() + "?replicas=1"));
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    replica.freeze();
+
+    let plain = setting_stock(&world, &guard.lease(), 9);
+    assert_unknown(commit(&world, &server, &plain), "replicas have not confirmed");
+    let commands = vec![words("SET {k}:stock text"), words("ZADD {k}:stock 1 member")];
+    let failing = world.finish(RedisCall::commit(&[guard.lease()], commands)).unwrap();
+    assert_unknown(commit(&world, &server, &failing), "replicas have not confirmed");
+    assert_eq!(loss_of(&guard), None);
+}
+
+#[test]
+fn a_commit_at_the_former_primary_is_unknown_although_the_lease_goes_on() {
+    let world = World::new();
+    let group = world.sentinel_group(1);
+    let old = group.primary();
+    let new = group.replicas().remove(0);
+    let alice = world.client("alice", &(group.url() + "&replicas=1"));
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+
+    group.fail_over_to(&new);
+    let _replica = group.add_replica();
+    world.advance(secs(2));
+    world.finish(guard.extend(LONG)).unwrap();
+
+    let call = setting_stock(&world, &guard.lease(), 9);
+    assert_unknown(commit(&world, &old, &call), "primary does not have it");
+    assert_eq!(new.get("{k}:stock"), None);
+}
+
+#[test]
+fn a_commit_is_confirmed_after_its_lease_but_not_after_its_client() {
+    let world = World::new();
+    let server = shop(&world);
+    let _replica = server.add_replica();
+    let alice = world.client("alice", &(server.url() + "?replicas=1"));
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    let call = setting_stock(&world, &guard.lease(), 9);
+    let reply = ask(&world, &server, &call).unwrap();
+
+    world.finish(guard.release()).unwrap();
+    world.finish(call.committed(&reply)).unwrap();
+    world.finish(tenure::Client::clone(&alice).close()).unwrap();
+    assert_unknown(world.finish(call.committed(&reply)), "was closed");
+}
+
+#[test]
+fn a_receipt_that_has_migrated_confirms_nothing() {
+    let world = World::new();
+    let cluster = world.cluster(3, 1);
+    let source = cluster.primary_of("k");
+    let target = cluster.primaries().into_iter().find(|it| it.url() != source.url()).unwrap();
+    let alice = world.client("alice", &(cluster.url() + "?replicas=1"));
+    let guard = hold(&world, &alice.lock("k").ttl(LONG));
+    let call = setting_stock(&world, &guard.lease(), 9);
+    let reply = ask(&world, &source, &call).unwrap();
+
+    let migration = cluster.begin_migration("k", &target);
+    let mut keys = migration.keys_left().into_iter();
+    migration.move_key(keys.find(|key| key.contains("commit.")).unwrap());
+    assert_unknown(world.finish(call.committed(&reply)), "replicas have not confirmed");
+
+    migration.finish();
+    assert_unknown(world.finish(call.committed(&reply)), "has changed meanwhile");
+
+    commit(&world, &target, &setting_stock(&world, &guard.lease(), 8)).unwrap();
+    assert_eq!(cluster.replicas_of(&target)[0].get("{k}:stock").unwrap(), "8");
+}
+
+#[test]
+fn a_commit_is_repeated_during_a_migration_and_then_names_it() {
+    let world = World::new();
+    let cluster = world.cluster(3, 0);
+    let source = cluster.primary_of("k");
+    let target = cluster.primaries().into_iter().find(|it| it.url() != source.url()).unwrap();
+    let guard = hold(&world, &world.client("alice", &cluster.url()).lock("k").ttl(LONG));
+    let migration = cluster.begin_migration("k", &target);
+
+    let began = world.now();
+    let stuck = setting_stock(&world, &guard.lease(), 9);
+    assert_unknown(commit(&world, &source, &stuck), "slot migrates");
+    assert!((secs(2)..secs(3)).contains(&(world.now() - began)));
+
+    let call = setting_stock(&world, &guard.lease(), 8);
+    let Value::Error(refusal) = send(&source, &call) else { panic!("a commit has run") };
+    world.finish(call.failed(&refusal)).unwrap();
+    migration.finish();
+    commit(&world, &target, &call).unwrap();
+    assert_eq!(target.get("{k}:stock").unwrap(), "8");
+}
+
+#[test]
+fn the_errors_of_a_script_are_known_behind_garnets_prefix() {
+    let world = World::new();
+    let server = shop(&world);
+    let guard = hold(&world, &world.client("alice", &server.url()).lock("k").ttl(LONG));
+    let call = setting_stock(&world, &guard.lease(), 9);
+    let forbidden = world.finish(call.failed("ERR NOTALLOWED command 1"));
+    assert!(matches!(forbidden, Err(GuardError::Invalid { .. })), "{forbidden:?}");
+    server.cmd(&["DEL", "k"]);
+    let late = world.finish(call.failed("ERR NOTHELD this server does not have the grant"));
+    assert!(matches!(late, Err(GuardError::Refused(_))), "{late:?}");
 }

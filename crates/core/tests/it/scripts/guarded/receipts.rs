@@ -1,5 +1,9 @@
 //! A second copy of a commit gets the reply of the first, and changes nothing.
 
+use std::time::Duration;
+
+use tenure_core::{Reply, TouchReceipt, Ttl};
+
 use super::*;
 use crate::scripts::{release, theirs};
 
@@ -52,5 +56,21 @@ fn a_failed_command_ends_the_commit_and_each_copy_reports_it() {
         assert_eq!((stock(node), run(node, "EXISTS sold later").int()), (9, 0));
         let left = node.cmd(&[b"PTTL".to_vec(), commit.receipt().unwrap()]).int();
         assert_eq!(left, (RECEIPT_MS - LEASE_MS - 1).cast_signed());
+    });
+}
+
+#[test]
+fn only_a_receipt_that_exists_is_touched() {
+    while_held(|node| {
+        let ttl = Ttl::new(Duration::from_millis(RECEIPT_MS)).unwrap();
+        let touch = Op::TouchReceipt(TouchReceipt { key: lock(), id: 1, ttl });
+        let commit = Guarded::commit(&["DECR stock"]);
+        let pttl = [b"PTTL".to_vec(), commit.receipt().unwrap()];
+        assert_eq!(node.ask(&touch), Ok(Reply::Touched { has_receipt: false }));
+        assert_eq!(commit.run(node), COMMITTED);
+
+        pass_ms(node, LEASE_MS + 1);
+        assert_eq!(node.ask(&touch), Ok(Reply::Touched { has_receipt: true }));
+        assert_eq!((stock(node), node.cmd(&pttl).int()), (9, RECEIPT_MS.cast_signed()));
     });
 }

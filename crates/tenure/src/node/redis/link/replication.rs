@@ -3,8 +3,8 @@
 //! `WAIT` covers only the writes of its own connection, and delays everything behind it. So one
 //! batch is under way at a time, with one `WAIT` behind it.
 //!
-//! With `?replicas=N`, each primary has such a second link, for renewals and records of runs. Every
-//! grant is renewed over it before its caller gets the lock.
+//! With `?replicas=N`, each primary has such a second link, for renewals, records of runs and
+//! receipts of commits. Every grant is renewed over it before its caller gets the lock.
 
 use std::{mem, time::Duration};
 
@@ -151,7 +151,7 @@ impl OpenLink<'_> {
 
 /// Whether an op counts only once replicas have acknowledged it.
 pub(in crate::node::redis) const fn needs_acknowledgement(op: &Op) -> bool {
-    matches!(op, Op::Renew(_) | Op::WriteRecord(_))
+    matches!(op, Op::Renew(_) | Op::WriteRecord(_) | Op::TouchReceipt(_))
 }
 
 /// The replies of one batch, until replicas have acknowledged it.
@@ -181,6 +181,7 @@ impl Unacknowledged {
     fn keep(&mut self, request: Request, reply: Reply) -> Option<(Request, Reply)> {
         let has_written = match &reply {
             Reply::Renewed(answers) => answers.contains(&RenewalAnswer::Renewed),
+            Reply::Touched { has_receipt } => *has_receipt,
             reply => *reply == Reply::Recorded(Recorded::Written),
         };
         if self.is_waiting && has_written {

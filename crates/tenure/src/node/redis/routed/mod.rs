@@ -297,6 +297,11 @@ impl Node for RedisNode {
         }
     }
 
+    fn owner_of(&self, key: &LockKey) -> Option<Arc<str>> {
+        let destination = Destination { slot: self.slot_of(Some(key)), is_acknowledged: true };
+        self.link_to(destination).map(|link| Arc::clone(&link.server.name))
+    }
+
     fn sharding(&self) -> Option<&Sharding> {
         Some(&self.context.sharding)
     }

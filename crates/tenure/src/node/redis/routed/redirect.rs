@@ -3,7 +3,8 @@
 //! While a slot is migrated key by key, a script runs only where all its declared keys are. A
 //! renewal can do with the lock's own key, which is always in one place, so leases survive. All
 //! other ops wait for the end of the migration: with fewer keys, the target would grant a lock that
-//! is held on the source. That includes the renewal of a share, which needs two keys.
+//! is held on the source. That includes the renewal of a share, which needs two keys. It also
+//! includes the touch of a receipt, which proves nothing at the target.
 
 use std::time::Duration;
 

@@ -1,0 +1,90 @@
+"""Refuses the writes that a session of SQLAlchemy sends past its fence.
+
+With binds or its own ``get_bind``, a session has a transaction on each of several connections.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from ._errors import Invalid
+
+NAME_A_MODEL = "name a model of the guarded data: guard.fence(session, Item)"
+
+# The key in `Session.info`.
+_FENCES = "tenure.fences"
+
+# Comments, strings, quoted names, and the locks of a read.
+_IRRELEVANT = re.compile(
+    r"--[^\n]*|/\*.*?\*/|'[^']*'|\"[^\"]*\"|`[^`]*`|\bFOR\s+(NO\s+KEY\s+)?UPDATE\b",
+    re.IGNORECASE | re.DOTALL,
+)
+_WRITE = re.compile(
+    r"\b(UPDATE|DELETE)\b|(^|[;()])\s*(INSERT|REPLACE|MERGE|TRUNCATE|CALL|DO)\s", re.IGNORECASE
+)
+
+
+def refuse_unfenced_writes(session: Any, fenced: Any, mapper: Any) -> None:
+    """Until the transaction ends: those to the mapper's tables, or all if there is no mapper."""
+    from sqlalchemy import event
+
+    # A listener cannot be removed while it runs, so these stay.
+    if _FENCES not in session.info:
+        session.info[_FENCES] = _SessionFences()
+        event.listen(session, "after_begin", session.info[_FENCES].after_begin)
+        event.listen(session, "after_transaction_end", session.info[_FENCES].after_end)
+    session.info[_FENCES].add(session, fenced, mapper)
+
+
+class _SessionFences:
+    """The fences in a session's current transaction."""
+
+    def __init__(self) -> None:
+        self._fenced: list[Any] = []
+        self._mappers: list[Any] = []
+        self._watched: list[Any] = []
+
+    def add(self, session: Any, fenced: Any, mapper: Any) -> None:
+        self._fenced.append(fenced)
+        self._mappers.append(mapper)
+        # No public attribute lists the connections that the transaction has already.
+        begun = getattr(session.get_transaction(), "_connections", {})
+        for connection, *_ in begun.values():
+            self._watch(connection)
+
+    def after_begin(self, _session: object, _transaction: object, connection: Any) -> None:
+        if self._fenced:
+            self._watch(connection)
+
+    def after_end(self, _session: object, transaction: Any) -> None:
+        from sqlalchemy import event
+
+        if transaction.parent is not None:
+            return
+        self._fenced.clear()
+        self._mappers.clear()
+        while self._watched:
+            event.remove(self._watched.pop(), "before_cursor_execute", self._check)
+
+    def _watch(self, connection: Any) -> None:
+        from sqlalchemy import event
+
+        if connection not in self._fenced and connection not in self._watched:
+            event.listen(connection, "before_cursor_execute", self._check)
+            self._watched.append(connection)
+
+    def _check(self, connection: Any, _cursor: object, statement: str, *_: object) -> None:
+        # A further fence writes too.
+        if connection in self._fenced or "tenure_fences" in statement:
+            return
+        if not _WRITE.search(_IRRELEVANT.sub(" ", statement)):
+            return
+        problem = f"db: the session writes to {connection.engine.url!r} outside its fence"
+        for mapper in self._mappers:
+            if mapper is None:
+                raise Invalid(f"{problem}; {NAME_A_MODEL}")
+            names = "|".join(re.escape(table.name) for table in mapper.tables)
+            if re.search(rf"\b({names})\b", statement):
+                advice = "use a session that sends its reads and its writes to one engine"
+                raise Invalid(f"{problem} of {mapper.class_.__name__}; {advice}")

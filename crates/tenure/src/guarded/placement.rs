@@ -1,0 +1,50 @@
+//! Whether guarded data is certain to be on the server of its locks.
+
+use tenure_core::{Shown, topology::Slot, wire};
+
+use super::leases::{Leases, invalid, unavailable};
+use crate::{error::GuardError, node::KeySpace};
+
+/// Checks that one server can have all locks and these keys.
+pub(super) async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result<(), GuardError> {
+    for lease in leases.all() {
+        let lock = lease.key();
+        let Some(engine) = lease.engine().upgrade() else { break };
+        if !engine.has_one_primary() {
+            let reason = "read and commit need the lock and the data on one Redis primary, which a \
+                          quorum, the embedded store and memory:// are not; use fence for SQL";
+            return Err(invalid(lock, reason));
+        }
+        let locks = leases.all().iter().map(|other| other.key().as_bytes());
+        let mut keys = data.iter().map(Vec::as_slice).chain(locks);
+        let tag = wire::hashed_part(lock.as_bytes());
+        let Some(apart) = keys.clone().find(|key| wire::hashed_part(key) != tag) else { continue };
+        match engine.key_space(lock).await {
+            Some(KeySpace::Whole) => {}
+            Some(KeySpace::Slots) => {
+                if let Some(apart) = keys.find(|key| Slot::of(key) != Slot::of(tag)) {
+                    let apart = Shown::quoted(apart);
+                    return Err(invalid(lock, format!("{apart} is in another slot; {ONE_TAG}")));
+                }
+            }
+            Some(KeySpace::MayBeSharded) => {
+                let apart = Shown::quoted(apart);
+                let reason = format!(
+                    "its server may be a sharding proxy that keeps {apart} elsewhere; {ONE_TAG}"
+                );
+                return Err(invalid(lock, reason));
+            }
+            None => {
+                leases.check()?;
+                let reason = "its server has not said whether it shards keys, so nothing was \
+                              sent; retry, or give the lock and the data one hash tag";
+                return Err(unavailable(lock, reason));
+            }
+        }
+    }
+    // The question takes time, and a lease without an engine is lost.
+    leases.check().map(drop)
+}
+
+pub(super) const ONE_TAG: &str =
+    "give the lock and the data one hash tag, as in \"{stock:7}:lock\" and \"stock:7\"";

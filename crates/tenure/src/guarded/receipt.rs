@@ -1,0 +1,80 @@
+//! The receipt of a commit, which shows a repeated request, and the lock's client, that it has run.
+
+use std::{error::Error as _, sync::Arc, time::Duration};
+
+use tenure_core::{LockKey, Timestamp, Ttl, wire};
+
+use super::leases::{Leases, unavailable};
+use crate::{clock, engine::ops, error::GuardError, guard::Lease, platform::random};
+
+#[derive(Debug)]
+pub(super) struct CommitReceipt {
+    lock: LockKey,
+    id: u64,
+    /// When it may have expired.
+    end: Timestamp,
+    /// With `?replicas=N`: the lease whose client confirms the commit, and its primary from before
+    /// the commit. A receipt can migrate without its data, so only that server's answer counts.
+    confirmer: Option<(Lease, Arc<str>)>,
+}
+
+impl CommitReceipt {
+    /// It outlasts the default retries of go-redis and redis-py.
+    pub(super) const TTL: Duration = Duration::from_secs(120);
+
+    pub(super) async fn new(leases: &Leases, lock: &LockKey) -> Result<Self, GuardError> {
+        let no_id = |error| unavailable(lock, format!("the system has no randomness: {error}"));
+        let id = random::id().map_err(no_id)?;
+        let clients = leases.all().iter().filter_map(|it| Some((it, it.engine().upgrade()?)));
+        let strictest = clients.max_by_key(|(_, engine)| engine.replicas());
+        let mut confirmer = None;
+        if let Some((lease, engine)) = strictest.filter(|(_, engine)| engine.replicas() > 0) {
+            let Some(owner) = engine.owner_of(lock).await else {
+                leases.check()?;
+                return Err(unavailable(
+                    lock,
+                    "its primary is not known, so nothing was sent; retry",
+                ));
+            };
+            confirmer = Some((lease.clone(), owner));
+        }
+        // A client that has just ended has not told its setting, but its leases are lost.
+        leases.check()?;
+        Ok(Self { lock: lock.clone(), id, end: clock::now() + Self::TTL, confirmer })
+    }
+
+    pub(super) fn key(&self) -> Vec<u8> {
+        wire::receipt_key(&self.lock, self.id)
+    }
+
+    /// Without the receipt, a second copy may have been applied again, or refused.
+    pub(super) fn check_age(&self) -> Result<(), GuardError> {
+        if clock::now() >= self.end {
+            let reason = "the commit took over two minutes, so it may have been applied twice, or \
+                          not at all; give the Redis client a shorter timeout";
+            return Err(unavailable(&self.lock, reason));
+        }
+        Ok(())
+    }
+
+    /// With `?replicas=N`, waits until the replicas have the commit. The error says why not.
+    ///
+    /// A renewal would not do: it also succeeds at a new primary that lacks the commit.
+    pub(super) async fn await_replicas(&self) -> Result<(), String> {
+        const CLOSED: &str = "the lock's client was closed before the replicas had confirmed it";
+        const MOVED: &str = "the lock's primary does not have it, or has changed meanwhile, as in a \
+                             failover or a migration";
+        let Some((lease, owner)) = &self.confirmer else { return Ok(()) };
+        let engine = lease.engine().upgrade().ok_or(CLOSED)?;
+        let ttl = Ttl::new(Self::TTL).map_err(|error| error.to_string())?;
+        let touch = ops::TouchReceipt { key: self.lock.clone(), id: self.id, ttl };
+        match engine.touch_receipt(touch, Arc::clone(owner)).await.ok_or(CLOSED)? {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(MOVED.to_owned()),
+            Err(error) => {
+                let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
+                Err(format!("the replicas have not confirmed it: {error}{cause}"))
+            }
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! The table `tenure_fences`, and the statements of a fence in each dialect.
+//!
+//! Only digits and hex digits enter the statements, so no driver's style of parameters matters.
+//! `go/internal/wire/sql.go` has the same ones.
+
+use std::fmt::Write as _;
+
+use sha2::{Digest as _, Sha256};
+
+use super::leases::digest;
+use crate::guard::Lease;
+
+/// Creates the table that [`Lease::fence`] needs, in any [`Dialect`]. Only MySQL reads the comment.
+pub const FENCE_TABLE: &str = "CREATE TABLE IF NOT EXISTS tenure_fences (name CHAR(64) PRIMARY \
+                               KEY, fence BIGINT NOT NULL, holder CHAR(40) NOT NULL, turn BIGINT \
+                               NOT NULL) /*! ENGINE=InnoDB */";
+
+/// The kind of database that [`Lease::fence`] writes its statements for.
+///
+/// ```
+/// use tenure::fence::Dialect;
+///
+/// fn dialect(url: &str) -> Dialect {
+///     if url.starts_with("mysql:") { Dialect::MySql } else { Dialect::PostgreSql }
+/// }
+/// ```
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Dialect {
+    /// PostgreSQL 9.6 or later.
+    PostgreSql,
+    /// MySQL or MariaDB, with InnoDB.
+    MySql,
+    /// SQLite 3.24 or later.
+    Sqlite,
+}
+
+/// What a lease stores in the table.
+#[derive(Debug)]
+pub(super) struct FenceRow {
+    pub(super) lease: Lease,
+    /// The key's SHA-256, so that neither its length nor the collation matters.
+    name: String,
+    fence: u64,
+    holder: String,
+    /// On MySQL, the row's `turn` in the transaction's snapshot; -1 if the row is not in it.
+    pub(super) seen_turn: i64,
+}
+
+impl FenceRow {
+    pub(super) fn of(lease: &Lease) -> Self {
+        let mut name = String::new();
+        for byte in Sha256::digest(lease.key().as_bytes()) {
+            // Writing to a string cannot fail.
+            _ = write!(name, "{byte:02x}");
+        }
+        let fence = lease.fencing_token().get();
+        Self { lease: lease.clone(), name, fence, holder: digest(lease), seen_turn: -1 }
+    }
+
+    /// Gives the negative token of a later holder, or else `nonce` plus the row's `turn`.
+    pub(super) fn read_turn(&self, nonce: i64) -> String {
+        self.select(nonce, "turn", -1)
+    }
+
+    /// Changes the row only if the snapshot has its current version.
+    pub(super) fn claim_in_mysql(&self) -> String {
+        let Self { name, fence, holder, seen_turn, .. } = self;
+        format!(
+            "UPDATE tenure_fences SET fence = {fence}, holder = '{holder}', turn = turn + 1 \
+             WHERE name = '{name}' AND turn = {seen_turn}"
+        )
+    }
+
+    /// A write that [`ROLL_BACK_PROBE`] must undo. Its result differs from that of a claim.
+    pub(super) fn probe_in_mysql(&self) -> String {
+        format!("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '{}'", self.name)
+    }
+
+    /// Gives the negative token of a later holder, or else `nonce` plus a verdict. On MySQL, the
+    /// row must also meet `condition`.
+    pub(super) fn read_verdict(&self, dialect: Dialect, nonce: i64, condition: &str) -> String {
+        let Self { fence, seen_turn, .. } = self;
+        let (cases, without_row) = match dialect {
+            // The setting ends with its transaction.
+            Dialect::PostgreSql => (
+                format!("WHEN current_setting('tenure.fence', true) = '{nonce}' THEN {FENCED}"),
+                NO_TRANSACTION,
+            ),
+            Dialect::MySql => (
+                format!(
+                    "WHEN turn = {seen_turn} THEN {OLD_SNAPSHOT} \
+                     WHEN turn = {} AND fence = {fence}{condition} THEN {FENCED}",
+                    seen_turn + 1
+                ),
+                OLD_SNAPSHOT,
+            ),
+            Dialect::Sqlite => (format!("WHEN fence = {fence} THEN {FENCED}"), NO_TRANSACTION),
+        };
+        self.select(nonce, &format!("CASE {cases} ELSE {NO_TRANSACTION} END"), without_row)
+    }
+
+    /// Always has one row. A server that has lost its data may issue a fencing token twice; then
+    /// only the first holder is admitted.
+    fn select(&self, nonce: i64, value: &str, without_row: i64) -> String {
+        let Self { name, fence, holder, .. } = self;
+        format!(
+            "SELECT COALESCE(MAX(CASE \
+             WHEN fence > {fence} OR (fence = {fence} AND holder <> '{holder}') THEN -fence \
+             ELSE {nonce} + {value} END), {}) AS tenure FROM tenure_fences WHERE name = '{name}'",
+            nonce + without_row
+        )
+    }
+
+    /// For an operator, if the row has this token from a wrong clock.
+    pub(super) fn reset(&self, token: u64) -> String {
+        format!(
+            "UPDATE tenure_fences SET fence = 0, turn = turn + 1 \
+             WHERE name = '{}' AND fence = {token}",
+            self.name
+        )
+    }
+}
+
+/// Locks all rows. Except on MySQL, it also claims those that have no later holder.
+pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect, nonce: i64) -> String {
+    let values = |FenceRow { name, fence, holder, .. }: &FenceRow| match dialect {
+        Dialect::MySql => format!("('{name}', 0, '', 0)"),
+        Dialect::PostgreSql | Dialect::Sqlite => format!("('{name}', {fence}, '{holder}', 0)"),
+    };
+    let values: Vec<_> = rows.iter().map(values).collect();
+    let values = format!("(name, fence, holder, turn) VALUES {}", values.join(", "));
+    let upsert = format!(
+        "INSERT INTO tenure_fences AS f {values} \
+         ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder \
+         WHERE f.fence < excluded.fence OR (f.fence = excluded.fence AND f.holder = excluded.holder)"
+    );
+    match dialect {
+        // A closure in Rust decodes the first column of any row as an integer.
+        Dialect::PostgreSql => {
+            format!("{upsert} RETURNING turn, set_config('tenure.fence', '{nonce}', true)")
+        }
+        // A write would show the current row even to an old snapshot.
+        Dialect::MySql => {
+            format!("INSERT INTO tenure_fences {values} ON DUPLICATE KEY UPDATE turn = turn")
+        }
+        Dialect::Sqlite => upsert,
+    }
+}
+
+// The verdicts.
+pub(super) const FENCED: i64 = 0;
+pub(super) const NO_TRANSACTION: i64 = -1;
+pub(super) const OLD_SNAPSHOT: i64 = -2;
+
+pub(super) const SAVEPOINT: &str = "SAVEPOINT tenure_needs_a_transaction";
+pub(super) const ROLL_BACK_PROBE: &str = "ROLLBACK TO SAVEPOINT tenure_needs_a_transaction";
+pub(super) const RELEASE: &str = "RELEASE SAVEPOINT tenure_needs_a_transaction";
+
+/// These fail in a transaction, and have no effect outside of one. A mistaken `BEGIN` would leave
+/// a transaction open on a pool's connection.
+pub(super) const FAILS_IN_MYSQL: &str = "SET TRANSACTION READ WRITE";
+pub(super) const FAILS_IN_SQLITE: &str = "PRAGMA temp.synchronous = OFF";
+
+/// On MySQL, `BEGIN` and `COMMIT` set this count to zero.
+pub(super) const FOLLOWS_THE_CLAIM: &str = " AND ROW_COUNT() <> 0";
