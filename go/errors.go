@@ -31,6 +31,7 @@ var ErrRefused error = &subkind{text: "nothing was written", kind: ErrLost}
 var (
 	errMaybeApplied = &subkind{text: "the commit may have been applied", kind: ErrUnavailable}
 	errNoAnswer     = &subkind{text: "there is no usable answer", kind: ErrUnavailable}
+	errNotFenced    = &subkind{text: "the transaction is not fenced, so roll it back", kind: ErrUnavailable}
 	errRolledBack   = &subkind{text: "the transaction was rolled back", kind: ErrUnavailable}
 )
 

@@ -1,16 +1,17 @@
 package tenure
 
-// Fenced SQL transactions. fence_sql.go has their steps, and transaction.go the drivers.
+// Fenced SQL transactions. fence_sql.go and fence_query.go have their steps, and transaction.go the drivers.
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // FenceTable creates the table that [Guard.Fence] needs, in any [Dialect]. Put it into a migration.
 const FenceTable = "CREATE TABLE IF NOT EXISTS tenure_fences (name CHAR(64) PRIMARY KEY, " +
-	"fence BIGINT NOT NULL, holder CHAR(40) NOT NULL, turn BIGINT NOT NULL)"
+	"fence BIGINT NOT NULL, holder CHAR(40) NOT NULL, turn BIGINT NOT NULL) /*! ENGINE=InnoDB */"
 
 // Dialect is a kind of SQL database. The zero value is none.
 type Dialect int
@@ -26,12 +27,13 @@ const (
 // even if the lock is released before the commit. Call it before the transaction's first read. It needs
 // [FenceTable].
 //
-// tx is a *sql.Tx or a type that embeds one, a pgx.Tx, or the *gorm.DB of a transaction. Anything else,
-// such as a *sql.DB or a pool, would commit each statement by itself, and gets [ErrInvalid].
+// tx is a *sql.Tx or a type that embeds one, a pgx.Tx, the *gorm.DB of a transaction, or a [Query] for any
+// other library. A *sql.DB or a pool would commit each statement by itself, and gets [ErrInvalid].
 //
-// After any error, the transaction has been rolled back. [ErrRefused] says that the lease has ended.
-// [ErrInvalid] names what to correct, such as a missing table. [ErrUnavailable] wraps any other error of
-// the driver, such as a serialization failure or a deadlock, for [errors.As].
+// After any error, the transaction has been rolled back; only with a Query must the caller do that.
+// [ErrRefused] says that the lease has ended. [ErrInvalid] names what to correct, such as a missing table.
+// [ErrUnavailable] reports an old snapshot, or wraps any other error of the driver, such as a deadlock, for
+// [errors.As].
 func (g *Guard) Fence(ctx context.Context, tx any, dialect Dialect) error {
 	return leases{g}.fence(ctx, tx, dialect)
 }
@@ -42,52 +44,49 @@ func (s *SetGuard) Fence(ctx context.Context, tx any, dialect Dialect) error {
 }
 
 func (l leases) fence(ctx context.Context, given any, dialect Dialect) error {
+	if query := asQuery(given); query != nil {
+		return l.claim(errNotFenced, func() error { return newQueryFence(query).claim(dialect, l.grants()) })
+	}
 	tx, err := asTransaction(given)
 	if err != nil {
 		return l.failure(fencing, ErrInvalid, err)
 	}
-	if err := l.claim(ctx, tx, dialect); err != nil {
+	err = l.claim(errRolledBack, func() error { return claimInTransaction(ctx, tx, dialect, l.grants()) })
+	if err != nil {
 		// So a caller that overlooks the error cannot commit.
 		tx.rollBack(ctx)
-		return err
 	}
-	return nil
+	return err
 }
 
-func (l leases) claim(ctx context.Context, tx transaction, dialect Dialect) error {
-	steps, err := fenceSteps(tx, dialect)
-	if err != nil {
-		return l.failure(fencing, ErrInvalid, err)
-	}
+// claim runs the statements, and explains their error. One that a retry may avoid gets the kind temporary.
+func (l leases) claim(temporary error, runStatements func() error) error {
 	if err := l.check(fencing); err != nil {
 		return err
 	}
-	grants := l.grants()
-	for _, step := range steps {
-		for i, grant := range grants {
-			if err := step(ctx, grant); err != nil {
-				return l.explainClaim(l[i], err)
-			}
+	err := runStatements()
+	var later laterHolder
+	if errors.As(err, &later) && l.refusal() == nil {
+		g := l[slices.Index(l.grants(), later.grant)]
+		if wrongClock := later.wrongClock(); wrongClock != nil {
+			return g.lock.failure(fencing, ErrInvalid, wrongClock)
 		}
-	}
-	// Again under the rows' locks: a later holder may have rolled back, or its row may have been deleted.
-	return l.refusal()
-}
-
-func (l leases) explainClaim(g *Guard, err error) error {
-	if errors.Is(err, errLaterHolder) {
 		g.mu.Lock()
 		g.lose(err)
 		g.mu.Unlock()
 	}
+	// Again under the rows' locks: a later holder may have rolled back, or its row may have been deleted.
 	// A loss also ends the context, and the driver then reports only that.
-	if refused := l.refusal(); refused != nil {
+	if refused := l.refusal(); refused != nil || err == nil {
 		return refused
 	}
-	if advice := adviceFor(err); advice != "" {
-		return g.lock.failure(fencing, ErrInvalid, fmt.Errorf("%w; %s", err, advice))
+	if errors.As(err, new(misuse)) {
+		return l.failure(fencing, ErrInvalid, err)
 	}
-	return g.lock.failure(fencing, errRolledBack, err)
+	if advice := adviceFor(err); advice != "" {
+		return l.failure(fencing, ErrInvalid, fmt.Errorf("%w; %s", err, advice))
+	}
+	return l.failure(fencing, temporary, err)
 }
 
 const fencing = "fencing a transaction under"

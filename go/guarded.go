@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -23,7 +24,8 @@ func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...
 
 // Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
 // held. Each must write one key on the lock's server and in its database; in a cluster or behind a
-// proxy, that key needs the lock's hash tag. The commands get no replies.
+// proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With
+// [WithReplicas], Commit succeeds only once the replicas have them.
 //
 // After [ErrRefused], nothing was written, so it is safe to acquire the lock again and repeat the work.
 // After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,
@@ -54,7 +56,7 @@ func (l leases) read(ctx context.Context, rdb redis.UniversalClient, command []a
 	if err := l.admit(ctx, reading, rdb, call); err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	value, err := transport.SendGuarded(ctx, rdb, call)
+	value, err := sendGuarded(ctx, rdb, call)
 	if err != nil && err != redis.Nil {
 		err = l.explain(ctx, reading, err)
 	}
@@ -76,17 +78,60 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 	if err := l.admit(ctx, committing, rdb, call); err != nil {
 		return err
 	}
+	client := l[0].lock.client
+	confirmer, knowsPrimary := client.transport.ConfirmerOf(call.Receipt)
+	if client.replicas > 0 && !knowsPrimary {
+		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
+	}
 	receiptEnd := now().add(wire.ReceiptTTL)
-	outcome, err := transport.SendGuarded(ctx, rdb, call)
+	outcome, err := sendGuarded(ctx, rdb, call)
 	if until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry by the Redis client may have applied it twice", wire.ReceiptTTL))
+	}
+	if err == nil && client.replicas > 0 {
+		// Also after a failed command, whose error says that the earlier ones were applied.
+		err = awaitReplicas(ctx, confirmer)
 	}
 	if err == nil {
 		err = call.ReadOutcome(outcome)
 	}
 	if err != nil {
 		return l.explain(ctx, committing, err)
+	}
+	return nil
+}
+
+// sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
+func sendGuarded(ctx context.Context, rdb redis.UniversalClient, call *wire.GuardedCall) (any, error) {
+	value, err := transport.SendGuarded(ctx, rdb, call)
+	patienceEnd := now().add(maxLimit)
+	for errors.As(err, new(wire.Migrating)) && until(patienceEnd) > 0 {
+		select {
+		case <-time.After(migrationPause):
+		case <-ctx.Done():
+			return nil, err
+		}
+		refusal := err
+		value, err = transport.SendGuarded(ctx, rdb, call)
+		if transport.OutcomeOf(err) == transport.NotSent {
+			// The earlier request was sent.
+			return nil, refusal
+		}
+	}
+	return value, err
+}
+
+// awaitReplicas returns once the replicas of [WithReplicas] have a commit. A renewal would not do: it also
+// succeeds at a new primary that lacks the commit.
+func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
+	isConfirmed, err := confirmer.Confirm(ctx)
+	if err != nil {
+		// Without %w, since a confirmation that was not sent says nothing about the commit.
+		return fmt.Errorf("the replicas have not confirmed it: %v", err)
+	}
+	if !isConfirmed {
+		return errors.New("the lock's primary does not have it, as after a failover")
 	}
 	return nil
 }
@@ -128,6 +173,9 @@ func (l leases) explain(ctx context.Context, operation string, err error) error 
 		return l.failure(operation, ErrInvalid, err)
 	case errors.As(err, &missing):
 		return l.explainMissingGrant(ctx, operation, missing)
+	case operation == committing && errors.As(err, new(wire.Migrating)):
+		return l.failure(operation, errNoAnswer, fmt.Errorf("%w; nothing was written, unless the Redis client has "+
+			"resent the commit, so release the lock, acquire it again, and read before you retry", err))
 	case operation == committing && transport.OutcomeOf(err) != transport.NotSent:
 		return l.failure(operation, errMaybeApplied, fmt.Errorf(
 			"%w; to find out, release the lock, acquire it again, and read", err))
@@ -207,3 +255,5 @@ const (
 	reading    = "reading under"
 	committing = "committing under"
 )
+
+const migrationPause = 50 * time.Millisecond

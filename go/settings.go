@@ -24,7 +24,7 @@ func WithMetrics(metrics *Metrics) ClientOption {
 	return func(c *Client) { c.metrics = metrics }
 }
 
-// WithReplicas lets a grant or a renewal count only once this many replicas have it. With fewer,
+// WithReplicas lets a grant, a renewal or a commit count only once this many replicas have it. With fewer,
 // acquisitions return [ErrUnavailable] and leases expire. The user needs the permission for WAIT.
 func WithReplicas(count int) ClientOption {
 	return func(c *Client) { c.replicas = count }

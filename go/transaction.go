@@ -1,7 +1,7 @@
 package tenure
 
-// The transactions of database/sql, pgx and GORM. They are recognized by their shapes, so that this
-// module requires neither pgx nor GORM.
+// The transactions of database/sql, pgx, GORM and bun. They are recognized by their shapes, so that this
+// module requires none of these libraries.
 
 import (
 	"context"
@@ -13,9 +13,13 @@ import (
 type transaction interface {
 	// exec returns the number of rows that the statement has changed.
 	exec(ctx context.Context, statement string, args ...any) (int64, error)
+	queryRow(ctx context.Context, statement string) scanner
 	// rollBack reports no error, since a transaction that cannot roll back cannot commit either.
 	rollBack(context.Context)
 }
+
+// scanner is a *sql.Row or a pgx.Row.
+type scanner interface{ Scan(...any) error }
 
 func asTransaction(given any) (transaction, error) {
 	inner := given
@@ -26,13 +30,27 @@ func asTransaction(given any) (transaction, error) {
 		return nil, fmt.Errorf("the transaction (%T) is nil; check the error of its Begin", given)
 	}
 	if tx, isStandard := inner.(sqlTx); isStandard {
-		return standardTransaction{tx}, nil
+		return standardTransaction{withArguments(tx), tx.Rollback}, nil
 	}
 	if tx, isPgx := asPgxTransaction(inner); isPgx {
 		return tx, nil
 	}
 	return nil, fmt.Errorf("this %T is no transaction, and autocommit would end the fence at once; begin a "+
-		"transaction, and pass its *sql.Tx, pgx.Tx or *gorm.DB", given)
+		"transaction, and pass its *sql.Tx, pgx.Tx or *gorm.DB, or else %s", given, queryLine)
+}
+
+// withArguments returns the *sql.Tx inside a transaction of bun, whose own methods drop the arguments of $1.
+func withArguments(tx sqlTx) sqlTx {
+	value := reflect.ValueOf(tx)
+	if !value.MethodByName("NewRaw").IsValid() || reflect.Indirect(value).Kind() != reflect.Struct {
+		return tx
+	}
+	if field := reflect.Indirect(value).FieldByName("Tx"); field.IsValid() {
+		if inner, isStandard := field.Interface().(*sql.Tx); isStandard && inner != nil {
+			return inner
+		}
+	}
+	return tx
 }
 
 // gormPool returns Statement.ConnPool of a *gorm.DB, and nil for anything else.
@@ -63,7 +81,11 @@ type sqlTx interface {
 	Rollback() error
 }
 
-type standardTransaction struct{ sqlTx }
+type standardTransaction struct {
+	sqlTx
+	// rollback is that of the user's own type, which may stand for a savepoint.
+	rollback func() error
+}
 
 func (tx standardTransaction) exec(ctx context.Context, statement string, args ...any) (int64, error) {
 	result, err := tx.ExecContext(ctx, statement, args...)
@@ -73,7 +95,11 @@ func (tx standardTransaction) exec(ctx context.Context, statement string, args .
 	return result.RowsAffected()
 }
 
-func (tx standardTransaction) rollBack(context.Context) { _ = tx.Rollback() }
+func (tx standardTransaction) queryRow(ctx context.Context, statement string) scanner {
+	return tx.QueryRowContext(ctx, statement)
+}
+
+func (tx standardTransaction) rollBack(context.Context) { _ = tx.rollback() }
 
 // pgxTx is the part of a pgx.Tx that names no type of pgx. Its pools and connections lack Rollback.
 type pgxTx interface{ Rollback(context.Context) error }
@@ -93,10 +119,8 @@ func asPgxTransaction(given any) (_ pgxTransaction, isPgx bool) {
 	if !canRollBack || !method.IsValid() || method.Type().NumOut() != 2 {
 		return pgxTransaction{}, false
 	}
-	tag := method.Type().Out(0)
-	in := []reflect.Type{reflect.TypeFor[context.Context](), reflect.TypeFor[string](), reflect.TypeFor[[]any]()}
-	wanted := reflect.FuncOf(in, []reflect.Type{tag, reflect.TypeFor[error]()}, true)
-	return pgxTransaction{tx, method}, method.Type() == wanted && tag.Implements(reflect.TypeFor[pgxTag]())
+	hasResults := method.Type().Out(0).Implements(reflect.TypeFor[pgxTag]()) && method.Type().Out(1) == reflect.TypeFor[error]()
+	return pgxTransaction{tx, method}, hasResults && hasPgxArguments(method.Type())
 }
 
 func (tx pgxTransaction) exec(ctx context.Context, statement string, args ...any) (int64, error) {
@@ -106,6 +130,29 @@ func (tx pgxTransaction) exec(ctx context.Context, statement string, args ...any
 	}
 	return results[0].Interface().(pgxTag).RowsAffected(), nil
 }
+
+func (tx pgxTransaction) queryRow(ctx context.Context, statement string) scanner {
+	method := reflect.ValueOf(tx.pgxTx).MethodByName("QueryRow")
+	if !method.IsValid() || !hasPgxArguments(method.Type()) || method.Type().NumOut() != 1 {
+		return noRow{}
+	}
+	row, isRow := method.Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(statement)})[0].Interface().(scanner)
+	if !isRow {
+		return noRow{}
+	}
+	return row
+}
+
+// hasPgxArguments reports whether a method takes a context, a statement and its arguments.
+func hasPgxArguments(method reflect.Type) bool {
+	return method.IsVariadic() && method.NumIn() == 3 && method.In(0) == reflect.TypeFor[context.Context]() &&
+		method.In(1) == reflect.TypeFor[string]() && method.In(2) == reflect.TypeFor[[]any]()
+}
+
+// noRow stands for the row of a wrapper that has only Exec.
+type noRow struct{}
+
+func (noRow) Scan(...any) error { return sql.ErrNoRows }
 
 func (tx pgxTransaction) rollBack(ctx context.Context) {
 	// With a context that has ended, pgx would close the connection instead.
@@ -117,5 +164,5 @@ func (tx pgxTransaction) rollBack(ctx context.Context) {
 // isNil also finds a nil pointer inside the interface.
 func isNil(given any) bool {
 	value := reflect.ValueOf(given)
-	return !value.IsValid() || value.Kind() == reflect.Pointer && value.IsNil()
+	return !value.IsValid() || (value.Kind() == reflect.Pointer || value.Kind() == reflect.Func) && value.IsNil()
 }

@@ -88,7 +88,12 @@ end
 if not receipt then
 local reply = redis.pcall(unpack(commands[1]))
 if error_of(reply) then return redis.error_reply('NOTALLOWED the read has failed: ' .. reply.err) end
-return reply
+local for_nil = ARGV[at]
+if not for_nil then return reply end
+if type(reply) == 'table' then
+for i, value in ipairs(reply) do reply[i] = value or for_nil end
+end
+return reply or for_nil
 end
 redis.call('SET', receipt, '', 'PX', receipt_ttl)
 for i, command in ipairs(commands) do

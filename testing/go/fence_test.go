@@ -150,7 +150,7 @@ func TestAnOldSnapshotFails(t *testing.T) {
 
 			guard := hold(t, d.lock)
 			if dialect == tenure.MySQL {
-				d.rejects(guard, old, "before the transaction's first read", tenure.ErrInvalid)
+				d.rejects(guard, old, "READ COMMITTED", tenure.ErrUnavailable)
 			} else if _, isDrivers := errors.AsType[*pgconn.PgError](d.rejects(guard, old, "40001", tenure.ErrUnavailable)); !isDrivers {
 				t.Fatal("the driver's error is hidden")
 			}
@@ -240,4 +240,63 @@ func TestAMissingPermissionOnTheTableIsInvalid(t *testing.T) {
 		d.exec("GRANT SELECT, INSERT, UPDATE ON tenure_fences TO " + user)
 		d.sell(guard)
 	}
+}
+
+func TestARowFromTheFutureIsNoLossAndItsErrorHasTheRemedy(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		guard := hold(d.T, d.lock)
+		d.sell(guard)
+		d.exec("UPDATE tenure_fences SET fence = fence + 8 * 3600000000")
+		_, remedy, _ := strings.Cut(d.rejects(guard, d.begin(), "minutes ahead", tenure.ErrInvalid).Error(), "run: ")
+		d.exec(remedy)
+		d.sell(guard)
+		d.has(8)
+	})
+}
+
+// throughQuery begins a transaction whose handle is a function.
+func (d *database) throughQuery(options *sql.TxOptions) transaction {
+	tx := d.beginOn(d.db, options)
+	inner := tx.handle.(*sql.Tx)
+	tx.handle = tenure.Query(func(s string) (tenure.Rows, error) { return inner.Query(s) })
+	return tx
+}
+
+// The suite of real stacks has the ORMs, and the mistakes in a function.
+func TestAQueryFencesEachLockOfASet(t *testing.T) {
+	for _, dialect := range []tenure.Dialect{tenure.PostgreSQL, tenure.MySQL, tenure.SQLite} {
+		d := newDatabase(t, dialect)
+		d.begin = func() transaction { return d.throughQuery(nil) }
+		last := d.name + ":b"
+		set, err := d.client.LockAll([]string{last, d.name + ":a"}, options).TryAcquire(d.Context())
+		d.ok(err)
+		d.sell(set)
+		d.sell(set)
+		d.expire(last)
+		d.sell(hold(t, d.client.Lock(last, options)))
+		tx := d.begin()
+		fails(t, d.deduct(set, tx), last, tenure.ErrLost, tenure.ErrRefused)
+		d.ok(tx.rollBack())
+		d.has(7)
+
+		guard := hold(t, d.lock)
+		fails(t, guard.Fence(d.Context(), tenure.Query(nil), dialect), "nil", tenure.ErrInvalid)
+		fails(t, guard.Fence(d.Context(), tx.handle, 0), "dialect", tenure.ErrInvalid)
+		d.exec("DROP TABLE tenure_fences")
+		fails(t, d.deduct(guard, d.begin()), tenure.FenceTable, tenure.ErrInvalid)
+	}
+}
+
+func TestAQueryFindsAnOldSnapshot(t *testing.T) {
+	d := newDatabase(t, tenure.MySQL)
+	guard := hold(t, d.lock)
+	// The row is missing from the first snapshot, and outdated in the second.
+	for range 2 {
+		old := d.throughQuery(&sql.TxOptions{Isolation: sql.LevelRepeatableRead})
+		d.ok(old.readStock(new(int)))
+		d.sell(guard)
+		fails(t, d.deduct(guard, old), "READ COMMITTED", tenure.ErrUnavailable)
+		d.ok(old.rollBack())
+	}
+	d.has(8)
 }

@@ -20,8 +20,12 @@ func SendGuarded(ctx context.Context, rdb redis.Scripter, call *wire.GuardedCall
 	if wire.LacksScript(err) || wire.LacksEvalsha(err) {
 		value, err = rdb.Eval(ctx, wire.GuardedScript.Text, call.Keys, args...).Result()
 	}
-	if err == nil || errors.Is(err, redis.Nil) {
-		return value, err
+	if err == nil {
+		return value, nil
+	}
+	// A hook of the user's client may have wrapped it.
+	if errors.Is(err, redis.Nil) {
+		return nil, redis.Nil
 	}
 	if strings.Contains(err.Error(), "redis: can't marshal") {
 		return nil, wire.Rejection(err.Error() + "; nothing was changed")
@@ -30,6 +34,33 @@ func SendGuarded(ctx context.Context, rdb redis.Scripter, call *wire.GuardedCall
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
 	return nil, wire.ReadGuardedError(wire.WithoutArguments(err))
+}
+
+// Confirmer touches a receipt at the server that was its primary before the commit. A receipt can migrate
+// without its data, so the answer of another server would prove nothing.
+type Confirmer struct {
+	primary *node
+	receipt wire.TouchReceipt
+}
+
+// ConfirmerOf reports false if the receipt's primary is not known.
+func (t *Transport) ConfirmerOf(receipt wire.TouchReceipt) (Confirmer, bool) {
+	d := t.directory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	primary := d.only
+	if primary == nil {
+		primary = d.owner(receipt.Key())
+	}
+	return Confirmer{primary, receipt}, primary != nil
+}
+
+// Confirm reports whether that server has the receipt, and so do its replicas.
+func (c Confirmer) Confirm(ctx context.Context) (bool, error) {
+	r := newRequest(c.receipt, MaxLimit)
+	r.node = c.primary
+	result, err := c.primary.transport.do(ctx, r)
+	return result.Kind == wire.Renewed, err
 }
 
 // gate is an argument that notes when go-redis writes it. Unlike a [tracer], it can also prevent that,

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -200,7 +201,11 @@ func (n *node) conclude(call *call) {
 		return
 	}
 	target, isAsking := wire.Redirection(err, n.address)
+	_, isOfReceipt := r.body.(wire.TouchReceipt)
 	switch {
+	case isOfReceipt && target != "":
+		t.directory.refresh()
+		r.fail(fmt.Errorf("its slot has migrated: %w", err))
 	case target != "" && t.IsCluster && r.redirections < maxRedirections:
 		r.redirections++
 		r.isAsking = isAsking

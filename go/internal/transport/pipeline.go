@@ -188,7 +188,7 @@ func (c *call) read() error {
 	return err
 }
 
-// requireReplicas fails a grant or a renewal that too few replicas have. A loss needs none of them.
+// requireReplicas fails a grant, a renewal or the touch of a receipt that too few replicas have. A loss needs none of them.
 func (c *call) requireReplicas(wait *redis.Cmd, replicas int) {
 	for _, member := range c.members {
 		member.requireReplicas(wait, replicas)
@@ -198,7 +198,7 @@ func (c *call) requireReplicas(wait *redis.Cmd, replicas int) {
 	}
 	count, err := wait.Int()
 	if err == nil && count < replicas {
-		err = wire.Refusal(fmt.Sprintf("only %d of %d replicas have acknowledged the lock; check the replication", count, replicas))
+		err = wire.Refusal(fmt.Sprintf("only %d of %d replicas have acknowledged the write; check the replication", count, replicas))
 	}
 	c.err = err
 }

@@ -57,7 +57,10 @@ type Result struct {
 // Do returns the answer to a request within the limit, or a [Failure]. All but renewals and releases also
 // end with their context, and with [Transport.EndAttempts].
 func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (Result, error) {
-	r := newRequest(body, limit)
+	return t.do(ctx, newRequest(body, limit))
+}
+
+func (t *Transport) do(ctx context.Context, r *request) (Result, error) {
 	done := make(chan struct{})
 	t.submit(ctx, r, func(Result, error) { close(done) })
 	if r.lane == attempts {

@@ -4,6 +4,7 @@ package wire
 // the other scripts, it travels over the user's own client, which may send it more than once.
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // GrantID is what the server of guarded data checks a lease by.
@@ -43,6 +46,8 @@ type GuardedCall struct {
 	MoreArgs   []any
 	// PlacedKeys are those of the locks and of the data, which must be on one server.
 	PlacedKeys []string
+	// Receipt is empty for a read.
+	Receipt TouchReceipt
 	// names has the name of each command.
 	names []string
 }
@@ -57,12 +62,29 @@ func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) 
 	if len(commands) == 0 {
 		return nil, errors.New("the commit is empty; queue its commands on the function's argument")
 	}
+	if len(commands) > maxCommands {
+		return nil, fmt.Errorf("the commit has %d commands, and would block the server; the limit is %d, so give "+
+			"each command several values, or split the work", len(commands), maxCommands)
+	}
 	call, err := newGuardedCall(grants, commands, ReceiptTTL)
 	if err != nil {
 		return nil, err
 	}
-	call.Keys = append(call.Keys, newReceiptKey(grants[0].key))
+	call.Receipt = TouchReceipt(newReceiptKey(grants[0].key))
+	call.Keys = append(call.Keys, call.Receipt.Key())
 	return call, nil
+}
+
+// TouchReceipt writes to the receipt with this key, so that a WAIT behind it also covers the commit. The
+// answer is [Renewed] or [Gone].
+type TouchReceipt string
+
+func (t TouchReceipt) Key() string { return string(t) }
+
+func (TouchReceipt) Script() *Script { return TouchReceiptScript }
+
+func (t TouchReceipt) Encode(bool) Call {
+	return newCall(TouchReceiptScript, []string{t.Key()}, millis(ReceiptTTL))
 }
 
 func newGuardedCall(grants []GrantID, commands [][]any, keepsReceipt time.Duration) (*GuardedCall, error) {
@@ -102,15 +124,22 @@ func wordAt(words []any, i int) (word string, isText bool) {
 	return word, isText
 }
 
-// ReadGuardedError recognizes a [Rejection] and a [MissingGrant], after which nothing has run.
+// ReadGuardedError recognizes a [Rejection], a [MissingGrant] and [Migrating], after which nothing has run.
 func ReadGuardedError(err error) error {
-	if !IsRefusal(err) {
+	// A hook of the user's client may have wrapped it.
+	var refusal redis.Error
+	if !errors.As(err, &refusal) {
 		return err
 	}
-	code, words, _ := strings.Cut(strings.TrimPrefix(err.Error(), "ERR "), " ")
+	if advice := adviceAboutScripts(refusal); advice != "" || redis.HasErrorPrefix(refusal, "unknown command") {
+		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", refusal, cmp.Or(advice, "the server must run Lua scripts")))
+	}
+	code, words, _ := strings.Cut(strings.TrimPrefix(refusal.Error(), "ERR "), " ")
 	switch code {
 	case "NOTHELD":
 		return MissingGrant{KnowsLock: true}
+	case "TRYAGAIN", "ASK":
+		return Migrating(refusal.Error())
 	case "NOLOCK":
 		return MissingGrant{}
 	case "NOTALLOWED":
@@ -149,6 +178,18 @@ func (r Rejection) Error() string { return string(r) }
 type MissingGrant struct{ KnowsLock bool }
 
 func (MissingGrant) Error() string { return "the data's server does not have the grant" }
+
+// Migrating is the refusal of a slot that migrates key by key. A script runs only where all its keys are,
+// and a commit's receipt is nowhere yet.
+type Migrating string
+
+func (m Migrating) Error() string {
+	return "the cluster refuses the call while the keys' slot migrates: " + string(m) +
+		"; if the migration is stuck, run `redis-cli --cluster fix`"
+}
+
+// maxCommands limits a commit, during which the server does nothing else, not even the renewal of its lease.
+const maxCommands = 10_000
 
 // ReceiptTTL outlasts the default retries of the Redis clients.
 const ReceiptTTL = 2 * time.Minute

@@ -26,8 +26,9 @@ var (
 	AcquireBatchScript = embedded("acquire_batch", Script{usual: Granted})
 	ReleaseBatchScript = embedded("release_batch", Script{usual: Released})
 
-	InspectScript = embedded("inspect", Script{})
-	GuardedScript = embedded("guarded", Script{})
+	InspectScript      = embedded("inspect", Script{})
+	GuardedScript      = embedded("guarded", Script{})
+	TouchReceiptScript = embedded("touch_receipt", Script{})
 )
 
 // Script is a Lua script with its SHA-1.

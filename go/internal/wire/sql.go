@@ -1,11 +1,16 @@
 package wire
 
-// The statements that claim a lock's row in tenure_fences.
+import (
+	"fmt"
+	"strings"
+)
+
+// The statements that claim a lock's row in tenure_fences, in a transaction that is known to be one.
 const (
 	// UpsertInPostgreSQL and UpsertInSQLite take the name, the fencing token and the holder. They change
 	// no row if that has a later holder.
-	UpsertInPostgreSQL = upsertStart + "$1, $2, $3" + upsertEnd
-	UpsertInSQLite     = upsertStart + "?, ?, ?" + upsertEnd
+	UpsertInPostgreSQL = upsertStart + "($1, $2, $3, 0)" + upsertEnd
+	UpsertInSQLite     = upsertStart + "(?, ?, ?, 0)" + upsertEnd
 
 	// LockInMySQL and ReadInMySQL take the name.
 	LockInMySQL = "INSERT INTO tenure_fences (name, fence, holder, turn) VALUES (?, 0, '', 0) " +
@@ -14,7 +19,108 @@ const (
 	// ClaimInMySQL takes the fencing token, the holder, the name, and the turn that was read.
 	ClaimInMySQL = "UPDATE tenure_fences SET fence = ?, holder = ?, turn = turn + 1 WHERE name = ? AND turn = ?"
 
-	upsertStart = "INSERT INTO tenure_fences AS f (name, fence, holder, turn) VALUES ("
-	upsertEnd   = ", 0) ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder " +
+	upsertStart = "INSERT INTO tenure_fences AS f (name, fence, holder, turn) VALUES "
+	upsertEnd   = " ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder " +
 		"WHERE f.fence < excluded.fence OR (f.fence = excluded.fence AND f.holder = excluded.holder)"
+)
+
+// ReadFence gives the fencing token in the grant's row.
+func (g GrantID) ReadFence() string {
+	return fmt.Sprintf("SELECT fence FROM tenure_fences WHERE name = '%s'", g.RowName())
+}
+
+// Reset is for an operator, if the grant's row has this token from a wrong clock.
+func (g GrantID) Reset(token int64) string {
+	return fmt.Sprintf("UPDATE tenure_fences SET fence = 0, turn = turn + 1 WHERE name = '%s' AND fence = %d",
+		g.RowName(), token)
+}
+
+// The remaining statements are for a user's function, and are those of crates/tenure/src/guarded. Each
+// SELECT gives the negative token of a later holder, or else the nonce plus a number.
+
+// Upsert locks the rows, and claims those that have no later holder.
+func Upsert(grants []GrantID) string {
+	var rows []string
+	for _, g := range grants {
+		rows = append(rows, fmt.Sprintf("('%s', %d, '%s', 0)", g.RowName(), g.FencingToken, g.Holder))
+	}
+	return upsertStart + strings.Join(rows, ", ") + upsertEnd
+}
+
+// UpsertAndMark also makes a setting of PostgreSQL, which ends with the transaction.
+func UpsertAndMark(grants []GrantID, nonce int64) string {
+	return fmt.Sprintf("%s RETURNING turn, set_config('tenure.fence', '%d', true)", Upsert(grants), nonce)
+}
+
+// LockRowsInMySQL changes no row, since a write would show the current row even to an old snapshot.
+func LockRowsInMySQL(grants []GrantID) string {
+	var rows []string
+	for _, g := range grants {
+		rows = append(rows, fmt.Sprintf("('%s', 0, '', 0)", g.RowName()))
+	}
+	return "INSERT INTO tenure_fences (name, fence, holder, turn) VALUES " + strings.Join(rows, ", ") +
+		" ON DUPLICATE KEY UPDATE turn = turn"
+}
+
+// ReadTurn gives the row's turn in the snapshot, or -1.
+func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1) }
+
+// Probe is a write that [RollBackProbe] must undo. Its result differs from that of a claim.
+func (g GrantID) Probe() string {
+	return fmt.Sprintf("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '%s'", g.RowName())
+}
+
+// Claim changes the row only if the snapshot has its current version.
+func (g GrantID) Claim(seenTurn int64) string {
+	return fmt.Sprintf("UPDATE tenure_fences SET fence = %d, holder = '%s', turn = turn + 1 WHERE name = '%s' AND turn = %d",
+		g.FencingToken, g.Holder, g.RowName(), seenTurn)
+}
+
+// VerdictInPostgreSQL gives [Fenced] or [NoTransaction].
+func (g GrantID) VerdictInPostgreSQL(nonce int64) string {
+	cases := fmt.Sprintf("WHEN current_setting('tenure.fence', true) = '%d' THEN %d", nonce, Fenced)
+	return g.selectVerdict(nonce, cases, NoTransaction)
+}
+
+// VerdictInSQLite gives [Fenced] or [NoTransaction].
+func (g GrantID) VerdictInSQLite(nonce int64) string {
+	return g.selectVerdict(nonce, fmt.Sprintf("WHEN fence = %d THEN %d", g.FencingToken, Fenced), NoTransaction)
+}
+
+// VerdictInMySQL may also give [OldSnapshot]. The row must meet the condition, which may be empty.
+func (g GrantID) VerdictInMySQL(nonce, seenTurn int64, condition string) string {
+	cases := fmt.Sprintf("WHEN turn = %d THEN %d WHEN turn = %d AND fence = %d%s THEN %d",
+		seenTurn, OldSnapshot, seenTurn+1, g.FencingToken, condition, Fenced)
+	return g.selectVerdict(nonce, cases, OldSnapshot)
+}
+
+func (g GrantID) selectVerdict(nonce int64, cases string, withoutRow int64) string {
+	return g.selectNumber(nonce, fmt.Sprintf("CASE %s ELSE %d END", cases, NoTransaction), withoutRow)
+}
+
+func (g GrantID) selectNumber(nonce int64, value string, withoutRow int64) string {
+	return fmt.Sprintf("SELECT COALESCE(MAX(CASE WHEN fence > %d OR (fence = %[1]d AND holder <> '%s') THEN -fence "+
+		"ELSE %d + %s END), %d) AS tenure FROM tenure_fences WHERE name = '%s'",
+		g.FencingToken, g.Holder, nonce, value, nonce+withoutRow, g.RowName())
+}
+
+// The verdicts.
+const (
+	Fenced        = 0
+	NoTransaction = -1
+	OldSnapshot   = -2
+)
+
+// The statements that show whether a transaction is open.
+const (
+	Savepoint        = "SAVEPOINT tenure_needs_a_transaction"
+	RollBackProbe    = "ROLLBACK TO " + Savepoint
+	ReleaseSavepoint = "RELEASE " + Savepoint
+
+	// FailsInMySQL and FailsInSQLite fail in a transaction, and have no effect outside of one.
+	FailsInMySQL  = "SET TRANSACTION READ WRITE"
+	FailsInSQLite = "PRAGMA temp.synchronous = OFF"
+
+	// FollowsTheClaim is a condition for MySQL, where BEGIN and COMMIT set this count to zero.
+	FollowsTheClaim = " AND ROW_COUNT() <> 0"
 )

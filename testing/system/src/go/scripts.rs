@@ -38,7 +38,7 @@ fn path_of(name: &str) -> PathBuf {
     workspace_dir().join(format!("go/scripts/{name}.lua"))
 }
 
-const NAMES: [&str; 12] = [
+const NAMES: [&str; 13] = [
     "acquire",
     "acquire_batch",
     "guarded",
@@ -51,4 +51,5 @@ const NAMES: [&str; 12] = [
     "share_release",
     "share_renew",
     "share_resume",
+    "touch_receipt",
 ];

@@ -1,0 +1,214 @@
+package tenure
+
+// A fence through the user's function, which may use a pool, return no rows or swallow errors. So it
+// succeeds only on a random number that the last statement computes, and only if the earlier ones have run
+// in the same transaction.
+
+import (
+	"database/sql"
+	"errors"
+	"math/rand/v2"
+	"strings"
+
+	"example.com/tenure/internal/wire"
+)
+
+// Query lets [Guard.Fence] use any library. It runs one statement in the transaction, returns its rows,
+// and passes on its errors:
+//
+//	query := tenure.Query(func(s string) (tenure.Rows, error) { return tx.QueryContext(ctx, s) })
+//
+// A Query cannot roll back, so the caller must do that after any error of Fence.
+type Query func(statement string) (Rows, error)
+
+// Rows is a *sql.Rows or a pgx.Rows. Fence reads all rows, which closes both.
+type Rows interface {
+	Next() bool
+	Scan(values ...any) error
+	Err() error
+}
+
+// asQuery returns nil for anything but a function.
+func asQuery(given any) Query {
+	switch run := given.(type) {
+	case Query:
+		return run
+	case func(string) (Rows, error):
+		return run
+	case func(string) (*sql.Rows, error):
+		if run != nil {
+			return func(statement string) (Rows, error) { return run(statement) }
+		}
+	}
+	return nil
+}
+
+// queryFence is one fence through a Query.
+type queryFence struct {
+	query Query
+	nonce int64
+}
+
+func newQueryFence(query Query) queryFence {
+	return queryFence{query: query, nonce: minNonce + rand.Int64N(minNonce)}
+}
+
+func (f queryFence) claim(dialect Dialect, grants []wire.GrantID) error {
+	switch dialect {
+	case PostgreSQL:
+		return f.claimInPostgreSQL(grants)
+	case MySQL:
+		return f.claimInMySQL(grants)
+	case SQLite:
+		return f.claimInSQLite(grants)
+	default:
+		return errNoDialect
+	}
+}
+
+func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
+	if err := f.exec(wire.UpsertAndMark(grants, f.nonce)); err != nil {
+		return err
+	}
+	return forEach(grants, func(g wire.GrantID) error { return f.judge(g, g.VerdictInPostgreSQL(f.nonce)) })
+}
+
+func (f queryFence) claimInSQLite(grants []wire.GrantID) error {
+	if err := f.exec(wire.Upsert(grants)); err != nil {
+		return err
+	}
+	if err := f.mustFail(wire.FailsInSQLite); err != nil {
+		return err
+	}
+	// The savepoint does not outlast a transaction for each statement.
+	if err := f.exec(wire.Savepoint); err != nil {
+		return err
+	}
+	if err := f.useSavepoint(wire.ReleaseSavepoint); err != nil {
+		return err
+	}
+	return forEach(grants, func(g wire.GrantID) error { return f.judge(g, g.VerdictInSQLite(f.nonce)) })
+}
+
+func (f queryFence) claimInMySQL(grants []wire.GrantID) error {
+	// All rows are locked before the first read makes the snapshot.
+	if err := f.exec(wire.LockRowsInMySQL(grants)); err != nil {
+		return err
+	}
+	seenTurns := map[wire.GrantID]int64{}
+	for _, g := range grants {
+		turn, err := f.number(g, g.ReadTurn(f.nonce))
+		if err != nil {
+			return err
+		}
+		seenTurns[g] = turn
+	}
+	condition, err := f.probeInMySQL(grants[0])
+	if err != nil {
+		return err
+	}
+	return forEach(grants, func(g wire.GrantID) error {
+		if err := f.exec(g.Claim(seenTurns[g])); err != nil {
+			return err
+		}
+		return f.judge(g, g.VerdictInMySQL(f.nonce, seenTurns[g], condition))
+	})
+}
+
+// probeInMySQL makes a write that only an open transaction can undo. If the savepoint cannot be prepared,
+// it returns a further condition for the verdict instead.
+func (f queryFence) probeInMySQL(grant wire.GrantID) (condition string, _ error) {
+	err := f.exec(wire.Savepoint)
+	if err != nil && cannotPrepare(err) {
+		return wire.FollowsTheClaim, f.mustFail(wire.FailsInMySQL)
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := f.exec(grant.Probe()); err != nil {
+		return "", err
+	}
+	return "", f.useSavepoint(wire.RollBackProbe)
+}
+
+// mustFail proves that a transaction is open, and that the function passes errors on.
+func (f queryFence) mustFail(statement string) error {
+	err := f.exec(statement)
+	if err == nil {
+		return errNoTransaction
+	}
+	if provesTransaction(err) {
+		return nil
+	}
+	return err
+}
+
+func (f queryFence) useSavepoint(statement string) error {
+	err := f.exec(statement)
+	if err != nil && lacksSavepoint(err) {
+		return errNoTransaction
+	}
+	return err
+}
+
+func (f queryFence) judge(grant wire.GrantID, statement string) error {
+	verdict, err := f.number(grant, statement)
+	switch {
+	case err != nil:
+		return err
+	case verdict == wire.Fenced:
+		return nil
+	case verdict == wire.OldSnapshot:
+		return errOldSnapshot
+	default:
+		return errNoTransaction
+	}
+}
+
+// number returns what a SELECT has added to the nonce, unless the row has a later holder.
+func (f queryFence) number(grant wire.GrantID, statement string) (int64, error) {
+	value, err := f.run(statement)
+	switch {
+	case err != nil:
+		return 0, err
+	case value <= -grant.FencingToken:
+		return 0, laterHolder{grant: grant, token: -value}
+	case value < f.nonce+wire.OldSnapshot || value >= f.nonce+maxTurn:
+		return 0, errNoRows
+	default:
+		return value - f.nonce, nil
+	}
+}
+
+func (f queryFence) exec(statement string) error {
+	_, err := f.run(statement)
+	return err
+}
+
+// run returns the value of a SELECT, or zero. It reads all rows, since some drivers run a statement, or
+// report its error, only then.
+func (f queryFence) run(statement string) (value int64, _ error) {
+	rows, err := f.query(statement)
+	if err != nil || isNil(rows) {
+		return 0, err
+	}
+	var scanErr error
+	for rows.Next() {
+		if strings.HasPrefix(statement, "SELECT") {
+			scanErr = rows.Scan(&value)
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return 0, err
+	}
+	if scanErr != nil {
+		return 0, errors.Join(errNoRows, scanErr)
+	}
+	return value, nil
+}
+
+const (
+	// minNonce is far above any count of rows.
+	minNonce = 1 << 48
+	maxTurn  = 1 << 40
+)
