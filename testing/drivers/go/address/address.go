@@ -2,11 +2,13 @@
 package address
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"log"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -42,4 +44,18 @@ func Options(address string) redis.UniversalOptions {
 		options.TLSConfig.RootCAs.AppendCertsFromPEM(authority)
 	}
 	return options
+}
+
+// Replicas is the setting of that name, which go-redis's options lack, or zero.
+func Replicas(address string) int {
+	_, query, _ := strings.Cut(address, "?")
+	settings, err := url.ParseQuery(query)
+	if err != nil {
+		log.Fatal(err)
+	}
+	replicas, err := strconv.Atoi(cmp.Or(settings.Get("replicas"), "0"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	return replicas
 }

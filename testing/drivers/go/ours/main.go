@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
-	"net/url"
 	"os"
-	"strconv"
 	"strings"
 
 	"example.com/tenure"
@@ -57,17 +55,8 @@ func main() {
 var quiet = tenure.WithLogger(slog.New(slog.DiscardHandler))
 
 // The settings of an address that go-redis's options lack.
-func clientOptions(address string) []tenure.ClientOption {
-	_, query, _ := strings.Cut(address, "?")
-	settings, err := url.ParseQuery(query)
-	must(err)
-	options := []tenure.ClientOption{quiet}
-	if settings.Has("replicas") {
-		replicas, err := strconv.Atoi(settings.Get("replicas"))
-		must(err)
-		options = append(options, tenure.WithReplicas(replicas))
-	}
-	return options
+func clientOptions(url string) []tenure.ClientOption {
+	return []tenure.ClientOption{quiet, tenure.WithReplicas(address.Replicas(url))}
 }
 
 type order struct {

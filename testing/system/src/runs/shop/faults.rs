@@ -6,9 +6,9 @@ use tenure_testkit::ServerKind;
 
 use super::books::{SALES, STOCK};
 use super::seller::Checkpoint::{self, Reading, Writing};
-use super::seller::{Seller, TTL};
+use super::seller::{Language, Seller, TTL};
 use super::tap::Tap;
-use super::{Setting, Shop};
+use super::{Setting, Shop, Writes};
 use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
 use crate::runs::run::wait_until;
 use crate::runs::stage::info;
@@ -28,8 +28,8 @@ pub(super) fn disturb_sellers(shop: &Shop<'_>) {
     }
 }
 
-/// Replaces the primary while a seller has read but not written: once in CI, and in the soak in each
-/// way for each seller.
+/// Replaces the primary while a seller has read but not written: in the soak in each way for each
+/// seller. CI does so once, or with `?replicas=N` once for each implementation of that rule.
 pub(super) fn disturb_servers(shop: &Shop<'_>) {
     let faults: &[fn(&Shop<'_>, &Seller)] = match shop.case.setting {
         Setting::Redis | Setting::Sql(_) => &[],
@@ -37,8 +37,16 @@ pub(super) fn disturb_servers(shop: &Shop<'_>) {
         Setting::SlotMigrations if shop.case.kind == ServerKind::Redis70 => &[move_keys],
         Setting::SlotMigrations => &[move_keys, move_slot],
     };
-    let all = shop.sellers.iter().flat_map(|seller| faults.iter().map(move |it| (it, seller)));
-    for (fault, seller) in all.take(if shop.case.is_soak { usize::MAX } else { 1 }) {
+    let mut all: Vec<_> =
+        shop.sellers.iter().flat_map(|seller| faults.iter().map(move |it| (it, seller))).collect();
+    if !shop.case.is_soak {
+        all.dedup_by_key(|(_, seller)| seller.language);
+        let has_go = shop.case.writes == Writes::Replicated;
+        all.retain(|(_, it)| {
+            it.language == Language::Rust || has_go && it.language == Language::Go
+        });
+    }
+    for (fault, seller) in all {
         fault(shop, seller);
         shop.wait_until_each_sells();
     }
@@ -69,7 +77,7 @@ fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, tap: &Tap, at: Che
 
 fn wait_for_successors(shop: &Shop<'_>, stopped: &Seller, at: Checkpoint) {
     let is_sql = matches!(shop.case.setting, Setting::Sql(_));
-    if is_sql && shop.case.is_guarded && at == Writing {
+    if is_sql && shop.case.is_guarded() && at == Writing {
         // The stopped transaction has passed its fence, so the successor must wait at its own.
         sleep(TTL);
         let others = || shop.sellers.iter().filter(|other| !std::ptr::eq(*other, stopped));
@@ -88,14 +96,22 @@ fn lose_reply(shop: &Shop<'_>, seller: &Seller, tap: &Tap) {
     seller.wait_for_a_sale();
 }
 
-/// An operator promotes a replica that lacks the last sales and the current grant.
+/// An operator promotes a replica that lacks the last sales and the current grant. With
+/// `?replicas=N`, it has each grant, and lacks only the seller's commit.
 fn promote_lagging_replica(shop: &Shop<'_>, seller: &Seller) {
     let failover = prepare_failover(shop);
-    starve_replicas(failover.old);
-    wait_for_sales(shop);
-    seller.catch(Writing);
-    take_over(&shop.site.servers);
-    seller.let_go();
+    if shop.case.writes == Writes::Replicated {
+        seller.catch(Writing);
+        starve_replicas(failover.old);
+        seller.finish_sale();
+        take_over(&shop.site.servers);
+    } else {
+        starve_replicas(failover.old);
+        wait_for_sales(shop);
+        seller.catch(Writing);
+        take_over(&shop.site.servers);
+        seller.let_go();
+    }
     reconnect(shop.site, failover.old);
     failover.wait_for_replicas();
 }

@@ -68,6 +68,7 @@ impl Setting {
             Self::Redis => "server",
             Self::Sql(SqlKind::Postgres) => "postgresql",
             Self::Sql(SqlKind::MariaDb) => "mariadb",
+            Self::Sql(SqlKind::MySql) => "mysql",
             Self::SentinelFailovers => "sentinel",
             Self::ClusterFailovers => "cluster",
             Self::SlotMigrations => "migration",
@@ -87,11 +88,20 @@ impl Setting {
     }
 }
 
+/// How the sellers write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Writes {
+    LockAlone,
+    Guarded,
+    /// Guarded, with `?replicas=N` for all replicas.
+    Replicated,
+}
+
 /// One row of the table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Case {
     setting: Setting,
-    is_guarded: bool,
+    writes: Writes,
     kind: ServerKind,
     is_soak: bool,
 }
@@ -105,11 +115,15 @@ impl Case {
                 if matches!(setting, Setting::Sql(_)) && kind != Valkey91 {
                     continue;
                 }
+                let mut add = |writes| cases.push(Self { setting, writes, kind, is_soak });
                 // In CI, one control for each kind of data is enough.
                 if is_soak || setting.stage() == Stage::Server {
-                    cases.push(Self { setting, is_guarded: false, kind, is_soak });
+                    add(Writes::LockAlone);
                 }
-                cases.push(Self { setting, is_guarded: true, kind, is_soak });
+                add(Writes::Guarded);
+                if setting.loses_writes() || is_soak && setting.stage() == Stage::Cluster {
+                    add(Writes::Replicated);
+                }
             }
         }
         cases
@@ -132,7 +146,15 @@ impl Case {
     }
 
     fn mode(&self) -> &'static str {
-        if self.is_guarded { "guarded" } else { "lock_alone" }
+        match self.writes {
+            Writes::LockAlone => "lock_alone",
+            Writes::Guarded => "guarded",
+            Writes::Replicated => "replicated",
+        }
+    }
+
+    fn is_guarded(&self) -> bool {
+        self.writes != Writes::LockAlone
     }
 
     fn check(&self) -> (Audit, Result<(), String>) {
@@ -150,7 +172,7 @@ impl Case {
     }
 
     fn judge(&self, audit: &Audit, was_damaged: bool) -> Result<(), &'static str> {
-        if !self.is_guarded {
+        if !self.is_guarded() {
             return if was_damaged { Ok(()) } else { Err("the control shows no damage") };
         }
         if was_damaged || audit.disagreement > 0 {
@@ -162,7 +184,8 @@ impl Case {
         if audit.refused_but_stored > 0 {
             return Err("a refused sale is stored");
         }
-        if audit.forgotten > 0 && !self.setting.loses_writes() {
+        let may_forget = self.setting.loses_writes() && self.writes != Writes::Replicated;
+        if audit.forgotten > 0 && !may_forget {
             return Err("an acknowledged sale is not stored");
         }
         if audit.refused == 0 {
@@ -197,7 +220,13 @@ impl<'a> Shop<'a> {
             _ => Books::Redis(&site.servers),
         };
         books.fill();
-        let locks = site.servers.url();
+        let mut locks = site.servers.url();
+        if case.writes == Writes::Replicated {
+            let separator = if locks.contains('?') { '&' } else { '?' };
+            let replicas = site.servers.replicas_of(TAG).len();
+            locks = format!("{locks}{separator}replicas={replicas}");
+        }
+        let mode = if case.is_guarded() { "guarded" } else { "lock_alone" };
         let (data, port) = match &books {
             Books::Sql(server) => (server.url(), server.port()),
             Books::Redis(servers) => (servers.url(), port_of(servers.primary_of(TAG))),
@@ -207,7 +236,7 @@ impl<'a> Shop<'a> {
             let tap = (case.setting.stage() == Stage::Server).then(|| Tap::to(port));
             let ours = tap.as_ref().map_or(port, Tap::port);
             let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
-            Seller::hire(language, [&locks, &data, case.mode()], tap)
+            Seller::hire(language, [&locks, &data, mode], tap)
         };
         let sellers = case.languages().into_iter().map(hire).collect();
         let shop = Self { case, site, sellers, books };

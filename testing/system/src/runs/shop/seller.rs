@@ -86,7 +86,7 @@ pub(super) struct Report {
 }
 
 pub(super) struct Seller {
-    language: Language,
+    pub(super) language: Language,
     pub(super) process: Process,
     /// Before the server of the data. The lock's connections do not pass it.
     pub(super) tap: Option<Tap>,
@@ -133,6 +133,13 @@ impl Seller {
 
     pub(super) fn let_go(&self) {
         answer(&self.socket);
+    }
+
+    /// Lets the seller go, and waits for the outcome of its sale.
+    pub(super) fn finish_sale(&self) {
+        let before = lock(&self.state).reports.len();
+        self.let_go();
+        self.wait_until("has an outcome", |state| state.reports.len() > before);
     }
 
     /// Whether the seller has got the lock, and has no outcome yet.
