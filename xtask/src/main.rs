@@ -24,6 +24,7 @@ mod page;
 mod programs;
 mod python;
 mod server;
+mod stacks;
 mod system;
 mod test;
 mod tidy;

@@ -28,7 +28,12 @@ pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let environment = new_directory("newest-python")?;
+    python::test_in(&python_environment("newest-python")?, invocation)
+}
+
+/// Makes a virtual environment in `target`, with the installed package and the newest libraries.
+pub(crate) fn python_environment(name: &str) -> Result<PathBuf, CommandFailure> {
+    let environment = new_directory(name)?;
     run_quietly(Command::new("python3").args(["-m", "venv"]).arg(&environment))?;
     let requirements = "bindings/python/requirements-dev.in";
     let mut pip = python::tool(&environment, "pip");
@@ -36,7 +41,7 @@ pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(python::tool(&environment, "pip").arg("freeze"))?;
     let package = packages_of(&root().join(PYTHON_ENVIRONMENT))?.join("tenure");
     copy(&[package], &packages_of(&environment)?)?;
-    python::test_in(&environment, invocation)
+    Ok(environment)
 }
 
 fn packages_of(environment: &Path) -> Result<PathBuf, CommandFailure> {

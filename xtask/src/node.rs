@@ -14,7 +14,7 @@ pub(crate) fn install_tools(_: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    let directories = [PACKAGE, "testing/drivers/node"];
+    let directories = [PACKAGE, "testing/drivers/node", "testing/stacks/node"];
     let frozen = "testing/system/frozen/**/*.mjs";
     let mut prettier = tool("prettier");
     prettier.args(["--print-width=100", "--check", frozen, "testing/system/frozen/**/*.mts"]);

@@ -13,7 +13,9 @@ pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("ruff").args(["format", "--check"]))?;
     run(tool("ruff").arg("check"))?;
     // This also checks the types in the frozen programs of the releases.
-    run(&mut tool("mypy"))
+    run(&mut tool("mypy"))?;
+    // Separately, since its modules have the names of the drivers'. Some of its ORMs ship no types.
+    run(tool("mypy").args(["--ignore-missing-imports", "testing/stacks/python"]))
 }
 
 /// The arguments are for pytest.

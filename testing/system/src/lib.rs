@@ -22,6 +22,7 @@ mod releases;
 mod runs;
 mod sale;
 mod scenarios;
+mod stacks;
 mod toolchains;
 mod trouble;
 mod turns;
@@ -41,6 +42,7 @@ pub use self::redis_seller::run as sell;
 pub use self::releases::run as test_releases;
 pub use self::runs::run as test_faults;
 pub use self::scenarios::run as test_scenarios;
+pub use self::stacks::run as test_stacks;
 pub use self::toolchains::{
     build_go_program, build_node_package, install_python_package, python_of_peers,
 };

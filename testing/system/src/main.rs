@@ -3,6 +3,7 @@
 //! ```text
 //! tenure-system scenarios [FILTER]         the scenarios that all of tenure's clients share
 //! tenure-system faults [OPTION…] [WORD…]   the runs under faults
+//! tenure-system stacks [--rust] [WORD…]    `fence` through real ORMs
 //! tenure-system releases [FILTER | build | programs | freeze COMMIT]
 //! tenure-system with-servers [OPTION] -- PROGRAM [ARGUMENT…]
 //! tenure-system go check-scripts | write-scripts | peers
@@ -35,6 +36,7 @@ fn main() -> ExitCode {
         [only] if only == "compare" => tenure_system::compare_under_faults().map(|()| true),
         [first, args @ ..] if first == "go" => tenure_system::test_go(args),
         [first, args @ ..] if first == "with-servers" => tenure_system::with_servers(args),
+        [first, args @ ..] if first == "stacks" => tenure_system::test_stacks(args),
         [first, args @ ..] if first == "faults" => tenure_system::test_faults(args),
         _ => tenure_system::run_matrix(&words),
     };

@@ -10,7 +10,7 @@
 //! - [`Rng`]: random choices that a seed repeats.
 //! - [`Server`]: a private Redis or Valkey server that tests can freeze, kill and restart.
 //! - [`Cluster`], [`SentinelGroup`]: several such servers, with failovers and migrations.
-//! - [`SqlServer`]: a private PostgreSQL or MariaDB server.
+//! - [`SqlServer`]: a private PostgreSQL, MariaDB or MySQL server, and [`PgBouncer`] before one.
 //! - [`Clock`]: the wall clock of such a server, controlled by the test.
 //! - [`Proxy`]: a network between client and server that delays, drops and cuts.
 //! - [`RefusingProxy`]: a proxy that refuses commands, as under a service's [`Restriction`].
@@ -64,6 +64,8 @@ mod linter;
 #[cfg(unix)]
 mod monitor;
 mod need;
+#[cfg(unix)]
+mod pgbouncer;
 #[cfg(unix)]
 mod process;
 #[cfg(unix)]
@@ -135,6 +137,8 @@ pub use linter::lint;
 #[cfg(unix)]
 pub use monitor::Monitor;
 pub use need::{Need, needs, postgres_dir};
+#[cfg(unix)]
+pub use pgbouncer::PgBouncer;
 #[cfg(unix)]
 pub use process::{Process, Ran};
 #[cfg(unix)]

@@ -44,6 +44,10 @@ pub enum Need {
     Postgres,
     /// The programs of a MariaDB server.
     MariaDb,
+    /// The server of MySQL, and the client of MariaDB.
+    MySql,
+    /// The program `pgbouncer`.
+    PgBouncer,
     /// The program `promtool` of Prometheus.
     Promtool,
 }
@@ -126,6 +130,8 @@ impl Need {
             Self::MariaDb => {
                 ["mariadbd", "mariadb-install-db", "mariadb"].into_iter().all(is_installed)
             }
+            Self::MySql => mysql_server().is_some() && is_installed("mariadb"),
+            Self::PgBouncer => is_installed("pgbouncer"),
             Self::Promtool => is_installed("promtool"),
         }
     }
@@ -147,6 +153,10 @@ impl fmt::Display for Need {
             Self::Systemd => "systemd-analyze (Debian's systemd)",
             Self::Postgres => "PostgreSQL (Debian's postgresql)",
             Self::MariaDb => "MariaDB (Debian's mariadb-server)",
+            Self::MySql => {
+                "MySQL (conda-forge's mysql-server; `cargo xtask build:stacks` installs it)"
+            }
+            Self::PgBouncer => "PgBouncer (Debian's pgbouncer)",
             Self::Promtool => "promtool (Debian's prometheus)",
         })
     }
@@ -160,6 +170,13 @@ pub fn postgres_dir() -> Option<PathBuf> {
     let mut dirs =
         versions.map(|version| version.path().join("bin")).chain(env::split_paths(&path));
     dirs.find(|dir| ["initdb", "pg_ctl", "psql"].iter().all(|name| dir.join(name).is_file()))
+}
+
+/// Not from `PATH`, where `mysqld` is often a link to MariaDB.
+pub(crate) fn mysql_server() -> Option<PathBuf> {
+    let installed = || crate::workspace_dir().join("target/servers/mysql/bin/mysqld");
+    let program = env::var_os("TENURE_TEST_MYSQLD").map_or_else(installed, PathBuf::from);
+    program.is_file().then_some(program)
 }
 
 fn is_installed(program: &str) -> bool {

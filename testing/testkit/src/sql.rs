@@ -8,7 +8,7 @@ use std::process::{Child, Command};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::need::{find_program, is_root};
+use crate::need::{find_program, is_root, mysql_server};
 use crate::server::{PORTS_TO_TRY, free_port};
 use crate::spawner::{NOBODY, OUTPUT, Program, spawn};
 use crate::wait::poll;
@@ -21,6 +21,8 @@ pub enum SqlKind {
     Postgres,
     /// MariaDB, which speaks MySQL's protocol and dialect.
     MariaDb,
+    /// MySQL itself. The tests reach it with the client of MariaDB.
+    MySql,
 }
 
 impl SqlKind {
@@ -30,13 +32,15 @@ impl SqlKind {
         match self {
             Self::Postgres => Need::Postgres,
             Self::MariaDb => Need::MariaDb,
+            Self::MySql => Need::MySql,
         }
     }
 
     fn program(self, name: &str) -> PathBuf {
         let found = match self {
             Self::Postgres => postgres_dir().map(|dir| dir.join(name)),
-            Self::MariaDb => find_program(name),
+            Self::MySql if name == "mysqld" => mysql_server(),
+            Self::MariaDb | Self::MySql => find_program(name),
         };
         found.unwrap_or_else(|| panic!("{name} is missing; install {}", self.need()))
     }
@@ -57,6 +61,12 @@ impl SqlKind {
                 "mariadb-install-db",
                 ["--no-defaults".to_owned(), format!("--datadir={data}")],
                 &format!("--auth-root-authentication-method=normal --skip-test-db {MARIADB}"),
+            ),
+            Self::MySql => self.run_in(
+                dir,
+                "mysqld",
+                ["--no-defaults".to_owned(), format!("--datadir={data}")],
+                &format!("--initialize-insecure {MYSQL}"),
             ),
         }
     }
@@ -80,6 +90,16 @@ impl SqlKind {
                 ],
                 &format!("--bind-address=127.0.0.1 --port={port} {MARIADB}"),
             ),
+            Self::MySql => self.run_in(
+                dir,
+                "mysqld",
+                [
+                    "--no-defaults".to_owned(),
+                    format!("--datadir={shown}/data"),
+                    format!("--socket={shown}/socket"),
+                ],
+                &format!("--bind-address=127.0.0.1 --port={port} --mysqlx=OFF {MYSQL}"),
+            ),
         }
     }
 
@@ -99,7 +119,8 @@ impl SqlKind {
             variables: vec![("TMPDIR", dir.into())],
             dir: dir.to_owned(),
             has_own_session: false,
-            refuses_root: true,
+            // Its program is in the checkout, which another user may be unable to read.
+            refuses_root: self != Self::MySql,
         }
     }
 }
@@ -136,7 +157,7 @@ impl SqlServer {
         server.wait_until_ready();
         let setup = match kind {
             SqlKind::Postgres => "CREATE DATABASE tenure",
-            SqlKind::MariaDb => {
+            SqlKind::MariaDb | SqlKind::MySql => {
                 "CREATE DATABASE tenure; CREATE USER tenure; \
                  GRANT ALL ON *.* TO tenure WITH GRANT OPTION"
             }
@@ -162,7 +183,7 @@ impl SqlServer {
     pub fn url(&self) -> String {
         let scheme = match self.kind {
             SqlKind::Postgres => "postgresql",
-            SqlKind::MariaDb => "mysql",
+            SqlKind::MariaDb | SqlKind::MySql => "mysql",
         };
         format!("{scheme}://tenure@127.0.0.1:{}/tenure", self.port)
     }
@@ -195,7 +216,7 @@ impl SqlServer {
             SqlKind::Postgres => {
                 rows_of(self.client("tenure", "postgres", sql).arg("--host").arg(dir))
             }
-            SqlKind::MariaDb => {
+            SqlKind::MariaDb | SqlKind::MySql => {
                 let mut client = self.client("root", "mysql", sql);
                 rows_of(client.arg("--protocol=socket").arg("--socket").arg(dir.join("socket")))
             }
@@ -211,7 +232,7 @@ impl SqlServer {
                 client.args(["--field-separator=\t", "--pset=null=NULL"]);
                 client.args(["--username", user, "--dbname", database, "--command", sql]);
             }
-            SqlKind::MariaDb => {
+            SqlKind::MariaDb | SqlKind::MySql => {
                 client = Command::new(self.kind.program("mariadb"));
                 client.args(["--no-defaults", "--batch", "--raw", "--skip-column-names"]);
                 client.arg("--default-character-set=utf8mb4");
@@ -256,7 +277,7 @@ impl Drop for SqlServer {
         let signal = match self.kind {
             // Its immediate shutdown also ends its child processes and frees its shared memory.
             SqlKind::Postgres => Signal::QUIT,
-            SqlKind::MariaDb => Signal::KILL,
+            SqlKind::MariaDb | SqlKind::MySql => Signal::KILL,
         };
         // The process was not waited for yet, so its id cannot belong to another one.
         kill_process(Pid::from_child(&self.process), signal).ok();
@@ -287,3 +308,9 @@ const MARIADB: &str = "--skip-name-resolve --character-set-server=utf8mb4 \
     --innodb-flush-log-at-trx-commit=0 --innodb-flush-method=nosync --innodb-doublewrite=0 \
     --innodb-use-native-aio=0 --innodb-buffer-pool-size=16M --innodb-log-file-size=8M \
     --key-buffer-size=1M --aria-pagecache-buffer-size=4M";
+
+/// The same for MySQL. It ignores `--user` unless root runs it.
+const MYSQL: &str = "--user=root --skip-name-resolve --skip-log-bin --performance-schema=OFF \
+    --innodb-flush-log-at-trx-commit=0 --innodb-flush-method=nosync --innodb-doublewrite=OFF \
+    --innodb-use-native-aio=0 --innodb-buffer-pool-size=16M --innodb-redo-log-capacity=16M \
+    --tls-version= --auto-generate-certs=OFF";

@@ -7,7 +7,7 @@ use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
 use super::suite::{Paths, Suite};
 use crate::test::built::{self, Part};
 use crate::{checks, cross, deep, dependencies, go, install, installed, newest, node, page};
-use crate::{frozen, python, system, test};
+use crate::{frozen, python, stacks, system, test};
 
 // One row a suite reads better than the five lines that rustfmt would give it.
 #[rustfmt::skip]
@@ -26,6 +26,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "build:releases", needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
     Suite { name: "install:git", needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
     Suite { name: "build:go", needs: &[], reads: &[GO], load: Busy, run: go::build },
+    Suite { name: "build:stacks", needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
 
     // Tests in real time.
     Suite { name: "python:test", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
@@ -41,22 +42,23 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "compat:python", needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
     Suite { name: "compat:go", needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
     Suite { name: "compat:node", needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "stacks", needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
     Suite { name: "faults", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::faults },
 
     // Checks, and tests that do not depend on the clock. The quick checks come first.
     Suite { name: "check:tidy", needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
     Suite { name: "check:fmt", needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
     Suite { name: "check:clippy", needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
-    Suite { name: "go:lint", needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
+    Suite { name: "go:lint", needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
     Suite { name: "rust:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
     Suite { name: "rust:world", needs: RUST, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
     Suite { name: "rust:doc", needs: RUST, reads: &[WORLD, MANUAL], load: Builds, run: built::doc_tests },
     Suite { name: "rust:xtask", needs: &[], reads: &[], load: Builds, run: built::of_xtask },
     Suite { name: "check:oldest", needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
     Suite { name: "check:plain", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
-    Suite { name: "python:lint", needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, MANUAL], load: Busy, run: python::lint },
+    Suite { name: "python:lint", needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
     Suite { name: "check:windows", needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON], load: Busy, run: cross::windows },
-    Suite { name: "node:lint", needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN], load: Busy, run: node::lint },
+    Suite { name: "node:lint", needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
     Suite { name: "check:macos", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: cross::macos },
     Suite { name: "check:page", needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
     Suite { name: "check:doc", needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
@@ -74,6 +76,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:fuzz", needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
     Suite { name: "full:compat", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
     Suite { name: "full:examples", needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:stacks", needs: &["build:system", "build:stacks"], reads: &[MANUAL], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "full:first-run", needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
     Suite { name: "full:cross", needs: &[], reads: ALL_RUST, load: Busy, run: cross::with_tests },
     Suite { name: "full:portable", needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
@@ -82,6 +85,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:newest-python", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
     Suite { name: "full:newest-node", needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
     Suite { name: "full:newest-go", needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "full:newest-stacks", needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
     Suite { name: "full:shop", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("shop", it) },
     Suite { name: "full:addresses", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("addresses", it) },
     Suite { name: "full:administration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("administration", it) },
@@ -105,6 +109,7 @@ const SERVERS: &[&str] = &["build:servers"];
 const RUST: &[&str] = &["build:rust"];
 const CLIENTS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:go"];
+const WITH_STACKS: &[&str] = &["build:system", "install:python", "install:node", "build:stacks"];
 const WITH_RELEASES: &[&str] =
     &["build:releases", "install:command", "install:python", "install:node", "build:go"];
 
@@ -129,6 +134,7 @@ const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
 const FROZEN: Paths = &["testing/system/frozen/"];
 const MODELS: Paths = &["testing/models/"];
 const SEEDS: Paths = &["fuzz/"];
+const STACKS: Paths = &["testing/stacks/", "!testing/stacks/README.md"];
 const SYSTEM: Paths = &["testing/system/", "!testing/system/frozen/"];
 const TESTKIT: Paths = &["testing/testkit/"];
 const TOPOLOGY: Paths = &["testing/topology/"];
@@ -162,6 +168,7 @@ const FOR_CONTRIBUTORS: Paths = &[
     "SECURITY.md",
     "docs/contributing/",
     "testing/drivers/README.md",
+    "testing/stacks/README.md",
 ];
 
 #[cfg(test)]

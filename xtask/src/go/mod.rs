@@ -106,6 +106,6 @@ pub(crate) const USER: &str = "testing/go";
 
 const DRIVERS: &str = "testing/drivers/go";
 
-const MODULES: [&str; 4] = ["go", GOCRON, USER, DRIVERS];
+const MODULES: [&str; 5] = ["go", GOCRON, USER, DRIVERS, "testing/stacks/go"];
 
 const STATICCHECK: CondaPackage<'_> = CondaPackage { name: "staticcheck", version: "2026.1" };

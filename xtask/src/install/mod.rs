@@ -55,12 +55,14 @@ const PROMTOOL: Program = Program { name: "promtool", packages: &["prometheus"] 
 const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd"] };
 const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
 const MARIADB: Program = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
+const PGBOUNCER: Program = Program { name: "pgbouncer", packages: &["pgbouncer"] };
 const NPM: Program = Program { name: "npm", packages: &["npm"] };
 
 /// Checks that the host has all servers and programs that the suites use. Two calls of `apt-get`
 /// cannot run at once, so one suite installs for all.
 pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
-    programs(options, &[TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, MARIADB, NPM])?;
+    let all = [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, NPM];
+    programs(options, &all)?;
     servers::all(options)?;
     python(options)?;
     c_compiler()

@@ -96,6 +96,21 @@ pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
     if missing.is_empty() { Ok(()) } else { Err(CommandFailure::new(missing.join("\n"))) }
 }
 
+/// Checks that MySQL itself is installed. Debian has only MariaDB.
+pub(crate) fn mysql(options: InstallOptions) -> Result<(), CommandFailure> {
+    const VARIABLE: &str = "TENURE_TEST_MYSQLD";
+    const PACKAGE: CondaPackage<'_> = CondaPackage { name: "mysql-server", version: "9.6.0" };
+    let dir = servers_dir().join("mysql");
+    if env::var_os(VARIABLE).is_some() || dir.join("bin/mysqld").is_file() {
+        return Ok(());
+    }
+    let advice = format!("name a mysqld in {VARIABLE}");
+    if options.install {
+        return conda::install(&PACKAGE, &dir, &advice);
+    }
+    Err(CommandFailure::new(format!("the tests need MySQL: add --install, or {advice}")))
+}
+
 /// One version of the server.
 struct Server {
     /// Its directory in `target/servers`.

@@ -71,7 +71,7 @@ fn in_sections(manifest: &SourceFile) -> impl Iterator<Item = (usize, &str, &str
 }
 
 /// Crates that are not listed may use none.
-const MAY_USE: [(&str, &[&str]); 12] = [
+const MAY_USE: [(&str, &[&str]); 13] = [
     ("bindings/bridge", &["tenure"]),
     ("bindings/node", &["tenure", "tenure-bridge"]),
     ("bindings/python", &["tenure", "tenure-bridge"]),
@@ -82,6 +82,7 @@ const MAY_USE: [(&str, &[&str]); 12] = [
     ("testing/bench", &["tenure", "tenure-core", "tenure-system", "tenure-testkit"]),
     ("testing/system", &["tenure", "tenure-core", "tenure-testkit"]),
     ("testing/drivers/seller", &["tenure"]),
+    ("testing/stacks/rust", &["tenure"]),
     ("examples/postgres", &["tenure"]),
     ("examples/service", &["tenure"]),
 ];

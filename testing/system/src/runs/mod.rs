@@ -22,6 +22,7 @@ use libtest_mimic::Failed;
 use tenure_testkit::{ServerKind, workspace_dir};
 
 use self::failures::Failures;
+pub(crate) use self::run::wait_until;
 use self::run::{Plan, Run, secs};
 use crate::history::Violation;
 use crate::holders::Client;

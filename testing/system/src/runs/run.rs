@@ -313,7 +313,7 @@ impl<'a> Run<'a> {
 }
 
 /// Polls more slowly than the testkit, since several runs wait for seconds at the same time.
-pub(super) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let started = Instant::now();
     while !condition() {
         assert!(started.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");

@@ -1,0 +1,103 @@
+//! Builds the programs of `testing/stacks`, and runs `fence` through their libraries.
+//!
+//! Each variant builds in a copy of the sources, so generated code and newer versions stay there.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::command::{CommandFailure, cargo, root, run, run_quietly};
+use crate::invocation::Invocation;
+use crate::{go, install, installed, newest, system};
+
+pub(crate) fn build(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    install::servers::mysql(invocation.options)?;
+    let copy = copy_sources(PINNED)?;
+    install::npm_packages(&copy.join("node"))?;
+    generate_prisma(&copy)?;
+    build_go(&copy, &[])
+}
+
+/// Takes `[WORD…]`.
+pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(harness(&root().join(PINNED)).args(invocation.args))
+}
+
+/// The libraries that take minutes to compile: ent, and those for Rust.
+pub(crate) fn with_slow_builds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let copy = copy_sources("target/stacks-ent")?;
+    let generate = ["tool", "ent", "generate", "--feature", "sql/execquery", "./ent/schema"];
+    run(go::tool("go", &copy.join("go")).args(generate))?;
+    build_go(&copy, &["-tags", "ent"])?;
+    let manifest = ["--manifest-path", "testing/stacks/rust/Cargo.toml"];
+    run(cargo(&["build", "--locked", "--target-dir", "target/interop/seller"]).args(manifest))?;
+    run(harness(&copy).args(["--rust", "rust", "go"]).args(invocation.args))
+}
+
+pub(crate) fn with_newest(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let copy = copy_sources("target/stacks-newest")?;
+    let mut npm = Command::new("npm");
+    npm.args(["install", "--ignore-scripts", "--no-audit", "--no-fund"]);
+    // Unlike `latest`, this leaves out a version that needs a newer Node.js.
+    unpin(&copy.join("node"))?;
+    run(npm.current_dir(copy.join("node")))?;
+    run(Command::new("npm").arg("ls").current_dir(copy.join("node")))?;
+    generate_prisma(&copy)?;
+    let newest_go = GO_LIBRARIES.map(|name| format!("{name}@latest"));
+    run(go::tool("go", &copy.join("go")).arg("get").args(newest_go))?;
+    build_go(&copy, &["-mod=mod"])?;
+    let python = newest::python_environment("stacks-newest-python")?.join("bin/python");
+    run(harness(&copy).env("TENURE_PYTHON", python).args(invocation.args))
+}
+
+const GO_LIBRARIES: [&str; 8] = [
+    "github.com/go-sql-driver/mysql",
+    "github.com/jackc/pgx/v5",
+    "github.com/uptrace/bun",
+    "github.com/uptrace/bun/dialect/mysqldialect",
+    "github.com/uptrace/bun/dialect/pgdialect",
+    "gorm.io/driver/mysql",
+    "gorm.io/driver/postgres",
+    "gorm.io/gorm",
+];
+
+fn unpin(package: &Path) -> Result<(), CommandFailure> {
+    let script = "const fs = require('node:fs');
+        const manifest = JSON.parse(fs.readFileSync('package.json'));
+        for (const name in manifest.dependencies) manifest.dependencies[name] = '*';
+        fs.writeFileSync('package.json', JSON.stringify(manifest));
+        fs.rmSync('package-lock.json');";
+    run(Command::new("node").args(["--input-type=commonjs", "--eval", script]).current_dir(package))
+}
+
+/// The copy is as deep as the original, since its Go module finds the client by a relative path.
+fn copy_sources(path: &str) -> Result<PathBuf, CommandFailure> {
+    let copy = installed::emptied(path);
+    fs::create_dir_all(&copy).map_err(|error| CommandFailure::at(&copy, &error))?;
+    let sources = ["node", "go"].map(|language| root().join("testing/stacks").join(language));
+    run(Command::new("cp").arg("-R").args(sources).arg(&copy))?;
+    Ok(copy)
+}
+
+fn generate_prisma(copy: &Path) -> Result<(), CommandFailure> {
+    for schema in ["postgresql.prisma", "mysql.prisma"] {
+        let mut prisma = Command::new(copy.join("node/node_modules/.bin/prisma"));
+        prisma.args(["generate", "--schema", schema]).current_dir(copy.join("node"));
+        // Otherwise it reports its use, and downloads a program that only migrations need.
+        prisma.env("CHECKPOINT_DISABLE", "1").env("PRISMA_SCHEMA_ENGINE_BINARY", "/bin/false");
+        run_quietly(&mut prisma)?;
+    }
+    Ok(())
+}
+
+fn build_go(copy: &Path, flags: &[&str]) -> Result<(), CommandFailure> {
+    run(go::tool("go", &copy.join("go")).arg("build").args(flags).args(["-o", "stacks", "."]))
+}
+
+fn harness(copy: &Path) -> Command {
+    let mut harness = system::command(&["stacks"]);
+    harness.env("TENURE_STACKS", copy);
+    harness
+}
+
+const PINNED: &str = "target/stacks-pinned";
