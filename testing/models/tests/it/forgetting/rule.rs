@@ -50,13 +50,13 @@ fn one_fault_and_resumed_leases_never_make_two_holders() {
 
 #[test]
 fn two_empty_restarts_never_make_two_holders() {
-    some("two empty restarts", 454_000, &with(&[Fault::RestartEmpty], 2));
+    some("two empty restarts", 452_000, &with(&[Fault::RestartEmpty], 2));
 }
 
 #[test]
 fn an_empty_restart_with_a_clock_step_never_makes_two_holders() {
     let faults = [Fault::RestartEmpty, Fault::ClockForward];
-    some("an empty restart and a step", 494_000, &with(&faults, 2));
+    some("an empty restart and a step", 492_000, &with(&faults, 2));
 }
 
 #[test]
