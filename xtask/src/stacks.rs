@@ -28,8 +28,13 @@ pub(crate) fn with_slow_builds(invocation: Invocation<'_>) -> Result<(), Command
     let copy = copy_sources("target/stacks-ent")?;
     let generate = ["tool", "ent", "generate", "--feature", "sql/execquery", "./ent/schema"];
     run(go::tool("go", &copy.join("go")).args(generate))?;
-    build_go(&copy, &["-tags", "ent"])?;
+    build_go(&copy, &["-tags", "generated"])?;
+    // The ordinary run cannot lint what it does not compile.
+    run(go::tool("go", &copy.join("go")).args(["vet", "-tags", "generated", "."]))?;
     let manifest = ["--manifest-path", "testing/stacks/rust/Cargo.toml"];
+    run(cargo(&["fmt", "--check"]).args(manifest))?;
+    let mut clippy = cargo(&["clippy", "--locked", "--target-dir", "target/interop/seller"]);
+    run(clippy.args(manifest).args(["--", "-D", "warnings"]))?;
     run(cargo(&["build", "--locked", "--target-dir", "target/interop/seller"]).args(manifest))?;
     run(harness(&copy).args(["--rust", "rust", "go"]).args(invocation.args))
 }

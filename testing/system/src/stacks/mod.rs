@@ -34,7 +34,9 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let mut languages = selected(&LANGUAGES, &words, |language| language);
     languages.retain(|language| has_rust || *language != "rust");
     let passed = Arc::new(Mutex::new(BTreeMap::<_, Vec<_>>::new()));
-    let trials = selected(&DatabaseKind::ALL, &words, DatabaseKind::name).into_iter().map(|kind| {
+    let mut kinds = selected(&DatabaseKind::ALL, &words, DatabaseKind::name);
+    kinds.retain(|kind| languages.iter().any(|language| has_driver(language, *kind)));
+    let trials = kinds.into_iter().map(|kind| {
         let languages = languages.clone();
         let passed = Arc::clone(&passed);
         Trial::test(format!("stacks::{}", kind.name()), move || {
