@@ -103,8 +103,16 @@ mod tests {
     fn the_go_client_affects_no_suite_of_another_language() {
         let mut affected = affected_by("go/lock.go");
         affected.sort_unstable();
-        let expected =
-            ["check:tidy", "clients", "compat:go", "faults", "go:lint", "go:test", "rust:xtask"];
+        let expected = [
+            "check:tidy",
+            "clients",
+            "compat:go",
+            "faults",
+            "go:lint",
+            "go:test",
+            "rust:xtask",
+            "stacks",
+        ];
         assert_eq!(affected, expected);
     }
 

@@ -61,16 +61,35 @@ fn a_failed_command_ends_the_commit_and_each_copy_reports_it() {
 
 #[test]
 fn only_a_receipt_that_exists_is_touched() {
-    while_held(|node| {
-        let ttl = Ttl::new(Duration::from_millis(RECEIPT_MS)).unwrap();
-        let touch = Op::TouchReceipt(TouchReceipt { key: lock(), id: 1, ttl });
-        let commit = Guarded::commit(&["DECR stock"]);
-        let pttl = [b"PTTL".to_vec(), commit.receipt().unwrap()];
-        assert_eq!(node.ask(&touch), Ok(Reply::Touched { has_receipt: false }));
-        assert_eq!(commit.run(node), COMMITTED);
+    while_held(|node| assert_eq!(touches(node), (false, true, RECEIPT_MS.cast_signed())));
+}
 
-        pass_ms(node, LEASE_MS + 1);
-        assert_eq!(node.ask(&touch), Ok(Reply::Touched { has_receipt: true }));
-        assert_eq!((stock(node), node.cmd(&pttl).int()), (9, RECEIPT_MS.cast_signed()));
+#[test]
+fn a_touch_that_writes_nothing_or_ignores_a_missing_receipt_is_caught() {
+    while_held(|node| {
+        let sound = touches(node);
+        for (text, broken) in
+            [("'PEXPIRE', KEYS[1], ARGV[2]", "'EXISTS', KEYS[1]"), ("== 1", ">= 0")]
+        {
+            node.load(|script| match script.name {
+                "touch_receipt" => script.text.replace(text, broken),
+                _ => script.text.to_owned(),
+            });
+            hold(node);
+            assert_ne!(touches(node), sound, "{broken}");
+        }
     });
+}
+
+/// Whether a touch finds the receipt before its commit and after the lease, and the receipt's TTL.
+fn touches(node: &mut Node) -> (bool, bool, i64) {
+    let ttl = Ttl::new(Duration::from_millis(RECEIPT_MS)).unwrap();
+    let touch = Op::TouchReceipt(TouchReceipt { key: lock(), id: 1, ttl });
+    let found = Reply::Touched { has_receipt: true };
+    let commit = Guarded::commit(&["DECR stock"]);
+    let before = node.ask(&touch).unwrap() == found;
+    assert_eq!(commit.run(node), COMMITTED);
+    pass_ms(node, LEASE_MS + 1);
+    let after = node.ask(&touch).unwrap() == found;
+    (before, after, node.cmd(&[b"PTTL".to_vec(), commit.receipt().unwrap()]).int())
 }
