@@ -121,7 +121,10 @@ impl Site {
             Some(standby) if is_primary(standby) => vec![Proxy::to(standby)],
             _ => self.servers.servers().iter().map(Proxy::to).collect(),
         };
-        (proxies.iter().map(Proxy::url).collect::<Vec<_>>().join(","), proxies)
+        // Otherwise three restarts would close a majority of a quorum for a minute.
+        let settings = if proxies.len() > 1 { "?durable=yes" } else { "" };
+        let urls: Vec<_> = proxies.iter().map(|proxy| proxy.url() + settings).collect();
+        (urls.join(","), proxies)
     }
 }
 
