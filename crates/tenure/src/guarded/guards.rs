@@ -58,8 +58,9 @@ impl Lease {
     /// # Errors
     ///
     /// [`GuardError::Refused`] if the lease has ended, and [`GuardError::Invalid`] as for a read,
-    /// or for more than 10 000 commands; then nothing was written. [`GuardError::CommandFailed`] if a command fails, for example at a
-    /// key of another type. [`GuardError::Unavailable`] if the outcome is unknown.
+    /// or for more than 10 000 commands; then nothing was written. [`GuardError::CommandFailed`] if
+    /// a command fails, for example at a key of another type. [`GuardError::Unavailable`] if the
+    /// outcome is unknown.
     ///
     /// # Cancel safety
     ///
