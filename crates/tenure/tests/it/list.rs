@@ -261,7 +261,7 @@ fn a_table_in_memory_is_listed_across_its_pages() {
     assert_eq!(listed_keys(&client, ListOptions::new()), keys_of(&guards));
 }
 
-#[cfg(feature = "sqlite")]
+#[cfg(all(feature = "sqlite", target_os = "linux", not(tenure_portable)))]
 #[test]
 fn a_store_is_listed_across_its_pages_and_its_file_does_not_change() {
     let directory = tenure_testkit::TempDir::new();
