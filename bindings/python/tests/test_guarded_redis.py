@@ -143,13 +143,17 @@ async def test_a_client_of_valkey_py(shop, server, url, key):
     assert server.get(key) == "9"
 
 
+async def open_primary_of_sentinels(shop, address):
+    [name] = parse_qs(urlsplit(address).query)["master_name"]
+    sentinel = shop.api.redis.Sentinel([first_address("SENTINEL")])
+    await shop.open(sentinel.sentinels[0])
+    return await shop.open(sentinel.master_for(name))
+
+
 async def test_a_commit_with_replicas_needs_its_receipt_at_the_locks_primary(shop, key):
     address = os.environ["TENURE_TEST_SENTINEL_URL"]
-    [name] = parse_qs(urlsplit(address).query)["master_name"]
     async with shop:
-        sentinel = shop.api.redis.Sentinel([first_address("SENTINEL")])
-        await shop.open(sentinel.sentinels[0])
-        r = await shop.open(sentinel.master_for(name))
+        r = await open_primary_of_sentinels(shop, address)
         guard = await shop.guard(f"{address}&replicas=1")
         await shop.commit(guard, r)
         # As from a former primary, this reply is about a commit that the lock's primary lacks.
@@ -193,11 +197,8 @@ async def test_a_cluster_needs_one_slot(shop, key):
 
 async def test_the_primary_of_sentinels(shop, key):
     address = os.environ["TENURE_TEST_SENTINEL_URL"]
-    [name] = parse_qs(urlsplit(address).query)["master_name"]
     async with shop:
-        sentinel = shop.api.redis.Sentinel([first_address("SENTINEL")])
-        await shop.open(sentinel.sentinels[0])
-        r = await shop.open(sentinel.master_for(name))
+        r = await open_primary_of_sentinels(shop, address)
         await shop.api.done(r.set(key, 10))
         await shop.deduct(await shop.guard(address), r)
         assert await shop.api.done(r.get(key)) == b"9"

@@ -321,7 +321,7 @@ impl ConfirmationState {
     fn check_acknowledgement(&self) -> Result<(), Violation> {
         let [source, target] = self.primaries.map(|server| &self.servers[server]);
         // During a migration, the source answers for each key that it has.
-        let at_source = source.keys().data.filter(|_| source.role != SlotRole::Stranger);
+        let at_source = if source.role == SlotRole::Stranger { None } else { source.keys().data };
         let surviving = at_source.or_else(|| target.keys().data);
         if self.caller == CommitProgress::Acknowledged && surviving != Some(true) {
             let words = format!("the commit was acknowledged, and the data is {surviving:?}");

@@ -38,7 +38,7 @@ impl CommitReceipt {
             };
             confirmer = Some((lease.clone(), owner));
         }
-        // A client that has just ended has not told its setting, but its leases are lost.
+        // The search above skips a closed client. Its leases are lost, so this check refuses them.
         leases.check()?;
         Ok(Self { lock: lock.clone(), id, end: clock::now() + Self::TTL, confirmer })
     }

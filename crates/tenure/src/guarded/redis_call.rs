@@ -200,7 +200,9 @@ impl RedisCall {
         let now = clock::now();
         let end = *self.patience_end.get_or_init(|| now + MIGRATION_PATIENCE);
         let engine = self.leases.all().first().and_then(|lease| lease.engine().upgrade());
-        if let Some(engine) = engine.filter(|_| now < end) {
+        if let Some(engine) = engine
+            && now < end
+        {
             engine.ask(|reply| Command::Sleep { until: now + MIGRATION_PAUSE, reply }).await;
             return Ok(());
         }

@@ -37,7 +37,8 @@ async fn main() -> Result<(), Failure> {
 /// The two types of connection have no common trait that is short to name.
 macro_rules! with_sqlx {
     ($connection:ty, $url:expr, $guard:expr, $dialect:expr, $name:expr, $is_autocommit:expr) => {{
-        let (guard, dialect) = ($guard, $dialect);
+        let guard = $guard;
+        let dialect = $dialect;
         let mut db = <$connection>::connect($url).await?;
         if $is_autocommit {
             guard
