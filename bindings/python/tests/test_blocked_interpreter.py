@@ -14,8 +14,9 @@ from support.waits import in_thread
 
 TTL = 2
 
-# Each program holds `key`, waits for `pending`, and logs at DEBUG. Then it blocks in `read`
-# until the test writes a line. A function of `PyDLL` keeps the GIL.
+# Each program holds `key`, waits for `pending`, and logs at DEBUG. Then it blocks until the
+# test writes a line. A function of `PyDLL` keeps the GIL. One call both announces and blocks,
+# since Python could switch to the waiter's thread between two calls.
 
 
 def with_threads(url, key, pending, ttl):
@@ -31,8 +32,7 @@ def with_threads(url, key, pending, ttl):
         waiter = threading.Thread(target=wait)
         waiter.start()
         input()
-        libc.write(1, b"blocked\n", 8)
-        libc.read(0, ctypes.create_string_buffer(1), 1)
+        libc.system(b"echo blocked; read line")
     waiter.join()
 
 
@@ -48,8 +48,7 @@ async def with_asyncio(url, key, pending, ttl):
     async with client.lock(key).acquire():
         waiter = asyncio.create_task(wait())
         await asyncio.to_thread(input)
-        libc.write(1, b"blocked\n", 8)
-        libc.read(0, ctypes.create_string_buffer(1), 1)
+        libc.system(b"echo blocked; read line")
         await waiter
 
 
