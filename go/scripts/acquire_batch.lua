@@ -208,8 +208,9 @@ local TOMBSTONES = 8e15
 local LAST_TICKET = '(8e15'
 local TOMBSTONE_MS = 60000
 local QUEUE_EXTRA_MS = 90000
-local STREAK = '!overload'
+local OVERLOAD = '!overload'
 local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
 local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
 local function parse_entry(member)
 local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
@@ -339,7 +340,7 @@ local turn_ms = turn_of_others(caller.others, score, me, was_held)
 if turn_ms then return 'others', turn_ms end
 elseif token and token == me then
 return 'me'
-elseif token and channel ~= caller.suspect then
+elseif token then
 if not number then number, fault = next_number(caller.proposal) end
 if fault then
 put_back(member, head[2])
@@ -358,45 +359,55 @@ end
 end
 return 'more'
 end
+local function remove_suspect(suspect, me)
+if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
+local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
+for i = 1, #members do
+local token, channel = parse_entry(members[i])
+if channel == suspect and token ~= me then
+redis.pcall('ZREM', KEYS[QUEUE], members[i])
+notify_watch(token, channel, NO_SUSPECT, '1')
+end
+end
+end
 local OVERLOADED = 8
-local RESTING = 9
 local MAX_SPREAD_MS = 5000
-local MAX_DRAWS_MS = 160000
+local DRAWS_MS = 160000
 local function time_of(member)
 return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
 end
-local function streak()
-local mark = time_of(STREAK)
-local left = mark - mark % 10 - wall_ms()
-if left > 0 and left <= MAX_SPREAD_MS then return mark % 10, left end
-return 0, 0
+local function spread()
+local mark = time_of(OVERLOAD)
+local left = mark - OVERLOADED - wall_ms()
+if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end
 local MAX_KEPT_US = 1000000
-local function new_ticket(caller, digit)
+local function is_patient(member)
+return string.sub(member, 1, 4) == 'ffff'
+end
+local function new_ticket(caller)
+local draws = caller.spread and not is_patient(caller.token)
+local placed = caller.lead and wall_us() - caller.lead
+if placed and not draws then return placed end
 local top =
 redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'WITHSCORES', 'LIMIT', '0', '2')
 local last_at = top[1] == OTHERS and 3 or 1
 local last = tonumber(top[last_at + 1]) or 0
+if not draws then return math.max(wall_us(), last + 1) end
 local drawn
-if caller.lead then
-local placed = wall_us() - caller.lead
-if digit < OVERLOADED and not string.find(caller.token, '%%p1/4294967295$') then return placed end
-redis.call('ZADD', KEYS[QUEUE], 'NX', digits(TOMBSTONES + wall_ms() + MAX_DRAWS_MS), DRAWS)
+if placed then
 drawn = placed - placed % 1000
-elseif caller.spread then
+else
 local luck = math.log(65536 / (1 + (tonumber(string.sub(caller.token, 1, 4), 16) or 65535)))
 drawn = (wall_ms() - math.floor(caller.spread * luck)) * 1000
-else
-return math.max(wall_us(), last + 1)
 end
-if caller.spread and last % 1000 ~= 0 and last > drawn + 1000 then
+if last % 1000 ~= 0 and last > drawn + 1000 and not is_patient(top[last_at]) then
 redis.call('ZADD', KEYS[QUEUE], digits(drawn + 1000), top[last_at])
 end
 return drawn
 end
 local function join(caller)
-local digit, left = streak()
-caller.spread = digit == OVERLOADED and left or nil
+caller.spread = spread()
 local old = tonumber(redis.call('ZSCORE', KEYS[QUEUE], caller.entry))
 local moved
 if caller.previous and caller.previous ~= caller.entry then
@@ -404,7 +415,7 @@ moved = tonumber(redis.call('ZSCORE', KEYS[QUEUE], caller.previous))
 end
 local none = math.huge
 local ticket = math.min(old or none, moved or none, tonumber(caller.ticket or '') or none)
-if ticket == none then ticket = new_ticket(caller, digit) end
+if ticket == none then ticket = new_ticket(caller) end
 local text = as_ticket(math.max(0, ticket))
 if tonumber(text) ~= old then redis.call('ZADD', KEYS[QUEUE], text, caller.entry) end
 if moved then redis.call('ZREM', KEYS[QUEUE], caller.previous) end
@@ -453,6 +464,7 @@ if fault then return {caller.request, 'fault', fault} end
 local served, turn_ms, ticket = 'nobody', nil, nil
 if redis.call('EXISTS', KEYS[QUEUE]) == 1 then
 ticket = caller.entry and join(caller)
+remove_suspect(caller.suspect, caller.token)
 served, turn_ms = serve(caller, caller.token, false)
 end
 if served == 'nobody' or served == 'me' then

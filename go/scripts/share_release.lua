@@ -133,8 +133,9 @@ local TOMBSTONES = 8e15
 local LAST_TICKET = '(8e15'
 local TOMBSTONE_MS = 60000
 local QUEUE_EXTRA_MS = 90000
-local STREAK = '!overload'
+local OVERLOAD = '!overload'
 local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
 local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
 local function parse_entry(member)
 local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
@@ -264,7 +265,7 @@ local turn_ms = turn_of_others(caller.others, score, me, was_held)
 if turn_ms then return 'others', turn_ms end
 elseif token and token == me then
 return 'me'
-elseif token and channel ~= caller.suspect then
+elseif token then
 if not number then number, fault = next_number(caller.proposal) end
 if fault then
 put_back(member, head[2])
@@ -284,44 +285,33 @@ end
 return 'more'
 end
 local OVERLOADED = 8
-local RESTING = 9
 local MAX_SPREAD_MS = 5000
-local MAX_DRAWS_MS = 160000
+local DRAWS_MS = 160000
 local function time_of(member)
 return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
 end
-local function streak()
-local mark = time_of(STREAK)
-local left = mark - mark % 10 - wall_ms()
-if left > 0 and left <= MAX_SPREAD_MS then return mark % 10, left end
-return 0, 0
+local function spread()
+local mark = time_of(OVERLOAD)
+local left = mark - OVERLOADED - wall_ms()
+if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end
-local DRAW_WAITS = 32
-local REST_WAITS = 3
-local function has_waiters(count)
-local rank = redis.pcall('ZSCORE', KEYS[QUEUE], OTHERS) and count or count - 1
-local member = redis.pcall('ZRANGE', KEYS[QUEUE], rank, rank, 'WITHSCORES')
-return tonumber(member[2] or TOMBSTONES) < TOMBSTONES
+local WASTED_IN_A_ROW = 3
+local function mark_of(ms, digit)
+return digits(TOMBSTONES + ms - ms % 10 + digit)
 end
-local function next_digit(digit, count, wait_ms)
-if digit < OVERLOADED then return math.min(digit + count, OVERLOADED) end
-local lasted_ms = wall_ms() + MAX_DRAWS_MS - time_of(DRAWS)
-if digit == RESTING then return lasted_ms >= REST_WAITS * wait_ms and OVERLOADED or RESTING end
-return lasted_ms >= DRAW_WAITS * wait_ms and RESTING or OVERLOADED
+local function count_wasted()
+local count = math.min(time_of(WASTED) % 10 + 1, WASTED_IN_A_ROW)
+redis.pcall('ZADD', KEYS[QUEUE], mark_of(wall_ms(), count), WASTED)
+return count
 end
 local function count_misses(report, is_holder)
-local count, wait_ms = string.match(report, '^([1-9]%d*) (%d+)$')
-if not count or not has_waiters(is_holder and 1 or math.max(1, OVERLOADED - count)) then return end
-local now = wall_ms()
-local old_digit, left = streak()
-local ends = now + math.max(left, math.min(tonumber(wait_ms), MAX_SPREAD_MS))
-ends = ends - ends % 10
-if ends <= now then return end
-local digit = next_digit(old_digit, count, ends - now)
-redis.pcall('ZADD', KEYS[QUEUE], digits(TOMBSTONES + ends + digit), STREAK)
-if digit >= OVERLOADED and digit ~= old_digit then
-redis.pcall('ZADD', KEYS[QUEUE], digits(TOMBSTONES + now + MAX_DRAWS_MS), DRAWS)
-end
+local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
+if not count then return end
+local is_crowd = tonumber(count) >= OVERLOADED
+if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
+local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
+local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
+redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
 end
 local function released_mark(token)
 return '!' .. token .. ' released'
@@ -352,12 +342,16 @@ local function leave_queue(caller, is_holder)
 local entries = caller.entries
 if #entries == 0 and not caller.misses then return end
 for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
-if caller.misses then count_misses(caller.misses, is_holder) end
+if caller.misses then
+count_misses(caller.misses, is_holder)
+elseif is_holder then
+redis.pcall('ZREM', KEYS[QUEUE], WASTED)
+end
 local left = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1', 'WITHSCORES')
 if left[1] == OTHERS and tonumber(left[4] or TOMBSTONES) >= TOMBSTONES then
-redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, STREAK, DRAWS)
+redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, OVERLOAD, DRAWS, WASTED)
 elseif tonumber(left[2] or 0) >= TOMBSTONES then
-redis.pcall('ZREM', KEYS[QUEUE], STREAK, DRAWS)
+redis.pcall('ZREM', KEYS[QUEUE], OVERLOAD, DRAWS, WASTED)
 end
 end
 local OWN_POLL_MS = 1000

@@ -129,8 +129,9 @@ local TOMBSTONES = 8e15
 local LAST_TICKET = '(8e15'
 local TOMBSTONE_MS = 60000
 local QUEUE_EXTRA_MS = 90000
-local STREAK = '!overload'
+local OVERLOAD = '!overload'
 local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
 local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
 local function parse_entry(member)
 local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')

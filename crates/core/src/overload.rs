@@ -1,24 +1,30 @@
 //! The order of waiters under overload.
 //!
-//! When waiters time out, a FIFO queue always serves the one closest to its deadline. So after
-//! [`MISSES`] misses in a row, each newcomer draws a [`head_start`]. Exclusion and fencing do not
-//! depend on it.
+//! When waiters time out, a FIFO queue always serves the one closest to its deadline. So once that
+//! wastes the lock, each newcomer draws a [`head_start`], unless it can wait long. Exclusion and
+//! fencing do not depend on it.
 
 use std::time::Duration;
 
-/// The misses in a row that make a lock overloaded.
+use crate::Token;
+
+/// The count in the report of a crowd whose callers mostly miss. It begins an overload.
 pub const MISSES: u32 = 8;
 
-/// The largest mean of a head start, and the longest that one miss prolongs an overload.
+/// The largest mean of a head start, and the longest that one report prolongs an overload.
 pub const MAX_SPREAD: Duration = Duration::from_secs(5);
+
+/// The first digits of a token that neither draws nor is moved by a draw.
+pub(crate) const PATIENT: &str = "ffff";
 
 /// A report of callers whose time has run out while they waited for a lock or held it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a report is these two things")]
 pub struct Misses {
-    /// How many callers. A report of none is ignored.
+    /// [`MISSES`] or more for a crowd. Less for the reporting caller alone, which counts as a wasted
+    /// grant if that caller has the lock. A report of none is ignored.
     pub count: u32,
-    /// The longest time that one of them has waited.
+    /// For how long an overload lasts if this report begins it. Clients derive it from their waits.
     pub longest_wait: Duration,
 }
 
@@ -35,6 +41,24 @@ impl Misses {
 pub fn head_start(spread: Duration, random: u64) -> Duration {
     let [.., high, low] = random.to_be_bytes();
     spread.min(MAX_SPREAD).mul_f64(luck(u16::from_be_bytes([high, low])))
+}
+
+/// The head start that a node draws for this token when its reply has this spread.
+#[must_use]
+pub fn head_start_of(token: &Token, spread: Duration) -> Duration {
+    head_start(spread, first_digits(token).into())
+}
+
+/// Turns the random bits of a [token](crate::wire::token) into those of a caller that can wait long.
+#[must_use]
+pub const fn patient_bits(random: u128) -> u128 {
+    random | 0xffff << 112
+}
+
+/// The first digits of a token, from which a node draws.
+pub(crate) fn first_digits(token: &Token) -> u16 {
+    let digits = token.as_str().get(..4).unwrap_or(PATIENT);
+    u16::from_str_radix(digits, 16).unwrap_or(u16::MAX)
 }
 
 /// A head start in spreads.

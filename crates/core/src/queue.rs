@@ -277,11 +277,14 @@ pub(crate) const QUEUE_EXTRA_MS: u64 = 90_000;
 pub(crate) const OTHERS: &str =
     concat!("00000000000000000000000000000000", "@clients%20of%20other%20libraries");
 
-/// The member that has the end of a streak of misses, and their number.
-pub(crate) const STREAK: &str = "!overload";
+/// The member that has the end of an overload.
+pub(crate) const OVERLOAD: &str = "!overload";
 
-/// The member that says when draws of head starts last began or stopped.
+/// The member that says that some tickets are drawn.
 pub(crate) const DRAWS: &str = "!overload draws";
+
+/// The member that counts the wasted grants since the last finished hold.
+pub(crate) const WASTED: &str = "!overload wasted";
 
 /// How long the lock stays free for other libraries: longer than most of them pause between two
 /// polls, which is 50 to 250 ms.

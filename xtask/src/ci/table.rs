@@ -30,7 +30,7 @@ pub(super) const SUITES: &[Suite] = &[
 
     // Tests in real time.
     Suite { name: "python:test", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
-    Suite { name: "go:test", needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, TOPOLOGY, MONITORING, MANUAL], load: Waits, run: go::test },
+    Suite { name: "go:test", needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
     Suite { name: "rust:library", needs: RUST, reads: &[LIBRARY_TESTS, MANUAL], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
@@ -38,7 +38,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "compat:command", needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
     Suite { name: "node:test", needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
     Suite { name: "clients", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, TOPOLOGY, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "rust:unit", needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
     Suite { name: "compat:python", needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
     Suite { name: "compat:go", needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
     Suite { name: "compat:node", needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
@@ -130,6 +130,7 @@ const PYTHON_TESTS: Paths = &["bindings/python/tests/", "mypy.ini", "ruff.toml"]
 const NODE_TESTS: Paths = &["bindings/node/test/"];
 const GO_TESTS: Paths = &["testing/go/"];
 const BENCH: Paths = &["testing/bench/"];
+const CASES: Paths = &["testing/overload/", "testing/topology/"];
 const DRIVERS: Paths = &["testing/drivers/", "!testing/drivers/README.md"];
 const FROZEN: Paths = &["testing/system/frozen/"];
 const MODELS: Paths = &["testing/models/"];
@@ -137,7 +138,6 @@ const SEEDS: Paths = &["fuzz/"];
 const STACKS: Paths = &["testing/stacks/", "!testing/stacks/README.md"];
 const SYSTEM: Paths = &["testing/system/", "!testing/system/frozen/"];
 const TESTKIT: Paths = &["testing/testkit/"];
-const TOPOLOGY: Paths = &["testing/topology/"];
 const WORLD: Paths = &["testing/world/"];
 const TOOLS: Paths = &[
     "testing/bench/Cargo.toml",

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     Channel, Holder, Inspection, JobRecord, LockKey, RecordName, Reply, Shares, Source,
     StoredRecord,
-    queue::{DRAWS, OTHERS, STREAK, TOMBSTONES},
+    queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES},
     script::Answer,
     share::SHARED,
     wire,
@@ -88,8 +88,8 @@ enum Question {
     TurnOfOthers,
     /// Whether tickets of whole milliseconds have a head start.
     Draws,
-    /// The streak of misses, which tells of an overload.
-    Streak,
+    /// The end of an overload.
+    Overload,
     /// Whether a waiter's connection is alive, as `lib/messages.lua` decides it.
     Subscribers(Channel),
     ShardSubscribers(Channel),
@@ -128,8 +128,8 @@ pub struct Glance {
     has_turn_of_others: bool,
     /// The score of the member that says that some tickets are drawn.
     draws: Option<u64>,
-    /// The score of the streak of misses.
-    streak: Option<u64>,
+    /// The score of the member that has the end of an overload.
+    overload: Option<u64>,
     /// The channels of the first entries that have no subscriber.
     absent: BTreeSet<Channel>,
     /// The first shares that have not ended.
@@ -170,7 +170,7 @@ impl Glance {
             entries: 0,
             has_turn_of_others: false,
             draws: None,
-            streak: None,
+            overload: None,
             absent: BTreeSet::new(),
             shares: Members::new(),
             share_count: 0,
@@ -231,7 +231,7 @@ impl Glance {
             Question::Waiting => send(&[b"ZCOUNT", &queue(), b"-inf", &below(TOMBSTONES)]),
             Question::TurnOfOthers => send(&[b"ZSCORE", &queue(), OTHERS.as_bytes()]),
             Question::Draws => send(&[b"ZSCORE", &queue(), DRAWS.as_bytes()]),
-            Question::Streak => send(&[b"ZSCORE", &queue(), STREAK.as_bytes()]),
+            Question::Overload => send(&[b"ZSCORE", &queue(), OVERLOAD.as_bytes()]),
             Question::LiveShares => {
                 first_members(&shares(), [&from(now), b"+inf"], Shares::MAX_LISTED, send);
             }
@@ -304,7 +304,7 @@ impl Glance {
                 | Q::Retirement
                 | Q::TurnOfOthers
                 | Q::Draws
-                | Q::Streak,
+                | Q::Overload,
                 Answer::Other,
             ) => {}
             (Q::Fence, Answer::Bytes(value)) => self.fence = Some(StoredValue::Bytes(value)),
@@ -322,7 +322,7 @@ impl Glance {
             (Q::HasQueueOrRecord, Answer::Int(0)) => {}
             (Q::HasQueueOrRecord, Answer::Int(_)) => {
                 self.open.extend([Q::Record, Q::ScheduledRecord]);
-                self.open.extend([Q::Waiters, Q::Waiting, Q::TurnOfOthers, Q::Streak]);
+                self.open.extend([Q::Waiters, Q::Waiting, Q::TurnOfOthers, Q::Overload]);
             }
             (Q::Waiters, Answer::Array(scored)) => self.take_waiters(members(scored)?),
             (Q::Subscribers(_) | Q::ShardSubscribers(_), answer) if !is_nobody(&answer) => {}
@@ -337,7 +337,7 @@ impl Glance {
                 self.has_turn_of_others = score(&text)? < TOMBSTONES;
             }
             (Q::Draws, Answer::Bytes(text)) => self.draws = Some(score(&text)?),
-            (Q::Streak, Answer::Bytes(text)) => self.streak = Some(score(&text)?),
+            (Q::Overload, Answer::Bytes(text)) => self.overload = Some(score(&text)?),
             (Q::LiveShares, Answer::Array(scored)) => self.shares = members(scored)?,
             (Q::ShareCount, Answer::Int(count)) => self.share_count = count.try_into().ok()?,
             (Q::EndedCount, Answer::Int(count)) => self.ended_count = count.try_into().ok()?,
@@ -417,8 +417,8 @@ impl Glance {
         if let Some(score) = self.draws {
             row.add(score, DRAWS.into());
         }
-        if let Some(score) = self.streak {
-            row.add(score, STREAK.into());
+        if let Some(score) = self.overload {
+            row.add(score, OVERLOAD.into());
         }
         let retirement = Row { lock: self.retirement.map(lasting), ..Row::default() };
         let last_run = Row { lock: self.record.map(lasting), ..Row::default() };

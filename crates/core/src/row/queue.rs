@@ -210,6 +210,8 @@ impl Row {
         }
         if let Some(misses) = misses {
             self.count_misses(at, misses, is_holder);
+        } else if is_holder && !entries.is_empty() {
+            self.record_finished_hold();
         }
         if !entries.is_empty() || misses.is_some() {
             self.forget_others();
@@ -226,7 +228,6 @@ impl Row {
         at: NodeTime,
         me: Option<&Token>,
         own: Option<&Channel>,
-        suspect: Option<&Channel>,
         proposal: Option<FencingToken>,
         outbox: &mut Outbox<'_>,
     ) -> Served {
@@ -254,9 +255,6 @@ impl Row {
             if me.is_some_and(|me| me.as_str() == token) {
                 return Served::Me;
             }
-            if suspect == Some(&channel) {
-                continue;
-            }
             let Ok(number) = self.next_number(at, proposal) else {
                 self.add(score, member);
                 self.keep_queue(at, 0);
@@ -277,6 +275,31 @@ impl Row {
             }
         }
         Served::More
+    }
+
+    /// Removes the waiters of a connection that has let a provisional grant expire, wherever they
+    /// stand. Each is told to ask again: if the process runs, their tickets bring them back.
+    pub(super) fn remove_suspect(
+        &mut self,
+        suspect: Option<&Channel>,
+        me: &Token,
+        outbox: &mut Outbox<'_>,
+    ) {
+        let no_suspect = Channel::no_suspect();
+        let Some(suspect) = suspect.filter(|it| **it != Channel::nobody() && **it != no_suspect)
+        else {
+            return;
+        };
+        let members: Vec<_> = self.members().iter().take(FAR_WATCH_CANDIDATES).cloned().collect();
+        for member in &members {
+            if let Some(Parsed { token, channel, .. }) = parse(&member.1)
+                && channel == *suspect
+                && token != me.as_str()
+            {
+                self.change_members(|members| members.remove(member));
+                outbox.notify_watch(token, channel, &no_suspect, 1);
+            }
+        }
     }
 
     /// Names the successor watches of a hand-over. A caller that waits is one of them, since it is

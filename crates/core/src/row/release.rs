@@ -99,7 +99,7 @@ impl Row {
                 return Reply::Released(Released { release, next: Next::Nobody });
             }
         };
-        let next = self.serve(at, None, own, None, None, outbox).next();
+        let next = self.serve(at, None, own, None, outbox).next();
         if next != Next::Waiter {
             self.lock = None;
         }

@@ -18,7 +18,7 @@ const MAX_EXAMINED: usize = 8;
 const MAX_HINDERED: usize = 64;
 
 /// The terms of a reader, which fit if any do.
-pub(super) const SMALLEST: &str = "%p1/4294967295";
+const SMALLEST: &str = "%p1/4294967295";
 
 /// Why an admission of waiters has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,8 @@ impl Row {
         let ticket = early.map(|place| self.join(at, token, place));
         let mut turn = None;
         let stop = if self.lock.is_none() {
-            match self.serve(at, Some(token), own, suspect, None, outbox) {
+            self.remove_suspect(suspect, token, outbox);
+            match self.serve(at, Some(token), own, None, outbox) {
                 Served::Me | Served::Nobody => Stop::Me,
                 Served::More => Stop::More,
                 Served::Waiter => Stop::Blocked,
@@ -206,7 +207,7 @@ impl Row {
         if is_holder && !has_shares {
             self.lock = None;
             self.shares = None;
-            next = self.serve(at, None, own, None, None, outbox).next();
+            next = self.serve(at, None, own, None, outbox).next();
         }
         let release = if is_holder {
             Release::Released(Holder::from_value(token.as_bytes()))

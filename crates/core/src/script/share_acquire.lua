@@ -13,6 +13,7 @@ require 'lib/rights'
 require 'lib/role'
 require 'lib/late'
 require 'lib/serve'
+require 'lib/suspect'
 require 'lib/join'
 require 'lib/hold_share'
 
@@ -39,6 +40,7 @@ local function acquire_share(caller)
   local ticket = caller.entry and redis.call('EXISTS', KEYS[QUEUE]) == 1 and join(caller)
   local outcome, turn_ms = 'blocked', nil
   if not value then
+    remove_suspect(caller.suspect, caller.token)
     outcome, turn_ms = serve(caller, caller.token, false)
   elseif value == SHARED then
     outcome = admit(caller, caller.token)

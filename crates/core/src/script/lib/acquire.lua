@@ -4,6 +4,7 @@
 require 'lib/late'
 require 'lib/keep'
 require 'lib/serve'
+require 'lib/suspect'
 require 'lib/join'
 
 -- Nobody holds the lock, but waiters may be before the caller.
@@ -13,6 +14,7 @@ local function acquire_unheld(caller)
   local served, turn_ms, ticket = 'nobody', nil, nil
   if redis.call('EXISTS', KEYS[QUEUE]) == 1 then
     ticket = caller.entry and join(caller)
+    remove_suspect(caller.suspect, caller.token)
     served, turn_ms = serve(caller, caller.token, false)
   end
   if served == 'nobody' or served == 'me' then

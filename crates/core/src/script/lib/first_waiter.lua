@@ -32,8 +32,9 @@ local function hand_to_first_waiter(token, own_entry, retention, others)
   local now = clock_digits()
   if not is_usual(now, redis.pcall('GET', KEYS[FENCE]), now) then return false end
 
-  -- ZREM comes before SET, so that a server that is out of memory still hands locks over.
-  local removed = redis.pcall('ZREM', KEYS[QUEUE], front[1], own_entry)
+  -- ZREM comes before SET, so that a server that is out of memory still hands locks over. This
+  -- hold has finished, which ends a row of wasted grants.
+  local removed = redis.pcall('ZREM', KEYS[QUEUE], front[1], own_entry, WASTED)
   if type(removed) == 'table' then return false end
   redis.call('SET', KEYS[FENCE], now, 'PX', digits(grant_ttl + retention))
   redis.call('SET', KEYS[LOCK], waiter, 'PX', grant_ttl)

@@ -20,10 +20,10 @@ local function join_as_newcomer(request, token, entry)
   local fence = redis.pcall('GET', KEYS[FENCE])
   if not is_usual(now, fence, now) then return end
 
-  -- Without tombstones, one command shows that there is neither a later ticket nor a streak of misses.
+  -- Without tombstones, one command shows that there is neither a later ticket nor an overload.
   if has_later(now, '+inf') then
-    local streak = redis.call('ZSCORE', KEYS[QUEUE], STREAK)
-    if streak and streak - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end
+    local ends = redis.call('ZSCORE', KEYS[QUEUE], OVERLOAD)
+    if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end
   end
   local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
   if has_place then return end

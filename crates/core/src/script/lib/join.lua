@@ -6,31 +6,36 @@ require 'lib/overload'
 
 local MAX_KEPT_US = 1000000
 
+-- Whether a token or an entry is that of a caller that can wait long. Its client has given it the
+-- digits that draw no head start.
+local function is_patient(member)
+  return string.sub(member, 1, 4) == 'ffff'
+end
+
 -- The ticket of a caller that has none. `caller.lead` is the time (us) by which its client has
--- placed it before now. `digit` is that of the streak.
-local function new_ticket(caller, digit)
+-- placed it before now.
+local function new_ticket(caller)
+  local draws = caller.spread and not is_patient(caller.token)
+  local placed = caller.lead and wall_us() - caller.lead
+  if placed and not draws then return placed end
   local top =
     redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'WITHSCORES', 'LIMIT', '0', '2')
   -- The next turn of other libraries is planned for a later time, and delays nobody until then.
   local last_at = top[1] == OTHERS and 3 or 1
   local last = tonumber(top[last_at + 1]) or 0
+  if not draws then return math.max(wall_us(), last + 1) end
   local drawn
-  if caller.lead then
-    local placed = wall_us() - caller.lead
-    -- The clients of readers report no misses, and draw by themselves.
-    if digit < OVERLOADED and not string.find(caller.token, '%%p1/4294967295$') then return placed end
-    redis.call('ZADD', KEYS[QUEUE], 'NX', digits(TOMBSTONES + wall_ms() + MAX_DRAWS_MS), DRAWS)
+  if placed then
     drawn = placed - placed % 1000
-  elseif caller.spread then
+  else
     -- The token is random, so this is exponential with a mean of 1, and below 11.1.
     local luck = math.log(65536 / (1 + (tonumber(string.sub(caller.token, 1, 4), 16) or 65535)))
     drawn = (wall_ms() - math.floor(caller.spread * luck)) * 1000
-  else
-    return math.max(wall_us(), last + 1)
   end
   -- The scripts of earlier releases always join at the end, where nobody is served under overload. So
-  -- the last waiter comes along unless it has drawn: behind the caller, which may be told it is first.
-  if caller.spread and last % 1000 ~= 0 and last > drawn + 1000 then
+  -- the last waiter comes along unless it has drawn or is patient: behind the caller, which may be
+  -- told it is first.
+  if last % 1000 ~= 0 and last > drawn + 1000 and not is_patient(top[last_at]) then
     redis.call('ZADD', KEYS[QUEUE], digits(drawn + 1000), top[last_at])
   end
   return drawn
@@ -39,8 +44,7 @@ end
 -- Adds or moves the caller's entry, and returns its ticket: the lowest one that the caller has in
 -- the queue or in its request. While newcomers draw, it sets `caller.spread`, their mean head start.
 local function join(caller)
-  local digit, left = streak()
-  caller.spread = digit == OVERLOADED and left or nil
+  caller.spread = spread()
   local old = tonumber(redis.call('ZSCORE', KEYS[QUEUE], caller.entry))
   local moved
   if caller.previous and caller.previous ~= caller.entry then
@@ -48,7 +52,7 @@ local function join(caller)
   end
   local none = math.huge
   local ticket = math.min(old or none, moved or none, tonumber(caller.ticket or '') or none)
-  if ticket == none then ticket = new_ticket(caller, digit) end
+  if ticket == none then ticket = new_ticket(caller) end
   -- Another program may have written any score.
   local text = as_ticket(math.max(0, ticket))
   if tonumber(text) ~= old then redis.call('ZADD', KEYS[QUEUE], text, caller.entry) end

@@ -36,19 +36,24 @@ local function is_first(entries)
   return false
 end
 
--- Removes the caller's entries, and counts the misses that it reports.
+-- Removes the caller's entries, and counts the misses that it reports. A holder without a report has
+-- finished its work.
 local function leave_queue(caller, is_holder)
   local entries = caller.entries
   if #entries == 0 and not caller.misses then return end
   -- One by one, since some services refuse `unpack`.
   for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
-  if caller.misses then count_misses(caller.misses, is_holder) end
+  if caller.misses then
+    count_misses(caller.misses, is_holder)
+  elseif is_holder then
+    redis.pcall('ZREM', KEYS[QUEUE], WASTED)
+  end
   -- If it was the last waiter, other libraries need no turn, and an overload is over. Only tombstones
   -- may follow their turn.
   local left = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1', 'WITHSCORES')
   if left[1] == OTHERS and tonumber(left[4] or TOMBSTONES) >= TOMBSTONES then
-    redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, STREAK, DRAWS)
+    redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, OVERLOAD, DRAWS, WASTED)
   elseif tonumber(left[2] or 0) >= TOMBSTONES then
-    redis.pcall('ZREM', KEYS[QUEUE], STREAK, DRAWS)
+    redis.pcall('ZREM', KEYS[QUEUE], OVERLOAD, DRAWS, WASTED)
   end
 end

@@ -1,37 +1,28 @@
--- Reports of misses, which begin and prolong an overload. No error here may prevent a release.
+-- Reports that begin and prolong an overload. No error here may prevent a release.
 require 'lib/overload'
 
--- Draws cause misses of their own. A rest shows whether the arrival order serves everybody again.
-local DRAW_WAITS = 32
-local REST_WAITS = 3
+local WASTED_IN_A_ROW = 3
 
-local function has_waiters(count)
-  local rank = redis.pcall('ZSCORE', KEYS[QUEUE], OTHERS) and count or count - 1
-  local member = redis.pcall('ZRANGE', KEYS[QUEUE], rank, rank, 'WITHSCORES')
-  return tonumber(member[2] or TOMBSTONES) < TOMBSTONES
+-- A score for this time (ms), with a digit in place of its last one.
+local function mark_of(ms, digit)
+  return digits(TOMBSTONES + ms - ms % 10 + digit)
 end
 
--- The last digit of a streak after `count` more misses.
-local function next_digit(digit, count, wait_ms)
-  if digit < OVERLOADED then return math.min(digit + count, OVERLOADED) end
-  local lasted_ms = wall_ms() + MAX_DRAWS_MS - time_of(DRAWS)
-  if digit == RESTING then return lasted_ms >= REST_WAITS * wait_ms and OVERLOADED or RESTING end
-  return lasted_ms >= DRAW_WAITS * wait_ms and RESTING or OVERLOADED
+-- Counts a wasted grant, and returns how many there were since the last finished hold.
+local function count_wasted()
+  local count = math.min(time_of(WASTED) % 10 + 1, WASTED_IN_A_ROW)
+  redis.pcall('ZADD', KEYS[QUEUE], mark_of(wall_ms(), count), WASTED)
+  return count
 end
 
--- Adds a report, "COUNT WAIT_MS", to the streak. A few waiters may time out behind one long holder.
--- So an undo's report counts only if its misses and the waiters together make an overload.
+-- A report is "COUNT SPREAD_MS". A crowd that mostly misses reports OVERLOADED. A lower count is that
+-- of a caller whose time has run out, and matters only if that caller has the lock.
 local function count_misses(report, is_holder)
-  local count, wait_ms = string.match(report, '^([1-9]%d*) (%d+)$')
-  if not count or not has_waiters(is_holder and 1 or math.max(1, OVERLOADED - count)) then return end
-  local now = wall_ms()
-  local old_digit, left = streak()
-  local ends = now + math.max(left, math.min(tonumber(wait_ms), MAX_SPREAD_MS))
-  ends = ends - ends % 10
-  if ends <= now then return end
-  local digit = next_digit(old_digit, count, ends - now)
-  redis.pcall('ZADD', KEYS[QUEUE], digits(TOMBSTONES + ends + digit), STREAK)
-  if digit >= OVERLOADED and digit ~= old_digit then
-    redis.pcall('ZADD', KEYS[QUEUE], digits(TOMBSTONES + now + MAX_DRAWS_MS), DRAWS)
-  end
+  local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
+  if not count then return end
+  local is_crowd = tonumber(count) >= OVERLOADED
+  if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
+  local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
+  local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
+  redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
 end

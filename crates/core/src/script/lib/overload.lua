@@ -1,30 +1,31 @@
--- Whether the lock is overloaded. A queue whose waiters give up always serves whoever is about to
--- leave, so newcomers then draw a head start. Only the order of waiters depends on this.
+-- Whether the lock is overloaded. When waiters time out, the arrival order serves whoever is about
+-- to leave, so newcomers then draw a head start. Only the order of waiters depends on this.
 --
--- A miss is a caller whose time has run out while it waited or held the lock. A streak is a row of
--- misses, and ends one wait after the last. Two members among the tombstones describe it:
+-- A grant is wasted if its caller's time runs out before the release. Several in a row begin an
+-- overload, and so does the report of a crowded client. Three members among the tombstones describe it:
 --
---   STREAK  the end of the streak (ms), whose last digit is the number of misses, OVERLOADED or RESTING
---   DRAWS   MAX_DRAWS_MS after the draws last began or stopped, so that it outlives them as a tombstone.
---           While it exists, a ticket of whole milliseconds counts as drawn.
+--   WASTED    the time of the last wasted grant (ms), whose last digit is their number. A finished
+--             hold removes it.
+--   OVERLOAD  the end of the overload (ms), whose last digit is OVERLOADED. The scripts of earlier
+--             releases write other digits too, with which nobody draws.
+--   DRAWS     DRAWS_MS after the last report, so that it outlives the drawn tickets as a tombstone.
+--             While it exists, a ticket of whole milliseconds counts as drawn.
 require 'lib/time'
 require 'lib/queue'
 
-local OVERLOADED = 8 -- misses
-local RESTING = 9
+local OVERLOADED = 8
 local MAX_SPREAD_MS = 5000
-local MAX_DRAWS_MS = 160000 -- 32 of the longest waits
+local DRAWS_MS = 160000 -- the scripts of earlier releases subtract the same
 
 -- The time (ms) in the score of such a member, or 0. pcall: no error here may prevent a release.
 local function time_of(member)
   return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
 end
 
--- The last digit of the streak, and the time until it ends (ms). Both are 0 without a streak.
-local function streak()
-  local mark = time_of(STREAK)
-  local left = mark - mark % 10 - wall_ms()
+-- The mean head start of a newcomer (ms), which is the time until the overload ends. nil without one.
+local function spread()
+  local mark = time_of(OVERLOAD)
+  local left = mark - OVERLOADED - wall_ms()
   -- More remains only if the clock has stepped back.
-  if left > 0 and left <= MAX_SPREAD_MS then return mark % 10, left end
-  return 0, 0
+  if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end

@@ -17,7 +17,7 @@
 --                             "!TOKEN released": and it held the lock
 --                             "!" .. OTHERS: a waiter saw another library hold the lock then
 --                             "!ENTRY SCORE": the first waiter was asked then whether it runs
---                             STREAK and DRAWS: see lib/overload
+--                             OVERLOAD, DRAWS and WASTED: see lib/overload
 require 'lib/keys'
 
 local FIRST_TICKET = 1e14 -- the year 1973 in microseconds, and 5138 in milliseconds
@@ -25,6 +25,7 @@ local TOMBSTONES = 8e15 -- the year 2223 in microseconds
 local LAST_TICKET = '(8e15' -- as the end of a range
 local TOMBSTONE_MS = 60000 -- longer than a command can sit in a dead connection
 local QUEUE_EXTRA_MS = 90000 -- the queue outlives the lock by more than any waiter's pause
-local STREAK = '!overload'
+local OVERLOAD = '!overload'
 local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
 local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'

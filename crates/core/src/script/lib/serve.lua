@@ -55,7 +55,7 @@ local function serve(caller, me, was_held, was_shared)
       if turn_ms then return 'others', turn_ms end
     elseif token and token == me then
       return 'me'
-    elseif token and channel ~= caller.suspect then
+    elseif token then
       if not number then number, fault = next_number(caller.proposal) end
       if fault then
         put_back(member, head[2])

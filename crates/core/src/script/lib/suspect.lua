@@ -1,0 +1,16 @@
+-- The waiters of a connection that has let a provisional grant expire: see lib/watch.
+require 'lib/watch'
+
+-- Removes them all, wherever they stand, so that a stopped process delays the queue only once. Each is
+-- told to ask again: if the process runs, their tickets bring them back. `me` is the caller's token.
+local function remove_suspect(suspect, me)
+  if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
+  local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
+  for i = 1, #members do
+    local token, channel = parse_entry(members[i])
+    if channel == suspect and token ~= me then
+      redis.pcall('ZREM', KEYS[QUEUE], members[i])
+      notify_watch(token, channel, NO_SUSPECT, '1')
+    end
+  end
+end
