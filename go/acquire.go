@@ -11,7 +11,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// acquisition is a try, or the wait of an admitted caller. All its requests have the same token.
+// acquisition is a try, or the wait of a caller inside the gate. All its requests have the same token.
 type acquisition struct {
 	lock  *Lock
 	token string
@@ -54,8 +54,6 @@ type step struct {
 	grant *grant
 	// spread is the mean head start at an overloaded lock.
 	spread time.Duration
-	// isShared says that readers or permit holders have the lock.
-	isShared bool
 	// err is the result if no further attempt follows.
 	err      error
 	mayRetry bool
@@ -63,13 +61,13 @@ type step struct {
 }
 
 func (l *Lock) acquire(ctx context.Context, waits bool) (*Guard, error) {
-	guard, err := l.take(ctx, waits)
+	guard, err := l.take(ctx, intentOf(ctx, waits))
 	l.meter.countRefusal(err)
 	return guard, err
 }
 
 // take counts no refusal, since it may be only one step in the call of a set.
-func (l *Lock) take(ctx context.Context, waits bool) (*Guard, error) {
+func (l *Lock) take(ctx context.Context, call intent) (*Guard, error) {
 	began := l.meter.now()
 	if err := l.check(); err != nil {
 		return nil, l.failure("acquiring", ErrInvalid, err)
@@ -84,11 +82,13 @@ func (l *Lock) take(ctx context.Context, waits bool) (*Guard, error) {
 	if ctx.Err() != nil {
 		return nil, q.turnAway(ctx)
 	}
-	obtain := q.try
-	if waits {
-		obtain = q.wait
+	var granted *grant
+	var err error
+	if call.waits {
+		granted, err = q.wait(ctx, call)
+	} else {
+		granted, err = q.try(ctx)
 	}
-	granted, err := obtain(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -126,10 +126,10 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 		return a.afterFailure(ctx, err), true
 	}
 	sent := now()
-	place := a.place
-	if a.caller != nil && place.Ticket == "" {
-		place.Lead = a.caller.lead()
+	if a.caller != nil && a.place.Ticket == "" {
+		a.place.Lead = a.caller.lead()
 	}
+	place := a.place
 	if a.watch.suspect != "" && sent >= a.watch.due {
 		place.Suspect = a.watch.suspect
 		a.watch = successorWatch{}
@@ -197,7 +197,9 @@ func (a *acquisition) afterQueued(answer wire.Answer) step {
 		return next
 	}
 	next.spread = answer.Spread
-	next.isShared = answer.Holder == wire.SharedValue
+	if a.place.Ticket == "" && a.place.Lead == 0 {
+		a.caller.serversHeadStart = headStart(answer.Spread, wire.LuckOf(a.token))
+	}
 	a.place.Ticket = answer.Ticket
 	next.mayRetry = true
 	next.pause = pollAfter(answer.Holder, answer.MillisLeft, answer.Position)
@@ -222,7 +224,7 @@ func (a *acquisition) afterGrant(answer wire.Answer, sent instant) step {
 	if a.place.Ticket == "" && !a.mayArrive {
 		// It was never in the queue, and the release is cheaper without an entry.
 		release.entry = ""
-		release.queue = nil
+		release.wait = nil
 	}
 	return step{grant: &grant{
 		release:      release,
@@ -253,6 +255,7 @@ func (a *acquisition) undo(ctx context.Context, patience time.Duration) bool {
 	}
 	r := a.release()
 	r.isUndo = true
+	r.isMiss = ctx.Err() != nil
 	r.isPrecaution = !a.mayHaveRun
 	result, isReceived := awaitServer(a.lock.client, r.start(ctx, a.lock.options.TTL), patience)
 	return isReceived && !errors.Is(result, ErrUnavailable)
@@ -261,8 +264,7 @@ func (a *acquisition) undo(ctx context.Context, patience time.Duration) bool {
 func (a *acquisition) release() *release {
 	r := &release{lock: a.lock, token: a.token, entry: a.place.Entry, leavesTombstone: a.mayArrive}
 	if a.caller != nil {
-		r.queue = a.caller.queue
-		r.waited = time.Since(a.caller.began)
+		r.wait = a.caller.endedWait()
 	}
 	return r
 }

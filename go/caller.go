@@ -15,8 +15,14 @@ type caller struct {
 	acquisition
 	queue       *localQueue
 	began, rank time.Time
+	// number is its place in the order of arrival.
+	number    uint64
+	limit     time.Duration
+	isPatient bool
 	// isPlaced says that the rank decides the ticket. Otherwise the server does.
 	isPlaced bool
+	// serversHeadStart is what the server has drawn for a caller that was not placed.
+	serversHeadStart time.Duration
 	// index is the caller's place in the heap of those outside, or -1.
 	index int
 	// admission is closed to admit the caller. It is nil for a caller that was admitted at once.
@@ -34,6 +40,9 @@ func (c *caller) acquire(ctx context.Context) (*grant, error) {
 	l := q.lock
 	waiters := l.client.waiters
 	c.acquisition = acquisition{lock: l, token: l.newToken(), caller: c}
+	if c.isPatient {
+		c.token = wire.WithoutLuck(c.token)
+	}
 	c.place.Entry = wire.NewEntry(c.token, waiters.channel, l.provisionalTTL())
 	c.waiter, c.watch = waiters.add(l.key, c.token)
 	granted, isSettled := c.run(ctx)
@@ -66,7 +75,6 @@ func (c *caller) accept() {
 	// vain costs two scripts.
 	q.admit(min(q.grantsInARow, c.lock.share.peers()))
 	q.grantsInARow++
-	q.grantsInTurn++
 	q.observeGrant(c)
 }
 
@@ -75,7 +83,7 @@ func (c *caller) giveUp(ctx context.Context) {
 	q := c.queue
 	q.mu.Lock()
 	if ctx.Err() != nil {
-		q.overload.recordMiss(time.Since(c.began))
+		q.recordMiss(c)
 	}
 	patience := q.patience()
 	q.dismiss(c)
@@ -93,25 +101,14 @@ func (c *caller) giveUp(ctx context.Context) {
 	q.leaving--
 	if isAnswered && errors.Is(c.last, ErrBusy) {
 		q.observe(c.last)
-	} else if len(q.admitted)+q.leaving == 0 {
+	} else if len(q.inside)+q.leaving == 0 {
 		q.spreadNews()
 	}
 }
 
-// lead is how long before now the caller's place is. It is zero if the server decides.
-func (c *caller) lead() time.Duration {
-	if !c.isPlaced {
-		return 0
-	}
-	q := c.queue
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	place := c.rank
-	if c.lock.isReader() && q.grantsInTurn >= luckyReaders {
-		// In a crowd, some reader always has a head start on the next writer, so the turn would hardly end.
-		place = c.began
-	}
-	return max(time.Since(place), time.Microsecond)
+// endedWait is for the release or the undo of the caller's token.
+func (c *caller) endedWait() *endedWait {
+	return &endedWait{span: time.Since(c.began), limit: c.limit, rank: c.rank.Add(-c.serversHeadStart)}
 }
 
 // report tells the local queue of an attempt that got no lock, and adapts the next step to the callers.
@@ -120,14 +117,11 @@ func (c *caller) report(ctx context.Context, next step) step {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.grantsInARow = 0
-	if !next.isShared {
-		q.grantsInTurn = 0
-	}
 	q.observe(next.err)
-	q.overload.recordSpread(next.spread)
+	q.overload.recordSpread(time.Now(), next.spread)
 	// An overload may have ended since the last admission.
 	q.admit(0)
-	if next.pause <= shortPoll && slices.Index(q.admitted, c) >= maxPollers {
+	if next.pause <= shortPoll && slices.Index(q.inside, c) >= maxPollers {
 		next.pause = jittered(time.Second)
 	}
 	if !c.lock.client.transport.WasReached() {
@@ -171,10 +165,6 @@ func (c *caller) sleep(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-const (
-	// maxPollers is how many callers ask often, during an outage or without messages. More would only race
-	// each other.
-	maxPollers = 16
-	// luckyReaders enter in one turn before the others lose their head starts.
-	luckyReaders = 32
-)
+// maxPollers is how many callers ask often, during an outage or without messages. More would only race
+// each other.
+const maxPollers = 16

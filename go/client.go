@@ -85,6 +85,7 @@ func (c *Client) closeOnce() error {
 	c.transport.EndAttempts()
 	// First, or a release would hand its lock to a waiter of this very client.
 	c.acquisitions.ShutAndWait()
+	c.queues.close()
 	for _, guard := range c.unreleased() {
 		guard.abandon("the client was closed")
 	}

@@ -19,7 +19,7 @@ type observation struct {
 // turnAway is the error of a caller whose context has ended before the call.
 func (q *localQueue) turnAway(ctx context.Context) error {
 	q.mu.Lock()
-	isOverloaded := q.spread() > 0
+	isOverloaded := q.isOverloaded()
 	q.mu.Unlock()
 	if isOverloaded {
 		// It may have spent its time waiting for a processor.
@@ -29,7 +29,7 @@ func (q *localQueue) turnAway(ctx context.Context) error {
 }
 
 // evidence returns why a caller had no lock when its context ended, or nil if that is unknown. If the
-// local queue has not seen the lock recently, one admitted caller asks for all.
+// local queue has not seen the lock recently, one caller inside asks for all.
 func (q *localQueue) evidence(ctx context.Context) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
@@ -38,11 +38,11 @@ func (q *localQueue) evidence(ctx context.Context) error {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
+	if len(q.inside) > 0 && at.Sub(q.latest.at) >= recent {
 		// The first caller may be the successor watch.
-		q.admitted[min(len(q.admitted), crowd)-1].hurry()
+		q.inside[min(len(q.inside), crowd)-1].hurry()
 	}
-	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
+	if !q.knows(at) && len(q.inside)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
 		if q.latest.news == nil {
 			q.latest.news = make(chan struct{})
 		}
@@ -95,7 +95,7 @@ func (q *localQueue) spreadNews() {
 
 // patience is longer with many callers, whose goroutines keep the process from reading replies.
 func (q *localQueue) patience() time.Duration {
-	if q.spread() > 0 || q.callers()+q.leaving >= crowd {
+	if q.isOverloaded() || q.callers()+q.leaving >= crowd {
 		return maxLimit / 2
 	}
 	return undoPatience

@@ -18,12 +18,11 @@ type flowControl struct {
 	failedUndos atomic.Int64
 }
 
-// window has an element for each attempt under way. A client has one, and so has each of its local queues.
+// window has an element for each attempt under way. A client has one, and each of its local queues
+// has one for its tries.
 type window chan struct{}
 
 func newFlowControl() *flowControl { return &flowControl{window: make(window, windowSize)} }
-
-func newQueueWindow() window { return make(window, queueWindow) }
 
 func (w window) leave() { <-w }
 
@@ -86,14 +85,10 @@ func (a *acquisition) takeSlot(ctx context.Context, slots window) bool {
 	return false
 }
 
-// attemptInWindow waits until few enough attempts of the local queue and of the client are under way. So a
-// backlog counts against neither the time limit of a request nor its lease.
+// attemptInWindow waits until few enough attempts of the client are under way. So a backlog counts against
+// neither the time limit of a request nor its lease.
 func (a *acquisition) attemptInWindow(ctx context.Context) (step, bool) {
 	client := a.lock.client
-	// A try is in its local queue's window already.
-	if a.caller != nil && a.takeSlot(ctx, a.caller.queue.window) {
-		defer a.caller.queue.window.leave()
-	}
 	if a.takeSlot(ctx, client.flow.window) {
 		defer client.flow.leaveWindow(client.flow.timeInWindow())
 	}
@@ -124,8 +119,9 @@ func awaitServer[T any](c *Client, channel <-chan T, patience time.Duration) (va
 const (
 	// windowSize attempts take a server about 20 ms.
 	windowSize = 512
-	// queueWindow is small, since the holder's release waits for these attempts at the server.
-	queueWindow = 32
+	// maxTries is small, since the holder's release waits for these attempts at the server. Callers that
+	// wait have the gate instead.
+	maxTries = 32
 	// maxFailedUndos bounds the goroutines that an outage leaves. From there on, no acquisition begins.
 	maxFailedUndos = 4096
 )

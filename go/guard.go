@@ -151,8 +151,8 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 // It returns [ErrLost] at once if the lease had ended before. After [ErrUnavailable], the client
 // repeats the release in the background.
 //
-// Pass the context of the work. If that has ended, the holder counts as one that has run out of time, and
-// many of those show that the lock is overloaded.
+// Pass the context of the work. If that has ended, the holder counts as one that has run out of time.
+// Three of those in a row show that the lock is overloaded.
 func (g *Guard) Release(ctx context.Context) error {
 	g.noteCutOff(ctx)
 	answered, loss, isFirst := g.end("it was released")
@@ -176,7 +176,7 @@ func (g *Guard) noteCutOff(ctx context.Context) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.loss == nil {
-		g.release.wasCutOff = true
+		g.release.isMiss = true
 	}
 }
 

@@ -4,78 +4,41 @@ import (
 	"container/heap"
 	"context"
 	"slices"
-	"sync"
 	"time"
 )
 
-// localQueues has the callers of one client.
-type localQueues struct {
-	// mu also guards each local queue, with its callers.
-	mu     sync.Mutex
-	byLock map[lockID]*localQueue
-}
-
-// lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
-type lockID struct {
-	key     string
-	options Options
-	share   share
-}
-
-func (l *Lock) id() lockID { return lockID{key: l.key, options: l.options, share: l.share} }
-
 // localQueue has the callers of one client that want the same key, in the same mode, with the same options.
 //
-// A caller's rank is its arrival, less a random head start under overload. Its ticket in the server's queue
-// is the same time. So only the best callers need an entry there, and the others cost the server nothing.
+// It is a gate: only the callers with the best ranks need an entry in the server's queue, and the others
+// cost the server nothing.
 //
 // No lease depends on its times, so they are on Go's clock, which needs no system call.
 type localQueue struct {
 	*localQueues
 	lock *Lock
-	// users counts the calls that keep the local queue in byLock.
-	users int
+	// users counts the calls that keep the local queue in byLock. Without any, it may stay until expiry.
+	users  int
+	expiry *time.Timer
 
-	// admitted callers have an entry, or are about to get one. They are sorted by rank.
-	admitted []*caller
-	outside  byRank
+	// Callers inside have an entry, or are about to get one. They are sorted by rank.
+	inside  []*caller
+	outside byRank
+	// arrivals numbers the callers.
+	arrivals uint64
+	// patientOutside counts the patient ones among those outside.
+	patientOutside int
 	// leaving counts the callers whose undo is under way.
 	leaving int
 	// grantsInARow counts the grants since the last attempt that got none.
 	grantsInARow int
-	// grantsInTurn counts the grants since an attempt last found a writer at the lock.
-	grantsInTurn int
 
 	overload overload
 	latest   observation
 
-	window window
+	tries window
 	// triesBegun numbers the tries. lastRefusal is the error of the newest that has failed.
 	triesBegun, lastRefused uint64
 	lastRefusal             error
-}
-
-// enter returns the local queue of this lock. The caller must leave it.
-func (all *localQueues) enter(l *Lock) *localQueue {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	q := all.byLock[l.id()]
-	if q == nil {
-		q = &localQueue{localQueues: all, lock: l, window: newQueueWindow()}
-		q.overload.ofReaders = l.isReader()
-		all.byLock[l.id()] = q
-	}
-	q.users++
-	return q
-}
-
-func (q *localQueue) leave() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.users--
-	if q.users == 0 {
-		delete(q.byLock, q.lock.id())
-	}
 }
 
 // try makes one attempt, unless a like attempt that began after this call has failed meanwhile.
@@ -86,10 +49,10 @@ func (q *localQueue) try(ctx context.Context) (*grant, error) {
 	arrival := q.triesBegun
 	q.mu.Unlock()
 	a := &acquisition{lock: l}
-	if !a.takeSlot(ctx, q.window) {
+	if !a.takeSlot(ctx, q.tries) {
 		return nil, l.interrupted(ctx, q.evidence(ctx))
 	}
-	defer q.window.leave()
+	defer q.tries.leave()
 
 	q.mu.Lock()
 	if q.lastRefused > arrival {
@@ -123,27 +86,34 @@ func (q *localQueue) try(ctx context.Context) (*grant, error) {
 }
 
 // wait returns a grant, or why none has come.
-func (q *localQueue) wait(ctx context.Context) (*grant, error) {
-	me := q.join()
+func (q *localQueue) wait(ctx context.Context, call intent) (*grant, error) {
+	me := q.join(call)
 	if me.admission != nil && !q.awaitAdmission(ctx, me) {
 		return nil, q.lock.interrupted(ctx, q.evidence(ctx))
 	}
 	return me.acquire(ctx)
 }
 
-// join ranks a new caller, and admits it if it is among the best.
-func (q *localQueue) join() *caller {
-	me := &caller{queue: q, began: time.Now()}
+// join ranks a new caller, and admits it if it is among the best, or patient.
+func (q *localQueue) join(call intent) *caller {
+	me := &caller{queue: q, limit: call.limit, index: -1}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	spread := q.spread()
-	me.rank = me.began.Add(-headStart(spread))
-	heap.Push(&q.outside, me)
+	me.began = time.Now()
+	q.arrivals++
+	me.number = q.arrivals
+	me.takeRank(q.overload.arrive(me.began, q.callers(), call.limit), call.rank)
+	// With an entry, it cannot be overtaken by a patient caller of another client.
+	if me.isPatient && q.patientOutside == 0 && len(q.inside) < maxEntries {
+		q.letIn(me, len(q.inside))
+		return me
+	}
+	q.addOutside(me)
 	q.admit(0)
 	if me.isOutside() {
 		me.admission = make(chan struct{})
+		me.isPlaced = true
 	}
-	me.isPlaced = spread > 0 || me.isOutside()
 	return me
 }
 
@@ -160,81 +130,73 @@ func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 	if !me.isOutside() {
 		return true
 	}
-	heap.Remove(&q.outside, me.index)
+	q.removeOutside(me)
 	if ctx.Err() != nil {
-		q.overload.recordMiss(time.Since(me.began))
+		q.recordMiss(me)
+	}
+	// It may have been ahead of a patient caller.
+	if q.patientOutside > 0 {
+		q.admit(0)
 	}
 	return false
 }
 
 // The methods below need q.mu.
 
-func (q *localQueue) callers() int { return len(q.admitted) + len(q.outside) }
+func (q *localQueue) callers() int { return len(q.inside) + len(q.outside) }
 
-// spread is the mean head start of a new caller. It is zero without overload.
-func (q *localQueue) spread() time.Duration { return q.overload.spread(q.callers()) }
+func (q *localQueue) isOverloaded() bool { return q.overload.spread(time.Now(), q.callers()) > 0 }
 
-// admit lets in each caller that is among the best, or among so many more. A caller that better ones
-// have overtaken keeps its entry.
+func (q *localQueue) recordMiss(who *caller) {
+	at := time.Now()
+	q.overload.recordMiss(at, at.Sub(who.began), isLong(who.limit))
+}
+
+// admit lets in the first caller outside while that is patient, among the best, or among so many more.
+// A caller that better ones have overtaken keeps its entry.
 func (q *localQueue) admit(more int) {
-	best := maxEntries
-	if len(q.outside) > 0 && q.spread() > 0 {
-		best = overloadEntries + more
+	if len(q.outside) == 0 {
+		return
 	}
-	for len(q.outside) > 0 && len(q.admitted) < maxEntries {
+	best := q.overload.entries(time.Now(), q.callers()) + more
+	for len(q.outside) > 0 && len(q.inside) < maxEntries {
 		next := q.outside[0]
-		place := len(q.admitted)
-		for place > 0 && q.admitted[place-1].rank.After(next.rank) {
+		place := len(q.inside)
+		for place > 0 && next.isAhead(q.inside[place-1]) {
 			place--
 		}
-		if place >= best {
+		if place >= best && !next.isPatient {
 			return
 		}
-		heap.Pop(&q.outside)
-		next.hurried = make(chan struct{}, 1)
-		q.admitted = slices.Insert(q.admitted, place, next)
-		if next.admission != nil {
-			close(next.admission)
-		}
+		q.removeOutside(next)
+		q.letIn(next, place)
 	}
 }
 
-// dismiss removes an admitted caller.
+func (q *localQueue) letIn(who *caller, place int) {
+	who.hurried = make(chan struct{}, 1)
+	q.inside = slices.Insert(q.inside, place, who)
+	if who.admission != nil {
+		close(who.admission)
+	}
+}
+
+func (q *localQueue) addOutside(who *caller) {
+	heap.Push(&q.outside, who)
+	if who.isPatient {
+		q.patientOutside++
+	}
+}
+
+func (q *localQueue) removeOutside(who *caller) {
+	heap.Remove(&q.outside, who.index)
+	if who.isPatient {
+		q.patientOutside--
+	}
+}
+
+// dismiss removes a caller that is inside.
 func (q *localQueue) dismiss(who *caller) {
-	index := slices.Index(q.admitted, who)
-	q.admitted = slices.Delete(q.admitted, index, index+1)
+	index := slices.Index(q.inside, who)
+	q.inside = slices.Delete(q.inside, index, index+1)
 }
-
-// byRank is a heap of callers, with the best one first.
-type byRank []*caller
-
-func (h byRank) Len() int           { return len(h) }
-func (h byRank) Less(i, j int) bool { return h[i].rank.Before(h[j].rank) }
-
-func (h byRank) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index = i
-	h[j].index = j
-}
-
-func (h *byRank) Push(value any) {
-	who := value.(*caller)
-	who.index = len(*h)
-	*h = append(*h, who)
-}
-
-func (h *byRank) Pop() any {
-	last := len(*h) - 1
-	who := (*h)[last]
-	who.index = -1
-	*h = slices.Delete(*h, last, last+1)
-	return who
-}
-
-const (
-	// maxEntries bounds the attempts and undos of a sudden rush.
-	maxEntries = 256
-	// overloadEntries is small, since most callers with an entry would leave unserved. With only one, the
-	// exact order does not return after a stall.
-	overloadEntries = 2
-)

@@ -37,10 +37,10 @@ func (w *world) waitAll(ctx context.Context, lock *Lock, count int) []<-chan out
 
 const overloadWait = time.Second
 
-// overload lets many callers give up at a held lock.
+// overload lets many callers give up at a held lock. They seem patient until then.
 func (w *world) overload(lock *Lock) {
 	ctx, cancel := context.WithCancel(w.Context())
-	waiters := w.waitAll(ctx, lock, 4*overloadMisses)
+	waiters := w.waitAll(ctx, lock, 4*crowdMisses)
 	// An overload lasts for as long as its callers have waited.
 	time.Sleep(overloadWait)
 	cancel()
@@ -81,11 +81,14 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 			total := holds[0].Load() + holds[1].Load()
 			w.check(total >= int64(holders)*int64(span/hold), "there were only %d holds", total)
 			w.isFree()
+			// The misses count for two waits.
+			time.Sleep(4 * hold)
+			awaitIdle()
 			for i, u := range users {
 				sent := int64(len(u.commands()))
 				w.check(holds[i].Load() > total/4, "a client got %d of %d holds", holds[i].Load(), total)
 				w.check(sent < refusals.Load()/10, "%d commands for %d refusals", sent, refusals.Load())
-				w.check(len(u.queues.byLock)+len(u.pending.byKey) == 0, "the client remembers the sale")
+				w.check(u.localQueues()+len(u.pending.byKey) == 0, "the client remembers the sale")
 			}
 		})
 	}
@@ -132,7 +135,7 @@ func TestACrowdIsToldBusyOnlyWhileTheServerAnswers(t *testing.T) {
 		w.ok(w.hold(holder.lock).Release(w.Context()))
 		u := w.user()
 		w.wait(w.Context(), u.lock)
-		w.overload(u.lock)
+		w.markOverloaded(w.key, maxSpread)
 		// The reply to this caller tells the client of the overload.
 		w.wait(w.Context(), u.lock)
 		_, err := u.lock.Acquire(w.deadline(0))
@@ -153,11 +156,11 @@ func TestACrowdIsToldBusyOnlyWhileTheServerAnswers(t *testing.T) {
 }
 
 func TestOneFailedAttemptIsNoOutageForACrowd(t *testing.T) {
-	onOneServer(t, func(w *world) {
+	withVirtualServerClock(t, func(w *world) {
 		w.hold(w.user().lock)
 		u := w.user()
-		w.wait(w.Context(), u.lock)
-		w.overload(u.lock)
+		w.markOverloaded(w.key, maxSpread)
+		w.waitAll(w.Context(), u.lock, overloadEntries)
 		waiter := w.wait(w.deadline(recent/2), u.lock)
 		u.set(each(wire.AcquireScript, always(loseReply)))
 		_, err := u.lock.TryAcquire(w.Context())
@@ -195,7 +198,7 @@ func TestACrowdOfTriesSharesOnlyLaterRefusals(t *testing.T) {
 			w.fails(err, ErrBusy)
 		})
 		tokens := strings.Count(fmt.Sprint(u.commands()), "@"+defaultLabel())
-		w.check(tokens > 0 && tokens <= 4*queueWindow, "%d attempts were sent", tokens)
+		w.check(tokens > 0 && tokens <= 4*maxTries, "%d attempts were sent", tokens)
 		w.ok(guard.Release(w.Context()))
 		w.hold(u.lock)
 	})

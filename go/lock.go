@@ -75,8 +75,9 @@ func (c *Client) uncountedLock(key string, options Options) *Lock {
 	}
 }
 
-// Acquire waits for the lock, in the order of arrival. While many callers run out of time, each new one gets
-// a random head start. The context limits the wait, and not the lease.
+// Acquire waits for the lock, in the order of arrival. If that order wastes the lock on callers that are
+// about to run out of time, each new one with a deadline within a minute gets a random head start. The
+// context limits the wait, and not the lease.
 //
 // If the context ends first, the error matches the context's error, and [ErrBusy] or
 // [ErrUnavailable]. The wait outlasts an outage of the server, unless it has no deadline and this

@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"example.com/tenure/internal/wire"
 )
@@ -60,6 +62,8 @@ func (c command) calls(s *wire.Script) bool { return len(c) > 1 && (c[1] == s.Ha
 // network has the connections of one client.
 type network struct {
 	world *world
+	// latency delays each reply and each message.
+	latency atomic.Int64
 
 	mu      sync.Mutex
 	fault   fault
@@ -76,6 +80,8 @@ func (n *network) set(f fault) {
 	defer n.mu.Unlock()
 	n.fault = f
 }
+
+func (n *network) setLatency(span time.Duration) { n.latency.Store(int64(span)) }
 
 // setDown cuts all connections, and refuses new ones while the network is down.
 func (n *network) setDown(isDown bool) {
@@ -172,14 +178,20 @@ type frame struct {
 	words command
 }
 
+type delivery struct {
+	raw []byte
+	due time.Time
+}
+
 func (r *relay) serve() {
 	// A pipe has no buffer, and a socket has one in each direction.
 	inbox := make(chan frame, 1000)
-	outbox := make(chan []byte, 1000)
+	outbox := make(chan delivery, 1000)
 	go r.readCommands(inbox)
 	go func() {
 		for reply := range outbox {
-			r.client.Write(reply)
+			time.Sleep(time.Until(reply.due))
+			r.client.Write(reply.raw)
 		}
 	}()
 	defer close(outbox)
@@ -201,7 +213,7 @@ func (r *relay) serve() {
 			return
 		}
 		if len(reply) > 0 {
-			outbox <- reply
+			outbox <- delivery{raw: reply, due: time.Now().Add(time.Duration(r.network.latency.Load()))}
 		}
 	}
 }

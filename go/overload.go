@@ -1,125 +1,164 @@
 package tenure
 
-// When waiters time out, a FIFO queue always serves the one closest to its deadline. So at an
-// overloaded lock, each caller draws a head start.
+// When waiters time out, the arrival order serves whoever is about to leave. So at an overloaded lock,
+// each hasty caller draws a head start. This file has the client's half of that rule, and the scripts have
+// the other. Rust has the same names, and runs the same cases from testing/overload.
 
 import (
-	"math/rand/v2"
+	"math"
 	"time"
 
 	"example.com/tenure/internal/wire"
 )
 
-// overload is what a local queue knows about misses: callers whose time has run out while they waited or
-// held the lock. The server decides from the reports of all clients whether the lock is overloaded.
+// overload is what one local queue has learnt. A miss is a caller whose time has run out while it waited
+// or held the lock.
+//
+// In each method, callers is how many wait in the local queue, without one that arrives.
 type overload struct {
 	ofReaders bool
 
-	// reported is the spread in the server's last reply that had one. It applies for as long as it is.
-	reported   time.Duration
-	reportedAt time.Time
+	// told is the spread in the server's last reply that had one. It applies until toldEnd.
+	told    time.Duration
+	toldEnd time.Time
 
 	// excess is by how many the recent misses outnumber twice the grants.
 	excess int
-	// The recent misses count until streakEnd. streakWait is the wait of the one that counts the longest.
-	streakEnd  time.Time
-	streakWait time.Duration
-	unreported wire.Misses
+	// The recent misses count until missesEnd. missWait is the wait of the one that counts the longest.
+	missesEnd time.Time
+	missWait  time.Duration
+	// hasDrawn says that the last hasty newcomer has found a crowd. In a shutdown, many miss and nobody comes.
+	hasDrawn bool
+	// Until hastyUntil, callers that show no limit are taken to have an invisible one.
+	hastyUntil time.Time
 }
 
-// spread is the mean head start, or zero.
-func (o *overload) spread(callers int) time.Duration {
-	if o.reported > 0 && time.Since(o.reportedAt) < o.reported {
-		return o.reported
-	}
-	// The server hears of no reader's miss, and it sometimes tries the arrival order again. Many callers
-	// that mostly miss would then flood it.
-	if o.excess < overloadMisses || callers <= crowd || time.Until(o.streakEnd) <= 0 {
-		return 0
-	}
-	// Only readers with an entry are sure to enter ahead of the next writer, so they keep their entries
-	// while the server can afford that.
-	if o.ofReaders && float64(callers) < floodRate*o.streakWait.Seconds() {
-		return 0
-	}
-	return o.streakWait
+// arrival is how a new caller takes its place.
+type arrival struct {
+	// A patient caller can wait long, so it keeps the arrival order in any overload.
+	isPatient bool
+	// spread is its mean head start, or zero.
+	spread time.Duration
 }
 
-func (o *overload) recordSpread(spread time.Duration) {
-	if spread > 0 {
-		o.reported = min(spread, maxSpread)
-		o.reportedAt = time.Now()
+// arrive takes the limit that the caller shows, which may be [unlimited] or [surelyUnlimited].
+func (o *overload) arrive(now time.Time, callers int, limit time.Duration) arrival {
+	if callers == 0 {
+		// The server ends an overload when its queue empties, and tells only waiters.
+		o.toldEnd = time.Time{}
 	}
-}
-
-func (o *overload) recordMiss(waited time.Duration) {
-	at := time.Now()
-	if at.After(o.streakEnd) {
+	if callers == 0 && !o.hasDrawn {
+		// They have all left before anybody came, as in a shutdown. That says nothing about the next callers.
 		o.excess = 0
-		o.unreported = wire.Misses{}
 	}
+	if limit == surelyUnlimited || isLong(limit) && !now.Before(o.hastyUntil) {
+		return arrival{isPatient: true}
+	}
+	o.hasDrawn = o.isCrowded(now, callers)
+	return arrival{spread: o.spread(now, callers)}
+}
+
+// isLong reports whether a caller with this limit seems able to wait long. Its miss is a surprise.
+func isLong(limit time.Duration) bool { return limit > longWait }
+
+// recordSpread takes the spread of a reply, which is zero without overload.
+func (o *overload) recordSpread(now time.Time, spread time.Duration) {
+	if spread > 0 {
+		o.told = min(spread, maxSpread)
+		o.toldEnd = now.Add(o.told)
+	}
+}
+
+func (o *overload) recordMiss(now time.Time, waited time.Duration, isSurprise bool) {
+	if isSurprise {
+		o.hastyUntil = now.Add(longWait)
+	}
+	if !now.Before(o.missesEnd) {
+		o.excess = 0
+	}
+	o.excess = min(o.excess+1, 2*crowdMisses)
 	waited = min(waited, maxSpread)
 	// Callers that give up together come back together, and miss again only after a whole wait.
-	if end := at.Add(2 * waited); end.After(o.streakEnd) {
-		o.streakEnd = end
-		o.streakWait = waited
+	if end := now.Add(2 * waited); end.After(o.missesEnd) {
+		o.missesEnd = end
+		o.missWait = waited
 	}
-	maxExcess := 2 * overloadMisses
-	if o.ofReaders {
-		// The grants of one turn must not end their overload.
-		maxExcess = maxEntries
-	}
-	o.excess = min(o.excess+1, maxExcess)
-	o.unreported.Count = min(o.unreported.Count+1, overloadMisses)
-	o.unreported.LongestWait = max(o.unreported.LongestWait, waited)
 }
 
 func (o *overload) recordGrant() { o.excess = max(0, o.excess-2) }
 
-// takeReport returns the recent misses that the server has not heard of.
-func (o *overload) takeReport() wire.Misses {
-	report := o.unreported
-	o.unreported = wire.Misses{}
-	if report.Count > 0 && time.Now().After(o.streakEnd) {
-		return wire.Misses{}
+// spread is the mean head start of a hasty newcomer, or zero.
+func (o *overload) spread(now time.Time, callers int) time.Duration {
+	if now.Before(o.toldEnd) {
+		return o.told
 	}
-	return report
+	if o.isCrowded(now, callers) {
+		return o.missWait
+	}
+	return 0
 }
 
-// reportMisses returns the report for the release or undo of a token that has waited.
-func (q *localQueue) reportMisses(r *release) wire.Misses {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if r.wasCutOff {
-		q.overload.recordMiss(r.waited)
+// isCrowded reports whether many callers mostly miss. In arrival order, each would cost two scripts.
+func (o *overload) isCrowded(now time.Time, callers int) bool {
+	// Only readers with an entry are sure to enter ahead of the next writer, so they keep their entries
+	// while the server can afford that.
+	if o.ofReaders && time.Duration(callers)*time.Second < floodRate*o.missWait {
+		return false
 	}
-	if q.overload.ofReaders {
-		// Writers would draw too, and overtake the readers.
-		return wire.Misses{}
-	}
-	return q.overload.takeReport()
+	return callers > crowd && o.excess >= crowdMisses && now.Before(o.missesEnd)
 }
 
-// headStart is exponential, so that a caller's chance hardly depends on how long others have waited.
-func headStart(spread time.Duration) time.Duration {
-	if spread == 0 {
-		return 0
+// entries is how many of the best callers may enter the server's queue.
+func (o *overload) entries(now time.Time, callers int) int {
+	if o.spread(now, callers) > 0 {
+		return overloadEntries
 	}
-	return time.Duration(min(rand.ExpFloat64(), maxLuck) * float64(spread))
+	return maxEntries
+}
+
+// report is for a release or an undo. missedAfter is the wait of its caller if that is a miss, or else zero.
+func (o *overload) report(now time.Time, callers int, missedAfter time.Duration) wire.Misses {
+	if o.hasDrawn && o.isCrowded(now, callers) {
+		return wire.Misses{Count: crowdMisses, Spread: o.missWait}
+	}
+	if missedAfter > 0 {
+		// Twice, since draws prevent the wasted grants that would prolong such an overload.
+		return wire.Misses{Count: 1, Spread: min(2*missedAfter, maxSpread)}
+	}
+	return wire.Misses{}
+}
+
+// remembersUntil is how long a local queue without callers must be kept. It may be in the past.
+func (o *overload) remembersUntil() time.Time {
+	if o.excess >= crowdMisses && o.missesEnd.After(o.hastyUntil) {
+		return o.missesEnd
+	}
+	return o.hastyUntil
 }
 
 const (
+	// unlimited is the limit of a caller that shows none, but may still be cancelled.
+	unlimited = surelyUnlimited - 1
+	// surelyUnlimited is the limit of a caller whose wait cannot run out.
+	surelyUnlimited time.Duration = math.MaxInt64
+	// longWait is the longest limit of a hasty caller, and how long a surprise counts.
+	longWait = time.Minute
+
 	// More callers than this are a crowd.
 	crowd = 8
 	// floodRate is in calls a second. Each call that misses costs the server an attempt and an undo.
 	floodRate = 500
+	// maxEntries bounds the attempts and undos of a sudden rush.
+	maxEntries = 256
+	// overloadEntries is small, since most callers with an entry would leave unserved. With only one, the
+	// exact order does not return after a stall.
+	overloadEntries = 2
 )
 
 // These are as in the scripts.
 const (
-	// overloadMisses in a row make an overload. A few cancellations cost nobody its exact place.
-	overloadMisses = 8
-	// maxSpread and maxLuck limit for how long later callers can overtake a waiter.
+	// crowdMisses is the excess from which a crowd draws, and the count in its report.
+	crowdMisses = 8
+	// maxSpread limits for how long later callers can overtake a waiter.
 	maxSpread = 5 * time.Second
-	maxLuck   = 11.1
 )

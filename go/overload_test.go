@@ -147,7 +147,68 @@ func TestAllReadersAheadOfAWriterEnterAlthoughOthersHaveGivenUp(t *testing.T) {
 			}
 		})
 		w.check(missed.Load() == 0, "%d readers have missed their turn", missed.Load())
-		w.check(readers.reports() == 0, "readers have reported their misses")
+	})
+}
+
+func TestFarReadersEnterALockWithoutAWriter(t *testing.T) {
+	const roundTrip, wait, span = 200 * time.Millisecond, time.Second, 3 * time.Second
+	withVirtualServerClock(t, func(w *world) {
+		u := w.user()
+		u.setLatency(roundTrip)
+		var missed atomic.Int64
+		// The first calls also open the connections.
+		arrivals(20, span, func(int) { u.lock.Reader().Run(w.Context(), workFor[*Guard](0)) })
+		arrivals(250, span, func(int) {
+			if u.lock.Reader().RunWithin(w.Context(), wait, workFor[*Guard](0)) != nil {
+				missed.Add(1)
+			}
+		})
+		w.check(missed.Load() == 0, "%d readers were turned away", missed.Load())
+	})
+}
+
+func TestASetKeepsItsRankFromKeyToKeyUnlessItIsPatient(t *testing.T) {
+	for name, limit := range map[string]time.Duration{"hasty": time.Minute, "patient": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			withVirtualServerClock(t, func(w *world) {
+				u, other := w.user(), w.user()
+				keys := w.setKeys(2)
+				second := other.Lock(keys[1], Options{TTL: ttl})
+				guards := []*Guard{w.hold(other.Lock(keys[0], Options{TTL: ttl})), w.hold(second)}
+				w.waitForSet(w.deadline(limit), u.LockAll(keys, Options{TTL: ttl}))
+				time.Sleep(time.Second)
+				single := w.wait(w.Context(), second)
+				for _, guard := range guards {
+					time.Sleep(time.Millisecond)
+					w.ok(guard.Release(w.Context()))
+					awaitIdle()
+				}
+				wasPassed := len(single) == 0
+				w.check(wasPassed == (name == "hasty"), "the set has passed a later caller: %v", wasPassed)
+			})
+		})
+	}
+}
+
+func TestASetKeepsTheHeadStartThatTheServerHasDrawn(t *testing.T) {
+	const spread = time.Second
+	withVirtualServerClock(t, func(w *world) {
+		u, other := w.user(), w.user()
+		keys := w.setKeys(2)
+		guard := w.hold(other.Lock(keys[0], Options{TTL: ttl}))
+		w.hold(other.Lock(keys[1], Options{TTL: ttl}))
+		w.markOverloaded(keys[0], spread)
+		w.waitForSet(w.deadline(time.Minute), u.LockAll(keys, Options{TTL: ttl}))
+		ticketAt := func(key string) time.Time {
+			first := w.admin.ZRangeWithScores(w.Context(), wire.QueueKey(key), 0, 0).Val()[0]
+			return time.UnixMicro(int64(first.Score))
+		}
+		drawn := ticketAt(keys[0])
+		time.Sleep(spread)
+		w.ok(guard.Release(w.Context()))
+		awaitIdle()
+		// A drawn ticket has whole milliseconds.
+		w.check(ticketAt(keys[1]).Sub(drawn).Abs() <= 2*time.Millisecond, "the tickets differ by %v", ticketAt(keys[1]).Sub(drawn))
 	})
 }
 
@@ -186,7 +247,7 @@ func TestACrowdThatMostlyMissesDrawsWithoutTheServer(t *testing.T) {
 			withVirtualServerClock(t, func(w *world) {
 				w.hold(w.user().lock)
 				u := w.user()
-				// As during a rest of the draws, no reply has a spread.
+				// No reply has a spread.
 				w.pretend(func(_ string, c command) any {
 					if !c.calls(wire.AcquireScript) && !c.calls(wire.ShareAcquireScript) {
 						return nil
@@ -230,8 +291,7 @@ func TestAWaiterWithoutADeadlineIsServedUnderOverload(t *testing.T) {
 func TestTheExactOrderReturnsAfterAStall(t *testing.T) {
 	// The workers normally wait for 80 % of their limit.
 	const workers, hold, limit = 40, 10 * time.Millisecond, 490 * time.Millisecond
-	// The server tries the arrival order again after 32 waits.
-	const stall, recovery, span = 2 * time.Second, 36 * limit, 2 * time.Second
+	const stall, recovery, span = 2 * time.Second, 8 * limit, 2 * time.Second
 	withVirtualServerClock(t, func(w *world) {
 		users := []user{w.user(), w.user()}
 		guard := w.hold(users[0].lock)

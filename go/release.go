@@ -14,11 +14,10 @@ import (
 type release struct {
 	lock         *Lock
 	token, entry string
-	// queue is set if the token has waited. The release then reports the misses of that local queue.
-	queue  *localQueue
-	waited time.Duration
-	// wasCutOff says that the holder's time has run out during its work.
-	wasCutOff bool
+	// wait is set if the token has waited. The release then reports what its local queue knows of misses.
+	wait *endedWait
+	// isMiss says that the caller's time has run out, during its wait or its work.
+	isMiss bool
 	// leavesTombstone keeps a request that arrives later from taking the lock.
 	leavesTombstone bool
 	// cooling, if set, holds the lock instead until keepUntil.
@@ -33,6 +32,12 @@ type release struct {
 	isPrecaution bool
 }
 
+// endedWait is what remains of a caller.
+type endedWait struct {
+	span, limit time.Duration
+	rank        time.Time
+}
+
 // start sends the release in the background, and repeats it until the server has run it or the key must
 // have expired. The channel gets the first result.
 func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan error {
@@ -44,9 +49,9 @@ func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan erro
 	}
 	pending := client.pending.begin(r.lock.key)
 	request := r.request()
-	if r.queue != nil {
+	if r.wait != nil {
 		// Only here, since a repeated report would count twice.
-		request.Misses = r.queue.reportMisses(r)
+		request.Misses = client.queues.report(r)
 	}
 	client.transport.Release(ctx, request, func(result transport.Result, err error) {
 		if err == nil && !result.HasMore && !r.mustAdmitShares(result.Answer) {

@@ -87,14 +87,14 @@ func (s *LockSet) acquire(ctx context.Context, waits bool) (*SetGuard, error) {
 	if s.invalid != nil {
 		return nil, s.invalid
 	}
-	guard, err := s.take(ctx, waits)
+	guard, err := s.take(ctx, intentOf(ctx, waits))
 	s.locks[0].meter.countRefusal(err)
 	return guard, err
 }
 
-func (s *LockSet) take(ctx context.Context, waits bool) (*SetGuard, error) {
+func (s *LockSet) take(ctx context.Context, call intent) (*SetGuard, error) {
 	for {
-		guards, err := s.acquireEach(ctx, waits)
+		guards, err := s.acquireEach(ctx, call)
 		if err == nil {
 			return newSetGuard(ctx, s.locks, guards), nil
 		}
@@ -109,7 +109,7 @@ func (s *LockSet) take(ctx context.Context, waits bool) (*SetGuard, error) {
 		if first.client.closing.Err() != nil {
 			return nil, first.closedError()
 		}
-		if !waits {
+		if !call.waits {
 			return nil, fmt.Errorf("tenure: acquiring a set: %w: %v", ErrUnavailable, err)
 		}
 		select {
@@ -121,19 +121,20 @@ func (s *LockSet) take(ctx context.Context, waits bool) (*SetGuard, error) {
 
 // acquireEach takes the first key alone, which decides between callers of the same set. Then it tries
 // ever more keys at once. It also returns its guards with an error, which is the loss if one was lost.
-func (s *LockSet) acquireEach(ctx context.Context, waits bool) (guards []*Guard, err error) {
+func (s *LockSet) acquireEach(ctx context.Context, call intent) (guards []*Guard, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	for atOnce := 1; len(guards) < len(s.locks) && err == nil; {
 		next := s.locks[len(guards):min(len(guards)+atOnce, len(s.locks))]
 		var taken []*Guard
-		taken, err = acquireAtOnce(ctx, next, waits && len(next) == 1)
+		taken, err = acquireAtOnce(ctx, next, call)
 		for _, guard := range taken {
 			guard.atEnd(cancel)
+			call.carry(guard)
 		}
 		guards = append(guards, taken...)
 		atOnce *= setGrowth
-		if err != nil && waits && len(next) > 1 && ctx.Err() == nil {
+		if err != nil && call.waits && len(next) > 1 && ctx.Err() == nil {
 			// Wait for the key that has failed.
 			atOnce = 1
 			err = nil
@@ -147,11 +148,13 @@ func (s *LockSet) acquireEach(ctx context.Context, waits bool) (guards []*Guard,
 	return guards, err
 }
 
-// acquireAtOnce returns the guards before the first failure, and releases those behind it.
-func acquireAtOnce(ctx context.Context, locks []*Lock, waits bool) ([]*Guard, error) {
+// acquireAtOnce returns the guards before the first failure, and releases those behind it. It waits only
+// for a single lock.
+func acquireAtOnce(ctx context.Context, locks []*Lock, call intent) ([]*Guard, error) {
+	call.waits = call.waits && len(locks) == 1
 	guards := make([]*Guard, len(locks))
 	failures := concurrently(len(locks), func(i int) (err error) {
-		guards[i], err = locks[i].withoutHolds().take(ctx, waits)
+		guards[i], err = locks[i].withoutHolds().take(ctx, call)
 		return err
 	})
 	failed := slices.Index(guards, nil)

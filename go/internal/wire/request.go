@@ -106,8 +106,9 @@ type Release struct {
 
 // Misses reports callers whose time has run out. The zero value reports nothing.
 type Misses struct {
-	Count       int
-	LongestWait time.Duration
+	Count int
+	// Spread is for how long the overload lasts, if this report begins or prolongs one.
+	Spread time.Duration
 }
 
 // CoolDown keeps a lock after its release, under a value from [CoolingToken].
@@ -126,7 +127,7 @@ func (r Release) Encode(bool) Call {
 	}
 	args := []string{r.Token, "", "", others(r.OtherLibraries), wordIf(r.Tombstone, "1"), cooling, coolingMillis, r.Entry}
 	if r.Misses.Count > 0 {
-		report := "!" + strconv.Itoa(r.Misses.Count) + " " + millis(r.Misses.LongestWait)
+		report := "!" + strconv.Itoa(r.Misses.Count) + " " + millis(r.Misses.Spread)
 		args = slices.Insert(args, len(args)-1, report)
 	}
 	return newCall(r.Script(), r.all(), args...)

@@ -4,7 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"net/url"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -34,6 +36,16 @@ func NewShareToken(label string, permits, limit int64) string {
 		token = NewToken(label)
 	}
 	return fmt.Sprintf("%s%%p%d/%d", token, permits, limit)
+}
+
+// WithoutLuck returns the token for a patient caller. The scripts give it no head start, and do not move it.
+func WithoutLuck(token string) string { return noLuck + token[len(noLuck):] }
+
+// LuckOf returns the multiple of the spread that the scripts draw for a token from [NewToken].
+func LuckOf(token string) float64 {
+	// Such a token begins with hexadecimal digits.
+	digits, _ := strconv.ParseUint(token[:len(noLuck)], 16, 16)
+	return math.Log(65536 / float64(1+digits))
 }
 
 // Terms are what a token says about its share.
@@ -114,6 +126,8 @@ const (
 	// MaxValueBytes is how much of a value the scripts return.
 	MaxValueBytes = 256
 	secretDigits  = 32
+	// noLuck begins the token of a patient caller.
+	noLuck = "ffff"
 	// noSecret begins the values that the scripts write for no single holder.
 	noSecret = "00000000000000000000000000000000"
 	// SharedValue is at the key while readers or permit holders have the lock.

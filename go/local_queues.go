@@ -1,0 +1,112 @@
+package tenure
+
+import (
+	"sync"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// localQueues has the callers of one client.
+type localQueues struct {
+	// mu also guards each local queue, with its callers.
+	mu       sync.Mutex
+	byLock   map[lockID]*localQueue
+	isClosed bool
+}
+
+// lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
+type lockID struct {
+	key     string
+	options Options
+	share   share
+}
+
+func (l *Lock) id() lockID { return lockID{key: l.key, options: l.options, share: l.share} }
+
+// enter returns the local queue of this lock. The caller must leave it.
+func (all *localQueues) enter(l *Lock) *localQueue {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	q := all.findOrAdd(l)
+	q.users++
+	return q
+}
+
+func (q *localQueue) leave() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.users--
+	q.dropIfUnused()
+}
+
+// report returns what the release or the undo of a token that has waited tells the server.
+func (all *localQueues) report(r *release) wire.Misses {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if !r.isMiss && all.byLock[r.lock.id()] == nil {
+		return wire.Misses{}
+	}
+	// The local queue in which a holder has waited may be gone, and the next caller must learn from its miss.
+	q := all.findOrAdd(r.lock)
+	defer q.dropIfUnused()
+	at := time.Now()
+	if !r.isMiss {
+		return q.overload.report(at, q.callers(), 0)
+	}
+	// The miss of a waiter was recorded when it left.
+	if !r.isUndo {
+		q.overload.recordMiss(at, r.wait.span, isLong(r.wait.limit))
+	}
+	return q.overload.report(at, q.callers(), r.wait.span)
+}
+
+// close drops the local queues that are kept without users, now and later.
+func (all *localQueues) close() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.isClosed = true
+	for _, q := range all.byLock {
+		q.dropIfUnused()
+	}
+}
+
+// findOrAdd needs all.mu.
+func (all *localQueues) findOrAdd(l *Lock) *localQueue {
+	q := all.byLock[l.id()]
+	if q == nil {
+		q = &localQueue{localQueues: all, lock: l, tries: make(window, maxTries)}
+		q.overload.ofReaders = l.isReader()
+		all.byLock[l.id()] = q
+	}
+	return q
+}
+
+// dropIfUnused needs q.mu. It keeps the local queue for as long as that knows something about the next callers.
+func (q *localQueue) dropIfUnused() {
+	if q.users > 0 {
+		return
+	}
+	if q.expiry != nil {
+		q.expiry.Stop()
+	}
+	end := q.overload.remembersUntil()
+	// The usual case needs no clock.
+	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
+		delete(q.byLock, q.lock.id())
+		return
+	}
+	// Nothing watches the lock any longer.
+	q.latest = observation{}
+	q.grantsInARow = 0
+	q.expiry = time.AfterFunc(time.Until(end), q.expire)
+}
+
+func (q *localQueue) expire() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	// A timer that was stopped too late may find a successor.
+	if q.byLock[q.lock.id()] == q {
+		q.dropIfUnused()
+	}
+}

@@ -1,0 +1,123 @@
+package tenure
+
+// A caller's rank is its arrival, less a random head start under overload. Its ticket in the server's queue
+// is the same time.
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// intent is what a call brings to the local queue of a key.
+type intent struct {
+	waits bool
+	// limit is the one that the call showed when it began.
+	limit time.Duration
+	// rank, unless it is zero, is the best with which a set has won an earlier key.
+	rank time.Time
+}
+
+func intentOf(ctx context.Context, waits bool) intent {
+	if !waits {
+		return intent{}
+	}
+	return intent{waits: true, limit: limitOf(ctx)}
+}
+
+func limitOf(ctx context.Context) time.Duration {
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		return min(time.Until(deadline), unlimited)
+	}
+	if ctx.Done() == nil {
+		return surelyUnlimited
+	}
+	return unlimited
+}
+
+// carry keeps the rank of a guard that has waited, if that is better.
+func (i *intent) carry(guard *Guard) {
+	wait := guard.release.wait
+	if wait != nil && (i.rank.IsZero() || wait.rank.Before(i.rank)) {
+		i.rank = wait.rank
+	}
+}
+
+// takeRank needs queue.mu.
+func (c *caller) takeRank(how arrival, carried time.Time) {
+	c.isPatient = how.isPatient
+	c.rank = c.began
+	if how.spread > 0 {
+		c.rank = c.began.Add(-headStart(how.spread, rand.ExpFloat64()))
+		c.isPlaced = true
+	}
+	// With a worse place here, a set would keep an earlier key that it has won by luck, and not use it.
+	if !c.isPatient && !carried.IsZero() && carried.Before(c.rank) {
+		c.rank = carried
+		c.isPlaced = true
+	}
+}
+
+// isAhead needs queue.mu. A coarse clock gives many callers the same rank.
+func (c *caller) isAhead(other *caller) bool {
+	if c.rank.Equal(other.rank) {
+		return c.number < other.number
+	}
+	return c.rank.Before(other.rank)
+}
+
+// lead is how long before now the caller's place is. It is zero if the server decides, which is cheaper.
+func (c *caller) lead() time.Duration {
+	lead := time.Since(c.rank)
+	if c.isPlaced || lead >= minDelay && c.mustKeepRank() {
+		return lead
+	}
+	return 0
+}
+
+// mustKeepRank is for a caller that joins late, as after a subscription or an outage. A hasty one that is
+// alone leaves its place to the server, since only that knows whether it should draw.
+func (c *caller) mustKeepRank() bool {
+	c.queue.mu.Lock()
+	defer c.queue.mu.Unlock()
+	return c.isPatient || c.queue.callers() > 1
+}
+
+// headStart takes an exponential luck, so that a caller's chance hardly depends on how long others have waited.
+func headStart(spread time.Duration, luck float64) time.Duration {
+	return time.Duration(min(luck, maxLuck) * float64(spread))
+}
+
+// byRank is a heap of callers, with the best one first.
+type byRank []*caller
+
+func (h byRank) Len() int           { return len(h) }
+func (h byRank) Less(i, j int) bool { return h[i].isAhead(h[j]) }
+
+func (h byRank) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index = i
+	h[j].index = j
+}
+
+func (h *byRank) Push(value any) {
+	who := value.(*caller)
+	who.index = len(*h)
+	*h = append(*h, who)
+}
+
+func (h *byRank) Pop() any {
+	last := len(*h) - 1
+	who := (*h)[last]
+	who.index = -1
+	*h = slices.Delete(*h, last, last+1)
+	return who
+}
+
+const (
+	// maxLuck is as in the scripts.
+	maxLuck = 11.1
+	// minDelay is about how much the ways of two requests to the server differ anyway.
+	minDelay = time.Millisecond
+)
