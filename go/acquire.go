@@ -126,8 +126,8 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 		return a.afterFailure(ctx, err), true
 	}
 	sent := now()
-	if a.caller != nil && a.place.Ticket == "" {
-		a.place.Lead = a.caller.lead()
+	if a.caller != nil {
+		a.caller.prepare()
 	}
 	place := a.place
 	if a.watch.suspect != "" && sent >= a.watch.due {
@@ -172,7 +172,7 @@ func (a *acquisition) afterAnswer(answer wire.Answer, sent instant) step {
 		return a.afterQueued(answer)
 	case wire.Held:
 		a.mayRemain = a.mayArrive
-		return step{err: a.lock.refusedBy(answer.Holder, answer.MillisLeft)}
+		return a.afterHeld(answer)
 	case wire.More:
 		return step{err: a.lock.unknown(errors.New("the server is still removing dead waiters")), mayRetry: true}
 	case wire.WrongType:
@@ -189,6 +189,18 @@ func (a *acquisition) afterAnswer(answer wire.Answer, sent instant) step {
 
 func unusableValue(key string) error {
 	return fmt.Errorf("%.200q holds a value that tenure cannot use; find out what wrote it, and move it", key)
+}
+
+// afterHeld has a waiter without an entry subscribe. The result of that ends its pause.
+func (a *acquisition) afterHeld(answer wire.Answer) step {
+	next := step{err: a.lock.refusedBy(answer.Holder, answer.MillisLeft)}
+	if a.caller == nil || !errors.Is(next.err, ErrBusy) {
+		return next
+	}
+	a.lock.client.transport.ListenFor(a.lock.key)
+	next.mayRetry = true
+	next.pause = jittered(shortPoll)
+	return next
 }
 
 func (a *acquisition) afterQueued(answer wire.Answer) step {

@@ -21,6 +21,8 @@ type caller struct {
 	isPatient bool
 	// isPlaced says that the rank decides the ticket. Otherwise the server does.
 	isPlaced bool
+	// hasRivals says that other callers of an exclusive lock were waiting when it arrived.
+	hasRivals bool
 	// serversHeadStart is what the server has drawn for a caller that was not placed.
 	serversHeadStart time.Duration
 	// index is the caller's place in the heap of those outside, or -1.
@@ -43,10 +45,14 @@ func (c *caller) acquire(ctx context.Context) (*grant, error) {
 	if c.isPatient {
 		c.token = wire.WithoutLuck(c.token)
 	}
-	c.place.Entry = wire.NewEntry(c.token, waiters.channel, l.provisionalTTL())
 	c.waiter, c.watch = waiters.add(l.key, c.token)
+	if c.hasRivals {
+		c.subscribeFirst(ctx)
+	}
 	granted, isSettled := c.run(ctx)
-	waiters.remove(l.key, c.token, granted != nil)
+	if due, isAbandoned := waiters.remove(l.key, c.token, granted != nil); isAbandoned {
+		time.AfterFunc(until(due), q.standIn)
+	}
 
 	if granted != nil && ctx.Err() == nil && l.client.closing.Err() == nil {
 		c.accept()
@@ -61,6 +67,36 @@ func (c *caller) acquire(ctx context.Context) (*grant, error) {
 		return nil, l.interrupted(ctx, c.last)
 	default:
 		return nil, l.interrupted(ctx, q.evidence(ctx))
+	}
+}
+
+// subscribeFirst saves the attempt without an entry, which could only overtake a rival.
+func (c *caller) subscribeFirst(ctx context.Context) {
+	transport := c.lock.client.transport
+	key := c.lock.key
+	if transport.MayQueue(key) || transport.PrimaryOf(key) == "" {
+		return
+	}
+	transport.ListenFor(key)
+	// If the wait ends meanwhile, no attempt follows.
+	_ = c.sleep(ctx, shortPoll)
+}
+
+// prepare completes the caller's next attempt. That has no entry before the client can hear a hand-over, so a
+// free lock needs no subscription.
+func (c *caller) prepare() {
+	l := c.lock
+	waiters := l.client.waiters
+	if c.place.Entry == "" && l.client.transport.MayQueue(l.key) {
+		c.place.Entry = wire.NewEntry(c.token, waiters.channel, l.provisionalTTL())
+	}
+	if c.place.Entry != "" && c.place.Ticket == "" {
+		c.place.Lead = c.lead()
+	}
+	if c.requests > 0 {
+		if watch, isDue := waiters.takeDue(l.key); isDue {
+			c.watch = watch
+		}
 	}
 }
 

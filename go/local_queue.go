@@ -102,6 +102,7 @@ func (q *localQueue) join(call intent) *caller {
 	me.began = time.Now()
 	q.arrivals++
 	me.number = q.arrivals
+	me.hasRivals = q.callers() > 0 && !q.lock.isShare()
 	me.takeRank(q.overload.arrive(me.began, q.callers(), call.limit), call.rank)
 	// With an entry, it cannot be overtaken by a patient caller of another client.
 	if me.isPatient && q.patientOutside == 0 && len(q.inside) < maxEntries {
@@ -139,6 +140,20 @@ func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
 		q.admit(0)
 	}
 	return false
+}
+
+// standIn has a caller ask in place of a successor watch that has left. Any other request would hand the
+// lock to the stopped client again.
+func (q *localQueue) standIn() {
+	if !q.lock.client.waiters.hasAbandoned(q.lock.key) {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.inside) > 0 {
+		// The first caller may have a later watch of its own.
+		q.inside[len(q.inside)-1].hurry()
+	}
 }
 
 // The methods below need q.mu.

@@ -387,7 +387,11 @@ func TestAStoppedClientIsSkippedAlthoughItsWatchGivesUp(t *testing.T) {
 				// Even a caller with the longest head start stays behind them.
 				time.Sleep(12 * wait)
 				stopped.set(silence)
-				time.AfterFunc(wait/2, func() { guard.Release(w.Context()) })
+				time.AfterFunc(wait/2, func() {
+					guard.Release(w.Context())
+					// Keys expire in real time, which passes faster than the virtual one on a busy host.
+					w.admin.PExpire(w.Context(), w.key, ttl)
+				})
 				// The provisional grant ends, which would take a second of the server's time.
 				expiry := time.Now().Add(wait/2 + grantTTL)
 				time.AfterFunc(time.Until(expiry), func() { w.admin.Del(w.Context(), w.key) })

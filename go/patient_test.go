@@ -2,23 +2,21 @@ package tenure
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// joinsAsPatient reports that of a new caller at a held lock, by its token.
+func (w *world) patientEntries() int {
+	return len(slices.DeleteFunc(w.entries(), func(entry string) bool { return !strings.HasPrefix(entry, "ffff") }))
+}
+
+// joinsAsPatient begins a wait at a held lock.
 func (w *world) joinsAsPatient(ctx context.Context, lock *Lock) bool {
-	w.Helper()
-	before := strings.Join(w.entries(), "\n")
+	before := w.patientEntries()
 	w.wait(ctx, lock)
-	for _, entry := range w.entries() {
-		if !strings.Contains(before, entry) {
-			return strings.HasPrefix(entry, "ffff")
-		}
-	}
-	w.Fatal("the caller has no entry")
-	return false
+	return w.patientEntries() > before
 }
 
 func TestPatientCallersNeverOvertakeEachOtherInAnOverload(t *testing.T) {
@@ -67,6 +65,28 @@ func TestMorePatientCallersThanEntriesKeepTheirOrderInAnOverload(t *testing.T) {
 		})
 		w.check(u.reports() > 0, "the lock was not overloaded")
 		w.wereServedInOrder(&jobs)
+	})
+}
+
+func TestAPatientCallerOutsideEntersFirstAndInSpiteOfAnOverload(t *testing.T) {
+	withVirtualServerClock(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.user()
+		first := w.waitAll(w.Context(), u.lock, maxEntries)[0]
+		hasty := w.wait(w.deadline(2*time.Second), u.lock)
+		w.wait(w.Context(), u.lock)
+		// The next poll tells the client, whose gate then stops the hasty caller.
+		w.markOverloaded(w.key, maxSpread)
+		time.Sleep(time.Second)
+		awaitIdle()
+		w.ok(guard.Release(w.Context()))
+		w.granted(first, 0)
+
+		w.wait(w.Context(), u.lock)
+		w.check(w.patientEntries() == maxEntries-1, "a patient newcomer has passed the one outside")
+		<-hasty
+		awaitIdle()
+		w.check(w.patientEntries() == maxEntries, "the first patient caller has stayed outside")
 	})
 }
 

@@ -3,10 +3,12 @@ package tenure
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
 )
 
 func TestWaitersGetTheLockInArrivalOrderWithoutPolling(t *testing.T) {
@@ -136,4 +138,118 @@ func TestTheSuccessorWatchSkipsAStoppedClient(t *testing.T) {
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(successor, grantTTL+afterExpiry)
 	})
+}
+
+func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		stopped, u := w.user(), w.user()
+		w.waitAll(w.Context(), stopped.lock, 2)
+		w.wait(w.deadline(grantTTL/2), u.lock)
+		behind := w.wait(w.Context(), u.lock)
+		stopped.set(silence)
+
+		w.ok(guard.Release(w.Context()))
+		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
+		time.Sleep(grantTTL)
+		awaitIdle()
+		// The provisional grant ends, which would take a second of the server's time.
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		w.granted(behind, afterExpiry)
+	})
+}
+
+func TestTheWaitersOfAFalseSuspectGetTheirPlacesBack(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		suspect, other := w.user(), w.user()
+		first := w.wait(w.Context(), suspect.lock)
+		watch := w.wait(w.Context(), other.lock)
+		w.wait(w.Context(), suspect.lock)
+		w.wait(w.Context(), other.lock)
+		behind := w.entries()[2:]
+
+		// The suspect runs, but its lock vanishes without a release.
+		w.ok(guard.Release(w.Context()))
+		w.granted(first, 0)
+		time.Sleep(grantTTL)
+		awaitIdle()
+		w.ok(w.admin.Del(w.Context(), w.key).Err())
+		w.granted(watch, afterExpiry)
+		awaitIdle()
+		w.check(!slices.Contains(w.entries(), behind[0]), "the suspect's entry was not removed")
+		time.Sleep(time.Millisecond + afterExpiry)
+		awaitIdle()
+		w.check(slices.Equal(w.entries()[:2], behind), "it is not back at its place")
+	})
+}
+
+// slowSubscriptions lets each subscription reach the server after this time.
+func slowSubscriptions(delay time.Duration) fault {
+	return func(c command) verdict {
+		if c[0] == "subscribe" {
+			time.Sleep(delay)
+		}
+		return pass
+	}
+}
+
+func TestAClientsFirstWaiterIsInTheQueueOnlyOnceItIsHeard(t *testing.T) {
+	everywhere(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.user()
+		u.set(slowSubscriptions(shortPoll / 4))
+		waiter := w.wait(w.Context(), u.lock)
+		w.check(len(w.entries()) == 0, "a release would skip the waiter")
+		time.Sleep(shortPoll / 4)
+		awaitIdle()
+		w.check(len(w.entries()) == 1, "the waiter has not joined")
+		w.ok(guard.Release(w.Context()))
+		w.granted(waiter, 0)
+	})
+}
+
+func TestCallersThatWaitForTheSubscriptionKeepTheirOrder(t *testing.T) {
+	withVirtualServerClock(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		time.AfterFunc(time.Second, func() { guard.Release(w.Context()) })
+		u := w.user()
+		u.set(slowSubscriptions(2 * shortPoll))
+		var calls ledger
+		arrivals(100, 3*shortPoll, func(int) { calls.run(w.deadline(time.Minute), u.lock, 0) })
+		w.wereServedInOrder(&calls)
+	})
+}
+
+func TestAFreeLockNeedsNoSubscription(t *testing.T) {
+	everywhere(t, func(w *world) {
+		u := w.user()
+		w.granted(w.wait(w.Context(), u.lock), 0)
+		awaitIdle()
+		w.check(u.count(wire.AcquireScript) == 1 && u.countNamed("subscribe") == 0, "it has sent %q", u.commands())
+	})
+}
+
+func TestAWaiterWhoseSubscriptionFailsJoinsAnyway(t *testing.T) {
+	replies := map[string]struct {
+		reply any
+		takes time.Duration
+	}{
+		"refused": {reply: wire.Refusal("NOPERM this user has no permissions to access one of the channels")},
+		"silent":  {reply: unanswered{}, takes: transport.CheckInterval},
+	}
+	for name, c := range replies {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				guard := w.hold(w.user().lock)
+				w.pretend(answering("subscribe", c.reply))
+				waiter := w.wait(w.Context(), w.user().lock)
+				time.Sleep(c.takes)
+				awaitIdle()
+				w.check(len(w.entries()) == 1, "the waiter has not joined")
+				w.ok(guard.Release(w.Context()))
+				w.granted(waiter, shortPoll)
+			})
+		})
+	}
 }

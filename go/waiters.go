@@ -16,8 +16,9 @@ type waiters struct {
 
 	mu      sync.Mutex
 	byToken map[string]*waiter
-	// abandoned has, by key, the watch of a waiter that has given up before it was due. The next waiter takes
-	// it over. If all waits are shorter than a provisional grant, nobody would name a stopped client otherwise.
+	// abandoned has, by key, the watch of a waiter that has given up before it was due. A new waiter takes it
+	// over, or else the first one that asks when it is due. If all waits are shorter than a provisional grant,
+	// nobody would name a stopped client otherwise.
 	abandoned map[string]successorWatch
 }
 
@@ -55,13 +56,14 @@ func (w *waiters) add(key, token string) (*waiter, successorWatch) {
 	return added, added.suspicion
 }
 
-func (w *waiters) remove(key, token string, wasServed bool) {
+// remove reports whether the waiter has abandoned a watch, and when that is due.
+func (w *waiters) remove(key, token string, wasServed bool) (due instant, isAbandoned bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	watch := w.byToken[token].suspicion
 	delete(w.byToken, token)
 	if wasServed || watch.suspect == "" || until(watch.due) <= 0 || watch.due < w.abandoned[key].due {
-		return
+		return 0, false
 	}
 	w.abandoned[key] = watch
 	time.AfterFunc(until(watch.due)+grantTTL, func() {
@@ -71,6 +73,26 @@ func (w *waiters) remove(key, token string, wasServed bool) {
 			delete(w.abandoned, key)
 		}
 	})
+	return watch.due, true
+}
+
+func (w *waiters) hasAbandoned(key string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, isThere := w.abandoned[key]
+	return isThere
+}
+
+// takeDue takes the abandoned watch of a key, if that is due.
+func (w *waiters) takeDue(key string) (watch successorWatch, isDue bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	watch, isThere := w.abandoned[key]
+	if !isThere || until(watch.due) > 0 {
+		return successorWatch{}, false
+	}
+	delete(w.abandoned, key)
+	return watch, true
 }
 
 // wakeAll has all waiters ask again after a change of a primary or a subscription. They may have

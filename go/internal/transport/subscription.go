@@ -18,6 +18,8 @@ type subscription struct {
 	isListening atomic.Bool
 	// end is set while messages arrive.
 	end atomic.Pointer[context.CancelCauseFunc]
+	// hasFailed says that the last try to subscribe has ended without a subscription.
+	hasFailed atomic.Bool
 	// wasUsed says that a waiter has joined a queue since the last check.
 	wasUsed atomic.Bool
 	// isInDoubt says that a connection has failed, so the next one may lead to another server.
@@ -29,7 +31,8 @@ type subscription struct {
 // Subscriber gets what arrives on [Config.Channel]. Its methods must not block.
 type Subscriber interface {
 	Deliver(wire.Message)
-	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed.
+	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed, or
+	// that the first try to subscribe has failed.
 	SubscriptionChanged()
 	// IsWaiting reports whether the subscriptions are worth checking.
 	IsWaiting() bool
@@ -49,6 +52,13 @@ func (t *Transport) ListenFor(key string) bool {
 	return primary.subscription.end.Load() != nil
 }
 
+// MayQueue reports whether a waiter should join the queue of this key. The scripts skip one that nobody hears,
+// so it waits for [Transport.ListenFor] to succeed. After a failure it joins anyway, and polls.
+func (t *Transport) MayQueue(key string) bool {
+	primary := t.directory.primaryOf(key)
+	return primary != nil && (primary.subscription.end.Load() != nil || primary.subscription.hasFailed.Load())
+}
+
 // listen serves one subscription until it fails. The next attempt of any waiter begins another one.
 func (n *node) listen() {
 	s := &n.subscription
@@ -62,7 +72,8 @@ func (n *node) listen() {
 	if wasSubscribed || s.pause == 0 {
 		n.transport.Logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
 	}
-	if wasSubscribed {
+	hadFailed := s.hasFailed.Swap(!wasSubscribed)
+	if wasSubscribed || !hadFailed {
 		n.transport.Subscriber.SubscriptionChanged()
 	}
 	if wasSubscribed || !wire.IsPermanent(err) {
