@@ -297,15 +297,5 @@ func (w *world) acquireBehind(lock *tenure.Lock) <-chan *tenure.Guard {
 	w.eventually("the waiter has queued", func() bool {
 		return w.redis.ZCard(w.ctx, queue).Val() > before
 	})
-	// A client's first waiter joins before it has subscribed, and can be passed until then.
-	w.eventually("the waiters listen", func() bool {
-		for _, entry := range w.redis.ZRange(w.ctx, queue, 0, -1).Val() {
-			words := strings.Fields(entry)
-			if len(words) >= 3 && w.redis.PubSubNumSub(w.ctx, words[1]).Val()[words[1]] == 0 {
-				return false
-			}
-		}
-		return true
-	})
 	return granted
 }
