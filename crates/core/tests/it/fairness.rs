@@ -52,7 +52,8 @@ impl Before {
             let words = entry(member).filter(|_| *score < TOMBSTONES)?;
             lives(words).then_some(words)
         });
-        if let Some(Notification::Grant { to, token, .. }) = notifications.first() {
+        let grant = notifications.iter().find(|it| matches!(it, Notification::Grant { .. }));
+        if let Some(Notification::Grant { to, token, .. }) = grant {
             let first = living.next()?;
             return (first != [&**token, &to.to_string()]).then(|| first.join(" "));
         }

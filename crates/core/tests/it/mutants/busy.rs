@@ -65,7 +65,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "redis.pcall('GET', KEYS[FENCE])",
         "false",
     ),
-    Mutant("the first waiter keeps its entry", HAND, "front[1], own_entry)", "own_entry)"),
+    Mutant(
+        "the first waiter keeps its entry",
+        HAND,
+        "front[1], own_entry, WASTED)",
+        "own_entry, WASTED)",
+    ),
     Mutant(
         "a usual hand-over writes no number",
         HAND,

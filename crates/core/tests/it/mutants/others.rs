@@ -169,8 +169,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "the last waiter leaves the memory of them",
         RELEASE,
-        "OTHERS, '!' .. OTHERS, STREAK",
-        "OTHERS, STREAK",
+        "OTHERS, '!' .. OTHERS, OVERLOAD",
+        "OTHERS, OVERLOAD",
     ),
     Mutant(
         "a waiter that leaves ends their turn",

@@ -229,12 +229,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "",
     ),
     // An earlier release.
-    Mutant("no release is remembered", RELEASE, "if is_holder then redis", "if false then redis"),
+    Mutant(
+        "no release is remembered",
+        RELEASE,
+        "if is_holder then redis.pcall('ZADD'",
+        "if false then redis.pcall('ZADD'",
+    ),
     Mutant(
         "a release of a lock that was not held is remembered",
         RELEASE,
-        "if is_holder then redis",
-        "if true then redis",
+        "if is_holder then redis.pcall('ZADD'",
+        "if true then redis.pcall('ZADD'",
     ),
     Mutant(
         "a release of any token counts for every token",

@@ -74,7 +74,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "token and token == me then",
         "false then",
     ),
-    Mutant("a suspect is served", &["acquire"], "and channel ~= caller.suspect", ""),
+    Mutant("a suspect is served", &["acquire"], "redis.pcall('ZREM', KEYS[QUEUE], members[i])", ""),
+    Mutant(
+        "a suspect is not told",
+        &["acquire"],
+        "notify_watch(token, channel, NO_SUSPECT, '1')",
+        "",
+    ),
+    Mutant("a caller suspects itself", &["acquire"], "suspect and token ~= me", "suspect"),
     Mutant(
         "a hand-over without a number",
         HANDING,

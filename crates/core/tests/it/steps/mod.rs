@@ -111,11 +111,12 @@ pub(crate) const OTHERS: &[u8] =
     b"00000000000000000000000000000000@clients%20of%20other%20libraries";
 
 /// The members that describe an overload.
-pub(crate) const STREAK: &[u8] = b"!overload";
+pub(crate) const OVERLOAD: &[u8] = b"!overload";
 pub(crate) const DRAWS: &[u8] = b"!overload draws";
+pub(crate) const WASTED: &[u8] = b"!overload wasted";
 
-/// The score of [`DRAWS`] is so many milliseconds after the draws began or stopped.
-pub(crate) const MAX_DRAWS_MS: u64 = 160_000;
+/// The score of [`DRAWS`] is so many milliseconds after the last report.
+pub(crate) const DRAWS_MS: u64 = 160_000;
 
 /// Lower scores are not tickets, but the end of their turn in milliseconds.
 const FIRST_TICKET: u64 = 100_000_000_000_000;

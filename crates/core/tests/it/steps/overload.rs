@@ -12,8 +12,8 @@ use tenure_core::{
 };
 
 use super::{
-    DRAWS, MAX_DRAWS_MS, Move, Part, STREAK, Scored, Step, TOMBSTONES, Write, clock, locks, number,
-    queue, with_policies, write,
+    DRAWS, DRAWS_MS, Move, OVERLOAD, Part, Scored, Step, TOMBSTONES, WASTED, Write, clock, locks,
+    number, queue, with_policies, write,
 };
 use crate::listeners::connections;
 use crate::node::START_US;
@@ -25,7 +25,8 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
         3 => acquire().prop_map(Step::Again).boxed(),
         14 => release().prop_map(Step::Ask).boxed(),
         2 => Just(Step::Ask(inspect)),
-        2 => streak().boxed(),
+        2 => overload().boxed(),
+        2 => wasted().boxed(),
         2 => queue::step().boxed(),
         1 => write::foreign().boxed(),
         1 => clock().prop_map(Step::Clock).boxed(),
@@ -73,10 +74,10 @@ fn acquire() -> impl Strategy<Value = Op> {
 }
 
 fn release() -> impl Strategy<Value = Op> {
-    let count = select(vec![0, 1, 3, 5, 6, 7, 8, u32::MAX]);
+    let count = select(vec![0, 1, 1, 1, 7, 8, u32::MAX]);
     let wait = select(vec![0, 9, 100, 1_000, 1_000, 5_000, 60_000]).prop_map(Duration::from_millis);
     let misses = (count, wait).prop_map(|(count, longest_wait)| Misses { count, longest_wait });
-    (token(), weighted(0.8, entry()), bool::weighted(0.1), weighted(0.7, misses)).prop_map(
+    (token(), weighted(0.8, entry()), bool::weighted(0.1), weighted(0.6, misses)).prop_map(
         |(token, entry, leave_tombstone, misses)| Op::Release {
             key: locks().remove(0),
             token,
@@ -90,14 +91,23 @@ fn release() -> impl Strategy<Value = Op> {
     )
 }
 
-/// A streak that began before the sequence, which is too short to reach a rest by itself.
-fn streak() -> impl Strategy<Value = Step> {
-    let now = TOMBSTONES + START_US / 1_000;
+/// An overload that began before the sequence. Earlier releases write digits other than 8, too.
+fn overload() -> impl Strategy<Value = Step> {
     let left_ms = select(vec![100, 1_000, 5_000, 6_000]);
-    let lasted_ms = select(vec![0, 3_000, 32_000, MAX_DRAWS_MS]);
-    (left_ms, 7..=9_u64, lasted_ms).prop_map(move |(left_ms, digit, lasted_ms)| {
-        let streak = Scored((now + left_ms) / 10 * 10 + digit, STREAK.to_vec());
-        let draws = Scored(now + MAX_DRAWS_MS - lasted_ms, DRAWS.to_vec());
-        Step::Foreign(locks().remove(0), Part::Queue, Write::Add(vec![streak, draws]))
+    (left_ms, select(vec![7, 8, 8, 9])).prop_map(|(left_ms, digit)| {
+        let end = Scored((START + left_ms) / 10 * 10 + digit, OVERLOAD.to_vec());
+        add(vec![end, Scored(START + DRAWS_MS, DRAWS.to_vec())])
     })
 }
+
+/// A row of wasted grants that began before the sequence.
+fn wasted() -> impl Strategy<Value = Step> {
+    (1..=3_u64).prop_map(|count| add(vec![Scored(START / 10 * 10 + count, WASTED.to_vec())]))
+}
+
+fn add(members: Vec<Scored>) -> Step {
+    Step::Foreign(locks().remove(0), Part::Queue, Write::Add(members))
+}
+
+/// The score of a tombstone at the beginning of a sequence.
+const START: u64 = TOMBSTONES + START_US / 1_000;

@@ -1,30 +1,33 @@
 //! Reports of misses, and the tickets of newcomers under overload. Bob holds the lock.
 
-use tenure_core::{Glance, Misses, Share, Source};
+use tenure_core::{Glance, Misses, Source};
 
 use super::*;
 use crate::node::answer;
-use crate::steps::{DRAWS, MAX_DRAWS_MS, OTHERS, STREAK};
+use crate::steps::{DRAWS, DRAWS_MS, OTHERS, OVERLOAD, WASTED};
 
 type Member = (u64, Vec<u8>);
 
-/// The last digits of a streak.
+/// The last digit of an overload's end.
 const OVERLOADED: u64 = 8;
-const RESTING: u64 = 9;
 
 const NOW_MS: u64 = NOW / 1_000;
 
-/// A streak ends at a whole 10 ms, so this much of a wait of a second remains, and of the longest.
+/// An overload ends at a whole 10 ms, so this much of a wait of a second remains, and of the longest.
 const SECOND: u64 = 997;
 const LONGEST: u64 = 4_997;
 
-fn streak(left_ms: u64, digit: u64) -> Member {
-    (TOMBSTONES + NOW_MS + left_ms + digit, STREAK.to_vec())
+fn ends(left_ms: u64, digit: u64) -> Member {
+    (TOMBSTONES + NOW_MS + left_ms + digit, OVERLOAD.to_vec())
 }
 
-/// The draws began or stopped so long ago.
+/// The last report came so long ago.
 fn draws(ago_ms: u64) -> Member {
-    (TOMBSTONES + NOW_MS + MAX_DRAWS_MS - ago_ms, DRAWS.to_vec())
+    (TOMBSTONES + NOW_MS + DRAWS_MS - ago_ms, DRAWS.to_vec())
+}
+
+fn wasted(count: u64) -> Member {
+    (TOMBSTONES + NOW_MS / 10 * 10 + count, WASTED.to_vec())
 }
 
 /// Waiters that have not drawn.
@@ -91,54 +94,76 @@ fn told(ticket: u64, position: u64, spread_ms: Option<u64>) -> Reply {
 }
 
 #[test]
-fn eight_misses_in_a_row_begin_an_overload() {
-    let seven = waiters(7);
-    let row = |name, before: &[_], op, after: &[_]| undo(name, &seven, before, op, after);
-    let begun = |left_ms| [streak(left_ms, OVERLOADED), draws(0)];
+fn a_crowd_begins_and_prolongs_an_overload() {
+    let waiting = waiters(1);
+    let row = |name, before: &[_], op, after: &[_]| undo(name, &waiting, before, op, after);
+    let begun = |left_ms| [ends(left_ms, OVERLOADED), draws(0)];
+    let earlier = |left_ms| [ends(left_ms, OVERLOADED), draws(500)];
     check(&[
-        row("the first", &[], report(1, 1_000), &[streak(SECOND, 1)]),
-        row("the seventh", &[streak(7, 4)], report(3, 1_000), &[streak(SECOND, 7)]),
-        row("the eighth", &[streak(7, 7)], report(1, 1_000), &begun(SECOND)),
-        row("many at once", &[], report(u32::MAX, 1_000), &begun(SECOND)),
+        row("it begins", &[], report(8, 1_000), &begun(SECOND)),
+        row("any larger count", &[], report(u32::MAX, 1_000), &begun(SECOND)),
         row("five seconds at most", &[], report(8, 60_000), &begun(LONGEST)),
-        row("a short wait shortens nothing", &[streak(SECOND, 7)], report(1, 20), &begun(SECOND)),
-        row(
-            "too late for the last streak",
-            &[(streak(7, 7).0 - 10, STREAK.to_vec())],
-            report(1, 1_000),
-            &[streak(SECOND, 1)],
-        ),
-        row("no miss", &[], report(0, 1_000), &[]),
+        row("it goes on", &earlier(7), report(8, 1_000), &begun(SECOND)),
+        row("a short wait shortens nothing", &earlier(SECOND), report(8, 20), &begun(SECOND)),
+        row("an earlier release rests", &[ends(LONGEST, 9)], report(8, 1_000), &begun(SECOND)),
+        undo("nobody waits", &[], &[], report(8, 1_000), &[]),
     ]);
 }
 
 #[test]
-fn a_few_waiters_that_time_out_are_no_overload() {
-    let with_turn = [waiters(6), vec![(NOW + 100_000, OTHERS.to_vec())]].concat();
+fn a_waiter_that_leaves_changes_no_count() {
+    let waiting = waiters(20);
+    let row = |name, marks: &[_], op| undo(name, &waiting, marks, op, marks);
     check(&[
-        undo("seven together", &waiters(6), &[], report(1, 1_000), &[]),
-        undo("eight together", &waiters(6), &[], report(2, 1_000), &[streak(SECOND, 2)]),
-        undo("the turn of other libraries is no waiter", &with_turn, &[], report(1, 1_000), &[]),
-        undo("nobody waits", &[], &[], report(20, 1_000), &[]),
+        row("on a healthy lock", &[], report(1, 1_000)),
+        row("after two wasted grants", &[wasted(2)], report(7, 1_000)),
+        row("under overload", &[ends(7, OVERLOADED), draws(500), wasted(3)], report(1, 1_000)),
+        row("without a report", &[wasted(2)], finished()),
     ]);
 }
 
+/// Alice's release after a wait, without a report.
+fn finished() -> Op {
+    let mut op = report(1, 0);
+    if let Op::Release { misses, .. } = &mut op {
+        *misses = None;
+    }
+    op
+}
+
 #[test]
-fn the_miss_of_a_holder_counts_beside_a_single_waiter() {
-    let [lock, number] = served(&carol());
-    check(&[Case(
-        "it hands the lock over as well",
-        [token(&ours(), 500), fence(7, 5_000), queue(&[waits(5, &carol(), live(1))], 70_000)],
-        report(1, 1_000),
-        Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter }),
-        [lock, number, queue(&[streak(SECOND, 1)], 70_000)],
-        vec![grant(1, &carol())],
-    )]);
+fn three_wasted_grants_in_a_row_begin_an_overload() {
+    let row = |name, before: &[Member], op, after: &[Member]| {
+        let sorted = |members: &[Member]| {
+            let mut members = members.to_vec();
+            members.sort();
+            if members.is_empty() { nothing() } else { queue(&members, 70_000) }
+        };
+        let before = sorted(&[before, &[waits(5, &carol(), live(1))]].concat());
+        let [lock, number] = served(&carol());
+        Case(
+            name,
+            [token(&ours(), 500), fence(7, 5_000), before],
+            op,
+            Reply::Released(Released { release: Release::Released(alice()), next: Next::Waiter }),
+            [lock, number, sorted(after)],
+            vec![grant(1, &carol())],
+        )
+    };
+    let begun = [wasted(3), ends(SECOND, OVERLOADED), draws(0)];
+    check(&[
+        row("the first", &[], report(1, 1_000), &[wasted(1)]),
+        row("the second", &[wasted(1)], report(1, 1_000), &[wasted(2)]),
+        row("the third", &[wasted(2)], report(1, 1_000), &begun),
+        row("the fourth", &[wasted(3)], report(1, 1_000), &begun),
+        row("a finished hold ends the row", &[wasted(2)], finished(), &[]),
+        row("but not the overload", &begun, finished(), &begun[1..]),
+    ]);
 }
 
 #[test]
 fn an_overload_ends_with_its_queue() {
-    let overload = [streak(SECOND, OVERLOADED), draws(0)];
+    let overload = [ends(SECOND, OVERLOADED), draws(0), wasted(3)];
     let last = waits(5, &ours(), live(0));
     let turn = (NOW + 100_000, OTHERS.to_vec());
     let row = |name, waiting: &[_]| {
@@ -152,21 +177,6 @@ fn an_overload_ends_with_its_queue() {
 }
 
 #[test]
-fn draws_rest_for_three_waits_after_thirty_two() {
-    let seven = waiters(7);
-    let row = |name, (digit, ago_ms), (next_digit, next_ago_ms)| {
-        let after = [streak(SECOND, next_digit), draws(next_ago_ms)];
-        undo(name, &seven, &[streak(7, digit), draws(ago_ms)], report(1, 1_000), &after)
-    };
-    check(&[
-        row("they go on", (OVERLOADED, 32 * SECOND - 1), (OVERLOADED, 32 * SECOND - 1)),
-        row("the rest begins", (OVERLOADED, 32 * SECOND), (RESTING, 0)),
-        row("the rest goes on", (RESTING, 3 * SECOND - 1), (RESTING, 3 * SECOND - 1)),
-        row("they begin again", (RESTING, 3 * SECOND), (OVERLOADED, 0)),
-    ]);
-}
-
-#[test]
 fn a_newcomer_draws_only_under_overload() {
     // Its luck is the logarithm of 2.
     let newcomer = drawing(0x7fff);
@@ -176,20 +186,20 @@ fn a_newcomer_draws_only_under_overload() {
         let op = join_as(&newcomer, None);
         Case(name, keys(&[&before]), op, told(ticket, 0, spread_ms), after, vec![])
     };
-    let ended = (streak(7, OVERLOADED).0 - 10, STREAK.to_vec());
+    let ended = (ends(7, OVERLOADED).0 - 10, OVERLOAD.to_vec());
     check(&[
-        row("overloaded", streak(SECOND, OVERLOADED), ahead(691), Some(SECOND)),
-        row("seven misses", streak(SECOND, 7), NOW, None),
-        row("a rest", streak(SECOND, RESTING), NOW, None),
-        row("the streak has ended", ended, NOW, None),
-        row("the clock has stepped back", streak(LONGEST + 10, OVERLOADED), NOW, None),
+        row("overloaded", ends(SECOND, OVERLOADED), ahead(691), Some(SECOND)),
+        row("an earlier release counts misses", ends(SECOND, 7), NOW, None),
+        row("an earlier release rests", ends(SECOND, 9), NOW, None),
+        row("the overload has ended", ended, NOW, None),
+        row("the clock has stepped back", ends(LONGEST + 10, OVERLOADED), NOW, None),
     ]);
 }
 
 #[test]
 fn no_newcomer_overtakes_a_waiter_of_56_seconds() {
     let luckiest = drawing(0);
-    let overload = [streak(LONGEST, OVERLOADED), draws(0)];
+    let overload = [ends(LONGEST, OVERLOADED), draws(0)];
     let ticket = ahead(55_418);
     let row = |name, waited_ms, position| {
         let patient = [waits(ahead(waited_ms), &carol(), live(1))];
@@ -203,7 +213,7 @@ fn no_newcomer_overtakes_a_waiter_of_56_seconds() {
 #[test]
 fn a_draw_takes_the_last_waiter_along_unless_it_has_drawn() {
     let newcomer = drawing(0x7fff);
-    let overload = [streak(SECOND, OVERLOADED), draws(0)];
+    let overload = [ends(SECOND, OVERLOADED), draws(0)];
     let row = |name, ticket, moved_to, position| {
         let last = |ticket| [waits(ticket, &carol(), live(1))];
         let after = keys(&[&overload, &last(moved_to), &[waits(ahead(691), &newcomer, live(0))]]);
@@ -225,28 +235,42 @@ fn a_draw_takes_the_last_waiter_along_unless_it_has_drawn() {
 }
 
 #[test]
+fn a_patient_caller_neither_draws_nor_is_taken_along() {
+    let patient = drawing(0xffff);
+    let earlier = wire::token(u128::MAX, &HolderLabel::default());
+    let before = [ends(SECOND, OVERLOADED), draws(0), waits(NOW - 1, &earlier, live(1))];
+    let row = |name, newcomer: &Token, ticket, position| {
+        let after = keys(&[&before, &[waits(ticket, newcomer, live(0))]]);
+        let reply = told(ticket, position, Some(SECOND));
+        Case(name, keys(&[&before]), join_as(newcomer, None), reply, after, vec![])
+    };
+    check(&[
+        row("it joins at the end", &patient, NOW, 1),
+        row("it stays where it is", &drawing(0x7fff), ahead(691), 0),
+    ]);
+}
+
+#[test]
 fn a_client_may_place_its_caller_before_now() {
     let writer = drawing(0);
-    let reader = wire::share_token(&writer, Share::READER);
+    let patient = drawing(0xffff);
     let row = |name, caller: &Token, before: &[_], ticket, spread_ms, after: &[_]| {
         let after = keys(&[after, &[waits(ticket, caller, live(0))]]);
         let op = join_as(caller, Some(20_001));
         Case(name, keys(&[before]), op, told(ticket, 0, spread_ms), after, vec![])
     };
-    let overload = [streak(SECOND, OVERLOADED), draws(5)];
-    let rest = [streak(SECOND, RESTING), draws(5)];
+    let overload = [ends(SECOND, OVERLOADED), draws(5)];
     check(&[
         row("exactly, without overload", &writer, &[], NOW - 20_001, None, &[]),
         row("without a second draw", &writer, &overload, ahead(20), Some(SECOND), &overload),
-        row("during a rest", &writer, &rest, ahead(20), None, &rest),
-        row("a reader's own draw is no overload", &reader, &[], ahead(20), None, &[draws(0)]),
+        row("exactly, if patient", &patient, &overload, NOW - 20_001, Some(SECOND), &overload),
     ]);
 }
 
 #[test]
 fn a_head_start_is_not_shown_as_waiting_time() {
     let waiting = [waits(ahead(9_000), &carol(), live(1)), waits(NOW - 7, &dave(), live(2))];
-    let overload = [streak(SECOND, OVERLOADED), draws(0)];
+    let overload = [ends(SECOND, OVERLOADED), draws(0)];
     for kind in Node::kinds() {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);

@@ -132,10 +132,18 @@ fn waiters_are_served_in_the_order_of_their_tickets() {
         Case(
             "the first let a provisional grant pass: it is suspect, and passed over",
             free(&[carol_(5), alice(6)]),
+            join(suspecting.clone()),
+            granted(NOW),
+            then(mine.clone(), nothing()),
+            vec![reminder(1, &carol(), 1)],
+        ),
+        Case(
+            "the suspect's waiters behind the caller are removed, too",
+            free(&[carol_(5), alice(6), waits(7, &dave(), live(1))]),
             join(suspecting),
             granted(NOW),
             then(mine, nothing()),
-            vec![],
+            vec![reminder(1, &carol(), 1), reminder(1, &dave(), 1)],
         ),
     ]);
 }
