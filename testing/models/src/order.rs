@@ -6,13 +6,14 @@
 //! Three callers arrive in any order, and may ask again or leave at any time. A holder releases the
 //! lock, with or without a minimum hold, or lets it expire. Another library may take the lock once.
 //! Under overload, a caller may bring a head start or any ticket, and each release may report
-//! misses. A tick of time passes when each waiter has done what its messages ask for. Only a waiter
+//! a crowd or its own miss. Two of the callers may be patient instead. A tick of time passes when each waiter has done what its messages ask for. Only a waiter
 //! that was told that it is the first polls, and the others only after a lease has expired.
 //!
 //! # What must hold
 //!
 //! * At most one caller believes that it holds the lock ([`Kind::TwoBelieve`]), and fencing tokens
 //!   grow ([`Kind::Numbers`]).
+//! * No patient caller enters while an earlier one waits ([`Kind::Fifo`]).
 //! * No tick passes while the lock is free beside a waiter ([`Kind::Stuck`]).
 //!
 //! # What is not modelled
@@ -24,7 +25,7 @@ use std::time::Duration;
 use tenure_core::{
     Channel, CoolDown, Entry, HolderLabel, LockKey, Misses, NodeTime, Notification, Op,
     OtherLibraries, Place, Policy, Reply, Row, Stored, StoredValue, Ticket, Token, Ttl,
-    overload::{MAX_SPREAD, MISSES},
+    overload::{MAX_SPREAD, MISSES, patient_bits},
     wire,
 };
 
@@ -41,6 +42,8 @@ use crate::{
 pub struct OrderConfig {
     /// Whether callers bring any place, and report misses.
     pub is_overloaded: bool,
+    /// Whether the first two callers can wait long. A crowd elsewhere then reports at any time.
+    pub has_patient_callers: bool,
     /// Whether another library may take the lock.
     pub has_other_library: bool,
     /// How many ticks may pass.
@@ -59,6 +62,8 @@ pub enum OrderFlaw {
     TicketIsFencingToken,
     /// A waiter that is told that it is the first enters.
     FirstPlaceIsGrant,
+    /// The token of a patient caller only has very little luck, and the server treats it like any.
+    PatienceIsNotMarked,
 }
 
 /// Searches all states breadth first, so a violation is found with the fewest steps.
@@ -76,6 +81,8 @@ struct OrderState {
     row: Row,
     tick: u64,
     callers: [Caller; 3],
+    /// The patient caller that has arrived first.
+    first_patient: Option<usize>,
     last_number: u64,
     has_other_library_held: bool,
 }
@@ -106,7 +113,8 @@ enum Claim {
 #[derive(Clone, Copy, Debug)]
 enum OrderStep {
     Ask(usize, Claim),
-    Release { who: usize, has_minimum_hold: bool, reports: bool },
+    Release { who: usize, has_minimum_hold: bool, report: Option<u32> },
+    CrowdReports,
     OtherLibraryTakes,
     Tick,
 }
@@ -120,27 +128,33 @@ impl World for OrderModel {
     }
 
     fn steps(&self, state: &OrderState, steps: &mut Vec<OrderStep>) {
-        let OrderConfig { is_overloaded, has_other_library, ticks, .. } = self.config;
+        let OrderConfig { is_overloaded, has_patient_callers, has_other_library, ticks, .. } =
+            self.config;
         for (who, caller) in state.callers.iter().enumerate() {
             if matches!(caller, Caller::New | Caller::Waiting { .. }) {
                 steps.push(OrderStep::Ask(who, Claim::Nothing));
             }
             let release =
-                |has_minimum_hold, reports| OrderStep::Release { who, has_minimum_hold, reports };
+                |has_minimum_hold, report| OrderStep::Release { who, has_minimum_hold, report };
             match caller {
-                Caller::New if is_overloaded => {
+                Caller::New if is_overloaded && !self.is_patient(who) => {
                     steps.push(OrderStep::Ask(who, Claim::HeadStart));
                     steps.push(OrderStep::Ask(who, Claim::LowestTicket));
                 }
                 Caller::New | Caller::Gone => {}
                 Caller::Waiting { .. } | Caller::Holding { .. } => {
-                    steps.push(release(false, false));
-                    steps.extend(is_overloaded.then(|| release(false, true)));
+                    steps.push(release(false, None));
+                    if is_overloaded {
+                        steps.extend([1, MISSES].map(|count| release(false, Some(count))));
+                    }
                 }
             }
             if matches!(caller, Caller::Holding { .. }) {
-                steps.push(release(true, false));
+                steps.push(release(true, None));
             }
+        }
+        if has_patient_callers {
+            steps.push(OrderStep::CrowdReports);
         }
         if has_other_library && !state.has_other_library_held && state.row.lock.is_none() {
             steps.push(OrderStep::OtherLibraryTakes);
@@ -154,9 +168,12 @@ impl World for OrderModel {
     fn take(&self, state: &mut OrderState, step: OrderStep) -> Result<(), Violation> {
         match step {
             OrderStep::Ask(who, claim) => return self.ask(state, who, claim),
-            OrderStep::Release { who, has_minimum_hold, reports } => {
+            OrderStep::Release { who, has_minimum_hold, report } => {
                 state.callers[who] = Caller::Gone;
-                self.apply(state, &release(who, has_minimum_hold, reports));
+                self.apply(state, &release(self.token(who), who, has_minimum_hold, report));
+            }
+            OrderStep::CrowdReports => {
+                self.apply(state, &release(token(ELSEWHERE), ELSEWHERE, false, Some(MISSES)));
             }
             OrderStep::OtherLibraryTakes => {
                 state.has_other_library_held = true;
@@ -174,13 +191,36 @@ impl World for OrderModel {
 }
 
 impl OrderModel {
+    const fn is_patient(&self, who: usize) -> bool {
+        self.config.has_patient_callers && who < 2
+    }
+
+    fn token(&self, who: usize) -> Token {
+        if !self.is_patient(who) {
+            return token(who);
+        }
+        let mut bits = patient_bits(who as u128);
+        if self.config.flaw == Some(OrderFlaw::PatienceIsNotMarked) {
+            bits -= 1 << 112;
+        }
+        wire::token(bits, &HolderLabel::default())
+    }
+
     fn ask(&self, state: &mut OrderState, who: usize, claim: Claim) -> Result<(), Violation> {
         let known = match state.callers[who] {
             Caller::Waiting { ticket, .. } => Some(ticket),
             _ => None,
         };
         let flaw = self.config.flaw;
-        match self.apply(state, &acquire(who, known, claim)) {
+        let earlier = self.is_patient(who).then(|| *state.first_patient.get_or_insert(who));
+        let earlier = earlier.filter(|earlier| *earlier != who);
+        match self.apply(state, &acquire(self.token(who), who, known, claim)) {
+            Reply::Granted(_)
+                if earlier
+                    .is_some_and(|it| matches!(state.callers[it], Caller::Waiting { .. })) =>
+            {
+                Err(Violation::new(Kind::Fifo, format!("caller {who} passes a patient one")))
+            }
             Reply::Granted(number) => {
                 let ticket = known.filter(|_| flaw == Some(OrderFlaw::TicketIsFencingToken));
                 enter(state, who, ticket.map_or_else(|| number.get(), Ticket::get))
@@ -260,7 +300,8 @@ fn tick(state: &mut OrderState) -> Result<(), Violation> {
 
 /// Identifies a state. The end of the queue's key has no effect on a run.
 fn print(state: &OrderState) -> Fingerprint {
-    let OrderState { row, tick, callers, last_number, has_other_library_held } = state;
+    let OrderState { row, tick, callers, first_patient, last_number, has_other_library_held } =
+        state;
     let text = |stored: &Stored| match &stored.value {
         StoredValue::Bytes(bytes) => (bytes.clone(), stored.ends_ms),
         other => unreachable!("{other:?} in place of a string"),
@@ -271,36 +312,35 @@ fn print(state: &OrderState) -> Fingerprint {
     };
     let fence = row.fence.as_ref().map(|stored| text(stored).0);
     let keys = (row.lock.as_ref().map(text), fence, queue);
-    print_fields(&(keys, tick, callers, last_number, has_other_library_held))
+    print_fields(&(keys, tick, callers, first_patient, last_number, has_other_library_held))
 }
 
-fn acquire(who: usize, known: Option<Ticket>, claim: Claim) -> Op {
+fn acquire(token: Token, who: usize, known: Option<Ticket>, claim: Claim) -> Op {
     let (ticket, lead) = match claim {
         Claim::Nothing => (known, None),
         Claim::HeadStart => (None, Some(Duration::from_millis(SHORT_HOLD_MS))),
         Claim::LowestTicket => (Ticket::new(0), None),
     };
     let place = Some(Place { entry: entry(who), ticket, lead, previous: None, suspect: None });
-    let token = token(who);
     Op::Acquire { key: key(), token, policy: policy(), ttl: ttl(LEASE_MS), proposal: None, place }
 }
 
-fn release(who: usize, has_minimum_hold: bool, reports: bool) -> Op {
+fn release(own: Token, who: usize, has_minimum_hold: bool, report: Option<u32>) -> Op {
     Op::Release {
         key: key(),
-        token: token(who),
+        token: own,
         policy: policy(),
         entries: vec![entry(who)],
         leave_tombstone: false,
         cool_down: has_minimum_hold.then(|| CoolDown { token: token(NOBODY), ms: SHORT_HOLD_MS }),
         number: None,
-        misses: reports.then_some(Misses { count: MISSES, longest_wait: MAX_SPREAD }),
+        misses: report.map(|count| Misses { count, longest_wait: MAX_SPREAD }),
     }
 }
 
 /// Each caller's token draws another head start.
 fn token(who: usize) -> Token {
-    wire::token((who as u128) << 126, &HolderLabel::default())
+    wire::token((who as u128) << 125, &HolderLabel::default())
 }
 
 fn entry(who: usize) -> Entry {
@@ -327,6 +367,9 @@ fn key() -> LockKey {
 
 /// The number of the token that keeps the lock during a minimum hold.
 const NOBODY: usize = 3;
+
+/// The number of a caller that has left a crowd.
+const ELSEWHERE: usize = 4;
 
 const TICK_MS: u64 = 1_000;
 const LEASE_MS: u64 = 1_500;

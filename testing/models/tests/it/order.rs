@@ -5,15 +5,29 @@ use tenure_models::{Kind, Limits, OrderConfig, OrderFlaw, search_order};
 const ALL: Limits =
     Limits { states: usize::MAX, liveness_every: 0, seeking: None, as_they_are: false };
 
-const ARRIVALS: OrderConfig =
-    OrderConfig { is_overloaded: false, has_other_library: true, ticks: 4, flaw: None };
+const ARRIVALS: OrderConfig = OrderConfig {
+    is_overloaded: false,
+    has_patient_callers: false,
+    has_other_library: true,
+    ticks: 4,
+    flaw: None,
+};
 
-const DRAWS: OrderConfig =
-    OrderConfig { is_overloaded: true, has_other_library: true, ticks: 3, flaw: None };
+const DRAWS: OrderConfig = OrderConfig { is_overloaded: true, ticks: 3, ..ARRIVALS };
+
+const PATIENCE: OrderConfig = OrderConfig { has_patient_callers: true, ticks: 2, ..DRAWS };
 
 #[test]
 fn exclusion_and_fencing_hold_with_any_tickets_and_reports() {
     let report = search_order(DRAWS, ALL);
+    println!("{report}");
+    assert!(report.found.is_none(), "{report}");
+    assert!(report.states > 10_000, "{report}");
+}
+
+#[test]
+fn patient_callers_keep_their_order_under_any_overload() {
+    let report = search_order(PATIENCE, ALL);
     println!("{report}");
     assert!(report.found.is_none(), "{report}");
     assert!(report.states > 10_000, "{report}");
@@ -35,6 +49,7 @@ fn each_simpler_rule_for_the_order_is_refuted() {
         (OrderFlaw::NextIsNotTold, minimum_holds, Kind::Stuck),
         (OrderFlaw::TicketIsFencingToken, DRAWS, Kind::Numbers),
         (OrderFlaw::FirstPlaceIsGrant, DRAWS, Kind::TwoBelieve),
+        (OrderFlaw::PatienceIsNotMarked, PATIENCE, Kind::Fifo),
     ] {
         let limits = Limits { seeking: Some(kind), ..ALL };
         let report = search_order(OrderConfig { flaw: Some(flaw), ..config }, limits);
