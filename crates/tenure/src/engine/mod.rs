@@ -42,8 +42,8 @@ mod lease;
 mod limits;
 mod local_queue;
 mod marker_use;
-mod misses;
 pub(crate) mod ops;
+mod overload;
 mod primary;
 mod protocol;
 mod protocol_kind;
@@ -52,6 +52,7 @@ mod recording;
 mod release;
 mod request;
 mod run_loop;
+mod standing;
 mod status;
 
 use std::{
@@ -76,6 +77,7 @@ pub(crate) use self::{
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
     request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
+    standing::{Rank, Standing},
 };
 use crate::{
     address::Address,

@@ -10,7 +10,7 @@ use tenure_core::{
     Ttl, Wait, Waiting,
 };
 
-use super::ops;
+use super::{ops, overload::WaitLimit, standing::Standing};
 use crate::event::Class;
 
 /// Without a wait, an acquisition neither queues nor needs a second connection.
@@ -33,6 +33,7 @@ pub(crate) struct AcquireRequest {
     /// The end of a wait that spans several acquisitions. It limits the time for an answer, even to
     /// a single attempt.
     pub(crate) deadline: Option<Timestamp>,
+    pub(crate) standing: Standing,
     pub(crate) min_validity: Option<Duration>,
     /// The time limit for the vote of one of several nodes.
     pub(crate) node_limit: Option<Duration>,
@@ -48,6 +49,10 @@ impl AcquireRequest {
     /// Whether the caller waits while another client holds the lock.
     pub(super) fn waits(&self) -> bool {
         matches!(self.kind, AcquireKind::IfFree) && self.wait != ONE_ATTEMPT
+    }
+
+    pub(super) fn wait_limit(&self) -> WaitLimit {
+        WaitLimit::of(self.wait, self.standing.is_candidate)
     }
 
     /// When the caller stops waiting for answers. A single try has no such time of its own.
@@ -71,6 +76,7 @@ impl AcquireRequest {
             min_hold,
             wait: _,
             deadline: _,
+            standing: _,
             min_validity,
             node_limit,
             max_ttl,

@@ -29,9 +29,9 @@ pub struct ListedLock {
     /// [`Holder::Foreign`] is empty here, since it is the other library's token. Waiters
     /// whose connection has closed are left out.
     pub inspection: Inspection,
-    /// Whether many callers have just run out of time waiting for it. Most of its callers then wait
-    /// in their clients, so the inspection counts too few. Always false on a quorum, which has no
-    /// queue, and the timeouts of readers do not count.
+    /// Whether so many callers have just run out of time that its queue has left the arrival order.
+    /// Most of its callers then wait in their clients, so the inspection counts too few. Always false
+    /// on a quorum, which has no queue.
     pub is_overloaded: bool,
     /// The last run of its job, like that from [`Lock::last_run`](crate::Lock::last_run).
     pub last_run: Option<PastRun>,

@@ -42,6 +42,7 @@ impl Mode {
             }
             Self::Candidate { value } => {
                 request.label = leader_label(value)?;
+                request.standing.is_candidate = true;
                 refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
             }
         }

@@ -6,7 +6,7 @@ use tenure_core::{HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, W
 
 use super::{LockOptions, Renewal};
 use crate::{
-    engine::{AcquireKind, AcquireRequest},
+    engine::{AcquireKind, AcquireRequest, Standing},
     error::ConfigError,
     event::Class,
 };
@@ -108,6 +108,7 @@ impl LockOptions {
             min_hold: self.min_hold,
             wait,
             deadline: None,
+            standing: Standing::default(),
             min_validity: self.min_validity,
             node_limit: self.node_limit,
             max_ttl,

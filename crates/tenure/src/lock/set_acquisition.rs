@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     clock,
-    engine::{AcquireKind, Command, ONE_ATTEMPT},
+    engine::{AcquireKind, Command, ONE_ATTEMPT, Rank},
     error::{AcquireError, Loss},
     guard::LockGuard,
 };
@@ -61,7 +61,8 @@ async fn acquire_each(
         let next: Vec<_> = entries.iter().skip(guard.len()).take(at_once).collect();
         let waits = next.len() == 1;
         let wait = if waits { patience.left() } else { ONE_ATTEMPT };
-        let requests: Vec<_> = next.iter().map(|entry| acquire(entry, wait, patience)).collect();
+        let rank = guard.guards().filter_map(|held| held.cell().rank()).min();
+        let requests: Vec<_> = next.iter().map(|it| acquire(it, wait, patience, rank)).collect();
         let lost = keep_until_lost(entries, guard, &mut postponed);
         let results = unless(join_all(requests), lost).await.map_err(AcquireError::Lost)?;
         let is_last = waits || patience.is_over();
@@ -117,10 +118,12 @@ async fn acquire(
     Entry { lock, max_stall, .. }: &Entry,
     wait: Wait,
     patience: &Patience,
+    rank_of_set: Option<Rank>,
 ) -> Result<Result<LockGuard, Missed>, AcquireError> {
     let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
     request.settings.max_hold = *max_stall;
     request.deadline = patience.answer_by();
+    request.standing.rank_of_set = rank_of_set;
     lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
 }
 

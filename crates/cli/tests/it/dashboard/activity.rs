@@ -17,7 +17,7 @@ fn status(servers: &str, key: &str) -> Value {
 }
 
 #[test]
-fn an_overloaded_lock_is_marked_in_all_views_until_its_streak_ends() {
+fn an_overloaded_lock_is_marked_in_all_views_until_five_seconds_after_its_draws() {
     let clock = Clock::new();
     let server = Server::builder(ServerKind::Redis70).clock(clock.clone()).start();
     let url = server.url();
@@ -29,14 +29,14 @@ fn an_overloaded_lock_is_marked_in_all_views_until_its_streak_ends() {
     });
     clock.freeze();
     let ends_ms = (clock.now_us() / 1_000 + 4_000) / 10 * 10;
-    let set_streak = |key: &str, digit: i64| {
+    let set_overload = |key: &str, digit: i64| {
         let score = (8_000_000_000_000_000 + ends_ms + digit).to_string();
         server.cmd(&["ZADD", &format!("{{{key}}}:tenure.queue"), &score, "!overload"]);
     };
     let marks = || column(&objects(&url, "").into(), "overloaded");
-    set_streak("calm", 7);
+    set_overload("calm", 7);
     for overloaded_or_resting in [8, 9] {
-        set_streak("sale", overloaded_or_resting);
+        set_overload("sale", overloaded_or_resting);
         assert_eq!(marks(), json!([false, true]));
     }
     let sale = rows(&url, "sale").remove(0);
@@ -51,7 +51,9 @@ fn an_overloaded_lock_is_marked_in_all_views_until_its_streak_ends() {
     }
     assert_has(&dashboard.text("metrics"), &["\ntenure_overloaded_locks 1\n"]);
 
-    clock.step_ms(4_000);
+    clock.step_ms(8_900);
+    assert_eq!(marks(), json!([false, true]));
+    clock.step_ms(200);
     assert_eq!(marks(), json!([false, false]));
 }
 

@@ -2,7 +2,9 @@
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
-use tenure_core::{FencingToken, LockKey, Policy, Quorum, Timestamp, Token, Waiting, wire};
+use tenure_core::{
+    FencingToken, LockKey, Policy, Quorum, Timestamp, Token, Waiting, overload::patient_bits, wire,
+};
 
 use super::decision::{Decision, Progress};
 use crate::{
@@ -92,10 +94,13 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
     if let AcquireKind::Resume(token) = &request.kind {
         return Ok(token.clone());
     }
-    let random = random::token().map_err(|error| AcquireError::Config {
+    let mut random = random::token().map_err(|error| AcquireError::Config {
         key: Some(request.key.clone()),
         error: ConfigError::no_randomness(&error),
     })?;
+    if request.standing.is_patient {
+        random = patient_bits(random);
+    }
     let token = wire::token(random, &request.label);
     Ok(match request.share {
         Some(share) => wire::share_token(&token, share),

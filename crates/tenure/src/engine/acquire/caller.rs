@@ -18,6 +18,7 @@ use crate::{
         lease::LeaseCell,
         limits::LAST_TRY,
         local_queue::{LocalQueue, Member, Observation, ServedWait},
+        overload::WaitLimit,
         request::AcquireRequest,
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
@@ -40,7 +41,7 @@ pub(in crate::engine) fn begin<P: Acquiring>(
 /// Acquires for a caller. Undoes everything if the caller stops waiting.
 pub(in crate::engine) async fn acquire<P: Acquiring>(
     protocol: Rc<P>,
-    request: Box<AcquireRequest>,
+    mut request: Box<AcquireRequest>,
     mut reply: AcquireReply,
     permit: Permit,
     _acquiring: Counted,
@@ -49,13 +50,13 @@ pub(in crate::engine) async fn acquire<P: Acquiring>(
     if reply.is_closed() {
         return;
     }
-    let caller = Caller::arrive(&*protocol, &request);
+    let caller = Caller::arrive(&*protocol, &mut request);
     // The ends come first: when a crowd leaves, each caller admits another that must send nothing.
     let result = tokio::select! {
         biased;
         () = caller.cancelled(&mut reply) => return,
         () = protocol.context().closing.notified() => return,
-        result = until_settled(&protocol, &request, &caller) => result,
+        result = until_settled(&protocol, caller.request, &caller) => result,
     };
     if let Ok(Acquired::Yes(holding)) = &result {
         caller.handle_grant(holding);
@@ -70,35 +71,46 @@ struct Caller<'a, P: Acquiring> {
     protocol: &'a P,
     request: &'a AcquireRequest,
     arrival: u64,
-    began: Timestamp,
     /// Set once the caller must wait, or finds other callers waiting.
     membership: OnceCell<(Rc<LocalQueue>, Rc<Member>)>,
 }
 
 impl<'a, P: Acquiring> Caller<'a, P> {
-    fn arrive(protocol: &'a P, request: &'a AcquireRequest) -> Self {
+    /// Completes the standing of the request.
+    fn arrive(protocol: &'a P, request: &'a mut AcquireRequest) -> Self {
         let queues = &protocol.context().local_queues;
         let arrival = queues.next_arrival();
-        let began = clock::now();
         let membership = OnceCell::new();
         let others = protocol.context().acquiring.get() - 1;
-        if request.waits()
-            && let Some(queue) = queues.at_arrival(request, others)
-        {
-            let member = queue.add(arrival, began);
-            membership.get_or_init(|| (queue, member));
+        request.standing.began = clock::now();
+        if request.waits() {
+            request.standing.is_patient = request.wait_limit() != WaitLimit::Short;
+            if let Some(queue) = queues.at_arrival(request, others) {
+                let member = queue.gate.add(arrival, request);
+                request.standing.is_patient = member.is_patient;
+                membership.get_or_init(|| (queue, member));
+            }
         }
-        Self { protocol, request, arrival, began, membership }
+        Self { protocol, request, arrival, membership }
+    }
+
+    fn waited(&self) -> Duration {
+        clock::now().since(self.began())
+    }
+
+    fn has_long_limit(&self) -> bool {
+        self.request.wait_limit() == WaitLimit::Long
     }
 
     /// Records the miss before the acquisition is dropped, so that its undo reports it.
     fn cancelled(&self, reply: &mut AcquireReply) -> impl Future<Output = ()> {
-        poll_fn(move |cx| reply.poll_closed(cx).map(|()| self.record_miss()))
+        poll_fn(move |cx| reply.poll_closed(cx).map(|()| self.record_miss(self.has_long_limit())))
     }
 
-    fn record_miss(&self) {
+    /// The end of the caller's own wait is no surprise, however long that wait was.
+    fn record_miss(&self, is_surprise: bool) {
         if let Some((queue, _)) = self.membership.get() {
-            queue.record_miss(clock::now().since(self.began));
+            queue.gate.record_miss(self.waited(), is_surprise);
         }
     }
 
@@ -108,21 +120,21 @@ impl<'a, P: Acquiring> Caller<'a, P> {
     /// callers outside share.
     async fn answer_at(&self, deadline: Timestamp) -> Option<Result<Acquired, AcquireError>> {
         let (queue, member) = self.membership.get()?;
-        if let Some(recent) = queue.recent(deadline)
-            && (recent.outcome.is_ok() || !member.is_inside())
+        if let Some(recent) = queue.gate.recent(deadline)
+            && (recent.outcome.is_ok() || !member.is_admitted())
         {
             return Some(self.give_up(&recent));
         }
-        if member.is_inside() {
+        if member.is_admitted() {
             return None;
         }
-        queue.begin_last_try(member);
+        queue.gate.begin_last_try(member);
         let timers = &self.protocol.context().timers;
         timers.timeout_at(clock::now() + LAST_TRY, member.admitted_or_answered()).await;
         if let Some(observation) = member.take_last_try() {
             return Some(self.give_up(&observation));
         }
-        if member.is_inside() {
+        if member.is_admitted() {
             return None;
         }
         let error = NodeError::new(self.protocol.name(), NodeErrorKind::TimedOut)
@@ -137,15 +149,22 @@ impl<'a, P: Acquiring> Caller<'a, P> {
             Err(failure) => return Err(AcquireError::NoQuorum(failure.duplicate())),
         };
         let is_own = *observation.is_own.get_or_init(|| self.protocol.holds(&self.request.key));
-        Ok(Acquired::Held { held, waited: clock::now().since(self.began), is_own })
+        Ok(Acquired::Held { held, waited: self.waited(), is_own })
     }
 
     fn handle_grant(&self, holding: &Holding) {
         let Some((queue, member)) = self.membership.get() else { return };
-        queue.remove_served(member, self.held_by(holding.cell()));
-        let waited = clock::now().since(self.began);
-        self.protocol.record_wait(holding.id(), ServedWait { queue: Rc::clone(queue), waited });
-        if let Some(end) = queue.continue_streak() {
+        queue.gate.remove_served(member, self.held_by(holding.cell()));
+        queue.suspect.forget();
+        holding.cell().set_rank(member.best_rank());
+        let wait = ServedWait {
+            queue: Rc::clone(queue),
+            waited: self.waited(),
+            had_long_limit: self.has_long_limit(),
+        };
+        self.protocol.record_wait(holding.id(), wait);
+        if queue.gate.has_racers() {
+            let end = queue.streak.begin_or_continue();
             let context = self.protocol.context();
             let timers = Rc::clone(&context.timers);
             let lease = Arc::clone(holding.cell());
@@ -165,14 +184,14 @@ impl<'a, P: Acquiring> Caller<'a, P> {
 
 impl<P: Acquiring> Applicant for Caller<'_, P> {
     fn began(&self) -> Timestamp {
-        self.began
+        self.request.standing.began
     }
 
     /// A lease that is being resumed may be about to expire. Under overload, the window may be full of
     /// undos, while the lock needs new waiters and the callers outside need answers.
     fn is_urgent(&self) -> bool {
         self.request.is_resumption()
-            || self.membership.get().is_some_and(|(queue, member)| queue.is_among_best(member))
+            || self.membership.get().is_some_and(|(queue, member)| queue.gate.is_among_best(member))
     }
 
     async fn pass_gate(
@@ -185,20 +204,20 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
         if clock::now() >= deadline
             && let Some(answer) = Box::pin(self.answer_at(deadline)).await
         {
-            self.record_miss();
+            self.record_miss(false);
             return Some(answer);
         }
-        if let Some(placement) = queue.take_placement(member) {
+        if let Some(placement) = queue.gate.take_placement(member) {
             progress.place(placement);
         }
-        if let Some(suspect) = queue.take_suspect() {
+        if let Some(suspect) = queue.suspect.take() {
             _ = progress.waiting.handle_successor_watch(clock::now(), 0, suspect);
         }
         None
     }
 
     fn give_way(&self) -> bool {
-        self.membership.get().is_some_and(|(queue, member)| queue.give_way(member))
+        self.membership.get().is_some_and(|(queue, member)| queue.gate.give_way(member))
     }
 
     fn handle_delay(&self, progress: &mut Progress<'_>) {
@@ -206,30 +225,30 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
             progress.observation = None;
             return;
         }
-        let (queue, _) = self.membership.get_or_init(|| {
+        let (queue, member) = self.membership.get_or_init(|| {
             let queue = self.protocol.context().local_queues.find_or_add(self.request);
-            let member = queue.add_inside(self.arrival, self.began);
+            let member = queue.gate.add_admitted(self.arrival, self.request.standing);
             (queue, member)
         });
-        progress.report_to(queue, self.protocol.has_queue(&self.request.key));
+        progress.report_to(queue, member, self.protocol.has_queue(&self.request.key));
     }
 
     fn handle_failure(&self, progress: &mut Progress<'_>) {
         self.handle_delay(progress);
         if clock::now() >= progress.waiting.deadline() {
-            self.record_miss();
+            self.record_miss(false);
         }
     }
 
     fn last_holder(&self) -> Option<Held> {
         let (queue, _) = self.membership.get()?;
-        queue.latest()?.outcome.as_ref().ok().cloned()
+        queue.gate.latest()?.outcome.as_ref().ok().cloned()
     }
 
     /// Not `async`, since waiters must be small.
     fn hurried(&self) -> impl Future<Output = ()> {
         let mut next_poll = None;
-        if self.membership.get().is_some_and(|(queue, _)| queue.polls_for_crowd()) {
+        if self.membership.get().is_some_and(|(queue, _)| queue.gate.polls_for_crowd()) {
             let pause = Backoff::new(CROWD_POLL, CROWD_POLL).next_delay(random::jitter());
             let timers = &self.protocol.context().timers;
             next_poll = Some(Box::pin(timers.sleep_until(clock::now() + pause)));
@@ -247,16 +266,14 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
 impl<P: Acquiring> Drop for Caller<'_, P> {
     fn drop(&mut self) {
         let Some((queue, member)) = self.membership.take() else { return };
-        queue.remove(&member);
-        let context = self.protocol.context();
-        if let Some(stand_in) = queue.stand_in(&context.timers) {
-            context.calls.spawn(stand_in);
-        }
-        if queue.is_deserted() {
-            let linger = context.timers.sleep_until(clock::now() + LINGER);
+        queue.gate.remove(&member);
+        if queue.suspect.claim_stand_in() {
+            let context = self.protocol.context();
+            let timers = Rc::clone(&context.timers);
             context.calls.spawn(async move {
-                linger.await;
-                drop(queue);
+                if queue.suspect.stand_in(&timers).await {
+                    queue.gate.try_now();
+                }
             });
         }
     }
@@ -272,15 +289,11 @@ async fn hand_over_locally(
 ) {
     timers.timeout_at(end, lease.lost()).await;
     if clock::now() < end {
-        queue.try_now();
+        queue.gate.try_now();
     } else {
-        queue.end_streak(end);
+        queue.streak.end(end);
     }
 }
 
 /// A single waiter's pauses grow to 250 ms, in which a crowd's lock would stay unused.
 const CROWD_POLL: Duration = Duration::from_millis(20);
-
-/// How long an empty queue remembers its overload. Callers that have given up together come back
-/// within this time.
-const LINGER: Duration = Duration::from_millis(500);

@@ -3,14 +3,17 @@
 
 use std::{rc::Rc, time::Duration};
 
-use tenure_core::{FencingToken, Held, Holder, Quorum, Ticket, Timestamp, TtlLeft, Waiting};
+use tenure_core::{
+    FencingToken, Held, Holder, Quorum, Ticket, Timestamp, Token, TtlLeft, Waiting,
+    overload::head_start_of,
+};
 
 use crate::{
     clock,
     engine::{
         contact::Contact,
         limits::MAX_LIMIT,
-        local_queue::{Join, LocalQueue, Observation, Placement, Queued},
+        local_queue::{Join, LocalQueue, Member, Observation, Placement, Queued},
         request::AcquireRequest,
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind, Remedy},
@@ -108,21 +111,25 @@ impl<'a> Progress<'a> {
     }
 
     /// Tells the other callers on the same terms what the last attempt has shown.
-    pub(super) fn report_to(&mut self, queue: &LocalQueue, has_queue: bool) {
-        if let Some(observation) = self.observation.take() {
-            queue.observe(observation, has_queue);
+    pub(super) fn report_to(&mut self, queue: &LocalQueue, member: &Member, has_queue: bool) {
+        let Some(observation) = self.observation.take() else { return };
+        if let Some(Queued { join: Some(join), .. }) = observation.queued {
+            member.record_join(join);
         }
+        queue.gate.observe(observation, has_queue);
     }
 
-    /// Records that the request of this time has found the caller a place in the queue.
+    /// Records that the request of this time has found the token a place in the queue.
     pub(in crate::engine) fn record_queued(
         &mut self,
+        token: &Token,
         held: &Held,
         sent: Timestamp,
         ticket: Ticket,
         spread: Option<Duration>,
     ) {
-        let lead = self.lead(sent).unwrap_or_default();
+        let drawn = spread.map(|spread| head_start_of(token, spread));
+        let lead = self.lead(sent).or(drawn).unwrap_or_default();
         let join = Join { ticket, answered: clock::now(), lead };
         let join = self.waiting.ticket().is_none().then_some(join);
         self.record_holder(held, Some(Queued { join, spread }));

@@ -17,7 +17,10 @@ use tokio::sync::Notify;
 use super::group::LeaseGroup;
 use crate::{
     clock,
-    engine::status::{EngineStatus, OpenRelease},
+    engine::{
+        standing::Rank,
+        status::{EngineStatus, OpenRelease},
+    },
     error::{Loss, NodeErrors, RenewalFailure},
 };
 
@@ -50,6 +53,8 @@ pub(crate) struct LeaseCell {
     is_provisional: AtomicBool,
     /// Whether the work under the lease was cancelled, which makes the hold a miss.
     is_work_cancelled: AtomicBool,
+    /// With which its caller has won the lock, if that caller had to wait.
+    rank: OnceLock<Rank>,
     /// Until when a release leaves the lock held, in nanoseconds of the lease clock; zero without a
     /// minimum hold. The handle sets it when the work begins, so a lease that is dropped on its way
     /// there is free at once.
@@ -91,6 +96,7 @@ impl LeaseCell {
             ran_out: AtomicU64::new(0),
             is_provisional: AtomicBool::new(false),
             is_work_cancelled: AtomicBool::new(false),
+            rank: OnceLock::new(),
             min_hold_end: AtomicU64::new(0),
             group: Mutex::new(None),
             lost: OnceLock::new(),
@@ -123,6 +129,14 @@ impl LeaseCell {
 
     pub(crate) fn record_cancelled_work(&self) {
         self.is_work_cancelled.store(true, Ordering::Release);
+    }
+
+    pub(in crate::engine) fn set_rank(&self, rank: Rank) {
+        self.rank.get_or_init(|| rank);
+    }
+
+    pub(crate) fn rank(&self) -> Option<Rank> {
+        self.rank.get().copied()
     }
 
     pub(in crate::engine) fn is_work_cancelled(&self) -> bool {

@@ -10,7 +10,8 @@ use std::{
 
 use foldhash::fast::FixedState;
 use tenure_core::{
-    FencingToken, LeaseState, LockKey, LossReason, Policy, RenewRequest, Timestamp, Token, Ttl,
+    FencingToken, LeaseState, LockKey, LossReason, Misses, Policy, RenewRequest, Timestamp, Token,
+    Ttl,
 };
 
 use super::{
@@ -94,14 +95,14 @@ impl<D: LeaseDetails> LeaseEntry<D> {
         self.lease.lost().is_some() || clock::now() >= self.lease.deadline()
     }
 
-    /// Tells the holder's local queue whether the work had enough time.
-    pub(in crate::engine) fn record_end_of_hold(&self) {
-        let Some(wait) = &self.wait else { return };
-        if self.cell.is_work_cancelled() {
-            wait.queue.record_miss(wait.waited);
-        } else {
-            wait.queue.record_finished_hold();
+    /// Tells the holder's local queue whether the work had enough time. Returns the report for a server.
+    pub(in crate::engine) fn record_end_of_hold(&self) -> Option<Misses> {
+        let ServedWait { queue, waited, had_long_limit } = self.wait.as_deref()?;
+        if !self.cell.is_work_cancelled() {
+            return queue.gate.report(None);
         }
+        queue.gate.record_miss(*waited, *had_long_limit);
+        queue.gate.report(Some(*waited))
     }
 
     /// Ends the lease because its holder released or detached it.

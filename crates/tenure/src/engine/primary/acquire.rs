@@ -237,11 +237,11 @@ impl PrimaryAcquisition<'_> {
                 return Decision::NotALock(held.holder);
             }
             Ok(AcquireAnswer::Queued { held, ticket, position, last_fencing_token, spread }) => {
-                // A share always confirms its grant, since it needs a fencing token and its slots.
-                if self.waiter.token().share().is_none() {
+                // Keeping a proof fresh costs requests.
+                if self.may_skip_confirmation() {
                     self.waiter.proof.set(Some(GrantProof::new(self.sent, last_fencing_token)));
                 }
-                progress.record_queued(&held, self.sent, ticket, spread);
+                progress.record_queued(self.waiter.token(), &held, self.sent, ticket, spread);
                 return self.in_queue(held, ticket, position, progress);
             }
             Ok(AcquireAnswer::Held(held)) => return self.after_refusal(held, progress),
@@ -371,31 +371,38 @@ impl PrimaryAcquisition<'_> {
         Some(fencing_token)
     }
 
-    /// Whether the lease may begin with the short TTL of a provisional grant. A lease needs its own
-    /// TTL at once if it is not renewed, or not in time, or if its key must outlast its holder.
+    /// Whether the lease may begin with the short TTL of this provisional grant.
     fn may_rely_on(&self, proof: GrantProof, fencing_token: FencingToken) -> bool {
-        let AcquireRequest { key, settings, min_validity, min_hold, .. } = self.request;
         let grant_ttl = self.waiter.grant_ttl();
         proof.covers(clock::now(), fencing_token, grant_ttl)
             && !self.waiter.is_ambiguous()
+            && limits::can_be_renewed(grant_ttl, self.primary.round_trip(&self.request.key))
+    }
+
+    /// Whether the settings let a lease begin with a provisional grant. A lease needs its own TTL at
+    /// once if it is not renewed, or if its key must outlast its holder. A share needs a fencing token
+    /// and its slots.
+    fn may_skip_confirmation(&self) -> bool {
+        let AcquireRequest { share, settings, min_validity, min_hold, .. } = self.request;
+        share.is_none()
             && settings.renewed
-            && settings.max_hold.is_none_or(|longest| longest > grant_ttl.get())
+            && settings.max_hold.is_none_or(|longest| longest > self.waiter.grant_ttl().get())
             && min_validity.is_none()
             && min_hold.is_none()
             && !self.primary.node.needs_acknowledgement()
-            && limits::can_be_renewed(grant_ttl, self.primary.round_trip(key))
     }
 }
 
 impl Drop for PrimaryAcquisition<'_> {
     fn drop(&mut self) {
         if self.needs_undo {
-            let AcquireRequest { key, policy, settings, .. } = self.request;
+            let AcquireRequest { key, policy, settings, standing, .. } = self.request;
             let mut release = ops::Release::new(key.clone(), self.waiter.token().clone(), *policy);
             release.residue = self.waiter.residue();
             if self.waiter.is_queued() {
                 let queue = self.primary.context.local_queues.find(self.request);
-                release.misses = queue.and_then(|queue| queue.take_misses());
+                let waited = clock::now().since(standing.began);
+                release.misses = queue.and_then(|queue| queue.gate.report(Some(waited)));
             }
             let expiry = self.sent + settings.ttl.get();
             if self.is_in_queue {

@@ -206,7 +206,7 @@ impl QueuePoller {
                         self.link(key).watch(&watch);
                         drop(turn_of_others.replace(watch));
                     } else if let Some(queue) = self.local_queues.find(request) {
-                        queue.record_suspect(&granted, Duration::from_millis(grant_ttl_ms));
+                        queue.suspect.record(&granted, Duration::from_millis(grant_ttl_ms));
                     }
                     let now = clock::now();
                     if waiter.proof.get().is_some_and(|it| it.is_stale(now, waiter.grant_ttl())) {

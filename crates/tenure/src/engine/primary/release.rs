@@ -34,12 +34,8 @@ impl Releasing for PrimaryProtocol {
         let Some(entry) = self.leases.remove(lease) else { return };
         let outcome = ReleaseOutcome::new(&entry, reply);
         let residue = entry.details.residue_at_release();
-        entry.record_end_of_hold();
         // Only the releases of former waiters report, so that the others can be batched.
-        let misses = match &entry.wait {
-            Some(wait) if !residue.entries.is_empty() => wait.queue.take_misses(),
-            _ => None,
-        };
+        let misses = entry.record_end_of_hold().filter(|_| !residue.entries.is_empty());
         let release = ops::Release { residue, misses, ..release_of(&entry) };
         let mut until = entry.latest_expiry();
         if entry.details.may_have_late_requests() {

@@ -54,6 +54,24 @@ fn a_stopped_process_costs_one_provisional_grant_however_many_its_waiters() {
     assert_eq!(line.all_within(ms(50)).len(), 11);
 }
 
+#[test]
+fn a_stopped_process_costs_one_provisional_grant_although_its_waiters_alternate_with_others() {
+    let world = World::new();
+    let server = world.server();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
+    let guard = hold(&world, &alice);
+    let mut line = Line::at(&world, &server);
+    [&bob, &carol].into_iter().cycle().take(12).for_each(|client| line.join(client));
+
+    bob.stop();
+    world.finish(guard.release()).unwrap();
+
+    world.advance(GRANT_TTL + ms(100));
+    assert_eq!(line.served(), [1, 3, 5, 7, 9, 11]);
+    bob.go_on();
+    assert_eq!(line.all_within(ms(50)).len(), 12);
+}
+
 /// The network has failed, and the server has not noticed.
 #[test]
 fn a_head_behind_a_dead_network_costs_one_provisional_grant() {

@@ -222,7 +222,8 @@ fn reports_a_miss(call: impl AsyncFnOnce(tenure::RwLock) + 'static) -> bool {
 }
 
 #[test]
-fn a_writer_whose_time_runs_out_is_a_miss() {
+fn a_caller_whose_time_runs_out_is_a_miss() {
+    assert!(reports_a_miss(async |it| drop(it.read().acquire_within(ms(50)).await)));
     assert!(reports_a_miss(async |it| drop(it.write().acquire_within(ms(50)).await)));
     assert!(reports_a_miss(async |it| drop(timeout(ms(50), it.write().acquire()).await)));
     assert!(reports_a_miss(async |it| {
@@ -231,10 +232,9 @@ fn a_writer_whose_time_runs_out_is_a_miss() {
 }
 
 #[test]
-fn finished_work_a_dropped_guard_and_a_reader_report_no_miss() {
+fn finished_work_and_a_dropped_guard_report_no_miss() {
     assert!(!reports_a_miss(async |it| drop(it.write().run(async |_| ()).await)));
     assert!(!reports_a_miss(async |it| drop(it.write().acquire().await)));
-    assert!(!reports_a_miss(async |it| drop(it.read().acquire_within(ms(50)).await)));
 }
 
 /// Lets enough callers of this client time out at the held lock to overload it.

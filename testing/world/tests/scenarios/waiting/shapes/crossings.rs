@@ -3,9 +3,12 @@
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
 use tenure::{Once, Period};
-use tenure_world::{Client, Task, World, sleep};
+use tenure_world::{Client, Setup, Task, World, sleep};
 
-use super::market::{Group, LARGE, Limit, Market, SMALL, TTL, assert_fair, finished};
+use super::{
+    group::{Group, LARGE, Limit, PATIENT, SMALL, TTL, assert_fair, finished},
+    market::Market,
+};
 use crate::{ms, secs, waiting::line::GRANT_TTL};
 
 /// The arrival order would finish none of these calls.
@@ -13,22 +16,25 @@ const LIMIT: Limit = Limit::OnWaitAndWork(ms(500));
 const BUSY: Group = Group { callers_each: 15, limit: LIMIT, work: ms(40), ..LARGE };
 const QUIET: Group = Group { clients: 5, callers_each: 3, limit: LIMIT, work: ms(40), ..SMALL };
 
-/// A lock in overload, and the large clients.
+/// A lock in overload with a few patient callers, and the large clients.
 fn overloaded<'a>(world: &'a World, url: &str) -> (Market<'a>, Vec<Client>) {
     let mut market = Market::at(world, url);
     let large = market.add(BUSY);
     market.add(QUIET);
+    market.add(Group { clients: 3, period: secs(1), work: ms(1), ..PATIENT });
     world.advance(secs(1));
     (market, large)
 }
 
 /// The lock finishes 80 % of the 50 calls that it has time for, and both groups get their share.
+/// The patient callers keep their order.
 #[track_caller]
 fn assert_productive(market: &Market<'_>) {
     let tallies = market.measure(secs(2));
     assert!(finished(&tallies) >= 40, "too little work: {tallies:?}");
     assert!(tallies.iter().all(|tally| tally.errors == 0), "{tallies:?}");
-    assert_fair(&tallies);
+    assert_fair(&tallies[..2]);
+    assert_eq!(tallies[2].overtaken_by_peers, 0, "{tallies:?}");
 }
 
 #[test]
@@ -64,8 +70,7 @@ fn work_goes_on_after_a_slot_migration() {
 }
 
 /// Its entries stay in the queue, and no other caller waits long enough to see a provisional grant
-/// end. Still, each such grant exposes the process. The server then skips its entries up to the first
-/// live one, so those behind a newcomer cost a second grant.
+/// end. Still, the first such grant exposes the process.
 #[test]
 fn work_goes_on_beside_a_stopped_process_and_after_its_return() {
     let world = World::new();
@@ -82,13 +87,27 @@ fn work_goes_on_beside_a_stopped_process_and_after_its_return() {
         entries() == 0
     });
 
-    assert!(grants.len() <= 2, "{grants:?}");
+    assert!(grants.len() <= 1, "{grants:?}");
     world.advance(GRANT_TTL);
     assert_productive(&market);
 
     large[0].go_on();
     world.advance(secs(1));
     assert_productive(&market);
+}
+
+#[test]
+fn work_goes_on_at_a_quorum() {
+    let world = World::new();
+    let quorum = world.deploy(Setup::Quorum(3));
+    let mut market = Market::at(&world, quorum.url());
+    market.add(BUSY);
+    market.add(QUIET);
+    world.advance(secs(2));
+
+    let tallies = market.measure(secs(4));
+
+    assert!(finished(&tallies) >= 50, "less than half of the lock's time: {tallies:?}");
 }
 
 #[test]
@@ -100,6 +119,7 @@ fn another_library_gets_its_turns() {
     world.advance(ms(500));
     market.add(BUSY);
     market.add(QUIET);
+    market.add(Group { clients: 3, period: secs(1), work: ms(1), ..PATIENT });
     world.advance(ms(1_500));
 
     let tallies = market.measure(secs(5));
@@ -108,7 +128,8 @@ fn another_library_gets_its_turns() {
     for side in [theirs, ours] {
         assert!(finished(side) >= 15, "less than an eighth of the lock's time: {tallies:?}");
     }
-    assert_fair(ours);
+    assert_fair(&ours[..2]);
+    assert_eq!(ours[2].overtaken_by_peers, 0, "{tallies:?}");
 }
 
 /// The callers of the job have short waits, too, and ask until they know that it is done.

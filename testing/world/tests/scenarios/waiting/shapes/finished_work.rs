@@ -4,7 +4,10 @@ use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use tenure_world::{World, now, sleep};
 
-use super::market::{Group, LARGE, Limit, Market, SMALL, Tally, Wants, assert_fair, finished};
+use super::{
+    group::{Group, LARGE, Limit, SMALL, Tally, Wants, assert_fair, finished},
+    market::Market,
+};
 use crate::{LONG, ms, secs};
 
 /// By then each caller has reached its first deadline.
@@ -75,6 +78,56 @@ fn sets_get_their_share_beside_plain_locks() {
 #[test]
 fn sets_finish_although_their_limit_covers_the_work() {
     keeps_up_with_polling(&[Group { wants: Wants::Set, limit: LIMIT_ON_WORK, ..LARGE }], 90);
+}
+
+/// Such a client learns from its first miss that its callers have a limit.
+#[test]
+fn clients_with_one_call_at_a_time_reveal_their_invisible_limits() {
+    let single = Group { clients: 60, callers_each: 1, period: secs(1), ..LARGE };
+    let ours = steady(&[Group { limit: LIMIT_ON_WORK, ..single }], false);
+    assert!(finished(&ours) >= 75, "less than three quarters of the lock's time: {ours:?}");
+}
+
+#[test]
+fn sets_do_not_keep_their_first_key_idle() {
+    let orders = Group {
+        callers_each: 8,
+        limit: Limit::OnWait(ms(300)),
+        work: ms(40),
+        period: ms(400),
+        ..LARGE
+    };
+    let world = World::new();
+    let mut market = Market::at(&world, &world.server().url());
+    market.add(orders);
+    market.add(Group { wants: Wants::Second, ..orders });
+    market.add(Group { wants: Wants::Both, callers_each: 4, ..orders });
+    world.advance(ONSET);
+
+    let tallies = market.measure(secs(8));
+
+    let [first, second, both] = [0, 1, 2].map(|index| tallies[index].finished);
+    assert!(both > 0 && 100 * (first + both) >= 70 * (second + both), "{tallies:?}");
+}
+
+#[test]
+fn far_readers_all_enter_a_lock_without_a_writer() {
+    let world = World::new();
+    let mut market = Market::at(&world, &world.server().url());
+    let limit = Limit::OnWait(secs(1));
+    let far = Group {
+        clients: 1,
+        callers_each: 200,
+        round_trip: ms(200),
+        period: secs(1),
+        limit,
+        ..LARGE
+    };
+    market.add(Group { wants: Wants::Read, ..far });
+
+    let readers = market.measure(secs(4))[0];
+
+    assert!(readers.finished > 500 && readers.missed == 0, "{readers:?}");
 }
 
 /// The polling lock has no readers, so it serves them one by one.

@@ -1,0 +1,125 @@
+//! One caller in a local queue, and how the gate wakes it.
+
+use std::{
+    cell::{Cell, RefCell},
+    future::poll_fn,
+    rc::Rc,
+    task::{Context, Poll, Waker},
+    time::Duration,
+};
+
+use tenure_core::{Ticket, Timestamp};
+
+use super::observation::{Join, Observation};
+use crate::engine::standing::Rank;
+
+/// A rank, and the number of the arrival for equal ones.
+pub(super) type Place = (Rank, u64);
+
+#[derive(Debug)]
+pub(in crate::engine) struct Member {
+    pub(super) place: Place,
+    pub(super) began: Timestamp,
+    /// Zero if its client has given it none.
+    pub(super) head_start: Duration,
+    pub(in crate::engine) is_patient: bool,
+    /// Its rank, or the better one that the server has drawn for it.
+    best_rank: Cell<Rank>,
+    /// It has a head start or has waited outside, and has yet to take the place of its rank.
+    pub(super) needs_placement: Cell<bool>,
+    pub(super) is_admitted: Cell<bool>,
+    /// It was admitted under overload.
+    pub(super) was_chosen: Cell<bool>,
+    last_try: RefCell<Option<Rc<Observation>>>,
+    /// It should end its pause, or skip the next one.
+    is_hurried: Cell<bool>,
+    waker: RefCell<Option<Waker>>,
+}
+
+/// Where a caller joins the server's queue, if not where the server would put it.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::engine) enum Placement {
+    At(Ticket),
+    /// So long before its arrival.
+    HeadStart(Duration),
+}
+
+impl Member {
+    pub(super) fn new(
+        arrival: u64,
+        began: Timestamp,
+        head_start: Duration,
+        is_patient: bool,
+    ) -> Rc<Self> {
+        let rank = Rank::new(began, head_start);
+        Rc::new(Self {
+            place: (rank, arrival),
+            began,
+            head_start,
+            is_patient,
+            best_rank: Cell::new(rank),
+            needs_placement: Cell::new(false),
+            is_admitted: Cell::new(false),
+            was_chosen: Cell::new(false),
+            last_try: RefCell::default(),
+            is_hurried: Cell::new(false),
+            waker: RefCell::default(),
+        })
+    }
+
+    pub(in crate::engine) fn is_admitted(&self) -> bool {
+        self.is_admitted.get()
+    }
+
+    pub(in crate::engine) fn record_join(&self, join: Join) {
+        self.best_rank.set(self.best_rank().min(Rank::new(join.answered, join.lead)));
+    }
+
+    pub(in crate::engine) fn best_rank(&self) -> Rank {
+        self.best_rank.get()
+    }
+
+    /// Resolves once the caller is admitted, or has the outcome of its last try.
+    pub(in crate::engine) fn admitted_or_answered(&self) -> impl Future<Output = ()> {
+        poll_fn(|cx| self.ready_if(self.is_admitted() || self.last_try.borrow().is_some(), cx))
+    }
+
+    /// Ready if the pause before the caller's next attempt should end.
+    pub(in crate::engine) fn poll_hurried(&self, cx: &Context<'_>) -> Poll<()> {
+        self.ready_if(!self.is_admitted() || self.is_hurried.take(), cx)
+    }
+
+    /// The outcome of the try that another caller has made for this one.
+    pub(in crate::engine) fn take_last_try(&self) -> Option<Rc<Observation>> {
+        self.last_try.take()
+    }
+
+    pub(super) fn admit(&self) {
+        self.is_admitted.set(true);
+        self.wake();
+    }
+
+    pub(super) fn answer(&self, observation: &Rc<Observation>) {
+        self.last_try.replace(Some(Rc::clone(observation)));
+        self.wake();
+    }
+
+    pub(super) fn hurry(&self) {
+        self.is_hurried.set(true);
+        self.wake();
+    }
+
+    fn ready_if(&self, is_ready: bool, cx: &Context<'_>) -> Poll<()> {
+        if is_ready {
+            return Poll::Ready(());
+        }
+        self.waker.replace(Some(cx.waker().clone()));
+        Poll::Pending
+    }
+
+    fn wake(&self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The callers of one client that wait for a lock on the same terms.
+//!
+//! These files have the state that such callers share. `acquire/caller.rs` waits.
+
+mod gate;
+mod member;
+mod observation;
+mod streak;
+mod suspect;
+
+use std::{
+    cell::{Cell, RefCell},
+    rc::{Rc, Weak},
+    time::Duration,
+};
+
+use foldhash::HashMap;
+use tenure_core::{LockKey, Share, Timestamp};
+
+use self::{gate::Gate, streak::Streak, suspect::Suspect};
+pub(super) use self::{
+    member::{Member, Placement},
+    observation::{Join, Observation, Queued},
+};
+use super::{
+    overload::{CROWD, LONG_WAIT, Overload},
+    request::AcquireRequest,
+};
+use crate::clock;
+
+/// The local queues of a client. A lock that is granted at once needs none.
+#[derive(Debug, Default)]
+pub(super) struct LocalQueues {
+    registry: Rc<RefCell<Registry>>,
+    arrivals: Cell<u64>,
+    last_key: RefCell<Option<LockKey>>,
+}
+
+#[derive(Debug, Default)]
+struct Registry {
+    queues: HashMap<Rc<AcquireRequest>, Weak<LocalQueue>>,
+    /// What ended queues have learnt, so that a client with one caller at a time learns, too.
+    memories: HashMap<Rc<AcquireRequest>, Overload>,
+    next_sweep: Timestamp,
+}
+
+impl LocalQueues {
+    /// The place of a new caller in the order of this client.
+    pub(super) fn next_arrival(&self) -> u64 {
+        self.arrivals.replace(self.arrivals.get() + 1)
+    }
+
+    /// The queue that a new caller joins before its first attempt. Callers that arrive together for one
+    /// key get one at once, since at a slow server they may give up before any answer.
+    pub(super) fn at_arrival(
+        &self,
+        request: &AcquireRequest,
+        others: usize,
+    ) -> Option<Rc<LocalQueue>> {
+        let is_in_rush = others >= CROWD
+            && self.last_key.replace(Some(request.key.clone())).as_ref() == Some(&request.key);
+        let is_remembered = self.registry.borrow_mut().remembers(request);
+        if is_in_rush || is_remembered || request.standing.rank_of_set.is_some() {
+            return Some(self.find_or_add(request));
+        }
+        self.find(request)
+    }
+
+    pub(super) fn find(&self, request: &AcquireRequest) -> Option<Rc<LocalQueue>> {
+        self.registry.borrow().queues.get(request)?.upgrade()
+    }
+
+    pub(super) fn find_or_add(&self, request: &AcquireRequest) -> Rc<LocalQueue> {
+        if let Some(queue) = self.find(request) {
+            return queue;
+        }
+        let mut registry = self.registry.borrow_mut();
+        let unlearnt = Overload::new(request.share == Some(Share::READER));
+        let overload = registry.memories.remove(request).unwrap_or(unlearnt);
+        let queue = Rc::new(LocalQueue {
+            terms: Rc::new(request.clone()),
+            registry: Rc::clone(&self.registry),
+            gate: Gate::new(request.share, overload),
+            suspect: Suspect::default(),
+            streak: Streak::default(),
+        });
+        registry.queues.insert(Rc::clone(&queue.terms), Rc::downgrade(&queue));
+        queue
+    }
+}
+
+impl Registry {
+    /// Also forgets what is too old, which needs no timer this way.
+    fn remembers(&mut self, request: &AcquireRequest) -> bool {
+        if self.memories.is_empty() {
+            return false;
+        }
+        let now = request.standing.began;
+        if now >= self.next_sweep {
+            self.memories.retain(|_, overload| now < overload.remembers_until());
+            self.memories.shrink_to_fit();
+            self.next_sweep = now + LONG_WAIT;
+        }
+        self.memories.contains_key(request)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct LocalQueue {
+    terms: Rc<AcquireRequest>,
+    registry: Rc<RefCell<Registry>>,
+    pub(super) gate: Gate,
+    pub(super) suspect: Suspect,
+    pub(super) streak: Streak,
+}
+
+impl Drop for LocalQueue {
+    fn drop(&mut self) {
+        let mut registry = self.registry.borrow_mut();
+        registry.queues.remove(&self.terms);
+        let overload = self.gate.overload();
+        if clock::now() < overload.remembers_until() {
+            registry.memories.insert(Rc::clone(&self.terms), overload);
+        }
+    }
+}
+
+/// The wait that has led to a lease.
+#[derive(Debug)]
+pub(super) struct ServedWait {
+    pub(super) queue: Rc<LocalQueue>,
+    pub(super) waited: Duration,
+    /// The caller showed no limit within a minute.
+    pub(super) had_long_limit: bool,
+}

@@ -1,0 +1,178 @@
+//! The client's half of the overload rule: who draws a head start, and what the server is told.
+//!
+//! A *miss* is a caller whose time has run out, while it waited or held the lock. The server begins
+//! an overload after several wasted grants, or when a crowd reports that most of its callers miss.
+//! Go's `overload.go` has the same rule. Both run the cases in `testing/overload`, so change them
+//! together.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use tenure_core::{
+    Misses, Timestamp, Wait,
+    overload::{MAX_SPREAD, MISSES},
+};
+
+/// What one local queue knows about overload. It has no clock, and changes only with its events.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Overload {
+    of_readers: bool,
+    /// The spread in the server's last reply that had one, and when that spread ends.
+    told: Option<(Duration, Timestamp)>,
+    /// By how many the recent misses outnumber twice the grants.
+    excess: u32,
+    /// When the recent misses no longer count.
+    misses_end: Timestamp,
+    /// The wait of the miss that counts the longest.
+    miss_wait: Duration,
+    /// The last newcomer that was not patient found the queue crowded. After a shutdown, none comes.
+    has_drawn: bool,
+    /// Until when callers that show no limit are believed to have one.
+    hasty_until: Timestamp,
+}
+
+/// The time limit that a caller shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WaitLimit {
+    Short,
+    /// None within a minute, although the caller may be cancelled sooner.
+    Long,
+    /// The same, for a caller that is known to be patient.
+    Sure,
+}
+
+impl WaitLimit {
+    pub(super) fn of(wait: Wait, is_sure: bool) -> Self {
+        match wait {
+            Wait::Within(limit) if limit <= LONG_WAIT => Self::Short,
+            _ if is_sure => Self::Sure,
+            _ => Self::Long,
+        }
+    }
+}
+
+/// How a new caller takes its place.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arrival {
+    /// It keeps the arrival order with all other patient callers.
+    pub(super) is_patient: bool,
+    /// The mean of the head start that it draws.
+    pub(super) spread: Option<Duration>,
+}
+
+impl Overload {
+    pub(super) fn new(of_readers: bool) -> Self {
+        Self { of_readers, ..Self::default() }
+    }
+
+    /// A caller arrives beside so many others.
+    pub(super) fn arrive(&mut self, now: Timestamp, callers: usize, limit: WaitLimit) -> Arrival {
+        if callers == 0 {
+            // The server ends an overload with its last waiter, and nobody was here to be told.
+            self.told = None;
+        }
+        let is_patient = match limit {
+            WaitLimit::Short => false,
+            WaitLimit::Long => now >= self.hasty_until,
+            WaitLimit::Sure => true,
+        };
+        if is_patient {
+            return Arrival { is_patient, spread: None };
+        }
+        self.has_drawn = self.is_crowded(now, callers);
+        Arrival { is_patient, spread: self.spread(now, callers) }
+    }
+
+    pub(super) fn record_spread(&mut self, now: Timestamp, spread: Duration) {
+        let spread = spread.min(MAX_SPREAD);
+        self.told = Some((spread, now + spread));
+    }
+
+    /// `is_surprise`: the caller showed no limit within a minute, so those like it may have one, too.
+    pub(super) fn record_miss(&mut self, now: Timestamp, waited: Duration, is_surprise: bool) {
+        if now >= self.misses_end {
+            self.excess = 0;
+        }
+        self.excess = (self.excess + 1).min(2 * MISSES);
+        // Callers that give up together come back together, and miss again only after a whole wait.
+        let waited = waited.min(MAX_SPREAD);
+        let end = now + 2 * waited;
+        if end > self.misses_end {
+            self.misses_end = end;
+            self.miss_wait = waited;
+        }
+        if is_surprise {
+            self.hasty_until = now + LONG_WAIT;
+        }
+    }
+
+    pub(super) const fn record_grant(&mut self) {
+        self.excess = self.excess.saturating_sub(2);
+    }
+
+    /// The mean head start; `None` without overload.
+    pub(super) fn spread(&self, now: Timestamp, callers: usize) -> Option<Duration> {
+        match self.told {
+            Some((spread, end)) if now < end => Some(spread),
+            _ => self.is_crowded(now, callers).then_some(self.miss_wait),
+        }
+    }
+
+    /// How many of the best callers may enter the server's queue.
+    pub(super) fn entries(&self, now: Timestamp, callers: usize) -> usize {
+        if self.spread(now, callers).is_some() { OVERLOAD_ENTRIES } else { MAX_ENTRIES }
+    }
+
+    /// What a release or an undo tells the server. `missed_after` is the wait of its own caller, if
+    /// that caller's time has run out.
+    pub(super) fn report(
+        &self,
+        now: Timestamp,
+        callers: usize,
+        missed_after: Option<Duration>,
+    ) -> Option<Misses> {
+        if self.has_drawn && self.is_crowded(now, callers) {
+            return Some(Misses { count: MISSES, longest_wait: self.miss_wait });
+        }
+        // Draws prevent wasted grants, so nothing prolongs this overload. It lasts twice as long.
+        let longest_wait = missed_after?.saturating_mul(2).min(MAX_SPREAD);
+        Some(Misses { count: 1, longest_wait })
+    }
+
+    /// Until when later callers need this knowledge, even if no caller is left.
+    pub(super) fn remembers_until(&self) -> Timestamp {
+        if self.excess < MISSES {
+            return self.hasty_until;
+        }
+        self.hasty_until.max(self.misses_end)
+    }
+
+    /// Whether many callers mostly miss. In arrival order, each of them would cost two scripts.
+    fn is_crowded(&self, now: Timestamp, callers: usize) -> bool {
+        // Only readers with an entry are sure to enter ahead of the next writer, so they keep their
+        // entries while the server can afford that.
+        let flood = (FLOOD_RATE * self.miss_wait).as_secs();
+        if self.of_readers && u64::try_from(callers).is_ok_and(|callers| callers < flood) {
+            return false;
+        }
+        callers > CROWD && self.excess >= MISSES && now < self.misses_end
+    }
+}
+
+/// More callers than this are a crowd.
+pub(super) const CROWD: usize = 8;
+
+/// Bounds the attempts and undos of a sudden crowd.
+pub(super) const MAX_ENTRIES: usize = 256;
+
+/// Under overload, most callers with an entry would leave unserved. With eight, a sale makes no more
+/// holds, and costs the server more than twice the time.
+const OVERLOAD_ENTRIES: usize = 2;
+
+/// In calls a second.
+const FLOOD_RATE: u32 = 500;
+
+/// A caller that may wait for longer than this outlasts every head start.
+pub(super) const LONG_WAIT: Duration = Duration::from_secs(60);
