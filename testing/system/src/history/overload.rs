@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Event, History, Hold, Micros, OPEN, Outcome, Wait, micros};
 
 /// So many callers in a row must run out of time before a lock may give up the arrival order.
-const MISSES: usize = 8;
+const MISSES: usize = 3;
 const MAX_SPREAD: Micros = 5_000_000;
 /// Only a caller that arrives within so many spreads after a waiter may overtake it.
 const SPREADS: Micros = 12;
@@ -17,7 +17,7 @@ pub(super) struct Overload<'a> {
     key: &'a str,
     begin: Micros,
     end: Micros,
-    /// The longest wait of a caller that ran out of time.
+    /// Twice the longest wait of a caller that ran out of time.
     spread: Micros,
 }
 
@@ -38,7 +38,7 @@ struct Group {
 }
 
 impl History {
-    /// Each streak of misses, from its eighth to one wait after its last.
+    /// Each streak of misses, from its third to two waits after its last.
     pub(super) fn overloads(&self) -> Vec<Overload<'_>> {
         let delay = micros(self.limits.delay);
         let mut overloads = Vec::new();
@@ -56,9 +56,9 @@ impl History {
                     // A caller records its miss after its client has reported it.
                     streak.begin = at.saturating_sub(delay);
                 }
-                let wait = (at - called).min(MAX_SPREAD);
-                streak.end = streak.end.max(at + wait + delay);
-                streak.spread = streak.spread.max(wait);
+                let spread = (2 * (at - called)).min(MAX_SPREAD);
+                streak.end = streak.end.max(at + spread + delay);
+                streak.spread = streak.spread.max(spread);
             }
             overloads.push(streak);
         }

@@ -289,21 +289,21 @@ fn a_waiter_may_be_overtaken_only_around_a_fault_that_concerns_it() {
 }
 
 #[test]
-fn overload_excuses_overtaking_only_while_it_lasts_and_within_twelve_waits() {
-    // So many callers wait for 100 ms, and give up at this time.
+fn overload_excuses_overtaking_only_while_it_lasts_and_within_twelve_spreads() {
+    // So many callers wait for 50 ms, half a spread, and give up at this time.
     let passed = |misses: usize, at: u64, rival: u64| {
         let story = story(&[Rule::Order]).hold(0, [1, 2, 3_000]).hold(1, [1_000, 3_003, 3_004]);
         (10..10 + misses).fold(story.hold(2, [rival, 3_001, 3_002]), |story, client| {
             story
-                .wait(client, Exclusive, at - 100)
+                .wait(client, Exclusive, at - 50)
                 .add(at, Event::Busy { worker: Worker(client, 0) })
         })
     };
-    passed(8, 1_500, 1_550).passes();
-    passed(7, 1_500, 1_550).breaks(Rule::Order);
-    passed(8, 1_500, 1_650).breaks(Rule::Order);
-    passed(8, 2_150, 2_190).passes();
-    passed(8, 2_150, 2_210).breaks(Rule::Order);
+    passed(3, 1_500, 1_550).passes();
+    passed(2, 1_500, 1_550).breaks(Rule::Order);
+    passed(3, 1_500, 1_650).breaks(Rule::Order);
+    passed(3, 2_150, 2_190).passes();
+    passed(3, 2_150, 2_210).breaks(Rule::Order);
 }
 
 #[test]

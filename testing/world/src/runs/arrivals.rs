@@ -29,13 +29,17 @@ impl Arrivals {
         self.tokens.get(token).copied()
     }
 
-    /// Whether a waiter must be served before the caller at this place. That is not so if the queue
-    /// may have skipped the waiter, or if it is within the reach of a head start.
-    pub(super) fn has_precedence(&self, key: &[u8], waiter: &[u8], over: usize) -> bool {
-        let Some(order) = self.order_of(waiter) else { return false };
-        order < over
+    /// Whether a waiter has joined before the caller at this place, and the queue had no reason to
+    /// skip that waiter.
+    pub(super) fn came_before(&self, waiter: &[u8], other: usize) -> bool {
+        self.order_of(waiter).is_some_and(|order| order < other)
             && !self.disconnected.contains(waiter)
-            && !self.head_starts.let_pass(key, over, self.requests[order])
+    }
+
+    /// Whether a head start can take the caller at this place past the waiter.
+    pub(super) fn is_within_reach(&self, key: &[u8], waiter: &[u8], other: usize) -> bool {
+        let arrived = self.order_of(waiter).map(|order| self.requests[order]);
+        arrived.is_some_and(|arrived| self.head_starts.let_pass(key, other, arrived))
     }
 
     /// Records the acquisitions in a command. The headers of their scripts define the arguments.

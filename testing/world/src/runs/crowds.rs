@@ -20,8 +20,13 @@ pub(super) fn crowd(seed: u64, draw: &mut Draw) -> Plan {
         ClientPlan { drift_ppm: 0, tasks: draw.between(60, 90) / hosts, holds }
     };
     let mut clients: Vec<_> = (0..hosts).map(|_| host(draw)).collect();
-    let patient = PlannedHold { pause_ms: draw.between_ms(1, 2_000), ..PlannedHold::BRIEF };
-    clients.push(ClientPlan::once(1, patient));
+    let first_patient_ms = draw.between_ms(1, 2_000);
+    // They arrive within the reach of a head start, and must keep their order.
+    for nth in 0..3 {
+        let pause_ms = first_patient_ms + 7 * nth;
+        let patient = PlannedHold { pause_ms, stagger_ms: 20, ..PlannedHold::BRIEF };
+        clients.push(ClientPlan::once(2, patient));
+    }
     // The scripts of shares call twice as many commands.
     let cost_us = draw.between_ms(150, 300) / if shares == [None; 2] { 1 } else { 2 };
     Plan { cost_us, ..Plan::calm(seed, servers, clients, draw) }

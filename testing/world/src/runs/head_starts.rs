@@ -2,12 +2,15 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use tenure_core::overload::{MAX_SPREAD, MISSES};
+use tenure_core::overload::MAX_SPREAD;
 
 use crate::{Received, Value};
 
 /// A head start is less than so many spreads.
 const SPREADS: u32 = 12;
+
+/// An overload begins with three wasted grants at the earliest.
+const LEAST_MISSES: u32 = 3;
 
 /// The server rounds a drawn ticket down to whole milliseconds.
 const ROUNDING: Duration = Duration::from_millis(1);
@@ -53,7 +56,7 @@ impl HeadStarts {
     /// may draw only after enough misses.
     pub(super) fn record_acquisition(&mut self, acquisition: &Received, order: usize) {
         let key = &acquisition.keys[0];
-        let overload = self.misses.get(key).filter(|misses| misses.count >= MISSES);
+        let overload = self.misses.get(key).filter(|misses| misses.count >= LEAST_MISSES);
         let spread = overload.and_then(|it| spread_in(&acquisition.reply, it.longest_wait));
         let drawn = spread.map(|it| SPREADS * it.min(MAX_SPREAD));
         let longest = lead_in(acquisition).or(drawn);

@@ -259,7 +259,8 @@ fn own_keys(stage: &Stage) -> Option<String> {
 const SLACK_NS: u64 = 10_000_000;
 
 /// Without faults, a single server serves waiters in the order of their first requests. Under
-/// overload, only a caller that arrives within twelve spreads after a waiter may pass it.
+/// overload, only a caller that arrives within twelve spreads after a waiter may pass it, and not
+/// if both can wait long.
 fn order(stage: &Stage) -> Option<String> {
     if !stage.plan.promises_order() {
         return None;
@@ -270,9 +271,17 @@ fn order(stage: &Stage) -> Option<String> {
     let asked = stage.arrivals.order_of(newest.lease.token().as_bytes())?;
     let key = key_name(newest.key);
     let waiters = stage.servers[0].waiters(&key);
-    let is_passed = waiters
-        .iter()
-        .any(|it| stage.arrivals.has_precedence(key.as_bytes(), it.as_bytes(), asked));
+    let is_patient = |token: &str| {
+        let client = token.split_once("@client").map(|(_, rest)| rest.split('%').next());
+        let client = client.flatten().and_then(|digits| digits.parse::<usize>().ok());
+        client.is_some_and(|client| stage.plan.clients[client].is_patient())
+    };
+    let is_passed = waiters.iter().any(|waiter| {
+        let are_patient = is_patient(waiter) && is_patient(newest.lease.token().as_str());
+        let may_be_passed = !are_patient
+            && stage.arrivals.is_within_reach(key.as_bytes(), waiter.as_bytes(), asked);
+        stage.arrivals.came_before(waiter.as_bytes(), asked) && !may_be_passed
+    });
     is_passed.then(|| {
         format!("client {} holds job{}, and a waiter asked before", newest.client, newest.key)
     })

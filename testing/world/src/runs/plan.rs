@@ -45,6 +45,14 @@ impl ClientPlan {
     pub(super) fn once(tasks: usize, hold: PlannedHold) -> Self {
         Self { drift_ppm: 0, tasks, holds: vec![hold] }
     }
+
+    /// Whether its callers have no limit, neither a visible nor an invisible one.
+    pub(super) fn is_patient(&self) -> bool {
+        self.holds.iter().all(|hold| {
+            let is_dropped = hold.dropped_at.or(hold.end_dropped_at).is_some();
+            hold.wait_ms.or(hold.cancelled_after_ms).is_none() && !is_dropped
+        })
+    }
 }
 
 /// One acquisition, and how it ends.
