@@ -84,7 +84,8 @@ func TestMetricsMeasureTheWaitAndTheHold(t *testing.T) {
 
 func TestMetricsOfASaleMatchItsCallers(t *testing.T) {
 	onOneServer(t, func(w *world) {
-		m := w.metered(Options{TTL: ttl})
+		// On a busy host, the short key of a hand-over could expire in real time before its virtual renewal.
+		m := w.metered(Options{TTL: ttl, ConfirmHandOver: true})
 		var served, busy, unavailable atomic.Uint64
 		var callers sync.WaitGroup
 		for i := range 2 * maxEntries {

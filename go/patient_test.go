@@ -111,7 +111,8 @@ func TestAnInvisibleLimitIsRememberedForAMinute(t *testing.T) {
 				time.Sleep(longWait - time.Millisecond)
 				w.hold(w.user().lock)
 				// A hasty token begins with the same digits once in 65 536 times.
-				w.check(!w.joinsAsPatient(w.Context(), u.lock) || !w.joinsAsPatient(w.Context(), u.lock), "it has not learnt")
+				w.waitAll(w.Context(), u.lock, 2)
+				w.check(w.patientEntries() < 2, "it has not learnt")
 				w.check(w.joinsAsPatient(context.Background(), u.lock), "a caller that cannot end is hasty")
 				time.Sleep(time.Millisecond)
 				w.check(w.joinsAsPatient(w.Context(), u.lock), "it has not forgotten")
