@@ -11,7 +11,7 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// acquisition is a try, or the wait of a caller inside the gate. All its requests have the same token.
+// acquisition is a try, or the wait of an admitted caller. All its requests have the same token.
 type acquisition struct {
 	lock  *Lock
 	token string

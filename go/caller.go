@@ -137,7 +137,7 @@ func (c *caller) giveUp(ctx context.Context) {
 	q.leaving--
 	if isAnswered && errors.Is(c.last, ErrBusy) {
 		q.observe(c.last)
-	} else if len(q.inside)+q.leaving == 0 {
+	} else if len(q.admitted)+q.leaving == 0 {
 		q.spreadNews()
 	}
 }
@@ -157,7 +157,7 @@ func (c *caller) report(ctx context.Context, next step) step {
 	q.overload.recordSpread(time.Now(), next.spread)
 	// An overload may have ended since the last admission.
 	q.admit(0)
-	if next.pause <= shortPoll && slices.Index(q.inside, c) >= maxPollers {
+	if next.pause <= shortPoll && slices.Index(q.admitted, c) >= maxPollers {
 		next.pause = jittered(time.Second)
 	}
 	if !c.lock.client.transport.WasReached() {

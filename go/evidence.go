@@ -29,7 +29,7 @@ func (q *localQueue) turnAway(ctx context.Context) error {
 }
 
 // evidence returns why a caller had no lock when its context ended, or nil if that is unknown. If the
-// local queue has not seen the lock recently, one caller inside asks for all.
+// local queue has not seen the lock recently, one admitted caller asks for all.
 func (q *localQueue) evidence(ctx context.Context) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
@@ -38,11 +38,11 @@ func (q *localQueue) evidence(ctx context.Context) error {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.inside) > 0 && at.Sub(q.latest.at) >= recent {
+	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
 		// The first caller may be the successor watch.
-		q.inside[min(len(q.inside), crowd)-1].hurry()
+		q.admitted[min(len(q.admitted), crowd)-1].hurry()
 	}
-	if !q.knows(at) && len(q.inside)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
+	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
 		if q.latest.news == nil {
 			q.latest.news = make(chan struct{})
 		}

@@ -20,9 +20,9 @@ type localQueue struct {
 	users  int
 	expiry *time.Timer
 
-	// Callers inside have an entry, or are about to get one. They are sorted by rank.
-	inside  []*caller
-	outside byRank
+	// Admitted callers have an entry, or are about to get one. They are sorted by rank.
+	admitted []*caller
+	outside  byRank
 	// arrivals numbers the callers.
 	arrivals uint64
 	// patientOutside counts the patient ones among those outside.
@@ -105,8 +105,8 @@ func (q *localQueue) join(call intent) *caller {
 	me.hasRivals = q.callers() > 0 && !q.lock.isShare()
 	me.takeRank(q.overload.arrive(me.began, q.callers(), call.limit), call.rank)
 	// With an entry, it cannot be overtaken by a patient caller of another client.
-	if me.isPatient && q.patientOutside == 0 && len(q.inside) < maxEntries {
-		q.letIn(me, len(q.inside))
+	if me.isPatient && q.patientOutside == 0 && len(q.admitted) < maxEntries {
+		q.letIn(me, len(q.admitted))
 		return me
 	}
 	q.addOutside(me)
@@ -150,15 +150,15 @@ func (q *localQueue) standIn() {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.inside) > 0 {
+	if len(q.admitted) > 0 {
 		// The first caller may have a later watch of its own.
-		q.inside[len(q.inside)-1].hurry()
+		q.admitted[len(q.admitted)-1].hurry()
 	}
 }
 
 // The methods below need q.mu.
 
-func (q *localQueue) callers() int { return len(q.inside) + len(q.outside) }
+func (q *localQueue) callers() int { return len(q.admitted) + len(q.outside) }
 
 func (q *localQueue) isOverloaded() bool { return q.overload.spread(time.Now(), q.callers()) > 0 }
 
@@ -174,10 +174,10 @@ func (q *localQueue) admit(more int) {
 		return
 	}
 	best := q.overload.entries(time.Now(), q.callers()) + more
-	for len(q.outside) > 0 && len(q.inside) < maxEntries {
+	for len(q.outside) > 0 && len(q.admitted) < maxEntries {
 		next := q.outside[0]
-		place := len(q.inside)
-		for place > 0 && next.isAhead(q.inside[place-1]) {
+		place := len(q.admitted)
+		for place > 0 && next.isAhead(q.admitted[place-1]) {
 			place--
 		}
 		if place >= best && !next.isPatient {
@@ -190,7 +190,7 @@ func (q *localQueue) admit(more int) {
 
 func (q *localQueue) letIn(who *caller, place int) {
 	who.hurried = make(chan struct{}, 1)
-	q.inside = slices.Insert(q.inside, place, who)
+	q.admitted = slices.Insert(q.admitted, place, who)
 	if who.admission != nil {
 		close(who.admission)
 	}
@@ -210,8 +210,8 @@ func (q *localQueue) removeOutside(who *caller) {
 	}
 }
 
-// dismiss removes a caller that is inside.
+// dismiss removes an admitted caller.
 func (q *localQueue) dismiss(who *caller) {
-	index := slices.Index(q.inside, who)
-	q.inside = slices.Delete(q.inside, index, index+1)
+	index := slices.Index(q.admitted, who)
+	q.admitted = slices.Delete(q.admitted, index, index+1)
 }

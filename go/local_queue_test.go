@@ -54,7 +54,9 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 	const hold, span = 50 * time.Millisecond, 2 * time.Second
 	for _, holders := range []int{1, 6} {
 		withVirtualServerClock(t, func(w *world) {
-			users := []user{w.user(), w.user()}
+			// On a busy host, the short key of a hand-over could expire in real time before its virtual renewal.
+			options := Options{TTL: time.Hour, ConfirmHandOver: true}
+			users := []user{w.userWith(w.options, options), w.userWith(w.options, options)}
 			var holds [2]atomic.Int64
 			var inside, refusals atomic.Int64
 			end := time.Now().Add(span)

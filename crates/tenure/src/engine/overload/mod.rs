@@ -73,6 +73,10 @@ impl Overload {
             // The server ends an overload with its last waiter, and nobody was here to be told.
             self.told = None;
         }
+        if callers == 0 && !self.has_drawn {
+            // They have all left before anybody came, as in a shutdown.
+            self.excess = 0;
+        }
         let is_patient = match limit {
             WaitLimit::Short => false,
             WaitLimit::Long => now >= self.hasty_until,

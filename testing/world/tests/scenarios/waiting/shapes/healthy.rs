@@ -64,7 +64,7 @@ fn probes_that_never_get_the_lock_make_no_other_call_time_out() {
 fn a_shutdown_makes_no_other_call_time_out() {
     serves_everybody(0, |world, _, market| {
         market.add(Group { clients: 1, callers_each: 30, limit: Limit::None, ..WORKERS });
-        world.advance(ms(100));
+        world.advance(ms(600));
         market.cancel(OTHERS);
     });
 }
@@ -109,13 +109,13 @@ fn jobs_behind_a_long_hold_run_in_order_beside_monitors() {
     let holder = world.client("holder", &server.url());
     let guard = world.finish(holder.lock("k").ttl(LONG).acquire()).unwrap();
     let mut market = Market::at(&world, &server.url());
-    market.add(Group { clients: 22, period: secs(20), ..PATIENT });
+    market.add(Group { clients: 30, period: secs(40), ..PATIENT });
     let limit = Limit::OnWait(secs(3));
     market.add(Group { clients: 2, callers_each: 1, limit, is_fresh: true, ..LARGE });
-    world.advance(secs(21));
+    world.advance(secs(41));
 
     world.finish(guard.release()).unwrap();
 
     let jobs = market.measure(secs(1))[0];
-    assert!(jobs.finished >= 22 && jobs.overtaken_by_peers == 0, "{jobs:?}");
+    assert!(jobs.finished >= 30 && jobs.overtaken_by_peers == 0, "{jobs:?}");
 }
