@@ -170,34 +170,42 @@ return '!' .. entry .. ' ' .. digits(score)
 end
 local NEAR_WATCH_CANDIDATES = 16
 local FAR_WATCH_CANDIDATES = 4096
-local MAX_PAGE = 64
+local FIRST_PAGE, MAX_PAGE = 3, 64
 local NOBODY = '-'
 local NO_SUSPECT = '?'
 local function notify_watch(token, channel, granted, grant_ttl)
 return notify(channel, 'w ' .. token .. ' ' .. grant_ttl .. ' ' .. granted)
 end
 local function ask_to_watch(member, me, granted, grant_ttl)
+local is_of_granted = string.find(member, ' ' .. granted .. ' ', 1, true)
+if is_of_granted or member == OTHERS then return nil end
 local token, channel = parse_entry(member)
-if channel == granted or member == OTHERS then return nil end
 if not token then return false end
 return (notify_watch(token, channel, granted, grant_ttl) or token == me) and token
 end
+local function read_page(rank, size)
+local page = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', rank, size)
+if not page.err then return page end
+local scored = redis.pcall('ZRANGE', KEYS[QUEUE], rank, rank + size - 1, 'WITHSCORES')
+page = {}
+for i = 1, #scored, 2 do
+if tonumber(scored[i + 1]) < TOMBSTONES then page[#page + 1] = scored[i] end
+end
+return page
+end
 local function name_successor_watch(me, granted, grant_ttl, most)
 local left, skipped = most or FAR_WATCH_CANDIDATES, 0
-local from, to = '0', '0'
-local size = 1
+local size = most or FIRST_PAGE
 while left > 0 do
-local page = redis.pcall('ZRANGE', KEYS[QUEUE], from, to, 'WITHSCORES')
-if page.err or #page == 0 then return false end
-for i = 1, #page, 2 do
-if tonumber(page[i + 1]) >= TOMBSTONES then return false end
+local page = read_page(skipped, size)
+for i = 1, #page do
 local named = ask_to_watch(page[i], me, granted, grant_ttl)
 if named then return named end
 if named == false then redis.call('ZREM', KEYS[QUEUE], page[i]) else skipped = skipped + 1 end
 end
-left = left - #page / 2
+if #page < size then return false end
+left = left - size
 size = math.min(3 * size, MAX_PAGE, left)
-from, to = skipped, skipped + size - 1
 end
 local last = redis.pcall('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'LIMIT', '0', '2')
 last = last[last[1] == OTHERS and 2 or 1]

@@ -346,8 +346,11 @@ impl Row {
         grant_ttl_ms: u64,
         outbox: &mut Outbox<'_>,
     ) -> Option<String> {
+        // As in the script, which does not parse the members that it skips.
+        let word = format!(" {granted} ");
         let is_skipped = |member: &[u8]| {
-            member == OTHERS.as_bytes() || parse(member).is_some_and(|it| it.channel == *granted)
+            member == OTHERS.as_bytes()
+                || member.windows(word.len()).any(|it| it == word.as_bytes())
         };
         let mut name = |member: &[u8]| {
             let Parsed { token, channel, .. } = parse(member)?;

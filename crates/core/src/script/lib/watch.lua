@@ -8,7 +8,7 @@ require 'lib/messages'
 -- connection, which may have thousands of waiters and is known to run; else many.
 local NEAR_WATCH_CANDIDATES = 16
 local FAR_WATCH_CANDIDATES = 4096
-local MAX_PAGE = 64
+local FIRST_PAGE, MAX_PAGE = 3, 64 -- entries that are read at once
 local NOBODY = '-' -- in place of the channel that the lock was granted to
 local NO_SUSPECT = '?' -- the same in a message that only tells a waiter to ask again
 
@@ -19,33 +19,47 @@ end
 -- Asks a member to watch. Returns the token of a live waiter, false for a dead entry, and nil for
 -- one that cannot watch. `me` is the caller's token if it waits.
 local function ask_to_watch(member, me, granted, grant_ttl)
+  -- A plain search takes a fraction of the time of parse_entry.
+  local is_of_granted = string.find(member, ' ' .. granted .. ' ', 1, true)
+  if is_of_granted or member == OTHERS then return nil end
   local token, channel = parse_entry(member)
-  if channel == granted or member == OTHERS then return nil end
   if not token then return false end
   -- The caller may not be subscribed, but it is alive, since it sent this request. It gets the
   -- message, too, since that names the suspect.
   return (notify_watch(token, channel, granted, grant_ttl) or token == me) and token
 end
 
+-- At most `size` members before the tombstones, from this rank on. pcall: no error here may prevent
+-- a release.
+local function read_page(rank, size)
+  -- Without scores, which the server would have to format.
+  local page = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', rank, size)
+  if not page.err then return page end
+  -- An exclusive lock needs no permission for that command.
+  local scored = redis.pcall('ZRANGE', KEYS[QUEUE], rank, rank + size - 1, 'WITHSCORES')
+  page = {}
+  for i = 1, #scored, 2 do
+    if tonumber(scored[i + 1]) < TOMBSTONES then page[#page + 1] = scored[i] end
+  end
+  return page
+end
+
 -- Makes the first live waiter of another connection than `granted` the successor watch, or the last
 -- waiter if the first `most` entries have none. Returns its token.
 local function name_successor_watch(me, granted, grant_ttl, most)
   local left, skipped = most or FAR_WATCH_CANDIDATES, 0
-  local from, to = '0', '0' -- as text, which the server need not format
-  local size = 1
+  -- A long search usually ends soon, and a short one usually finds nobody.
+  local size = most or FIRST_PAGE
   while left > 0 do
-    local page = redis.pcall('ZRANGE', KEYS[QUEUE], from, to, 'WITHSCORES')
-    if page.err or #page == 0 then return false end
-    for i = 1, #page, 2 do
-      if tonumber(page[i + 1]) >= TOMBSTONES then return false end
+    local page = read_page(skipped, size)
+    for i = 1, #page do
       local named = ask_to_watch(page[i], me, granted, grant_ttl)
       if named then return named end
       if named == false then redis.call('ZREM', KEYS[QUEUE], page[i]) else skipped = skipped + 1 end
     end
-    left = left - #page / 2
-    -- The server formats the score of each entry that it returns, and a watch is usually near.
+    if #page < size then return false end
+    left = left - size
     size = math.min(3 * size, MAX_PAGE, left)
-    from, to = skipped, skipped + size - 1
   end
   local last = redis.pcall('ZREVRANGEBYSCORE', KEYS[QUEUE], LAST_TICKET, '-inf', 'LIMIT', '0', '2')
   last = last[last[1] == OTHERS and 2 or 1]

@@ -43,8 +43,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a usual hand-over serves tombstones",
         HAND,
-        "'-inf', LAST_TICKET, 'LIMIT'",
-        "'-inf', '+inf', 'LIMIT'",
+        "LAST_TICKET, 'LIMIT', '0', FRONT",
+        "'+inf', 'LIMIT', '0', FRONT",
     ),
     Mutant(
         "a holder's own entry is served",

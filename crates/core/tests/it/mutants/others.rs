@@ -131,8 +131,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "their entry is a dead successor watch",
         HANDING,
-        "channel == granted or member == OTHERS",
-        "channel == granted",
+        "is_of_granted or member == OTHERS",
+        "is_of_granted",
     ),
     Mutant("a waiter is told that they are before it", ACQUIRE, "or value == OTHERS then", "then"),
     Mutant(

@@ -191,12 +191,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watch_hand_over(me, caller.entry, channel, grant_ttl)",
         "",
     ),
-    Mutant(
-        "the successor watch is of the same connection",
-        HANDING,
-        "if channel == granted or",
-        "if",
-    ),
+    Mutant("the successor watch is of the same connection", HANDING, "if is_of_granted or", "if"),
     Mutant("a caller without a channel cannot watch", &["acquire"], " or token == me)", ")"),
     Mutant(
         "the caller is not notified that it is the successor watch",
@@ -226,8 +221,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a tombstone becomes the successor watch",
         HANDING,
-        "if tonumber(page[i + 1]) >= TOMBSTONES then return false end",
-        "",
+        "LAST_TICKET, 'LIMIT', rank",
+        "'+inf', 'LIMIT', rank",
     ),
     Mutant("there are two successor watches", HANDING, "if named then return named end", ""),
 ];

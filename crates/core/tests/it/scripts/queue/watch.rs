@@ -23,8 +23,8 @@ fn cases() -> Vec<LongQueue> {
         cases.push(case(limit, true, Some(dave())));
         cases.push(case(limit, false, None));
     }
-    // The short cut sees 4 entries. Then a script reads 1, 3, 9, 27 and at most 64 at a time.
-    for before in [1, 3, 4, 12, 13, 39, 40, 103, 104, 168] {
+    // The short cut sees 4 entries. Then a script reads 3, 9, 27 and at most 64 at a time.
+    for before in [1, 2, 3, 4, 11, 12, 38, 39, 102, 103, 167] {
         cases.push(LongQueue { before, has_dave: true, is_own: false, watch: Some(carol()) });
     }
     cases
@@ -92,6 +92,26 @@ fn the_scripts_find_a_successor_watch_within_their_limits_or_at_the_end() {
     }
 }
 
+/// The documented permissions of earlier releases lack that command.
+#[test]
+fn a_user_without_zrangebyscore_finds_the_same_successor_watches() {
+    for kind in Node::kinds() {
+        let mut node = Node::start(kind);
+        let mut listeners = Listeners::start(&node.server);
+        let user =
+            ["ACL", "SETUSER", "poor", "on", "nopass", "~*", "&*", "+@all", "-zrangebyscore"];
+        assert!(node.cmd(&user).is_ok() && node.cmd(&["AUTH", "poor", "x"]).is_ok(), "{kind}");
+        assert_eq!(first_difference(&mut node, &mut listeners), None, "{kind}");
+
+        node.reset();
+        let members = [waits(5, &carol(), live(1)), tombstone(&dave(), 0)];
+        put(&mut node, &[token(&ours(), 1_000), nothing(), queue(&members, EXTRA)]);
+        node.ask(&release()).unwrap();
+        let (keys, _) = node.read_all_keys(&[lock()]);
+        assert_eq!(keys[2].members, members[1..], "{kind}: a tombstone is no dead waiter");
+    }
+}
+
 #[test]
 fn the_model_finds_the_same_successor_watches() {
     for (nth, case) in cases().iter().enumerate() {
@@ -125,7 +145,8 @@ fn every_broken_limit_is_caught() {
         ("if own == granted then", "if own then"),
         ("entry = entries[#entries]", "entry = nil"),
         ("watch_hand_over(nil, own_entry,", "watch_hand_over(nil, nil,"),
-        ("from, to = skipped,", "from, to = skipped + 1,"),
+        ("read_page(skipped,", "read_page(skipped + 1,"),
+        ("#page < size", "#page <= size"),
         ("return last and ask_to_watch(", "return false and ask_to_watch("),
         ("last[1] == OTHERS and 2 or 1", "1"),
     ] {
