@@ -40,7 +40,7 @@ local function has_later(now, highest)
 local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], highest, now, 'LIMIT', '0', '2')
 return later[later[1] == OTHERS and 2 or 1]
 end
-local function join_as_newcomer(request, token, entry)
+local function join_as_newcomer(request, token, entry, ms_left)
 local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
 local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
 if not is_ours or holder == token or holder == OTHERS then return end
@@ -55,7 +55,7 @@ if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then r
 end
 local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
 if has_place then return end
-local ms_left = redis.call('PTTL', KEYS[LOCK])
+ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
 redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
 local position = redis.call('ZRANK', KEYS[QUEUE], entry)
 return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}
@@ -121,10 +121,13 @@ end
 redis.call('GETRANGE', KEYS[key], 0, 255)
 return redis.call('EXISTS', KEYS[key]) == 1 and ''
 end
-local time
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil

@@ -94,10 +94,13 @@ end
 redis.call('GETRANGE', KEYS[key], 0, 255)
 return redis.call('EXISTS', KEYS[key]) == 1 and ''
 end
-local time
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil

@@ -19,10 +19,13 @@ local micros = time[2] .. ''
 if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
 return time[1] .. micros
 end
-local time
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
@@ -54,7 +57,7 @@ local function refusal_of(reply)
 return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
-return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
+return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end
 local function failure(lock)
 local value = beginning(lock)

@@ -6,43 +6,7 @@ local function refusal_of(reply)
 return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
-return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
-end
-local LOCK, FENCE, QUEUE = 1, 2, 3
-local function missing(commands, ...)
-for command in string.gmatch(commands, '%a+') do
-local exists, is_permitted = pcall(redis.acl_check_cmd, command, ...)
-if not exists then
-return "ERR unknown command '" .. command .. "'"
-elseif not is_permitted then
-return "NOPERM this user has no permissions to run the '" .. command .. "' command"
-end
-end
-end
-local function missing_rights(is_share)
-if not redis.acl_check_cmd then return end
-local reason = missing('time')
-or missing('get type pttl del exists zpopmin', KEYS[QUEUE])
-or missing('set pexpire zrem zrank zscore', KEYS[QUEUE], '0')
-or missing('getrange zadd zrange zrevrangebyscore', KEYS[QUEUE], '0', '0')
-or missing('zremrangebyrank zremrangebyscore', KEYS[QUEUE], '0', '0')
-or is_share and missing('zcount zrangebyscore', KEYS[QUEUE], '0', '0')
-return reason and redis.error_reply(reason .. ', which a lock needs later')
-end
-local function replica_refusal()
-if redis.acl_check_cmd then
-local exists, is_permitted = pcall(redis.acl_check_cmd, 'info', 'replication')
-if not exists or not is_permitted then return end
-end
-local info = redis.pcall('INFO', 'replication')
-if type(info) == 'string' and string.find(info, 'role:slave', 1, true) then
-return redis.error_reply('READONLY a replica grants no lock')
-end
-end
-local function refuse_if_late(request, token)
-local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
-if type(tombstone) == 'table' then return {request, 'fault', 'queue'} end
-return tombstone and {request, 'cancelled'}
+return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end
 local function beginning(key)
 local value = redis.pcall('GETRANGE', KEYS[key], '0', '255')
@@ -65,10 +29,55 @@ local micros = time[2] .. ''
 if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
 return time[1] .. micros
 end
-local time
+local function is_usual(number, last, clock, ttl)
+if #number ~= 16 or number >= '8' then return false end
+if number ~= clock then
+local ahead_us = number - clock
+if math.abs(ahead_us) > 3600000000 or ahead_us > ttl * 1000 then return false end
+end
+return not last or #last == 16 and last < number and string.find(last, '^[1-9]%d*$')
+end
+local LOCK, FENCE, QUEUE = 1, 2, 3
+local FIRST_TICKET = 1e14
+local TOMBSTONES = 8e15
+local LAST_TICKET = '(8e15'
+local TOMBSTONE_MS = 60000
+local QUEUE_EXTRA_MS = 90000
+local OVERLOAD = '!overload'
+local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
+local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
+local function has_later(now, highest)
+local later = redis.call('ZREVRANGEBYSCORE', KEYS[QUEUE], highest, now, 'LIMIT', '0', '2')
+return later[later[1] == OTHERS and 2 or 1]
+end
+local function join_as_newcomer(request, token, entry, ms_left)
+local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
+local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
+if not is_ours or holder == token or holder == OTHERS then return end
+local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
+if tombstone then return end
+local now = clock_digits()
+local fence = redis.pcall('GET', KEYS[FENCE])
+if not is_usual(now, fence, now) then return end
+if has_later(now, '+inf') then
+local ends = redis.call('ZSCORE', KEYS[QUEUE], OVERLOAD)
+if ends and ends - TOMBSTONES > now / 1000 or has_later(now, LAST_TICKET) then return end
+end
+local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
+if has_place then return end
+ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
+redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
+local position = redis.call('ZRANK', KEYS[QUEUE], entry)
+return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}
+end
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
@@ -83,6 +92,128 @@ return seconds * 1000 + math.floor(micros / 1000)
 end
 local function digits(number)
 return string.format('%.0f', number)
+end
+local SHARES = 4
+local SHARED = '00000000000000000000000000000000@shared'
+local LIMITS, ENDS = 1e10, 2e10
+local MAX_PERMITS = 100
+local MAX_SHARE_MS = 4e15
+local function terms(token)
+local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
+if not bare then return end
+permits, limit = tonumber(permits), tonumber(limit)
+if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+end
+local function end_score(ttl)
+return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+end
+local function permits_in_use()
+return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
+end
+local function ended_shares(most)
+local now = '(' .. digits(end_score(0))
+return redis.call('ZRANGEBYSCORE', KEYS[SHARES], '2e10', now, 'LIMIT', '0', most)
+end
+local function live_shares(most)
+local now = digits(end_score(0))
+return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
+end
+local in_use, least_limit
+local function read_counts()
+if in_use then return end
+in_use = permits_in_use()
+local least =
+redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
+least_limit = least[2] and least[2] - LIMITS or math.huge
+end
+local function is_full()
+read_counts()
+return in_use >= least_limit
+end
+local function fits(token)
+local _, permits, limit = terms(token)
+if not permits then return false end
+read_counts()
+return in_use + permits <= math.min(limit, least_limit)
+end
+local function live_score(token)
+local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
+return score >= end_score(0) and score
+end
+local function is_entitled(token, value)
+if value == SHARED then return live_score(token) end
+return value == token or value == terms(token)
+end
+local function free_slot()
+local low, high = 0, in_use
+local probe = high - 1
+while low < high do
+local taken = redis.call('ZCOUNT', KEYS[SHARES], '0', probe)
+if taken > probe then low = probe + 1 else high = probe end
+probe = math.floor((low + high) / 2)
+end
+return low
+end
+local function slot_member(i, token)
+return '#' .. i .. ' ' .. token
+end
+local function enter(token, ttl)
+local _, permits, limit = terms(token)
+read_counts()
+local ends = digits(end_score(ttl))
+redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+least_limit = math.min(least_limit, limit)
+for i = 1, permits do
+redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
+in_use = in_use + 1
+end
+end
+local function leave(token)
+local _, permits = terms(token)
+redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
+for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
+in_use, least_limit = nil, nil
+end
+local function remove_all()
+redis.call('DEL', KEYS[SHARES])
+in_use, least_limit = 0, math.huge
+end
+local function prolong(token, ttl)
+local score = live_score(token)
+if score and score < end_score(ttl) then
+redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
+end
+return score
+end
+local function cover()
+local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
+local left = tonumber(latest or 0) - end_score(0)
+if left < 0 then return end
+local ttl = digits(left + 1)
+redis.call('PEXPIRE', KEYS[LOCK], ttl)
+redis.call('PEXPIRE', KEYS[SHARES], ttl)
+return ttl
+end
+local function join_behind_holders(caller, value)
+if value ~= SHARED then return join_as_newcomer(caller.request, caller.token, caller.entry) end
+if not is_full() then return end
+local first =
+redis.call('ZRANGEBYSCORE', KEYS[SHARES], '2e10', '+inf', 'WITHSCORES', 'LIMIT', '0', '1')
+local ms_left = tonumber(first[2] or 0) - end_score(0)
+if ms_left < 0 then return end
+return join_as_newcomer(caller.request, caller.token, caller.entry, ms_left)
+end
+local function ms_left(value)
+local first = value == SHARED and live_shares(1)[2]
+return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
+end
+local function acquire_share(caller)
+local value, other_type = read(LOCK)
+local is_holder = is_entitled(caller.token, value)
+local is_newcomer = caller.entry and #ARGV <= 7
+if value and is_newcomer and not is_holder then
+local queued = join_behind_holders(caller, value)
+if queued then return queued end
 end
 local MAX_NUMBER = 9007199254740991
 local HOUR_S = 3600
@@ -118,6 +249,17 @@ redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, rete
 if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end
 return redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
 end
+local function parse_entry(member)
+local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
+if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
+end
+local function put_back(member, score)
+redis.call('ZADD', KEYS[QUEUE], score, member)
+redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
+end
+local function question_mark(entry, score)
+return '!' .. entry .. ' ' .. digits(score)
+end
 local function is_sharded(channel)
 return string.sub(channel, 8, 8) == '{'
 end
@@ -141,32 +283,6 @@ return is_heard(channel) and publish(channel, message)
 end
 local function notify_all()
 notify('tenure:free:' .. KEYS[LOCK], 'f')
-end
-local FORMAT_1_CHANNEL = 23
-local function announce_grant(token, channel, number)
-if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
-if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
-return true
-end
-local FIRST_TICKET = 1e14
-local TOMBSTONES = 8e15
-local LAST_TICKET = '(8e15'
-local TOMBSTONE_MS = 60000
-local QUEUE_EXTRA_MS = 90000
-local OVERLOAD = '!overload'
-local DRAWS = '!overload draws'
-local WASTED = '!overload wasted'
-local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
-local function parse_entry(member)
-local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
-if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
-end
-local function put_back(member, score)
-redis.call('ZADD', KEYS[QUEUE], score, member)
-redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
-end
-local function question_mark(entry, score)
-return '!' .. entry .. ' ' .. digits(score)
 end
 local NEAR_WATCH_CANDIDATES = 16
 local FAR_WATCH_CANDIDATES = 4096
@@ -218,6 +334,171 @@ name_successor_watch(me, granted, grant_ttl, NEAR_WATCH_CANDIDATES)
 elseif name_successor_watch(me, granted, grant_ttl) ~= me and me and own then
 notify_watch(me, own, granted, grant_ttl)
 end
+end
+local function remove_suspect(suspect, me)
+if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
+local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
+for i = 1, #members do
+local token, channel = parse_entry(members[i])
+if channel == suspect and token ~= me then
+redis.pcall('ZREM', KEYS[QUEUE], members[i])
+notify_watch(token, channel, NO_SUSPECT, '1')
+end
+end
+end
+local function first_entry()
+local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
+return first[first[1] == OTHERS and 2 or 1]
+end
+local function score_of(member)
+return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
+end
+local function time_to_answer(mark, grant_ttl)
+local asked = score_of(mark)
+return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
+end
+local function skip_if_silent(entry, me)
+local _, channel, grant_ttl = parse_entry(entry)
+local mark = question_mark(entry, score_of(entry))
+local left = time_to_answer(mark, grant_ttl)
+if not left or left > 0 then return false end
+remove_suspect(channel, me)
+redis.call('ZREM', KEYS[QUEUE], entry, mark)
+return true
+end
+local function question(entry)
+local token, channel, grant_ttl = parse_entry(entry)
+local score = score_of(entry)
+local pending = time_to_answer(question_mark(entry, score), grant_ttl)
+or time_to_answer(question_mark(entry, score + 1), grant_ttl)
+if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
+local raised = score + 1
+local placed = raised
+local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
+if neighbours > 1 or raised >= TOMBSTONES then
+placed = math.max(0, score - 1)
+raised = placed + 1
+end
+local now = TOMBSTONES + wall_ms()
+redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
+redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
+notify_watch(token, channel, NO_SUSPECT, '1')
+return grant_ttl, true
+end
+local MAX_ENDED = 64
+local MAX_EXAMINED = 8
+local MAX_HINDERED = 64
+local function first_hindered(channel_of_head, me)
+local entries =
+redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
+for i = 1, #entries do
+local token, channel = parse_entry(entries[i])
+local would_enter = token and channel ~= channel_of_head and fits(token)
+if would_enter and not live_score(token) and (token == me or is_heard(channel)) then
+return token, channel
+end
+end
+end
+local function watch_head(head, caller, me)
+local _, channel_of_head = parse_entry(head)
+local own = caller.entry and string.match(caller.entry, ' (%S+)')
+local is_hindered = me and own ~= channel_of_head and fits(me)
+local token, channel = first_hindered(channel_of_head, me)
+if not token and not is_hindered then return end
+local left, is_new = question(head)
+if token then notify_watch(token, channel, NO_SUSPECT, left) end
+if is_hindered and own and token ~= me and (is_new or not caller.ticket) then
+notify_watch(me, own, NO_SUSPECT, left)
+end
+end
+local function admit(caller, me)
+local ended = ended_shares(MAX_ENDED)
+for i = 1, #ended do leave(ended[i]) end
+if #ended > 0 and me then remove_suspect(caller.suspect, me) end
+if #ended == MAX_ENDED then return 'more' end
+local outcome, granted, granted_ttl = 'more', nil, nil
+local head
+for _ = 1, MAX_EXAMINED do
+if is_full() then
+outcome = 'blocked'
+break
+end
+local entry = first_entry()
+if not entry then
+outcome = 'nobody'
+break
+end
+local token, channel, grant_ttl = parse_entry(entry)
+local waits = token and (token == me or is_heard(channel)) and not live_score(token)
+if waits and not fits(token) then
+if not skip_if_silent(entry, me) then
+outcome, head = 'blocked', entry
+break
+end
+waits = false
+else
+redis.call('ZREM', KEYS[QUEUE], entry)
+end
+if waits and token == me then
+outcome = 'me'
+break
+end
+if waits then
+enter(token, grant_ttl)
+publish(channel, 'g ' .. token .. ' 1')
+granted, granted_ttl = channel, grant_ttl
+end
+end
+if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
+if head then watch_head(head, caller, me) end
+return outcome, granted
+end
+local function admit_next(caller)
+local outcome, has_granted = admit(caller)
+if has_granted then return 'waiter' end
+return outcome == 'more' and 'more' or 'nobody'
+end
+local function begin_group(caller, value, ttl)
+local ms = digits(math.min(ttl, MAX_SHARE_MS))
+local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
+if not is_taken then return false end
+remove_all()
+enter(caller.token, ttl)
+redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
+return true
+end
+local function hold_share(caller, value)
+local number, fault = next_number()
+if fault then return {caller.request, 'fault', fault} end
+local ttl = tonumber(caller.ttl)
+if value ~= SHARED then
+ttl = math.max(ttl, redis.call('PTTL', KEYS[LOCK]))
+if not begin_group(caller, value, ttl) then return {caller.request, 'more'} end
+elseif not prolong(caller.token, ttl) then
+enter(caller.token, ttl)
+end
+local outcome, has_granted = admit(caller)
+local fence_ttl = number_ttl(number, cover(), caller.retention)
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
+if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
+local reply = {caller.request, 'shared', number}
+local _, permits = terms(caller.token)
+for i = 1, permits do
+reply[3 + i] = tonumber(redis.call('ZSCORE', KEYS[SHARES], slot_member(i, caller.token)))
+end
+return reply
+end
+if is_holder then return hold_share(caller, value) end
+local function refuse_if_late(request, token)
+local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
+if type(tombstone) == 'table' then return {request, 'fault', 'queue'} end
+return tombstone and {request, 'cancelled'}
+end
+local FORMAT_1_CHANNEL = 23
+local function announce_grant(token, channel, number)
+if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
+if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
+return true
 end
 local TURN_MS = 300
 local MIN_REST_US = 100000
@@ -312,17 +593,6 @@ end
 end
 return 'more'
 end
-local function remove_suspect(suspect, me)
-if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
-local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
-for i = 1, #members do
-local token, channel = parse_entry(members[i])
-if channel == suspect and token ~= me then
-redis.pcall('ZREM', KEYS[QUEUE], members[i])
-notify_watch(token, channel, NO_SUSPECT, '1')
-end
-end
-end
 local OVERLOADED = 8
 local MAX_SPREAD_MS = 5000
 local DRAWS_MS = 160000
@@ -411,237 +681,6 @@ local function test_channel(entry)
 local channel = string.match(entry, ' (%S+)')
 if not is_heard(channel .. ':nobody') then notify(channel, '') end
 end
-local SHARES = 4
-local SHARED = '00000000000000000000000000000000@shared'
-local LIMITS, ENDS = 1e10, 2e10
-local MAX_PERMITS = 100
-local MAX_SHARE_MS = 4e15
-local function terms(token)
-local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-if not bare then return end
-permits, limit = tonumber(permits), tonumber(limit)
-if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
-end
-local function end_score(ttl)
-return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
-end
-local function permits_in_use()
-return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
-end
-local function ended_shares(most)
-local now = '(' .. digits(end_score(0))
-return redis.call('ZRANGEBYSCORE', KEYS[SHARES], '2e10', now, 'LIMIT', '0', most)
-end
-local function live_shares(most)
-local now = digits(end_score(0))
-return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
-end
-local function first_entry()
-local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
-return first[first[1] == OTHERS and 2 or 1]
-end
-local function score_of(member)
-return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
-end
-local function time_to_answer(mark, grant_ttl)
-local asked = score_of(mark)
-return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
-end
-local function skip_if_silent(entry, me)
-local token, channel, grant_ttl = parse_entry(entry)
-local mark = question_mark(entry, score_of(entry))
-local left = time_to_answer(mark, grant_ttl)
-if not left or left > 0 then return false end
-notify_watch(token, channel, NO_SUSPECT, '1')
-for _ = 1, FAR_WATCH_CANDIDATES do
-local first = first_entry()
-local its_token, its_channel = parse_entry(first or '')
-if its_channel ~= channel or its_token == me then break end
-redis.call('ZREM', KEYS[QUEUE], first)
-end
-redis.call('ZREM', KEYS[QUEUE], entry, mark)
-return true
-end
-local function question(entry)
-local token, channel, grant_ttl = parse_entry(entry)
-local score = score_of(entry)
-local pending = time_to_answer(question_mark(entry, score), grant_ttl)
-or time_to_answer(question_mark(entry, score + 1), grant_ttl)
-if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
-local raised = score + 1
-local placed = raised
-local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
-if neighbours > 1 or raised >= TOMBSTONES then
-placed = math.max(0, score - 1)
-raised = placed + 1
-end
-local now = TOMBSTONES + wall_ms()
-redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
-redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
-notify_watch(token, channel, NO_SUSPECT, '1')
-return grant_ttl, true
-end
-local MAX_ENDED = 64
-local MAX_EXAMINED = 8
-local MAX_HINDERED = 64
-local SMALLEST = '%p1/4294967295'
-local function live_score(token)
-local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
-return score >= end_score(0) and score
-end
-local function fits(token)
-local _, permits, limit = terms(token)
-if not permits then return false end
-local least =
-redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
-if least[2] then limit = math.min(limit, least[2] - LIMITS) end
-return permits_in_use() + permits <= limit
-end
-local function free_slot()
-local low, high = 0, permits_in_use()
-local probe = high - 1
-while low < high do
-local slot = redis.call('ZRANGE', KEYS[SHARES], probe, probe, 'WITHSCORES')[2]
-if tonumber(slot) == probe then low = probe + 1 else high = probe end
-probe = math.floor((low + high) / 2)
-end
-return low
-end
-local function slot_member(i, token)
-return '#' .. i .. ' ' .. token
-end
-local function enter(token, ttl)
-local _, permits, limit = terms(token)
-local ends = digits(end_score(ttl))
-redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
-for i = 1, permits do redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token)) end
-end
-local function leave(token)
-local _, permits = terms(token)
-redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
-for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
-end
-local function prolong(token, ttl)
-local score = live_score(token)
-if score and score < end_score(ttl) then
-redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
-end
-return score
-end
-local function cover()
-local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
-local left = tonumber(latest or 0) - end_score(0)
-if left < 0 then return end
-local ttl = digits(left + 1)
-redis.call('PEXPIRE', KEYS[LOCK], ttl)
-redis.call('PEXPIRE', KEYS[SHARES], ttl)
-return ttl
-end
-local function first_hindered(channel_of_head, me)
-local entries =
-redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
-for i = 1, #entries do
-local token, channel = parse_entry(entries[i])
-local would_enter = token and channel ~= channel_of_head and fits(token)
-if would_enter and not live_score(token) and (token == me or is_heard(channel)) then
-return token, channel
-end
-end
-end
-local function watch_head(head, caller, me)
-local _, channel_of_head = parse_entry(head)
-local own = caller.entry and string.match(caller.entry, ' (%S+)')
-local is_hindered = me and own ~= channel_of_head and fits(me)
-local token, channel = first_hindered(channel_of_head, me)
-if not token and not is_hindered then return end
-local left, is_new = question(head)
-if token then notify_watch(token, channel, NO_SUSPECT, left) end
-if is_hindered and own and token ~= me and (is_new or not caller.ticket) then
-notify_watch(me, own, NO_SUSPECT, left)
-end
-end
-local function admit(caller, me)
-local ended = ended_shares(MAX_ENDED)
-for i = 1, #ended do leave(ended[i]) end
-if #ended == MAX_ENDED then return 'more' end
-local outcome, granted, granted_ttl = 'more', nil, nil
-local head
-for _ = 1, MAX_EXAMINED do
-local entry = first_entry()
-if not entry then
-outcome = 'nobody'
-break
-end
-local token, channel, grant_ttl = parse_entry(entry)
-local waits = token and (token == me or is_heard(channel)) and not live_score(token)
-if waits and not fits(token) then
-local has_room = fits(SMALLEST)
-if not has_room or not skip_if_silent(entry, me) then
-outcome, head = 'blocked', has_room and entry
-break
-end
-waits = false
-else
-redis.call('ZREM', KEYS[QUEUE], entry)
-end
-if waits and token == me then
-outcome = 'me'
-break
-end
-if waits and channel ~= caller.suspect then
-enter(token, grant_ttl)
-publish(channel, 'g ' .. token .. ' 1')
-granted, granted_ttl = channel, grant_ttl
-end
-end
-if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
-if head then watch_head(head, caller, me) end
-return outcome, granted
-end
-local function is_entitled(token, value)
-if value == SHARED then return live_score(token) end
-return value == token or value == terms(token)
-end
-local function begin_group(caller, value, ttl)
-local ms = digits(math.min(ttl, MAX_SHARE_MS))
-local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
-if not is_taken then return false end
-redis.call('DEL', KEYS[SHARES])
-enter(caller.token, ttl)
-redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
-return true
-end
-local function hold_share(caller, value)
-local number, fault = next_number()
-if fault then return {caller.request, 'fault', fault} end
-local ttl = tonumber(caller.ttl)
-if value ~= SHARED then
-ttl = math.max(ttl, redis.call('PTTL', KEYS[LOCK]))
-if not begin_group(caller, value, ttl) then return {caller.request, 'more'} end
-elseif not prolong(caller.token, ttl) then
-enter(caller.token, ttl)
-end
-local outcome, has_granted = admit(caller)
-local fence_ttl = number_ttl(number, cover(), caller.retention)
-redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
-if outcome == 'more' and not has_granted then return {caller.request, 'more'} end
-local reply = {caller.request, 'shared', number}
-local _, permits = terms(caller.token)
-for i = 1, permits do
-reply[3 + i] = tonumber(redis.call('ZSCORE', KEYS[SHARES], slot_member(i, caller.token)))
-end
-return reply
-end
-local function ms_left(value)
-local first = value == SHARED and live_shares(1)[2]
-return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
-end
-local function acquire_share(caller)
-local value, other_type = read(LOCK)
-if is_entitled(caller.token, value) then
-caller.suspect = nil
-return hold_share(caller, value)
-end
 local late = refuse_if_late(caller.request, caller.token)
 if late then return late end
 if other_type then return {caller.request, 'type', other_type, ms_left()} end
@@ -653,9 +692,10 @@ if not value then
 remove_suspect(caller.suspect, caller.token)
 outcome, turn_ms = serve(caller, caller.token, false)
 elseif value == SHARED then
-outcome = admit(caller, caller.token)
+local has_granted
+outcome, has_granted = admit(caller, caller.token)
 if outcome == 'nobody' and not fits(caller.token) then outcome = 'blocked' end
-cover()
+if has_granted then cover() end
 end
 if outcome == 'me' or outcome == 'nobody' then return hold_share(caller, value) end
 if outcome == 'more' then
@@ -663,14 +703,49 @@ if ticket then redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS) end
 return {caller.request, 'more'}
 end
 ticket = ticket or caller.entry and join(caller)
+if ticket and caller.proves_rights then test_channel(caller.entry) end
 if outcome == 'others' then return refuse(caller, ticket, OTHERS, turn_ms) end
-value = read(LOCK)
+value = value or read(LOCK)
 return refuse(caller, ticket, value, ms_left(value))
 end
 local proves_rights = ARGV[11] == 'prove'
-local refusal = proves_rights and (missing_rights(true) or replica_refusal()) or not_primary(QUEUE)
+if proves_rights then
+local function missing(commands, ...)
+for command in string.gmatch(commands, '%a+') do
+local exists, is_permitted = pcall(redis.acl_check_cmd, command, ...)
+if not exists then
+return "ERR unknown command '" .. command .. "'"
+elseif not is_permitted then
+return "NOPERM this user has no permissions to run the '" .. command .. "' command"
+end
+end
+end
+local function missing_rights(is_share)
+if not redis.acl_check_cmd then return end
+local reason = missing('time')
+or missing('get type pttl del exists zpopmin', KEYS[QUEUE])
+or missing('set pexpire zrem zrank zscore', KEYS[QUEUE], '0')
+or missing('getrange zadd zrange zrevrangebyscore', KEYS[QUEUE], '0', '0')
+or missing('zremrangebyrank zremrangebyscore', KEYS[QUEUE], '0', '0')
+or is_share and missing('zcount zrangebyscore', KEYS[QUEUE], '0', '0')
+return reason and redis.error_reply(reason .. ', which a lock needs later')
+end
+local function replica_refusal()
+if redis.acl_check_cmd then
+local exists, is_permitted = pcall(redis.acl_check_cmd, 'info', 'replication')
+if not exists or not is_permitted then return end
+end
+local info = redis.pcall('INFO', 'replication')
+if type(info) == 'string' and string.find(info, 'role:slave', 1, true) then
+return redis.error_reply('READONLY a replica grants no lock')
+end
+end
+local refusal = missing_rights(true) or replica_refusal()
 if refusal then return refusal end
-local reply = acquire_share({
+end
+local refusal = not_primary(QUEUE)
+if refusal then return refusal end
+return acquire_share({
 request = ARGV[1],
 token = ARGV[2],
 ttl = ARGV[3],
@@ -681,6 +756,5 @@ ticket = string.match(ARGV[8] or '', '^%d+$'),
 lead = string.match(ARGV[8] or '', '^%-(%d+)$'),
 previous = given(ARGV[9]),
 suspect = given(ARGV[10]),
+proves_rights = proves_rights,
 })
-if proves_rights and reply[2] == 'queued' then test_channel(ARGV[5]) end
-return reply

@@ -6,21 +6,8 @@ local function refusal_of(reply)
 return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
-return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
+return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end
-local function raise_lock(lock, ttl)
-local has = redis.call('PTTL', KEYS[lock])
-if has < 9007199254740992 then
-redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
-end
-end
-local function raise_fence(fence, fence_ttl)
-local left = redis.pcall('PTTL', KEYS[fence])
-if type(left) == 'number' and left < tonumber(fence_ttl) then
-redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
-end
-end
-local LOCK, FENCE, QUEUE = 1, 2, 3
 local function beginning(key)
 local value = redis.pcall('GETRANGE', KEYS[key], '0', '255')
 if value ~= '' then return value end
@@ -42,10 +29,13 @@ local micros = time[2] .. ''
 if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
 return time[1] .. micros
 end
-local time
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
@@ -61,42 +51,197 @@ end
 local function digits(number)
 return string.format('%.0f', number)
 end
-local MAX_NUMBER = 9007199254740991
-local HOUR_S = 3600
-local function last_number()
-local value, other_type = read(FENCE)
-if other_type then return nil, 'type' end
-if not value then return false end
-local number = string.match(value, '^[1-9]%d*$') and tonumber(value)
-if not number or number > MAX_NUMBER then return nil, 'value' end
-return number
+local LOCK, FENCE, QUEUE = 1, 2, 3
+local FIRST_TICKET = 1e14
+local TOMBSTONES = 8e15
+local LAST_TICKET = '(8e15'
+local TOMBSTONE_MS = 60000
+local QUEUE_EXTRA_MS = 90000
+local OVERLOAD = '!overload'
+local DRAWS = '!overload draws'
+local WASTED = '!overload wasted'
+local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
+local OVERLOADED = 8
+local MAX_SPREAD_MS = 5000
+local DRAWS_MS = 160000
+local function time_of(member)
+return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
 end
-local function last_number_digits()
-local last = last_number()
-return last and digits(last) or ''
+local function spread()
+local mark = time_of(OVERLOAD)
+local left = mark - OVERLOADED - wall_ms()
+if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
 end
-local function next_number(proposal)
-local last, fault = last_number()
-if fault then return nil, fault end
-local least = wall_us()
-if proposal then
-least = math.max(wall_us(-HOUR_S), math.min(tonumber(proposal), wall_us(HOUR_S)))
+local WASTED_IN_A_ROW = 3
+local function mark_of(ms, digit)
+return digits(TOMBSTONES + ms - ms % 10 + digit)
 end
-local number = math.max((last or 0) + 1, least)
-if number > MAX_NUMBER then return nil, 'exhausted' end
-return digits(number)
+local function count_wasted()
+local count = math.min(time_of(WASTED) % 10 + 1, WASTED_IN_A_ROW)
+redis.pcall('ZADD', KEYS[QUEUE], mark_of(wall_ms(), count), WASTED)
+return count
 end
-local function number_ttl(number, ttl, retention)
-local ahead_ms = math.ceil((number - wall_us()) / 1000)
-return math.max(tonumber(ttl), ahead_ms) + retention
+local function count_misses(report, is_holder)
+local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
+if not count then return end
+local is_crowd = tonumber(count) >= OVERLOADED
+if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
+local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
+local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
+redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
 end
-local function grant(token, ttl, retention, number, was_free)
-redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
-if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end
-return redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
+local function released_mark(token)
+return '!' .. token .. ' released'
 end
-local function is_far_ahead(number, last)
-return tonumber(number) > math.max(last or 0, wall_us()) + HOUR_S * 1000000
+local function leave_tombstone(token, is_holder)
+local score = digits(TOMBSTONES + wall_ms())
+local old = digits(TOMBSTONES + wall_ms() - TOMBSTONE_MS)
+local function add() return redis.pcall('ZADD', KEYS[QUEUE], score, '!' .. token) end
+local added = add()
+redis.pcall('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), old)
+if type(added) == 'table' then added = add() end
+if type(added) == 'table' then return added end
+if is_holder then redis.pcall('ZADD', KEYS[QUEUE], score, released_mark(token)) end
+if redis.call('PTTL', KEYS[QUEUE]) < QUEUE_EXTRA_MS then
+redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
+end
+end
+local function is_first(entries)
+if #entries == 0 then return false end
+local front = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1')
+local first = front[front[1] == OTHERS and 2 or 1]
+for i = 1, #entries do
+if entries[i] == first then return true end
+end
+return false
+end
+local function leave_queue(caller, is_holder)
+local entries = caller.entries
+if #entries == 0 and not caller.misses then return end
+for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
+if caller.misses then
+count_misses(caller.misses, is_holder)
+elseif is_holder then
+redis.pcall('ZREM', KEYS[QUEUE], WASTED)
+end
+local left = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1', 'WITHSCORES')
+if left[1] == OTHERS and tonumber(left[4] or TOMBSTONES) >= TOMBSTONES then
+redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, OVERLOAD, DRAWS, WASTED)
+elseif tonumber(left[2] or 0) >= TOMBSTONES then
+redis.pcall('ZREM', KEYS[QUEUE], OVERLOAD, DRAWS, WASTED)
+end
+end
+local SHARES = 4
+local SHARED = '00000000000000000000000000000000@shared'
+local LIMITS, ENDS = 1e10, 2e10
+local MAX_PERMITS = 100
+local MAX_SHARE_MS = 4e15
+local function terms(token)
+local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
+if not bare then return end
+permits, limit = tonumber(permits), tonumber(limit)
+if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
+end
+local function end_score(ttl)
+return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
+end
+local function permits_in_use()
+return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
+end
+local function ended_shares(most)
+local now = '(' .. digits(end_score(0))
+return redis.call('ZRANGEBYSCORE', KEYS[SHARES], '2e10', now, 'LIMIT', '0', most)
+end
+local function live_shares(most)
+local now = digits(end_score(0))
+return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
+end
+local in_use, least_limit
+local function read_counts()
+if in_use then return end
+in_use = permits_in_use()
+local least =
+redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
+least_limit = least[2] and least[2] - LIMITS or math.huge
+end
+local function is_full()
+read_counts()
+return in_use >= least_limit
+end
+local function fits(token)
+local _, permits, limit = terms(token)
+if not permits then return false end
+read_counts()
+return in_use + permits <= math.min(limit, least_limit)
+end
+local function live_score(token)
+local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
+return score >= end_score(0) and score
+end
+local function is_entitled(token, value)
+if value == SHARED then return live_score(token) end
+return value == token or value == terms(token)
+end
+local function free_slot()
+local low, high = 0, in_use
+local probe = high - 1
+while low < high do
+local taken = redis.call('ZCOUNT', KEYS[SHARES], '0', probe)
+if taken > probe then low = probe + 1 else high = probe end
+probe = math.floor((low + high) / 2)
+end
+return low
+end
+local function slot_member(i, token)
+return '#' .. i .. ' ' .. token
+end
+local function enter(token, ttl)
+local _, permits, limit = terms(token)
+read_counts()
+local ends = digits(end_score(ttl))
+redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+least_limit = math.min(least_limit, limit)
+for i = 1, permits do
+redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
+in_use = in_use + 1
+end
+end
+local function leave(token)
+local _, permits = terms(token)
+redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
+for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
+in_use, least_limit = nil, nil
+end
+local function remove_all()
+redis.call('DEL', KEYS[SHARES])
+in_use, least_limit = 0, math.huge
+end
+local function prolong(token, ttl)
+local score = live_score(token)
+if score and score < end_score(ttl) then
+redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
+end
+return score
+end
+local function cover()
+local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
+local left = tonumber(latest or 0) - end_score(0)
+if left < 0 then return end
+local ttl = digits(left + 1)
+redis.call('PEXPIRE', KEYS[LOCK], ttl)
+redis.call('PEXPIRE', KEYS[SHARES], ttl)
+return ttl
+end
+local function parse_entry(member)
+local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
+if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
+end
+local function put_back(member, score)
+redis.call('ZADD', KEYS[QUEUE], score, member)
+redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
+end
+local function question_mark(entry, score)
+return '!' .. entry .. ' ' .. digits(score)
 end
 local function is_sharded(channel)
 return string.sub(channel, 8, 8) == '{'
@@ -121,32 +266,6 @@ return is_heard(channel) and publish(channel, message)
 end
 local function notify_all()
 notify('tenure:free:' .. KEYS[LOCK], 'f')
-end
-local FORMAT_1_CHANNEL = 23
-local function announce_grant(token, channel, number)
-if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
-if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
-return true
-end
-local FIRST_TICKET = 1e14
-local TOMBSTONES = 8e15
-local LAST_TICKET = '(8e15'
-local TOMBSTONE_MS = 60000
-local QUEUE_EXTRA_MS = 90000
-local OVERLOAD = '!overload'
-local DRAWS = '!overload draws'
-local WASTED = '!overload wasted'
-local OTHERS = '00000000000000000000000000000000@clients%20of%20other%20libraries'
-local function parse_entry(member)
-local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
-if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
-end
-local function put_back(member, score)
-redis.call('ZADD', KEYS[QUEUE], score, member)
-redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
-end
-local function question_mark(entry, score)
-return '!' .. entry .. ' ' .. digits(score)
 end
 local NEAR_WATCH_CANDIDATES = 16
 local FAR_WATCH_CANDIDATES = 4096
@@ -198,6 +317,202 @@ name_successor_watch(me, granted, grant_ttl, NEAR_WATCH_CANDIDATES)
 elseif name_successor_watch(me, granted, grant_ttl) ~= me and me and own then
 notify_watch(me, own, granted, grant_ttl)
 end
+end
+local function remove_suspect(suspect, me)
+if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
+local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
+for i = 1, #members do
+local token, channel = parse_entry(members[i])
+if channel == suspect and token ~= me then
+redis.pcall('ZREM', KEYS[QUEUE], members[i])
+notify_watch(token, channel, NO_SUSPECT, '1')
+end
+end
+end
+local function first_entry()
+local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
+return first[first[1] == OTHERS and 2 or 1]
+end
+local function score_of(member)
+return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
+end
+local function time_to_answer(mark, grant_ttl)
+local asked = score_of(mark)
+return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
+end
+local function skip_if_silent(entry, me)
+local _, channel, grant_ttl = parse_entry(entry)
+local mark = question_mark(entry, score_of(entry))
+local left = time_to_answer(mark, grant_ttl)
+if not left or left > 0 then return false end
+remove_suspect(channel, me)
+redis.call('ZREM', KEYS[QUEUE], entry, mark)
+return true
+end
+local function question(entry)
+local token, channel, grant_ttl = parse_entry(entry)
+local score = score_of(entry)
+local pending = time_to_answer(question_mark(entry, score), grant_ttl)
+or time_to_answer(question_mark(entry, score + 1), grant_ttl)
+if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
+local raised = score + 1
+local placed = raised
+local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
+if neighbours > 1 or raised >= TOMBSTONES then
+placed = math.max(0, score - 1)
+raised = placed + 1
+end
+local now = TOMBSTONES + wall_ms()
+redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
+redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
+notify_watch(token, channel, NO_SUSPECT, '1')
+return grant_ttl, true
+end
+local MAX_ENDED = 64
+local MAX_EXAMINED = 8
+local MAX_HINDERED = 64
+local function first_hindered(channel_of_head, me)
+local entries =
+redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
+for i = 1, #entries do
+local token, channel = parse_entry(entries[i])
+local would_enter = token and channel ~= channel_of_head and fits(token)
+if would_enter and not live_score(token) and (token == me or is_heard(channel)) then
+return token, channel
+end
+end
+end
+local function watch_head(head, caller, me)
+local _, channel_of_head = parse_entry(head)
+local own = caller.entry and string.match(caller.entry, ' (%S+)')
+local is_hindered = me and own ~= channel_of_head and fits(me)
+local token, channel = first_hindered(channel_of_head, me)
+if not token and not is_hindered then return end
+local left, is_new = question(head)
+if token then notify_watch(token, channel, NO_SUSPECT, left) end
+if is_hindered and own and token ~= me and (is_new or not caller.ticket) then
+notify_watch(me, own, NO_SUSPECT, left)
+end
+end
+local function admit(caller, me)
+local ended = ended_shares(MAX_ENDED)
+for i = 1, #ended do leave(ended[i]) end
+if #ended > 0 and me then remove_suspect(caller.suspect, me) end
+if #ended == MAX_ENDED then return 'more' end
+local outcome, granted, granted_ttl = 'more', nil, nil
+local head
+for _ = 1, MAX_EXAMINED do
+if is_full() then
+outcome = 'blocked'
+break
+end
+local entry = first_entry()
+if not entry then
+outcome = 'nobody'
+break
+end
+local token, channel, grant_ttl = parse_entry(entry)
+local waits = token and (token == me or is_heard(channel)) and not live_score(token)
+if waits and not fits(token) then
+if not skip_if_silent(entry, me) then
+outcome, head = 'blocked', entry
+break
+end
+waits = false
+else
+redis.call('ZREM', KEYS[QUEUE], entry)
+end
+if waits and token == me then
+outcome = 'me'
+break
+end
+if waits then
+enter(token, grant_ttl)
+publish(channel, 'g ' .. token .. ' 1')
+granted, granted_ttl = channel, grant_ttl
+end
+end
+if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
+if head then watch_head(head, caller, me) end
+return outcome, granted
+end
+local function admit_next(caller)
+local outcome, has_granted = admit(caller)
+if has_granted then return 'waiter' end
+return outcome == 'more' and 'more' or 'nobody'
+end
+local function has_several_shares()
+return redis.call('ZCOUNT', KEYS[SHARES], digits(end_score(0)), '+inf') > 1
+end
+local function release_share(caller)
+local value = read(LOCK)
+local is_writer = value == terms(caller.token)
+local is_holder = is_writer or value == SHARED and live_score(caller.token)
+local tombstone_error
+if is_writer or value == SHARED then
+tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
+leave_queue(caller, is_holder)
+end
+if is_holder and not is_writer and has_several_shares() then
+leave(caller.token)
+local served = admit_next(caller)
+cover()
+return {caller.request, 'released', caller.token, served}
+end
+local function raise_lock(lock, ttl)
+local has = redis.call('PTTL', KEYS[lock])
+if has < 9007199254740992 then
+redis.call('PEXPIRE', KEYS[lock], math.max(has, tonumber(ttl)))
+end
+end
+local function raise_fence(fence, fence_ttl)
+local left = redis.pcall('PTTL', KEYS[fence])
+if type(left) == 'number' and left < tonumber(fence_ttl) then
+redis.pcall('PEXPIRE', KEYS[fence], fence_ttl)
+end
+end
+local MAX_NUMBER = 9007199254740991
+local HOUR_S = 3600
+local function last_number()
+local value, other_type = read(FENCE)
+if other_type then return nil, 'type' end
+if not value then return false end
+local number = string.match(value, '^[1-9]%d*$') and tonumber(value)
+if not number or number > MAX_NUMBER then return nil, 'value' end
+return number
+end
+local function last_number_digits()
+local last = last_number()
+return last and digits(last) or ''
+end
+local function next_number(proposal)
+local last, fault = last_number()
+if fault then return nil, fault end
+local least = wall_us()
+if proposal then
+least = math.max(wall_us(-HOUR_S), math.min(tonumber(proposal), wall_us(HOUR_S)))
+end
+local number = math.max((last or 0) + 1, least)
+if number > MAX_NUMBER then return nil, 'exhausted' end
+return digits(number)
+end
+local function number_ttl(number, ttl, retention)
+local ahead_ms = math.ceil((number - wall_us()) / 1000)
+return math.max(tonumber(ttl), ahead_ms) + retention
+end
+local function grant(token, ttl, retention, number, was_free)
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
+if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end
+return redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
+end
+local function is_far_ahead(number, last)
+return tonumber(number) > math.max(last or 0, wall_us()) + HOUR_S * 1000000
+end
+local FORMAT_1_CHANNEL = 23
+local function announce_grant(token, channel, number)
+if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
+if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
+return true
 end
 local TURN_MS = 300
 local MIN_REST_US = 100000
@@ -292,76 +607,6 @@ end
 end
 return 'more'
 end
-local OVERLOADED = 8
-local MAX_SPREAD_MS = 5000
-local DRAWS_MS = 160000
-local function time_of(member)
-return (tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], member)) or TOMBSTONES) - TOMBSTONES
-end
-local function spread()
-local mark = time_of(OVERLOAD)
-local left = mark - OVERLOADED - wall_ms()
-if mark % 10 == OVERLOADED and left > 0 and left <= MAX_SPREAD_MS then return left end
-end
-local WASTED_IN_A_ROW = 3
-local function mark_of(ms, digit)
-return digits(TOMBSTONES + ms - ms % 10 + digit)
-end
-local function count_wasted()
-local count = math.min(time_of(WASTED) % 10 + 1, WASTED_IN_A_ROW)
-redis.pcall('ZADD', KEYS[QUEUE], mark_of(wall_ms(), count), WASTED)
-return count
-end
-local function count_misses(report, is_holder)
-local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
-if not count then return end
-local is_crowd = tonumber(count) >= OVERLOADED
-if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
-local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
-local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
-redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
-end
-local function released_mark(token)
-return '!' .. token .. ' released'
-end
-local function leave_tombstone(token, is_holder)
-local score = digits(TOMBSTONES + wall_ms())
-local old = digits(TOMBSTONES + wall_ms() - TOMBSTONE_MS)
-local function add() return redis.pcall('ZADD', KEYS[QUEUE], score, '!' .. token) end
-local added = add()
-redis.pcall('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), old)
-if type(added) == 'table' then added = add() end
-if type(added) == 'table' then return added end
-if is_holder then redis.pcall('ZADD', KEYS[QUEUE], score, released_mark(token)) end
-if redis.call('PTTL', KEYS[QUEUE]) < QUEUE_EXTRA_MS then
-redis.call('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS)
-end
-end
-local function is_first(entries)
-if #entries == 0 then return false end
-local front = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1')
-local first = front[front[1] == OTHERS and 2 or 1]
-for i = 1, #entries do
-if entries[i] == first then return true end
-end
-return false
-end
-local function leave_queue(caller, is_holder)
-local entries = caller.entries
-if #entries == 0 and not caller.misses then return end
-for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
-if caller.misses then
-count_misses(caller.misses, is_holder)
-elseif is_holder then
-redis.pcall('ZREM', KEYS[QUEUE], WASTED)
-end
-local left = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1', 'WITHSCORES')
-if left[1] == OTHERS and tonumber(left[4] or TOMBSTONES) >= TOMBSTONES then
-redis.call('ZREM', KEYS[QUEUE], OTHERS, '!' .. OTHERS, OVERLOAD, DRAWS, WASTED)
-elseif tonumber(left[2] or 0) >= TOMBSTONES then
-redis.pcall('ZREM', KEYS[QUEUE], OVERLOAD, DRAWS, WASTED)
-end
-end
 local OWN_POLL_MS = 1000
 local FOREIGN_POLL_MS = 100
 local function agree_on(number, retention)
@@ -421,198 +666,6 @@ local reply = release_as_other(caller, value, other_type, tombstone_error)
 if was_first and not reply.err and (value or reply[3] == 'others') then remind_next_waiter(value) end
 return reply
 end
-local SHARES = 4
-local SHARED = '00000000000000000000000000000000@shared'
-local LIMITS, ENDS = 1e10, 2e10
-local MAX_PERMITS = 100
-local MAX_SHARE_MS = 4e15
-local function terms(token)
-local bare, permits, limit = string.match(token, '^(.*)%%p([1-9]%d*)/([1-9]%d*)$')
-if not bare then return end
-permits, limit = tonumber(permits), tonumber(limit)
-if permits <= math.min(limit, MAX_PERMITS) and limit < 2 ^ 32 then return bare, permits, limit end
-end
-local function end_score(ttl)
-return ENDS + wall_ms() + math.min(tonumber(ttl), MAX_SHARE_MS)
-end
-local function permits_in_use()
-return redis.call('ZCOUNT', KEYS[SHARES], '0', '(1e10')
-end
-local function ended_shares(most)
-local now = '(' .. digits(end_score(0))
-return redis.call('ZRANGEBYSCORE', KEYS[SHARES], '2e10', now, 'LIMIT', '0', most)
-end
-local function live_shares(most)
-local now = digits(end_score(0))
-return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
-end
-local function first_entry()
-local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
-return first[first[1] == OTHERS and 2 or 1]
-end
-local function score_of(member)
-return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
-end
-local function time_to_answer(mark, grant_ttl)
-local asked = score_of(mark)
-return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
-end
-local function skip_if_silent(entry, me)
-local token, channel, grant_ttl = parse_entry(entry)
-local mark = question_mark(entry, score_of(entry))
-local left = time_to_answer(mark, grant_ttl)
-if not left or left > 0 then return false end
-notify_watch(token, channel, NO_SUSPECT, '1')
-for _ = 1, FAR_WATCH_CANDIDATES do
-local first = first_entry()
-local its_token, its_channel = parse_entry(first or '')
-if its_channel ~= channel or its_token == me then break end
-redis.call('ZREM', KEYS[QUEUE], first)
-end
-redis.call('ZREM', KEYS[QUEUE], entry, mark)
-return true
-end
-local function question(entry)
-local token, channel, grant_ttl = parse_entry(entry)
-local score = score_of(entry)
-local pending = time_to_answer(question_mark(entry, score), grant_ttl)
-or time_to_answer(question_mark(entry, score + 1), grant_ttl)
-if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
-local raised = score + 1
-local placed = raised
-local neighbours = redis.call('ZCOUNT', KEYS[QUEUE], digits(score), digits(raised))
-if neighbours > 1 or raised >= TOMBSTONES then
-placed = math.max(0, score - 1)
-raised = placed + 1
-end
-local now = TOMBSTONES + wall_ms()
-redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
-redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
-notify_watch(token, channel, NO_SUSPECT, '1')
-return grant_ttl, true
-end
-local MAX_ENDED = 64
-local MAX_EXAMINED = 8
-local MAX_HINDERED = 64
-local SMALLEST = '%p1/4294967295'
-local function live_score(token)
-local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
-return score >= end_score(0) and score
-end
-local function fits(token)
-local _, permits, limit = terms(token)
-if not permits then return false end
-local least =
-redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
-if least[2] then limit = math.min(limit, least[2] - LIMITS) end
-return permits_in_use() + permits <= limit
-end
-local function free_slot()
-local low, high = 0, permits_in_use()
-local probe = high - 1
-while low < high do
-local slot = redis.call('ZRANGE', KEYS[SHARES], probe, probe, 'WITHSCORES')[2]
-if tonumber(slot) == probe then low = probe + 1 else high = probe end
-probe = math.floor((low + high) / 2)
-end
-return low
-end
-local function slot_member(i, token)
-return '#' .. i .. ' ' .. token
-end
-local function enter(token, ttl)
-local _, permits, limit = terms(token)
-local ends = digits(end_score(ttl))
-redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
-for i = 1, permits do redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token)) end
-end
-local function leave(token)
-local _, permits = terms(token)
-redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
-for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
-end
-local function prolong(token, ttl)
-local score = live_score(token)
-if score and score < end_score(ttl) then
-redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
-end
-return score
-end
-local function cover()
-local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
-local left = tonumber(latest or 0) - end_score(0)
-if left < 0 then return end
-local ttl = digits(left + 1)
-redis.call('PEXPIRE', KEYS[LOCK], ttl)
-redis.call('PEXPIRE', KEYS[SHARES], ttl)
-return ttl
-end
-local function first_hindered(channel_of_head, me)
-local entries =
-redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
-for i = 1, #entries do
-local token, channel = parse_entry(entries[i])
-local would_enter = token and channel ~= channel_of_head and fits(token)
-if would_enter and not live_score(token) and (token == me or is_heard(channel)) then
-return token, channel
-end
-end
-end
-local function watch_head(head, caller, me)
-local _, channel_of_head = parse_entry(head)
-local own = caller.entry and string.match(caller.entry, ' (%S+)')
-local is_hindered = me and own ~= channel_of_head and fits(me)
-local token, channel = first_hindered(channel_of_head, me)
-if not token and not is_hindered then return end
-local left, is_new = question(head)
-if token then notify_watch(token, channel, NO_SUSPECT, left) end
-if is_hindered and own and token ~= me and (is_new or not caller.ticket) then
-notify_watch(me, own, NO_SUSPECT, left)
-end
-end
-local function admit(caller, me)
-local ended = ended_shares(MAX_ENDED)
-for i = 1, #ended do leave(ended[i]) end
-if #ended == MAX_ENDED then return 'more' end
-local outcome, granted, granted_ttl = 'more', nil, nil
-local head
-for _ = 1, MAX_EXAMINED do
-local entry = first_entry()
-if not entry then
-outcome = 'nobody'
-break
-end
-local token, channel, grant_ttl = parse_entry(entry)
-local waits = token and (token == me or is_heard(channel)) and not live_score(token)
-if waits and not fits(token) then
-local has_room = fits(SMALLEST)
-if not has_room or not skip_if_silent(entry, me) then
-outcome, head = 'blocked', has_room and entry
-break
-end
-waits = false
-else
-redis.call('ZREM', KEYS[QUEUE], entry)
-end
-if waits and token == me then
-outcome = 'me'
-break
-end
-if waits and channel ~= caller.suspect then
-enter(token, grant_ttl)
-publish(channel, 'g ' .. token .. ' 1')
-granted, granted_ttl = channel, grant_ttl
-end
-end
-if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
-if head then watch_head(head, caller, me) end
-return outcome, granted
-end
-local function admit_next(caller)
-local outcome, has_granted = admit(caller)
-if has_granted then return 'waiter' end
-return outcome == 'more' and 'more' or 'nobody'
-end
 local PLACEHOLDER = '<'
 local PLACEHOLDER_SCORE = '14294967295'
 local function release_last_share(caller)
@@ -633,25 +686,14 @@ served = serve(caller, nil, false, true)
 if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
 return served
 end
-local function release_share(caller)
-local value = read(LOCK)
-local is_writer = value == terms(caller.token)
-if value ~= SHARED and not is_writer then return release(caller) end
-local is_holder = is_writer or live_score(caller.token)
-local tombstone_error = caller.leaves_tombstone and leave_tombstone(caller.token, is_holder)
-leave_queue(caller, is_holder)
 if is_writer then return release_as_holder(caller) end
-local is_last = is_holder and not live_shares(2)[3]
-if is_last then return {caller.request, 'released', caller.token, release_last_share(caller)} end
-if is_holder then leave(caller.token) end
+if value ~= SHARED then return release(caller) end
+if is_holder then return {caller.request, 'released', caller.token, release_last_share(caller)} end
 local served = admit_next(caller)
 cover()
-if not is_holder then
 local reply = release_as_other(caller, value, nil, tombstone_error)
 if reply.err then return reply end
 return {caller.request, reply[2] == 'already' and 'already' or 'free', served}
-end
-return {caller.request, 'released', caller.token, served}
 end
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end

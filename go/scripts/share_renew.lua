@@ -17,7 +17,7 @@ local function refusal_of(reply)
 return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
 end
 local function not_primary(key)
-return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
+return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end
 local function raise_lock(lock, ttl)
 local has = redis.call('PTTL', KEYS[lock])
@@ -38,10 +38,13 @@ local micros = time[2] .. ''
 if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
 return time[1] .. micros
 end
-local time
+local time_s, time_us
 local function seconds_and_micros()
-time = time or redis.call('TIME')
-return time[1], time[2]
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
 end
 local function is_ttl(ttl)
 return string.match(ttl, '^[1-9]%d*$') ~= nil
@@ -81,6 +84,82 @@ end
 local function live_shares(most)
 local now = digits(end_score(0))
 return redis.call('ZRANGEBYSCORE', KEYS[SHARES], now, '+inf', 'WITHSCORES', 'LIMIT', '0', most)
+end
+local in_use, least_limit
+local function read_counts()
+if in_use then return end
+in_use = permits_in_use()
+local least =
+redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
+least_limit = least[2] and least[2] - LIMITS or math.huge
+end
+local function is_full()
+read_counts()
+return in_use >= least_limit
+end
+local function fits(token)
+local _, permits, limit = terms(token)
+if not permits then return false end
+read_counts()
+return in_use + permits <= math.min(limit, least_limit)
+end
+local function live_score(token)
+local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
+return score >= end_score(0) and score
+end
+local function is_entitled(token, value)
+if value == SHARED then return live_score(token) end
+return value == token or value == terms(token)
+end
+local function free_slot()
+local low, high = 0, in_use
+local probe = high - 1
+while low < high do
+local taken = redis.call('ZCOUNT', KEYS[SHARES], '0', probe)
+if taken > probe then low = probe + 1 else high = probe end
+probe = math.floor((low + high) / 2)
+end
+return low
+end
+local function slot_member(i, token)
+return '#' .. i .. ' ' .. token
+end
+local function enter(token, ttl)
+local _, permits, limit = terms(token)
+read_counts()
+local ends = digits(end_score(ttl))
+redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+least_limit = math.min(least_limit, limit)
+for i = 1, permits do
+redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
+in_use = in_use + 1
+end
+end
+local function leave(token)
+local _, permits = terms(token)
+redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
+for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
+in_use, least_limit = nil, nil
+end
+local function remove_all()
+redis.call('DEL', KEYS[SHARES])
+in_use, least_limit = 0, math.huge
+end
+local function prolong(token, ttl)
+local score = live_score(token)
+if score and score < end_score(ttl) then
+redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
+end
+return score
+end
+local function cover()
+local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
+local left = tonumber(latest or 0) - end_score(0)
+if left < 0 then return end
+local ttl = digits(left + 1)
+redis.call('PEXPIRE', KEYS[LOCK], ttl)
+redis.call('PEXPIRE', KEYS[SHARES], ttl)
+return ttl
 end
 local FIRST_TICKET = 1e14
 local TOMBSTONES = 8e15
@@ -177,6 +256,17 @@ elseif name_successor_watch(me, granted, grant_ttl) ~= me and me and own then
 notify_watch(me, own, granted, grant_ttl)
 end
 end
+local function remove_suspect(suspect, me)
+if not suspect or suspect == NOBODY or suspect == NO_SUSPECT then return end
+local members = redis.pcall('ZRANGE', KEYS[QUEUE], '0', FAR_WATCH_CANDIDATES - 1)
+for i = 1, #members do
+local token, channel = parse_entry(members[i])
+if channel == suspect and token ~= me then
+redis.pcall('ZREM', KEYS[QUEUE], members[i])
+notify_watch(token, channel, NO_SUSPECT, '1')
+end
+end
+end
 local function first_entry()
 local first = redis.pcall('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', '2')
 return first[first[1] == OTHERS and 2 or 1]
@@ -189,17 +279,11 @@ local asked = score_of(mark)
 return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
 end
 local function skip_if_silent(entry, me)
-local token, channel, grant_ttl = parse_entry(entry)
+local _, channel, grant_ttl = parse_entry(entry)
 local mark = question_mark(entry, score_of(entry))
 local left = time_to_answer(mark, grant_ttl)
 if not left or left > 0 then return false end
-notify_watch(token, channel, NO_SUSPECT, '1')
-for _ = 1, FAR_WATCH_CANDIDATES do
-local first = first_entry()
-local its_token, its_channel = parse_entry(first or '')
-if its_channel ~= channel or its_token == me then break end
-redis.call('ZREM', KEYS[QUEUE], first)
-end
+remove_suspect(channel, me)
 redis.call('ZREM', KEYS[QUEUE], entry, mark)
 return true
 end
@@ -225,59 +309,6 @@ end
 local MAX_ENDED = 64
 local MAX_EXAMINED = 8
 local MAX_HINDERED = 64
-local SMALLEST = '%p1/4294967295'
-local function live_score(token)
-local score = tonumber(redis.call('ZSCORE', KEYS[SHARES], token) or 0)
-return score >= end_score(0) and score
-end
-local function fits(token)
-local _, permits, limit = terms(token)
-if not permits then return false end
-local least =
-redis.call('ZRANGEBYSCORE', KEYS[SHARES], '1e10', '(2e10', 'WITHSCORES', 'LIMIT', '0', '1')
-if least[2] then limit = math.min(limit, least[2] - LIMITS) end
-return permits_in_use() + permits <= limit
-end
-local function free_slot()
-local low, high = 0, permits_in_use()
-local probe = high - 1
-while low < high do
-local slot = redis.call('ZRANGE', KEYS[SHARES], probe, probe, 'WITHSCORES')[2]
-if tonumber(slot) == probe then low = probe + 1 else high = probe end
-probe = math.floor((low + high) / 2)
-end
-return low
-end
-local function slot_member(i, token)
-return '#' .. i .. ' ' .. token
-end
-local function enter(token, ttl)
-local _, permits, limit = terms(token)
-local ends = digits(end_score(ttl))
-redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
-for i = 1, permits do redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token)) end
-end
-local function leave(token)
-local _, permits = terms(token)
-redis.call('ZREM', KEYS[SHARES], token, '<' .. token, slot_member(1, token))
-for i = 2, permits or 1 do redis.call('ZREM', KEYS[SHARES], slot_member(i, token)) end
-end
-local function prolong(token, ttl)
-local score = live_score(token)
-if score and score < end_score(ttl) then
-redis.call('ZADD', KEYS[SHARES], digits(end_score(ttl)), token)
-end
-return score
-end
-local function cover()
-local latest = redis.call('ZRANGE', KEYS[SHARES], '-1', '-1', 'WITHSCORES')[2]
-local left = tonumber(latest or 0) - end_score(0)
-if left < 0 then return end
-local ttl = digits(left + 1)
-redis.call('PEXPIRE', KEYS[LOCK], ttl)
-redis.call('PEXPIRE', KEYS[SHARES], ttl)
-return ttl
-end
 local function first_hindered(channel_of_head, me)
 local entries =
 redis.call('ZRANGEBYSCORE', KEYS[QUEUE], '-inf', LAST_TICKET, 'LIMIT', '0', MAX_HINDERED)
@@ -304,10 +335,15 @@ end
 local function admit(caller, me)
 local ended = ended_shares(MAX_ENDED)
 for i = 1, #ended do leave(ended[i]) end
+if #ended > 0 and me then remove_suspect(caller.suspect, me) end
 if #ended == MAX_ENDED then return 'more' end
 local outcome, granted, granted_ttl = 'more', nil, nil
 local head
 for _ = 1, MAX_EXAMINED do
+if is_full() then
+outcome = 'blocked'
+break
+end
 local entry = first_entry()
 if not entry then
 outcome = 'nobody'
@@ -316,9 +352,8 @@ end
 local token, channel, grant_ttl = parse_entry(entry)
 local waits = token and (token == me or is_heard(channel)) and not live_score(token)
 if waits and not fits(token) then
-local has_room = fits(SMALLEST)
-if not has_room or not skip_if_silent(entry, me) then
-outcome, head = 'blocked', has_room and entry
+if not skip_if_silent(entry, me) then
+outcome, head = 'blocked', entry
 break
 end
 waits = false
@@ -329,7 +364,7 @@ if waits and token == me then
 outcome = 'me'
 break
 end
-if waits and channel ~= caller.suspect then
+if waits then
 enter(token, grant_ttl)
 publish(channel, 'g ' .. token .. ' 1')
 granted, granted_ttl = channel, grant_ttl
@@ -338,6 +373,11 @@ end
 if granted then watch_hand_over(me, caller.entry, granted, granted_ttl) end
 if head then watch_head(head, caller, me) end
 return outcome, granted
+end
+local function admit_next(caller)
+local outcome, has_granted = admit(caller)
+if has_granted then return 'waiter' end
+return outcome == 'more' and 'more' or 'nobody'
 end
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end

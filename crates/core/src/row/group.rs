@@ -15,7 +15,7 @@ pub(super) const ENDS: u64 = 20_000_000_000;
 const MAX_SHARE_MS: u64 = 4_000_000_000_000_000;
 
 /// Shares that one op removes after their end.
-const MAX_ENDED: usize = 64;
+pub(super) const MAX_ENDED: usize = 64;
 
 impl Row {
     /// Moves the ends of all shares, for a store whose clock for TTLs has started anew.
@@ -36,8 +36,13 @@ impl Row {
     /// holder.
     pub(super) fn fits(&self, token: &str) -> bool {
         let (_, Some(share)) = Share::split(token) else { return false };
-        let least = self.scored(LIMITS, ENDS).next().map_or(u64::MAX, |(score, _)| score - LIMITS);
-        self.permits_in_use() + u64::from(share.permits()) <= least.min(share.limit().into())
+        let limit = self.least_limit().min(share.limit().into());
+        self.permits_in_use() + u64::from(share.permits()) <= limit
+    }
+
+    /// Whether the limits of the holders leave no permit.
+    pub(super) fn is_full(&self) -> bool {
+        self.permits_in_use() >= self.least_limit()
     }
 
     /// Adds a share, in the lowest free slots.
@@ -64,12 +69,12 @@ impl Row {
         self.change_group(|group| group.retain(|(_, member)| !is_own(member)));
     }
 
-    /// Removes shares that have ended. Returns whether there may be more.
-    pub(super) fn remove_ended(&mut self, at: NodeTime) -> bool {
+    /// Removes shares that have ended. Returns how many.
+    pub(super) fn remove_ended(&mut self, at: NodeTime) -> usize {
         let ended = self.scored(ENDS, end_score(at, 0)).take(MAX_ENDED);
         let ended: Vec<_> = ended.map(|(_, token)| token.clone()).collect();
         ended.iter().for_each(|token| self.leave_group(token));
-        ended.len() == MAX_ENDED
+        ended.len()
     }
 
     /// Raises the end of a share, and never lowers it. Returns whether the token has a share.
@@ -121,6 +126,10 @@ impl Row {
             count: self.live_shares(at).count() as u64,
             permits_in_use: self.live_shares(at).map(|(_, token)| permits_of(token)).sum(),
         }
+    }
+
+    fn least_limit(&self) -> u64 {
+        self.scored(LIMITS, ENDS).next().map_or(u64::MAX, |(score, _)| score - LIMITS)
     }
 
     fn permits_in_use(&self) -> u64 {

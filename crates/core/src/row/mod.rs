@@ -257,7 +257,7 @@ impl Row {
         let own = waiting.map(|place| &place.entry.channel);
         let mut turn = None;
         if free {
-            self.remove_suspect(suspect, token, outbox);
+            self.remove_suspect(suspect, Some(token), outbox);
             match self.serve(at, Some(token), own, proposal, outbox) {
                 Served::Me | Served::Nobody => {
                     return self.grant(at, token, ttl.as_millis(), retention, proposal);

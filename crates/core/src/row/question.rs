@@ -5,10 +5,7 @@ use super::{
     NodeTime, Row,
     queue::{Outbox, Parsed, parse, question_mark},
 };
-use crate::{
-    Channel, Token, Ttl,
-    queue::{FAR_WATCH_CANDIDATES, TOMBSTONES},
-};
+use crate::{Channel, Token, Ttl, queue::TOMBSTONES};
 
 /// A question to the first waiter.
 #[derive(Clone, Copy, Debug)]
@@ -26,8 +23,8 @@ impl Outbox<'_> {
 }
 
 impl Row {
-    /// Removes the first waiter if its answer is overdue, and the waiters of its connection that
-    /// follow it directly. Returns whether it was overdue.
+    /// Removes the first waiter if its answer is overdue, and all other waiters of its connection.
+    /// Returns whether it was overdue.
     pub(super) fn skip_if_silent(
         &mut self,
         at: NodeTime,
@@ -35,23 +32,14 @@ impl Row {
         me: Option<&Token>,
         outbox: &mut Outbox<'_>,
     ) -> bool {
-        let Some(Parsed { token, channel, grant_ttl }) = parse(entry) else { return false };
+        let Some(Parsed { channel, grant_ttl, .. }) = parse(entry) else { return false };
         let Some(score) = self.score(entry) else { return false };
         let mark = question_mark(entry, score);
         if self.time_to_answer(at, &mark, grant_ttl) != Some(0) {
             return false;
         }
+        self.remove_suspect(Some(&channel), me, outbox);
         self.remove(&mark);
-        // If it has only missed the question, it returns to its place at once.
-        outbox.remind(token, channel.clone(), AT_ONCE_MS);
-        let me = me.map(Token::as_str);
-        for _ in 0..FAR_WATCH_CANDIDATES {
-            let Some(first) = self.first_entry() else { break };
-            if parse(&first).is_none_or(|it| it.channel != channel || Some(it.token) == me) {
-                break;
-            }
-            self.remove(&first);
-        }
         true
     }
 

@@ -277,12 +277,13 @@ impl Row {
         Served::More
     }
 
-    /// Removes the waiters of a connection that has let a provisional grant expire, wherever they
-    /// stand. Each is told to ask again: if the process runs, their tickets bring them back.
+    /// Removes the waiters of a connection that has let a provisional grant expire or has not
+    /// answered a question, wherever they stand. Each is told to ask again: if the process runs,
+    /// their tickets bring them back.
     pub(super) fn remove_suspect(
         &mut self,
         suspect: Option<&Channel>,
-        me: &Token,
+        me: Option<&Token>,
         outbox: &mut Outbox<'_>,
     ) {
         let no_suspect = Channel::no_suspect();
@@ -294,7 +295,7 @@ impl Row {
         for member in &members {
             if let Some(Parsed { token, channel, .. }) = parse(&member.1)
                 && channel == *suspect
-                && token != me.as_str()
+                && me.is_none_or(|me| me.as_str() != token)
             {
                 self.change_members(|members| members.remove(member));
                 outbox.notify_watch(token, channel, &no_suspect, 1);

@@ -1,7 +1,9 @@
 //! What each op does if its token is that of a share.
 
 use super::{
-    NodeTime, Row, Stored, StoredValue, held, holder, holds, is_string, left,
+    NodeTime, Row, Stored, StoredValue,
+    group::MAX_ENDED,
+    held, holder, holds, is_string, left,
     others::held_by_others,
     queue::{Leaver, Outbox, Parsed, Served, parse},
     raise,
@@ -17,9 +19,6 @@ const MAX_EXAMINED: usize = 8;
 /// Entries among which one op looks for a share that fits.
 const MAX_HINDERED: usize = 64;
 
-/// The terms of a reader, which fit if any do.
-const SMALLEST: &str = "%p1/4294967295";
-
 /// Why an admission of waiters has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
@@ -27,7 +26,7 @@ enum Stop {
     Me,
     /// Nobody waits any more.
     Nobody,
-    /// The first waiter does not fit, or is a writer.
+    /// The group is full, or the first waiter does not fit, or is a writer.
     Blocked,
     /// The op has reached one of its limits.
     More,
@@ -64,8 +63,7 @@ impl Row {
         let has_ticket = place.is_some_and(|place| place.ticket.is_some());
         let holder = Caller { me: None, own, suspect, has_ticket };
         if self.is_entitled(at, token) {
-            // The queue has reached the caller by itself, so nobody before it was stopped.
-            return self.hold_share(at, token, ttl, Caller { suspect: None, ..holder }, outbox);
+            return self.hold_share(at, token, ttl, holder, outbox);
         }
         if let Some(refusal) = self.given_up(token) {
             return refusal;
@@ -82,7 +80,7 @@ impl Row {
         let ticket = early.map(|place| self.join(at, token, place));
         let mut turn = None;
         let stop = if self.lock.is_none() {
-            self.remove_suspect(suspect, token, outbox);
+            self.remove_suspect(suspect, Some(token), outbox);
             match self.serve(at, Some(token), own, None, outbox) {
                 Served::Me | Served::Nobody => Stop::Me,
                 Served::More => Stop::More,
@@ -93,8 +91,10 @@ impl Row {
                 }
             }
         } else if self.is_shared() {
-            let (stop, _) = self.admit(at, Caller { me: Some(token), ..holder }, outbox);
-            self.cover(at);
+            let (stop, has_granted) = self.admit(at, Caller { me: Some(token), ..holder }, outbox);
+            if has_granted {
+                self.cover(at);
+            }
             if stop == Stop::Nobody && !self.fits(token.as_str()) { Stop::Blocked } else { stop }
         } else {
             Stop::Blocked
@@ -265,7 +265,12 @@ impl Row {
     /// Removes shares that have ended. Then gives waiters provisional shares in their order, while
     /// they fit, and removes dead and silent ones. Also returns whether a waiter got a share.
     fn admit(&mut self, at: NodeTime, caller: Caller<'_>, outbox: &mut Outbox<'_>) -> (Stop, bool) {
-        if self.remove_ended(at) {
+        let ended = self.remove_ended(at);
+        // A share that was not released may be the provisional grant of the suspect.
+        if ended > 0 && caller.me.is_some() {
+            self.remove_suspect(caller.suspect, caller.me, outbox);
+        }
+        if ended == MAX_ENDED {
             return (Stop::More, false);
         }
         let mut stop = Stop::More;
@@ -273,6 +278,11 @@ impl Row {
         // A first waiter that does not fit, while there is room for others.
         let mut head = None;
         for _ in 0..MAX_EXAMINED.min(outbox.most) {
+            // As behind any holder, dead waiters stay until their turn comes.
+            if self.is_full() {
+                stop = Stop::Blocked;
+                break;
+            }
             let Some(entry) = self.first_entry() else {
                 stop = Stop::Nobody;
                 break;
@@ -283,13 +293,11 @@ impl Row {
                 (is_me(*token) || (outbox.present)(channel)) && !self.has_share(at, token)
             });
             if waiter.as_ref().is_some_and(|waiter| !self.fits(waiter.token)) {
-                if self.fits(SMALLEST) {
-                    if self.skip_if_silent(at, &entry, caller.me, outbox) {
-                        self.remove(&entry);
-                        continue;
-                    }
-                    head = Some(entry);
+                if self.skip_if_silent(at, &entry, caller.me, outbox) {
+                    self.remove(&entry);
+                    continue;
                 }
+                head = Some(entry);
                 stop = Stop::Blocked;
                 break;
             }
@@ -299,13 +307,10 @@ impl Row {
                 stop = Stop::Me;
                 break;
             }
-            // Only a suspect that fits is skipped: room for it shows that its last grant has ended.
-            if caller.suspect != Some(&channel) {
-                self.enter(at, token, grant_ttl.as_millis());
-                let to = channel.clone();
-                outbox.notify(Notification::Grant { to, token: token.into(), number: NO_NUMBER });
-                granted = Some((channel, grant_ttl));
-            }
+            self.enter(at, token, grant_ttl.as_millis());
+            let to = channel.clone();
+            outbox.notify(Notification::Grant { to, token: token.into(), number: NO_NUMBER });
+            granted = Some((channel, grant_ttl));
         }
         if let Some((channel, grant_ttl)) = &granted {
             self.watch_hand_over(caller.me, caller.own, channel, grant_ttl.as_millis(), outbox);

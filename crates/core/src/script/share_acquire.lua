@@ -9,13 +9,8 @@
 -- Atomic  because two callers could take the last permit.
 require 'lib/arguments'
 require 'lib/primary'
-require 'lib/rights'
-require 'lib/role'
-require 'lib/late'
-require 'lib/serve'
-require 'lib/suspect'
-require 'lib/join'
-require 'lib/hold_share'
+require 'lib/values'
+require 'lib/closed_group'
 
 -- When the caller should ask again: each share that ends may make room.
 local function ms_left(value)
@@ -23,13 +18,23 @@ local function ms_left(value)
   return first and first - end_score(0) or redis.call('PTTL', KEYS[LOCK])
 end
 
+-- As in acquire.lua, a case pays only for the libraries above it.
 local function acquire_share(caller)
   local value, other_type = read(LOCK)
-  if is_entitled(caller.token, value) then
-    -- The queue has reached the caller by itself, so nobody before it was stopped.
-    caller.suspect = nil
-    return hold_share(caller, value)
+  local is_holder = is_entitled(caller.token, value)
+  local is_newcomer = caller.entry and #ARGV <= 7
+  if value and is_newcomer and not is_holder then
+    local queued = join_behind_holders(caller, value)
+    if queued then return queued end
   end
+
+  require 'lib/hold_share'
+  if is_holder then return hold_share(caller, value) end
+
+  require 'lib/late'
+  require 'lib/serve'
+  require 'lib/suspect'
+  require 'lib/join'
   local late = refuse_if_late(caller.request, caller.token)
   if late then return late end
   if other_type then return {caller.request, 'type', other_type, ms_left()} end
@@ -43,9 +48,10 @@ local function acquire_share(caller)
     remove_suspect(caller.suspect, caller.token)
     outcome, turn_ms = serve(caller, caller.token, false)
   elseif value == SHARED then
-    outcome = admit(caller, caller.token)
+    local has_granted
+    outcome, has_granted = admit(caller, caller.token)
     if outcome == 'nobody' and not fits(caller.token) then outcome = 'blocked' end
-    cover()
+    if has_granted then cover() end
   end
 
   if outcome == 'me' or outcome == 'nobody' then return hold_share(caller, value) end
@@ -54,16 +60,24 @@ local function acquire_share(caller)
     return {caller.request, 'more'}
   end
   ticket = ticket or caller.entry and join(caller)
+  if ticket and caller.proves_rights then test_channel(caller.entry) end
   if outcome == 'others' then return refuse(caller, ticket, OTHERS, turn_ms) end
-  value = read(LOCK)
+  -- A free lock has gone to a waiter.
+  value = value or read(LOCK)
   return refuse(caller, ticket, value, ms_left(value))
 end
 
 local proves_rights = ARGV[11] == 'prove'
--- After the write in not_primary, a server that is out of memory still admits waiters.
-local refusal = proves_rights and (missing_rights(true) or replica_refusal()) or not_primary(QUEUE)
+if proves_rights then
+  require 'lib/rights'
+  require 'lib/role'
+  local refusal = missing_rights(true) or replica_refusal()
+  if refusal then return refusal end
+end
+-- After this write, a server that is out of memory still admits waiters.
+local refusal = not_primary(QUEUE)
 if refusal then return refusal end
-local reply = acquire_share({
+return acquire_share({
   request = ARGV[1],
   token = ARGV[2],
   ttl = ARGV[3],
@@ -74,6 +88,5 @@ local reply = acquire_share({
   lead = string.match(ARGV[8] or '', '^%-(%d+)$'),
   previous = given(ARGV[9]),
   suspect = given(ARGV[10]),
+  proves_rights = proves_rights,
 })
-if proves_rights and reply[2] == 'queued' then test_channel(ARGV[5]) end
-return reply

@@ -28,6 +28,7 @@ fn any_server_matches_the_model() {
 fn shares_match_the_model_on_any_server() {
     if needs(Need::ClockShim) {
         compare(ServerKind::any(), &shares::sequences(), 60);
+        compare(ServerKind::any(), &shares::busy_sequences(), 20);
     }
 }
 
@@ -68,6 +69,16 @@ fn shares_match_the_model() {
     for kind in kinds_or(ServerKind::Redis70) {
         compare(kind, &shares::sequences(), scale(700, 30_000))
             .assert_often(&FORMS_OF_SHARES, kind);
+    }
+}
+
+#[test]
+fn a_busy_semaphore_matches_the_model() {
+    if !needs(Need::LongRun) {
+        return;
+    }
+    for kind in kinds_or(ServerKind::Valkey91) {
+        compare(kind, &shares::busy_sequences(), scale(300, 30_000));
     }
 }
 

@@ -10,7 +10,8 @@ end
 
 -- Adds the caller's entry with the clock as its ticket, and returns the reply. In any other case it
 -- changes nothing and returns nil, and lib/acquire decides. pcall: that also deals with refusals.
-local function join_as_newcomer(request, token, entry)
+-- `ms_left` is when the caller should ask again, unless that is the end of the lock.
+local function join_as_newcomer(request, token, entry, ms_left)
   local holder = redis.pcall('GETRANGE', KEYS[LOCK], '0', '255')
   local is_ours = type(holder) == 'string' and string.sub(holder, 33, 33) == '@'
   if not is_ours or holder == token or holder == OTHERS then return end
@@ -28,7 +29,7 @@ local function join_as_newcomer(request, token, entry)
   local has_place = redis.call('ZADD', KEYS[QUEUE], 'NX', now, entry) == 0
   if has_place then return end
 
-  local ms_left = redis.call('PTTL', KEYS[LOCK])
+  ms_left = ms_left or redis.call('PTTL', KEYS[LOCK])
   redis.call('PEXPIRE', KEYS[QUEUE], math.max(ms_left, 0) + QUEUE_EXTRA_MS)
   local position = redis.call('ZRANK', KEYS[QUEUE], entry)
   return {request, 'queued', 'held', holder, ms_left, now, position, fence or ''}

@@ -2,13 +2,6 @@
 require 'lib/numbers'
 require 'lib/group'
 
--- Whether the token already has its share, or has the whole lock: as a waiter that an exclusive
--- release has served, or as a writer that becomes a reader.
-local function is_entitled(token, value)
-  if value == SHARED then return live_score(token) end
-  return value == token or value == terms(token)
-end
-
 -- Begins a group with the caller's share. Returns false if the lock is no longer as `value` says,
 -- which happens only where scripts are not atomic.
 --
@@ -19,7 +12,7 @@ local function begin_group(caller, value, ttl)
   local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
   if not is_taken then return false end
   -- The shares of an earlier group, which was released by force, must not come back.
-  redis.call('DEL', KEYS[SHARES])
+  remove_all()
   enter(caller.token, ttl)
   redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
   return true

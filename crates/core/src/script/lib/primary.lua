@@ -10,5 +10,5 @@ end
 -- nothing without an error, but it must not report a lock as free. So the script attempts a write
 -- that changes nothing, at one of the lock's keys.
 local function not_primary(key)
-  return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], 1, 0))
+  return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
 end

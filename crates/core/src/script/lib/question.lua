@@ -8,6 +8,7 @@
 -- a client of an earlier release answers too, though it knows no marks.
 require 'lib/time'
 require 'lib/watch'
+require 'lib/suspect'
 
 -- The entry of the first waiter. The turn of other libraries waits for the end of the group.
 local function first_entry()
@@ -26,21 +27,14 @@ local function time_to_answer(mark, grant_ttl)
   return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
 end
 
--- Removes the first waiter if its answer is overdue, and the waiters of its connection that follow
--- it directly. Returns whether it was overdue.
+-- Removes the first waiter if its answer is overdue, and all other waiters of its connection.
+-- Returns whether it was overdue.
 local function skip_if_silent(entry, me)
-  local token, channel, grant_ttl = parse_entry(entry)
+  local _, channel, grant_ttl = parse_entry(entry)
   local mark = question_mark(entry, score_of(entry))
   local left = time_to_answer(mark, grant_ttl)
   if not left or left > 0 then return false end
-  -- If it has only missed the question, it returns to its place at once.
-  notify_watch(token, channel, NO_SUSPECT, '1')
-  for _ = 1, FAR_WATCH_CANDIDATES do
-    local first = first_entry()
-    local its_token, its_channel = parse_entry(first or '')
-    if its_channel ~= channel or its_token == me then break end
-    redis.call('ZREM', KEYS[QUEUE], first)
-  end
+  remove_suspect(channel, me)
   -- This comes last, since it may empty the queue.
   redis.call('ZREM', KEYS[QUEUE], entry, mark)
   return true

@@ -1,11 +1,14 @@
 -- Arithmetic with TTLs and with the server's clock.
 require 'lib/clock'
 
-local time -- read once for each script
+local time_s, time_us -- read and converted once for each script
 
 local function seconds_and_micros()
-  time = time or redis.call('TIME')
-  return time[1], time[2]
+  if not time_s then
+    local time = redis.call('TIME')
+    time_s, time_us = tonumber(time[1]), tonumber(time[2])
+  end
+  return time_s, time_us
 end
 
 -- Whether a TTL is a positive integer. PEXPIRE with zero or less would delete the key.

@@ -3,6 +3,7 @@
 mod batches;
 mod bodies;
 mod busy;
+mod busy_shares;
 mod common_case;
 mod force;
 mod library;
@@ -41,6 +42,11 @@ fn every_broken_script_of_shares_is_caught() {
 #[test]
 fn every_broken_short_cut_at_a_busy_lock_is_caught() {
     assert_caught(busy::MUTANTS.iter(), &steps::busy::sequences());
+}
+
+#[test]
+fn every_broken_short_cut_at_a_busy_semaphore_is_caught() {
+    assert_caught(busy_shares::MUTANTS.iter(), &steps::shares::busy_sequences());
 }
 
 #[test]
@@ -149,7 +155,8 @@ fn every_script_has_mutants() {
 }
 
 fn mutants() -> impl Iterator<Item = &'static Mutant> {
-    without_shares().chain(shares::MUTANTS).chain(busy::MUTANTS).chain(overload::MUTANTS)
+    let of_shares = shares::MUTANTS.iter().chain(busy_shares::MUTANTS);
+    without_shares().chain(of_shares).chain(busy::MUTANTS).chain(overload::MUTANTS)
 }
 
 fn without_shares() -> impl Iterator<Item = &'static Mutant> {

@@ -24,10 +24,16 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a share enters whenever it fits",
         ACQUIRE,
-        "outcome = admit(caller, caller.token)",
-        "outcome = admit(caller, caller.token) if outcome == 'blocked' then outcome = 'nobody' end",
+        "= admit(caller, caller.token)",
+        "= admit(caller, caller.token) if outcome == 'blocked' then outcome = 'nobody' end",
     ),
-    Mutant("only a share's own limit counts", ACQUIRE, "if least[2] then", "if false then"),
+    Mutant("only a share's own limit counts", ACQUIRE, "math.min(limit, least_limit)", "limit"),
+    Mutant(
+        "the limit of a share that has just entered is ignored",
+        RELEASE,
+        "least_limit = math.min(least_limit, limit)",
+        "",
+    ),
     Mutant(
         "the slot is the count",
         ACQUIRE,
@@ -41,8 +47,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if waits and not fits(token) then",
         "if token and not terms(token) or waits and not fits(token) then",
     ),
-    Mutant("one permit too many fits", ACQUIRE, "+ permits <= limit", "+ permits <= limit + 1"),
-    Mutant("each share counts as one permit", RELEASE, "+ permits <= limit", "+ 1 <= limit"),
+    Mutant("one permit too many fits", ACQUIRE, "in_use + permits <=", "in_use + permits - 1 <="),
+    Mutant("each share counts as one permit", RELEASE, "in_use + permits <=", "in_use + 1 <="),
     Mutant(
         "a share ends a millisecond early",
         RENEW,
@@ -61,7 +67,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "for i = 2, permits or 1 do",
         "for i = 2, 1 do",
     ),
-    Mutant("the last share leaves the lock held", RELEASE, "if is_last then", "if false then"),
     Mutant("the placeholder stays", RELEASE, "redis.call('ZREM', KEYS[SHARES], PLACEHOLDER)", ""),
     Mutant(
         "an old entry gives a holder other slots",
@@ -69,7 +74,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "is_heard(channel)) and not live_score(token)",
         "is_heard(channel))",
     ),
-    Mutant("a suspect is admitted", ACQUIRE, "waits and channel ~= caller.suspect", "waits"),
     Mutant(
         "an admission names no successor watch",
         RELEASE,
@@ -109,12 +113,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "if ttl and ARGV[2] ~= '' then",
         "if false then",
     ),
-    Mutant("a confirmation skips the suspect's waiters", ACQUIRE, "caller.suspect = nil", ""),
     Mutant(
         "the first waiter is never asked",
         ACQUIRE,
         "if head then watch_head",
         "if false then watch_head",
+    ),
+    Mutant(
+        "a silent connection keeps its other waiters",
+        ACQUIRE,
+        "remove_suspect(channel, me)",
+        "",
     ),
     Mutant("a silent waiter stays", ACQUIRE, "if not left or left > 0 then", "if true then"),
     Mutant(

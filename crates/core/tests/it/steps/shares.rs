@@ -7,7 +7,8 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    HolderLabel, Inspect, LockKey, Op, Policy, RenewRequest, Retention, Share, Token, Ttl, wire,
+    HolderLabel, Inspect, LockKey, Op, Place, Policy, RenewRequest, Retention, Share, Token, Ttl,
+    wire,
 };
 
 use super::{Move, Part, Scored, Step, Write, locks, queue, tokens, with_policies, write};
@@ -37,6 +38,37 @@ pub(crate) fn sequences() -> impl Strategy<Value = Vec<Step>> {
     with_policies(vec(step, 1..=32))
 }
 
+/// Sequences at a busy semaphore, in which most requests take the short cuts of the scripts. Some
+/// waiters name a suspect, often just as a share has ended.
+pub(crate) fn busy_sequences() -> impl Strategy<Value = Vec<Step>> {
+    let permit = |token: &Token| wire::share_token(token, Share::new(1, 2).unwrap());
+    let token =
+        prop_oneof![6 => select(tokens().iter().map(permit).collect::<Vec<_>>()), 1 => share()];
+    let step = prop_oneof![
+        12 => acquire_at(token.clone(), weighted(0.95, usual_place())).prop_map(Step::Ask).boxed(),
+        3 => acquire(token.clone()).prop_map(Step::Again).boxed(),
+        4 => release(token).prop_map(Step::Ask).boxed(),
+        2 => of_writer().prop_map(Step::Ask).boxed(),
+        3 => (-1..=1_i64).prop_map(|ms| Step::Clock(Move::ToEndOfShare(lock(), ms))).boxed(),
+        1 => queue::listen().boxed(),
+    ];
+    // A short cut needs a clock that has passed the last number.
+    let timed = (1..2_000_i64, step).prop_map(|(us, step)| [step, Step::Clock(Move::By(us))]);
+    with_policies(vec(timed, 4..=32).prop_map(|steps| steps.concat()))
+}
+
+/// Mostly that of a newcomer.
+fn usual_place() -> impl Strategy<Value = Place> {
+    let suspect = weighted(0.2, select(connections()[..2].to_vec()));
+    (queue::entry(), suspect).prop_map(|(entry, suspect)| Place {
+        entry,
+        ticket: None,
+        lead: None,
+        previous: None,
+        suspect,
+    })
+}
+
 fn lock() -> LockKey {
     locks().remove(0)
 }
@@ -57,7 +89,14 @@ fn ttl() -> impl Strategy<Value = Ttl> + Clone {
 }
 
 fn acquire(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
-    (token, ttl(), weighted(0.7, queue::place())).prop_map(|(token, ttl, place)| Op::Acquire {
+    acquire_at(token, weighted(0.7, queue::place()))
+}
+
+fn acquire_at(
+    token: impl Strategy<Value = Token>,
+    place: impl Strategy<Value = Option<Place>>,
+) -> impl Strategy<Value = Op> {
+    (token, ttl(), place).prop_map(|(token, ttl, place)| Op::Acquire {
         key: lock(),
         token,
         policy: Policy::default(),

@@ -9,6 +9,7 @@ mod others;
 mod overload;
 mod poll;
 mod serve;
+mod stopped_shares;
 mod story;
 mod trouble;
 mod unisolated;

@@ -1,0 +1,30 @@
+-- The end of a group.
+require 'lib/group'
+require 'lib/serve'
+
+-- A member that keeps the set from becoming empty, which a migrating slot would not survive. Its
+-- score is the limit of a reader, which keeps nobody out.
+local PLACEHOLDER = '<'
+local PLACEHOLDER_SCORE = '14294967295'
+
+-- Ends the group, unless waiters enter it. Returns who is next. pcall: no error here may prevent
+-- the release.
+local function release_last_share(caller)
+  if redis.pcall('EXISTS', KEYS[QUEUE]) == 0 then
+    redis.call('DEL', KEYS[LOCK], KEYS[SHARES])
+    return 'nobody'
+  end
+  redis.pcall('ZADD', KEYS[SHARES], PLACEHOLDER_SCORE, PLACEHOLDER)
+  leave(caller.token)
+  local served = admit_next(caller)
+  if cover() then
+    redis.call('ZREM', KEYS[SHARES], PLACEHOLDER)
+    return served
+  end
+  -- If the hand-over fails, a repeated release finds its own token, and not an empty group.
+  redis.pcall('SET', KEYS[LOCK], caller.token, 'XX', 'KEEPTTL')
+  redis.call('DEL', KEYS[SHARES])
+  served = serve(caller, nil, false, true)
+  if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
+  return served
+end
