@@ -1,7 +1,7 @@
 //! Benchmarks of tenure. Each side runs in its own process, and ratios are taken within one run.
 //!
 //! ```text
-//! cargo xtask bench instructions [--quick] [--release PATH]
+//! cargo xtask bench instructions [--quick] [--rows NAME,NAME,…] [--release PATH | --before PATH]
 //! cargo xtask bench list [--keys N] [--locks N]
 //! cargo xtask bench peers [--quick] [--rows NAME,NAME,…] [--rounds N] [PEER…]
 //! cargo xtask bench peers --rows NAME,NAME,… [--rounds N] --merge
@@ -13,6 +13,8 @@
 //! `instructions` counts those of client and server under callgrind, for tenure and the plain lock.
 //! Without `--quick` it writes `docs/figures/instructions.json`, and the table that is made from it.
 //! `--release` names this program as built from the release dde96b7d, to compare a contended hold.
+//! `--rows` counts only the rows with these names in that file. `--before` names another build of this
+//! program: the run then only prints the server's counts beside those of that build.
 //!
 //! `list` lists locks among many other keys and among none, on its own server and its own cluster.
 //!

@@ -9,6 +9,7 @@ use super::language::{Bilingual, Language};
 use super::row::NEWEST_VALKEY;
 use super::side::{BASELINE, TENURE};
 use super::table::shown;
+use crate::Trouble;
 
 /// Whose instructions are counted, and under which load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,16 +20,24 @@ pub(super) enum Count {
     Server(ServerKind),
     /// Of the server per hold, while 16 workers contend for one lock.
     Contended(ServerKind),
+    /// The same with all of them in one process, which then has no other connection to watch it.
+    OneProcess(ServerKind),
+    /// Of the server per hold, while 50 workers contend for four permits.
+    Permit(ServerKind),
 }
 
 impl Count {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Client,
         Self::Server(NEWEST_VALKEY),
         Self::Server(ServerKind::Redis88),
         Self::Server(ServerKind::Redis70),
         Self::Contended(NEWEST_VALKEY),
         Self::Contended(ServerKind::Redis70),
+        Self::OneProcess(NEWEST_VALKEY),
+        Self::OneProcess(ServerKind::Redis70),
+        Self::Permit(NEWEST_VALKEY),
+        Self::Permit(ServerKind::Redis70),
     ];
 
     /// Its name in the file.
@@ -37,16 +46,34 @@ impl Count {
             Self::Client => "pairs-client".to_owned(),
             Self::Server(kind) => format!("pairs-{kind}"),
             Self::Contended(kind) => format!("hot-key-{kind}"),
+            Self::OneProcess(kind) => format!("one-process-{kind}"),
+            Self::Permit(kind) => format!("semaphore-{kind}"),
         }
+    }
+
+    pub(super) fn named(name: &str) -> Result<Self, Trouble> {
+        let found = Self::ALL.into_iter().find(|count| count.name() == name);
+        let names = || Self::ALL.map(Self::name).join(", ");
+        found.ok_or_else(|| format!("no count {name:?}; there are {}", names()).into())
+    }
+
+    /// Whether the plain lock is counted too. It has neither permits nor a queue.
+    pub(super) fn has_baseline(self) -> bool {
+        !matches!(self, Self::OneProcess(_) | Self::Permit(_))
     }
 
     fn title(self, language: Language) -> String {
         let per_lock = language.of(Bilingual("per lock, 256 tasks", "每把锁，256 个任务"));
         let per_hold = language.of(Bilingual("per hold, 16 workers", "每次持锁，16 个 worker"));
+        let in_one = language.of(Bilingual(" in one process", "，同一进程"));
+        let per_permit =
+            language.of(Bilingual("per permit, 50 workers", "每次持有许可，50 个 worker"));
         match self {
             Self::Client => format!("{per_lock} | {}", language.of(Bilingual("client", "客户端"))),
             Self::Server(kind) => format!("{per_lock} | {}", product(kind)),
             Self::Contended(kind) => format!("{per_hold} | {}", product(kind)),
+            Self::OneProcess(kind) => format!("{per_hold}{in_one} | {}", product(kind)),
+            Self::Permit(kind) => format!("{per_permit} | {}", product(kind)),
         }
     }
 }
@@ -68,6 +95,10 @@ impl Counts {
         self.0.entry(count.name()).or_default().insert(side.to_owned(), instructions.round());
     }
 
+    pub(super) fn remove(&mut self, count: Count) {
+        self.0.remove(&count.name());
+    }
+
     pub(super) fn get(&self, count: Count, side: &str) -> Option<f64> {
         self.0.get(&count.name())?.get(side).copied()
     }
@@ -80,8 +111,10 @@ impl Counts {
         let mut lines = vec![head.to_owned(), "|---|---|---:|---:|---:|".to_owned()];
         for count in Count::ALL {
             let Some(ours) = self.get(count, TENURE) else { continue };
-            let Some(plain) = self.get(count, BASELINE) else { continue };
-            let figures = [ours, plain, ours / plain].map(shown).join(" | ");
+            let figures = match self.get(count, BASELINE) {
+                Some(plain) => [ours, plain, ours / plain].map(shown).join(" | "),
+                None => format!("{} | – | –", shown(ours)),
+            };
             lines.push(format!("| {} | {figures} |", count.title(language)));
         }
         lines.join("\n")

@@ -42,7 +42,7 @@ pub(super) fn recorded() -> Result<Record, Trouble> {
     Ok(serde_json::from_str(&text)?)
 }
 
-fn recorded_counts() -> Result<Counts, Trouble> {
+pub(super) fn recorded_counts() -> Result<Counts, Trouble> {
     let text = fs::read_to_string(workspace_dir().join(COUNTS));
     Ok(serde_json::from_str(&text.map_err(|e| format!("{COUNTS}: {e}"))?)?)
 }
@@ -156,9 +156,9 @@ mod tests {
         }
         let counts = recorded_counts().unwrap();
         for count in Count::ALL {
-            for side in [TENURE, BASELINE] {
-                assert!(counts.get(count, side).is_some(), "run `cargo xtask bench instructions`");
-            }
+            let is_complete = counts.get(count, TENURE).is_some()
+                && counts.get(count, BASELINE).is_some() == count.has_baseline();
+            assert!(is_complete, "run `cargo xtask bench instructions --rows {}`", count.name());
         }
     }
 

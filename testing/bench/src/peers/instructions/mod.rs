@@ -13,7 +13,7 @@ use self::callgrind::{CountedServer, counted, total};
 use super::counts::{Count, Counts};
 use super::documents;
 use super::language::Language;
-use super::load::Load;
+use super::load::{Load, order_to_share};
 use super::row::{BenchRow, HOT_PROCESSES, NEWEST_VALKEY};
 use super::side::{BASELINE, Side, TENURE};
 use super::table::shown;
@@ -21,32 +21,37 @@ use super::targets::announce;
 use crate::options::BenchOptions;
 use crate::{BenchResult, Trouble};
 
-/// Counts for tenure and the plain lock. A full run writes the file of counts, and the documents.
+/// Counts for tenure and the plain lock. Unless the run is quick, it writes them to the file of
+/// counts, and to the documents.
 pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
     let is_quick = options.flag("quick");
-    let release: Option<PathBuf> = options.value("release")?;
+    let release = program(options, "release")?;
+    let before = program(options, "before")?;
+    let chosen: Vec<Count> = match options.value::<String>("rows")? {
+        Some(names) => names.split(',').map(Count::named).collect::<Result<_, _>>()?,
+        None => Count::ALL.to_vec(),
+    };
     options.nothing_else()?;
-    if let Some(release) = &release
-        && !release.is_file()
-    {
-        return Err(format!("--release names {}, which is no file", release.display()).into());
-    }
     callgrind::ensure_installed()?;
     let time = Duration::from_secs(if is_quick { 1 } else { 5 });
+    if let Some(before) = before {
+        return compare(&chosen, &before, time).map(|()| BenchResult::Pass);
+    }
     let mut sides = vec![Side::Tenure];
-    sides.extend(built(named(&[BASELINE.to_owned()])?)?.into_iter().map(Side::Peer));
+    if chosen.iter().any(|count| count.has_baseline()) {
+        sides.extend(built(named(&[BASELINE.to_owned()])?)?.into_iter().map(Side::Peer));
+    }
 
-    let mut counts = Counts::default();
+    let mut counts = if is_quick { Counts::default() } else { documents::recorded_counts()? };
     let mut are_met = true;
     let mut failures = Vec::new();
-    for count in Count::ALL {
+    for count in chosen {
         println!("counting {}", count.name());
-        for side in &sides {
-            let start = |ports: &[u16]| side.start(ports, TTL);
-            let instructions = match count {
-                Count::Client => of_client(*side, time),
-                Count::Server(kind) => of_server(kind, BenchRow::Pairs, &start, time),
-                Count::Contended(kind) => of_server(kind, BenchRow::HotKey, &start, time),
+        counts.remove(count);
+        for side in sides.iter().filter(|side| side.name() == TENURE || count.has_baseline()) {
+            let instructions = match ServerLoad::of(count) {
+                Some(load) => of_server(load, &|ports| side.start(ports, TTL), time),
+                None => of_client(*side, time),
             };
             match instructions {
                 Ok(instructions) => counts.add(count, side.name(), instructions),
@@ -70,6 +75,28 @@ pub(crate) fn run(options: &mut BenchOptions) -> Result<BenchResult, Trouble> {
     Ok(if are_met { BenchResult::Pass } else { BenchResult::Fail })
 }
 
+/// The program that an option names.
+fn program(options: &mut BenchOptions, name: &str) -> Result<Option<PathBuf>, Trouble> {
+    match options.value::<PathBuf>(name)? {
+        Some(path) if !path.is_file() => {
+            Err(format!("--{name} names {}, which is no file", path.display()).into())
+        }
+        path => Ok(path),
+    }
+}
+
+/// Prints the server's instructions beside those that another build of this program causes.
+fn compare(counts: &[Count], before: &Path, time: Duration) -> Result<(), Trouble> {
+    println!("| count | now | before | ratio |\n|---|---:|---:|---:|");
+    for count in counts {
+        let Some(load) = ServerLoad::of(*count) else { continue };
+        let now = of_server(load, &|ports| Side::Tenure.start(ports, TTL), time)?;
+        let before = of_other_build(load, before, time)?;
+        println!("| {} | {} |", count.name(), [now, before, now / before].map(shown).join(" | "));
+    }
+    Ok(())
+}
+
 /// Prints the target of a count, if it has one. That of a contended hold needs the release.
 fn meets_target(
     count: Count,
@@ -81,10 +108,9 @@ fn meets_target(
         let what = format!("{} instructions, at most {MOST_OF_CLIENT}", shown(ours));
         return Ok(announce(&count.name(), ours <= MOST_OF_CLIENT, &what));
     }
-    let Count::Contended(kind) = count else { return Ok(true) };
+    let (Count::Contended(_), Some(load)) = (count, ServerLoad::of(count)) else { return Ok(true) };
     let Some(release) = release else { return Ok(true) };
-    let start = |ports: &[u16]| Program::start(OURS, Command::new(release), ports, TTL);
-    let before = of_server(kind, BenchRow::HotKey, &start, time)?;
+    let before = of_other_build(load, release, time)?;
     let what = format!(
         "{} instructions, {} of the release's {}, at most two thirds",
         shown(ours),
@@ -118,18 +144,45 @@ fn client_run(side: Side, time: Duration) -> Result<ClientRun, Trouble> {
     Ok(ClientRun { instructions: total(&profile)?, holds })
 }
 
-/// The server's instructions per hold, under the load of a row.
-fn of_server(
+/// A server under the load of a row.
+#[derive(Clone, Copy)]
+struct ServerLoad {
     kind: ServerKind,
     row: BenchRow,
+    processes: usize,
+}
+
+impl ServerLoad {
+    /// `None` for the count of the client.
+    fn of(count: Count) -> Option<Self> {
+        let (kind, row, processes) = match count {
+            Count::Client => return None,
+            Count::Server(kind) => (kind, BenchRow::Pairs, 1),
+            Count::Contended(kind) => (kind, BenchRow::HotKey, HOT_PROCESSES),
+            Count::OneProcess(kind) => (kind, BenchRow::HotKey, 1),
+            Count::Permit(kind) => (kind, BenchRow::Semaphore, HOT_PROCESSES),
+        };
+        Some(Self { kind, row, processes })
+    }
+}
+
+fn of_other_build(load: ServerLoad, program: &Path, time: Duration) -> Result<f64, Trouble> {
+    of_server(load, &|ports| Program::start(OURS, Command::new(program), ports, TTL), time)
+}
+
+/// The server's instructions per hold.
+fn of_server(
+    ServerLoad { kind, row, processes }: ServerLoad,
     start: &dyn Fn(&[u16]) -> Result<Program, Trouble>,
     time: Duration,
 ) -> Result<f64, Trouble> {
     let mut server = CountedServer::start(kind)?;
     let load = Load::of(row);
-    let processes = if load.is_shared { HOT_PROCESSES } else { 1 };
     let programs = (0..processes).map(|_| start(&[server.port]));
     let mut programs = programs.collect::<Result<Vec<_>, _>>()?;
+    if let Some(order) = order_to_share(row) {
+        programs.iter_mut().try_for_each(|program| program.expect(order, "set"))?;
+    }
     warm_up(&mut programs, load)?;
     server.instructions()?;
     let holds = holds(&mut programs, load, time)?;
