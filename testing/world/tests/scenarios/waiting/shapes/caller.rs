@@ -157,7 +157,7 @@ impl Caller {
         const LONGEST_PAUSE: Duration = Duration::from_millis(200);
         let began = now();
         let cancellation = self.draw_cancellation();
-        let patience = cancellation.or(self.group.limit.time()).unwrap_or(Duration::MAX);
+        let patience = cancellation.or_else(|| self.group.limit.time()).unwrap_or(Duration::MAX);
         let keys = self.group.wants.keys();
         let mut held = 0;
         while let Some(key) = keys.get(held) {
@@ -181,7 +181,7 @@ impl Caller {
             }
         };
         self.count(|tally| tally.missed += u32::from(has_missed));
-        for key in &keys[..held] {
+        for key in keys.iter().take(held) {
             self.request(server, &["DEL", key]).await;
         }
     }
@@ -221,7 +221,7 @@ impl Caller {
         {
             let token = lease.fencing_token();
             let mut last_tokens = self.board.last_fencing_tokens.borrow_mut();
-            let last = last_tokens.insert(occupant.wants.keys()[0], token);
+            let last = last_tokens.insert(occupant.wants.keys().first().unwrap(), token);
             assert!(last < Some(token), "a stale fencing token");
         }
         self.is_working.set(true);

@@ -33,8 +33,9 @@ fn assert_productive(market: &Market<'_>) {
     let tallies = market.measure(secs(2));
     assert!(finished(&tallies) >= 40, "too little work: {tallies:?}");
     assert!(tallies.iter().all(|tally| tally.errors == 0), "{tallies:?}");
-    assert_fair(&tallies[..2]);
-    assert_eq!(tallies[2].overtaken_by_peers, 0, "{tallies:?}");
+    let (patient, crowd) = tallies.split_last().unwrap();
+    assert_fair(crowd);
+    assert_eq!(patient.overtaken_by_peers, 0, "{tallies:?}");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn serves_everybody(cancelled: u64, disturb: impl Fn(&World, &Server, &mut Marke
         disturb(&world, &server, &mut market);
 
         let Tally { finished, missed, errors, overtaken_by_peers, .. } =
-            market.measure(5 * LIMIT)[0];
+            market.measure(5 * LIMIT).remove(0);
         assert_eq!([missed, errors, overtaken_by_peers], [0; 3], "{limit:?}");
         assert!(finished > 220, "{limit:?}: {finished}");
     }
@@ -63,9 +63,12 @@ fn probes_that_never_get_the_lock_make_no_other_call_time_out() {
 #[test]
 fn a_shutdown_makes_no_other_call_time_out() {
     serves_everybody(0, |world, _, market| {
-        market.add(Group { clients: 1, callers_each: 30, limit: Limit::None, ..WORKERS });
+        // The client outlives its callers, so their undos report misses.
+        let _clients =
+            market.add(Group { clients: 1, callers_each: 30, limit: Limit::None, ..WORKERS });
         world.advance(ms(600));
         market.cancel(OTHERS);
+        world.advance(ms(1));
     });
 }
 
