@@ -76,12 +76,12 @@ func (c *caller) lead() time.Duration {
 	return 0
 }
 
-// mustKeepRank is for a caller that joins late, as after a subscription or an outage. A hasty one that is
-// alone leaves its place to the server, since only that knows whether it should draw.
+// mustKeepRank is for a caller that joins late, as after a subscription or an outage. One that is alone
+// leaves its place to the server, so it cannot pass a waiter that has already joined.
 func (c *caller) mustKeepRank() bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
-	return c.isPatient || c.queue.callers() > 1
+	return c.queue.callers() > 1
 }
 
 // headStart takes an exponential luck, so that a caller's chance hardly depends on how long others have waited.
