@@ -164,7 +164,7 @@ func (q *localQueue) isOverloaded() bool { return q.overload.spread(time.Now(), 
 
 func (q *localQueue) recordMiss(who *caller) {
 	at := time.Now()
-	q.overload.recordMiss(at, at.Sub(who.began), isLong(who.limit))
+	q.overload.recordMiss(at, q.callers(), at.Sub(who.began), isLong(who.limit))
 }
 
 // admit lets in the first caller outside while that is patient, among the best, or among so many more.

@@ -56,7 +56,7 @@ func (all *localQueues) report(r *release) wire.Misses {
 	}
 	// The miss of a waiter was recorded when it left.
 	if !r.isUndo {
-		q.overload.recordMiss(at, r.wait.span, isLong(r.wait.limit))
+		q.overload.recordMiss(at, q.callers(), r.wait.span, isLong(r.wait.limit))
 	}
 	return q.overload.report(at, q.callers(), r.wait.span)
 }

@@ -27,6 +27,8 @@ type overload struct {
 	// The recent misses count until missesEnd. missWait is the wait of the one that counts the longest.
 	missesEnd time.Time
 	missWait  time.Duration
+	// hasCrowdMissed says that one of them happened in a crowd, which may have left together and be on its way back.
+	hasCrowdMissed bool
 	// hasDrawn says that the last hasty newcomer has found a crowd. In a shutdown, many miss and nobody comes.
 	hasDrawn bool
 	// Until hastyUntil, callers that show no limit are taken to have an invisible one.
@@ -47,8 +49,8 @@ func (o *overload) arrive(now time.Time, callers int, limit time.Duration) arriv
 		// The server ends an overload when its queue empties, and tells only waiters.
 		o.toldEnd = time.Time{}
 	}
-	if callers == 0 && !o.hasDrawn {
-		// They have all left before anybody came, as in a shutdown. That says nothing about the next callers.
+	if callers == 0 && !o.hasDrawn && !now.Add(o.missWait).Before(o.missesEnd) {
+		// They have all left, and nobody has come for a whole wait, as after a shutdown.
 		o.excess = 0
 	}
 	if limit == surelyUnlimited || isLong(limit) && !now.Before(o.hastyUntil) {
@@ -69,13 +71,15 @@ func (o *overload) recordSpread(now time.Time, spread time.Duration) {
 	}
 }
 
-func (o *overload) recordMiss(now time.Time, waited time.Duration, isSurprise bool) {
+func (o *overload) recordMiss(now time.Time, callers int, waited time.Duration, isSurprise bool) {
 	if isSurprise {
 		o.hastyUntil = now.Add(longWait)
 	}
 	if !now.Before(o.missesEnd) {
 		o.excess = 0
+		o.hasCrowdMissed = false
 	}
+	o.hasCrowdMissed = o.hasCrowdMissed || callers > crowd
 	o.excess = min(o.excess+1, 2*crowdMisses)
 	waited = min(waited, maxSpread)
 	// Callers that give up together come back together, and miss again only after a whole wait.
@@ -101,11 +105,11 @@ func (o *overload) spread(now time.Time, callers int) time.Duration {
 // isCrowded reports whether many callers mostly miss. In arrival order, each would cost two scripts.
 func (o *overload) isCrowded(now time.Time, callers int) bool {
 	// Only readers with an entry are sure to enter ahead of the next writer, so they keep their entries
-	// while the server can afford that.
-	if o.ofReaders && time.Duration(callers)*time.Second < floodRate*o.missWait {
+	// while the server can afford that. Waits under a second are not worth an entry.
+	if o.ofReaders && callers < floodRate*int(o.missWait/time.Second) {
 		return false
 	}
-	return callers > crowd && o.excess >= crowdMisses && now.Before(o.missesEnd)
+	return o.hasCrowdMissed && o.excess >= crowdMisses && now.Before(o.missesEnd)
 }
 
 // entries is how many of the best callers may enter the server's queue.
@@ -118,7 +122,8 @@ func (o *overload) entries(now time.Time, callers int) int {
 
 // report is for a release or an undo. missedAfter is the wait of its caller if that is a miss, or else zero.
 func (o *overload) report(now time.Time, callers int, missedAfter time.Duration) wire.Misses {
-	if o.hasDrawn && o.isCrowded(now, callers) {
+	// A crowd's report also says that further callers are about to join.
+	if o.hasDrawn && callers > crowd && o.isCrowded(now, callers) {
 		return wire.Misses{Count: crowdMisses, Spread: o.missWait}
 	}
 	if missedAfter > 0 {
@@ -150,9 +155,9 @@ const (
 	floodRate = 500
 	// maxEntries bounds the attempts and undos of a sudden rush.
 	maxEntries = 256
-	// overloadEntries is small, since most callers with an entry would leave unserved. With only one, the
-	// exact order does not return after a stall.
-	overloadEntries = 2
+	// overloadEntries is small, since most callers with an entry would leave unserved. With two, a slow
+	// server falls behind.
+	overloadEntries = 1
 )
 
 // These are as in the scripts.

@@ -88,7 +88,7 @@ func (b *overloadBench) run(text string) {
 	case verb == "told":
 		b.rule.recordSpread(b.now, b.span(rest))
 	case verb == "miss" || verb == "surprise":
-		b.rule.recordMiss(b.now, b.span(rest), verb == "surprise")
+		b.rule.recordMiss(b.now, b.callers, b.span(rest), verb == "surprise")
 	case verb == "arrive":
 		b.arrive(b.limit(rest))
 	case verb == "expect":

@@ -88,7 +88,9 @@ local is_crowd = tonumber(count) >= OVERLOADED
 if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
 local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
 local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
-redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
+local draws = digits(TOMBSTONES + wall_ms() + DRAWS_MS)
+local added = redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, draws, DRAWS)
+return is_crowd and type(added) == 'number'
 end
 local function released_mark(token)
 return '!' .. token .. ' released'
@@ -119,10 +121,11 @@ local function leave_queue(caller, is_holder)
 local entries = caller.entries
 if #entries == 0 and not caller.misses then return end
 for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
-if caller.misses then
-count_misses(caller.misses, is_holder)
-elseif is_holder then
-redis.pcall('ZREM', KEYS[QUEUE], WASTED)
+if is_holder and not caller.misses then redis.pcall('ZREM', KEYS[QUEUE], WASTED) end
+if caller.misses and count_misses(caller.misses, is_holder) then
+local has_no_ttl = redis.pcall('PTTL', KEYS[QUEUE]) == -1
+if has_no_ttl then redis.pcall('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS) end
+return
 end
 local left = redis.pcall('ZRANGE', KEYS[QUEUE], '0', '1', 'WITHSCORES')
 if left[1] == OTHERS and tonumber(left[4] or TOMBSTONES) >= TOMBSTONES then

@@ -6,6 +6,7 @@ use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
     Channel, Entry, FencingToken, LockKey, Misses, Next, Notification, Place, Policy, Release,
     Released, Reply, Ticket, Token, Ttl, Waiter,
+    overload::MISSES,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
         TOMBSTONES,
@@ -213,7 +214,13 @@ impl Row {
         } else if is_holder && !entries.is_empty() {
             self.record_finished_hold();
         }
-        if !entries.is_empty() || misses.is_some() {
+        if misses.is_some_and(|misses| misses.count >= MISSES) {
+            // The crowd's next caller is about to join. The mark may have created the queue anew.
+            let has_no_ttl = self.queue.as_ref().is_some_and(|queue| queue.ends_ms.is_none());
+            if has_no_ttl && !self.queue_is_foreign() {
+                self.keep_queue(at, 0);
+            }
+        } else if !entries.is_empty() || misses.is_some() {
             self.forget_others();
             self.forget_overload();
         }

@@ -55,7 +55,12 @@ impl Arrivals {
             self.requests.push(command.at);
             let order = self.add(&command.keys[0], token, shown, ticket_in(&command.reply));
             if order == self.requests.len() - 1 {
-                self.head_starts.record_acquisition(command, order);
+                self.head_starts.record_acquisition(
+                    command,
+                    &command.keys[0],
+                    &command.reply,
+                    order,
+                );
             }
         }
         if command.runs("release") || command.runs("share_release") {
@@ -66,9 +71,13 @@ impl Arrivals {
                 let position = Value::bulk((index + 1).to_string());
                 let is_own =
                     |reply: &&Value| matches!(reply, Value::Array(it) if it[0] == position);
-                let given = replies.iter().find(is_own).and_then(ticket_in);
+                let reply = replies.iter().find(is_own);
+                let key = &command.keys[index];
                 self.requests.push(command.at);
-                self.add(&command.keys[index], token, b"", given);
+                let order = self.add(key, token, b"", reply.and_then(ticket_in));
+                if let Some(reply) = reply {
+                    self.head_starts.record_acquisition(command, key, reply, order);
+                }
             }
         }
     }

@@ -53,16 +53,21 @@ impl HeadStarts {
     }
 
     /// Records the head start that a client asks for, or that the server may have drawn. The server
-    /// may draw only after enough misses.
-    pub(super) fn record_acquisition(&mut self, acquisition: &Received, order: usize) {
-        let key = &acquisition.keys[0];
+    /// may draw only after enough misses. `reply` is that for this key, since a batch has several.
+    pub(super) fn record_acquisition(
+        &mut self,
+        command: &Received,
+        key: &[u8],
+        reply: &Value,
+        order: usize,
+    ) {
         let overload = self.misses.get(key).filter(|misses| misses.count >= LEAST_MISSES);
-        let spread = overload.and_then(|it| spread_in(&acquisition.reply, it.longest_wait));
+        let spread = overload.and_then(|it| spread_in(reply, it.longest_wait));
         let drawn = spread.map(|it| SPREADS * it.min(MAX_SPREAD));
-        let longest = lead_in(acquisition).or(drawn);
+        let longest = lead_in(command).or(drawn);
         if let Some(longest) = longest {
-            let reach = acquisition.at.saturating_sub(longest + ROUNDING);
-            self.all.push(HeadStart { key: key.clone(), order, reach });
+            let reach = command.at.saturating_sub(longest + ROUNDING);
+            self.all.push(HeadStart { key: key.to_vec(), order, reach });
         }
     }
 

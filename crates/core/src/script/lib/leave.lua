@@ -43,10 +43,12 @@ local function leave_queue(caller, is_holder)
   if #entries == 0 and not caller.misses then return end
   -- One by one, since some services refuse `unpack`.
   for i = 1, #entries do redis.pcall('ZREM', KEYS[QUEUE], entries[i]) end
-  if caller.misses then
-    count_misses(caller.misses, is_holder)
-  elseif is_holder then
-    redis.pcall('ZREM', KEYS[QUEUE], WASTED)
+  if is_holder and not caller.misses then redis.pcall('ZREM', KEYS[QUEUE], WASTED) end
+  if caller.misses and count_misses(caller.misses, is_holder) then
+    -- The crowd's next caller is about to join. The mark may have created the queue anew.
+    local has_no_ttl = redis.pcall('PTTL', KEYS[QUEUE]) == -1
+    if has_no_ttl then redis.pcall('PEXPIRE', KEYS[QUEUE], QUEUE_EXTRA_MS) end
+    return
   end
   -- If it was the last waiter, other libraries need no turn, and an overload is over. Only tombstones
   -- may follow their turn.

@@ -16,7 +16,8 @@ local function count_wasted()
 end
 
 -- A report is "COUNT SPREAD_MS". A crowd that mostly misses reports OVERLOADED. A lower count is that
--- of a caller whose time has run out, and matters only if that caller has the lock.
+-- of a caller whose time has run out, and matters only if that caller has the lock. Returns whether a
+-- crowd has marked the lock.
 local function count_misses(report, is_holder)
   local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
   if not count then return end
@@ -24,5 +25,7 @@ local function count_misses(report, is_holder)
   if not is_crowd and (not is_holder or count_wasted() < WASTED_IN_A_ROW) then return end
   local lasts_ms = math.max(spread() or 0, math.min(tonumber(spread_ms), MAX_SPREAD_MS))
   local ends = mark_of(wall_ms() + lasts_ms, OVERLOADED)
-  redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, digits(TOMBSTONES + wall_ms() + DRAWS_MS), DRAWS)
+  local draws = digits(TOMBSTONES + wall_ms() + DRAWS_MS)
+  local added = redis.pcall('ZADD', KEYS[QUEUE], ends, OVERLOAD, draws, DRAWS)
+  return is_crowd and type(added) == 'number'
 end

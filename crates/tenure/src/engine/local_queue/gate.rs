@@ -220,7 +220,9 @@ impl Gate {
 /// The events and results of the [overload rule](Overload).
 impl Gate {
     pub(in crate::engine) fn record_miss(&self, waited: Duration, is_surprise: bool) {
-        self.0.borrow_mut().overload.record_miss(clock::now(), waited, is_surprise);
+        let mut state = self.0.borrow_mut();
+        let callers = state.callers();
+        state.overload.record_miss(clock::now(), callers, waited, is_surprise);
     }
 
     pub(in crate::engine) fn report(&self, missed_after: Option<Duration>) -> Option<Misses> {

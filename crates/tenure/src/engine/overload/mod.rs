@@ -27,6 +27,8 @@ pub(super) struct Overload {
     misses_end: Timestamp,
     /// The wait of the miss that counts the longest.
     miss_wait: Duration,
+    /// One of the recent misses happened in a crowd, which may have left together and be on its way back.
+    has_crowd_missed: bool,
     /// The last newcomer that was not patient found the queue crowded. After a shutdown, none comes.
     has_drawn: bool,
     /// Until when callers that show no limit are believed to have one.
@@ -73,8 +75,8 @@ impl Overload {
             // The server ends an overload with its last waiter, and nobody was here to be told.
             self.told = None;
         }
-        if callers == 0 && !self.has_drawn {
-            // They have all left before anybody came, as in a shutdown.
+        if callers == 0 && !self.has_drawn && now + self.miss_wait >= self.misses_end {
+            // They have all left, and nobody has come for a whole wait, as after a shutdown.
             self.excess = 0;
         }
         let is_patient = match limit {
@@ -95,10 +97,18 @@ impl Overload {
     }
 
     /// `is_surprise`: the caller showed no limit within a minute, so those like it may have one, too.
-    pub(super) fn record_miss(&mut self, now: Timestamp, waited: Duration, is_surprise: bool) {
+    pub(super) fn record_miss(
+        &mut self,
+        now: Timestamp,
+        callers: usize,
+        waited: Duration,
+        is_surprise: bool,
+    ) {
         if now >= self.misses_end {
             self.excess = 0;
+            self.has_crowd_missed = false;
         }
+        self.has_crowd_missed |= callers > CROWD;
         self.excess = (self.excess + 1).min(2 * MISSES);
         // Callers that give up together come back together, and miss again only after a whole wait.
         let waited = waited.min(MAX_SPREAD);
@@ -137,7 +147,8 @@ impl Overload {
         callers: usize,
         missed_after: Option<Duration>,
     ) -> Option<Misses> {
-        if self.has_drawn && self.is_crowded(now, callers) {
+        // A crowd's report also says that further callers are about to join.
+        if self.has_drawn && callers > CROWD && self.is_crowded(now, callers) {
             return Some(Misses { count: MISSES, longest_wait: self.miss_wait });
         }
         // Draws prevent wasted grants, so nothing prolongs this overload. It lasts twice as long.
@@ -156,12 +167,12 @@ impl Overload {
     /// Whether many callers mostly miss. In arrival order, each of them would cost two scripts.
     fn is_crowded(&self, now: Timestamp, callers: usize) -> bool {
         // Only readers with an entry are sure to enter ahead of the next writer, so they keep their
-        // entries while the server can afford that.
-        let flood = (FLOOD_RATE * self.miss_wait).as_secs();
+        // entries while the server can afford that. Waits under a second are not worth an entry.
+        let flood = FLOOD_RATE * self.miss_wait.as_secs();
         if self.of_readers && u64::try_from(callers).is_ok_and(|callers| callers < flood) {
             return false;
         }
-        callers > CROWD && self.excess >= MISSES && now < self.misses_end
+        self.has_crowd_missed && self.excess >= MISSES && now < self.misses_end
     }
 }
 
@@ -171,12 +182,12 @@ pub(super) const CROWD: usize = 8;
 /// Bounds the attempts and undos of a sudden crowd.
 pub(super) const MAX_ENTRIES: usize = 256;
 
-/// Under overload, most callers with an entry would leave unserved. With eight, a sale makes no more
-/// holds, and costs the server more than twice the time.
-const OVERLOAD_ENTRIES: usize = 2;
+/// Under overload, most callers with an entry would leave unserved. The next one joins while the best one
+/// holds the lock. With two, a slow server falls behind.
+const OVERLOAD_ENTRIES: usize = 1;
 
 /// In calls a second.
-const FLOOD_RATE: u32 = 500;
+const FLOOD_RATE: u64 = 500;
 
 /// A caller that may wait for longer than this outlasts every head start.
 pub(super) const LONG_WAIT: Duration = Duration::from_secs(60);

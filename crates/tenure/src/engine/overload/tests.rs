@@ -46,8 +46,8 @@ impl Queue {
             ["callers", count] => *callers = count.parse().unwrap(),
             ["pass", time] => *now = *now + ms(time),
             ["told", spread] => overload.record_spread(*now, ms(spread)),
-            ["miss", waited] => overload.record_miss(*now, ms(waited), false),
-            ["surprise", waited] => overload.record_miss(*now, ms(waited), true),
+            ["miss", waited] => overload.record_miss(*now, *callers, ms(waited), false),
+            ["surprise", waited] => overload.record_miss(*now, *callers, ms(waited), true),
             ["grant"] => overload.record_grant(),
             ["arrive", limit] => *arrival = Some(overload.arrive(*now, *callers, limit_of(limit))),
             ["expect", "report-after", waited, expected @ ..] => {

@@ -106,8 +106,21 @@ fn a_crowd_begins_and_prolongs_an_overload() {
         row("it goes on", &earlier(7), report(8, 1_000), &begun(SECOND)),
         row("a short wait shortens nothing", &earlier(SECOND), report(8, 20), &begun(SECOND)),
         row("an earlier release rests", &[ends(LONGEST, 9)], report(8, 1_000), &begun(SECOND)),
-        undo("nobody waits", &[], &[], report(8, 1_000), &[]),
     ]);
+}
+
+#[test]
+fn a_crowds_mark_outlasts_its_only_entry() {
+    let [lock, number, _] = keys(&[]);
+    let marks = queue(&[ends(SECOND, OVERLOADED), draws(0)], EXTRA);
+    check(&[Case(
+        "the queue gets a TTL again",
+        keys(&[&[waits(5, &ours(), live(0))]]),
+        report(8, 1_000),
+        released(Release::Other(bob())),
+        [lock, number, marks],
+        vec![],
+    )]);
 }
 
 #[test]
