@@ -1,0 +1,105 @@
+package transport
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+// delay measures how much longer than usual a primary takes to answer. It needs node.mu.
+type delay struct {
+	// latest is the time that the latest answer took.
+	latest time.Duration
+	// The shortest such times are of the minute that ends at bucketEnd, and of the one before.
+	current, previous time.Duration
+	bucketEnd         time.Time
+
+	nextProbe time.Time
+	// probed is closed when the probe under way has ended. It is nil without one.
+	probed chan struct{}
+}
+
+func (d *delay) record(written time.Time, hasWaitedForReplicas bool) {
+	now := time.Now()
+	took := now.Sub(written)
+	if d.bucketEnd.IsZero() {
+		d.current = took
+	}
+	if !now.Before(d.bucketEnd) {
+		d.previous = d.current
+		d.current = took
+		d.bucketEnd = now.Add(bucketSpan)
+	}
+	d.current = min(d.current, took)
+	if hasWaitedForReplicas {
+		// A pipeline does not show which part was the server's.
+		d.latest = min(d.latest, took)
+	} else {
+		d.latest = took
+	}
+}
+
+func (d *delay) shortest() time.Duration { return min(d.current, d.previous) }
+
+// Delay is by how much the latest answer of the key's primary, or its oldest unanswered request, has exceeded
+// its shortest recent round trip.
+func (t *Transport) Delay(key string) time.Duration {
+	n := t.directory.primaryOf(key)
+	if n == nil {
+		return 0
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	longest := n.delay.latest
+	for _, w := range n.watches {
+		if w.isForRequests() {
+			longest = max(longest, time.Since(w.began)-w.replicaLimit)
+		}
+	}
+	return max(0, longest-n.delay.shortest())
+}
+
+// RefreshDelay is for callers that send nothing, and so would never see the server recover. It sends a probe if
+// that is due. The channel is closed when the probe has ended, and is nil if there is none.
+func (t *Transport) RefreshDelay(key string) <-chan struct{} {
+	n := t.directory.primaryOf(key)
+	if n == nil {
+		return nil
+	}
+	probed, isNew := n.beginProbe()
+	if isNew {
+		// PING would need one more permission.
+		r := &request{body: wire.Hello(key), node: n, lane: attempts, limit: MaxLimit, isCheck: true}
+		t.submit(n.ctx, r, func(Result, error) { n.endProbe() })
+	}
+	return probed
+}
+
+func (n *node) beginProbe() (probed chan struct{}, isNew bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	d := &n.delay
+	now := time.Now()
+	if d.probed != nil || now.Before(d.nextProbe) || slices.ContainsFunc(n.watches, (*watch).isForRequests) {
+		return d.probed, false
+	}
+	d.nextProbe = now.Add(minProbePause + rand.N(maxProbePause-minProbePause))
+	d.probed = make(chan struct{})
+	return d.probed, true
+}
+
+func (n *node) endProbe() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	close(n.delay.probed)
+	n.delay.probed = nil
+}
+
+const (
+	bucketSpan = time.Minute
+	// The probes of hundreds of clients must leave a slow server time for the lock.
+	minProbePause = 3 * time.Second
+	maxProbePause = 5 * time.Second
+)
