@@ -1,0 +1,88 @@
+package tenure
+
+// A miss costs the server an attempt and an undo. If it is slow, those fill its time, and no grant arrives
+// before its caller has left. So a local queue that has missed at a slow server spaces out its first attempts.
+// Rust has the same names.
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// pace is what one local queue has learnt about the server's speed. In each method, delay is by how much the
+// primary's answers are later than usual.
+type pace struct {
+	// hasMissed says that a caller has sent an attempt and left without the lock, since the last grant.
+	hasMissed bool
+	slowUntil time.Time
+	// longest doubles with each paced start, and halves with each grant.
+	longest   time.Duration
+	lastStart time.Time
+	// jitter keeps clients that have slowed down together from starting together.
+	jitter float64
+}
+
+// isIdle reports whether the delay cannot matter, as at a healthy lock.
+func (p *pace) isIdle() bool { return !p.hasMissed && p.slowUntil.IsZero() }
+
+func (p *pace) recordMiss(now time.Time, delay time.Duration) {
+	p.hasMissed = true
+	p.recordDelay(now, delay)
+}
+
+func (p *pace) recordGrant() {
+	p.hasMissed = false
+	p.longest /= 2
+}
+
+func (p *pace) recordDelay(now time.Time, delay time.Duration) {
+	if !now.Before(p.slowUntil) {
+		p.slowUntil = time.Time{}
+		p.longest = 0
+	}
+	if p.hasMissed && delay > slowDelay {
+		p.slowUntil = now.Add(slowSpan)
+	}
+}
+
+// interval is the mean time between the starts of a single caller, or zero.
+func (p *pace) interval(now time.Time, delay time.Duration) time.Duration {
+	p.recordDelay(now, delay)
+	if p.slowUntil.IsZero() || delay < minPacedDelay {
+		return 0
+	}
+	p.longest = max(p.longest, minDelays*delay)
+	return min(p.longest, maxDelays*delay, maxInterval)
+}
+
+// pause is how long the next first attempt has yet to wait. More callers get more starts, up to a limit.
+func (p *pace) pause(now time.Time, interval time.Duration, callers int) time.Duration {
+	if interval == 0 {
+		return 0
+	}
+	share := interval / time.Duration(min(callers, maxPacedCallers))
+	next := p.lastStart.Add(time.Duration(float64(share) * p.jitter))
+	return max(0, next.Sub(now))
+}
+
+func (p *pace) recordStart(now time.Time, interval time.Duration) {
+	p.lastStart = now
+	p.jitter = 0.5 + rand.Float64()
+	if interval > 0 {
+		p.longest = 2 * interval
+	}
+}
+
+const (
+	// slowDelay is more than a network's jitter.
+	slowDelay = 125 * time.Millisecond
+	// slowSpan outlasts the quiet moments that the pauses themselves cause.
+	slowSpan = 15 * time.Second
+	// Below minPacedDelay, the server has no backlog.
+	minPacedDelay = 2 * time.Millisecond
+	// An interval is from minDelays to maxDelays times the delay.
+	minDelays       = 8
+	maxDelays       = 128
+	maxInterval     = time.Minute
+	maxPacedCallers = 16
+)
