@@ -60,6 +60,7 @@ fn close_waits_for_a_slow_server_of_a_quorum() {
 #[test]
 fn a_holder_with_two_numbers_is_not_taken_for_a_split_for_long() {
     sound(&Plan::of(1_363));
+    sound(&Plan::of(2_277));
 }
 
 #[test]

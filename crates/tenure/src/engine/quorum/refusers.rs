@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tenure_core::{Attempt, FencingToken, Holder, Outcome, Timestamp, Vote};
 
-use crate::engine::limits::MAX_LIMIT;
+use crate::engine::limits::MINORITY_LIMIT;
 
 /// The last key for which each node has refused an attempt of one acquisition.
 #[derive(Debug, Default)]
@@ -46,6 +46,6 @@ impl Refusers {
     /// Whether keys that are too old for votes rule out a majority. A holder's keys can look like a
     /// split, since a late grant may have a larger number than the lease.
     pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
-        matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > MAX_LIMIT
+        matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > MINORITY_LIMIT
     }
 }
