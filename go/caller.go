@@ -123,7 +123,7 @@ func (c *caller) giveUp(ctx context.Context) {
 		q.recordMiss(c)
 	}
 	if c.hasSent {
-		q.pace.recordMiss(time.Now(), q.delay())
+		q.pace.recordMiss(time.Now(), q.backlog())
 	}
 	patience := q.patience()
 	q.dismiss(c)
@@ -141,7 +141,7 @@ func (c *caller) giveUp(ctx context.Context) {
 	q.leaving--
 	if c.hasSent {
 		// The undo may be the first to show the delay, and only a slow server keeps the local queue for the next call.
-		q.pace.recordDelay(time.Now(), q.delay())
+		q.pace.recordBacklog(time.Now(), q.backlog())
 	}
 	if isAnswered && errors.Is(c.last, ErrBusy) {
 		q.observe(c.last)

@@ -7,10 +7,11 @@ package tenure
 import (
 	"math/rand/v2"
 	"time"
+
+	"example.com/tenure/internal/transport"
 )
 
-// pace is what one local queue has learnt about the server's speed. In each method, delay is by how much the
-// primary's answers are later than usual.
+// pace is what one local queue has learnt about the server's speed.
 type pace struct {
 	// hasMissed says that a caller has sent an attempt and left without the lock, since the last grant.
 	hasMissed bool
@@ -22,12 +23,9 @@ type pace struct {
 	jitter float64
 }
 
-// isIdle reports whether the delay cannot matter, as at a healthy lock.
-func (p *pace) isIdle() bool { return !p.hasMissed && p.slowUntil.IsZero() }
-
-func (p *pace) recordMiss(now time.Time, delay time.Duration) {
+func (p *pace) recordMiss(now time.Time, backlog transport.Backlog) {
 	p.hasMissed = true
-	p.recordDelay(now, delay)
+	p.recordBacklog(now, backlog)
 }
 
 func (p *pace) recordGrant() {
@@ -35,20 +33,26 @@ func (p *pace) recordGrant() {
 	p.longest /= 2
 }
 
-func (p *pace) recordDelay(now time.Time, delay time.Duration) {
-	if !now.Before(p.slowUntil) {
+func (p *pace) recordBacklog(now time.Time, backlog transport.Backlog) {
+	isSlow := now.Before(p.slowUntil)
+	isLong := backlog.Delay > transport.LongDelay
+	if !isSlow {
 		p.slowUntil = time.Time{}
+	}
+	if !isSlow && !isLong {
 		p.longest = 0
 	}
-	if p.hasMissed && delay > slowDelay {
+	// A single stall leaves no memory, so the pause ends with it.
+	if p.hasMissed && isLong && (isSlow || backlog.IsLasting) {
 		p.slowUntil = now.Add(slowSpan)
 	}
 }
 
-// interval is the mean time between the starts of a single caller, or zero.
-func (p *pace) interval(now time.Time, delay time.Duration) time.Duration {
-	p.recordDelay(now, delay)
-	if p.slowUntil.IsZero() || delay < minPacedDelay {
+// interval is the mean time between the starts of a single caller after a miss, or zero.
+func (p *pace) interval(now time.Time, backlog transport.Backlog) time.Duration {
+	p.recordBacklog(now, backlog)
+	delay := backlog.Delay
+	if delay <= transport.LongDelay && (p.slowUntil.IsZero() || delay < minPacedDelay) {
 		return 0
 	}
 	p.longest = max(p.longest, minDelays*delay)
@@ -74,8 +78,6 @@ func (p *pace) recordStart(now time.Time, interval time.Duration) {
 }
 
 const (
-	// slowDelay is more than a network's jitter.
-	slowDelay = 125 * time.Millisecond
 	// slowSpan outlasts the quiet moments that the pauses themselves cause.
 	slowSpan = 15 * time.Second
 	// Below minPacedDelay, the server has no backlog.

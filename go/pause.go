@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"example.com/tenure/internal/transport"
 )
 
 // awaitStart returns when the caller may make its first attempt. It reports false if the wait ends first.
@@ -68,13 +70,15 @@ func (q *localQueue) evidenceOutside(ctx context.Context, began time.Time) error
 
 // The methods below need q.mu.
 
-func (q *localQueue) delay() time.Duration { return q.lock.client.transport.Delay(q.lock.key) }
+func (q *localQueue) backlog() transport.Backlog {
+	return q.lock.client.transport.Backlog(q.lock.key)
+}
 
 func (q *localQueue) interval() time.Duration {
-	if q.pace.isIdle() {
+	if !q.pace.hasMissed {
 		return 0
 	}
-	return q.pace.interval(time.Now(), q.delay())
+	return q.pace.interval(time.Now(), q.backlog())
 }
 
 // whyUnsent asks the server nothing, since that is what the pause spares it.

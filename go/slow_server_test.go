@@ -175,10 +175,13 @@ func TestASingleStallTurnsNoLaterCallAway(t *testing.T) {
 func (w *world) slowedUser() user {
 	u := w.userAt(&finiteServer{})
 	u.setLatency(400 * time.Millisecond)
-	_, err := u.lock.Acquire(w.deadline(time.Millisecond))
-	w.check(err != nil, "the slow server has granted the lock")
-	// The undo needs a new connection.
-	time.Sleep(2 * time.Second)
+	// One miss could be due to a single stall.
+	for range 2 {
+		_, err := u.lock.Acquire(w.deadline(time.Millisecond))
+		w.check(err != nil, "the slow server has granted the lock")
+		// The undo needs a new connection.
+		time.Sleep(2 * time.Second)
+	}
 	u.queues.mu.Lock()
 	defer u.queues.mu.Unlock()
 	q := u.queues.byLock[u.lock.id()]

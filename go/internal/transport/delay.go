@@ -15,6 +15,9 @@ type delay struct {
 	// The shortest such times are of the minute that ends at bucketEnd, and of the one before.
 	current, previous time.Duration
 	bucketEnd         time.Time
+	// lateSince is when the first of the late answers in a row arrived.
+	lateSince time.Time
+	isLasting bool
 
 	nextProbe time.Time
 	// probed is closed when the probe under way has ended. It is nil without one.
@@ -39,16 +42,31 @@ func (d *delay) record(written time.Time, hasWaitedForReplicas bool) {
 	} else {
 		d.latest = took
 	}
+	if d.latest-d.shortest() <= LongDelay {
+		d.lateSince = time.Time{}
+	} else if d.lateSince.IsZero() {
+		d.lateSince = now
+	}
+	// A stall delays only the requests that were written before its end.
+	d.isLasting = !d.lateSince.IsZero() && !written.Before(d.lateSince)
 }
 
 func (d *delay) shortest() time.Duration { return min(d.current, d.previous) }
 
-// Delay is by how much the latest answer of the key's primary, or its oldest unanswered request, has exceeded
-// its shortest recent round trip.
-func (t *Transport) Delay(key string) time.Duration {
+// Backlog is how far a primary is behind with its answers.
+type Backlog struct {
+	// Delay is by how much the latest answer, or the oldest unanswered request, has exceeded the shortest recent
+	// round trip.
+	Delay time.Duration
+	// IsLasting says that a request that was written after a late answer was answered late, too.
+	IsLasting bool
+}
+
+// Backlog is that of the key's primary.
+func (t *Transport) Backlog(key string) Backlog {
 	n := t.directory.primaryOf(key)
 	if n == nil {
-		return 0
+		return Backlog{}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -58,7 +76,7 @@ func (t *Transport) Delay(key string) time.Duration {
 			longest = max(longest, time.Since(w.began)-w.replicaLimit)
 		}
 	}
-	return max(0, longest-n.delay.shortest())
+	return Backlog{Delay: max(0, longest-n.delay.shortest()), IsLasting: n.delay.isLasting}
 }
 
 // RefreshDelay is for callers that send nothing, and so would never see the server recover. It sends a probe if
@@ -98,6 +116,8 @@ func (n *node) endProbe() {
 }
 
 const (
+	// LongDelay is more than the jitter of a healthy network.
+	LongDelay  = 125 * time.Millisecond
 	bucketSpan = time.Minute
 	// The probes of hundreds of clients must leave a slow server time for the lock.
 	minProbePause = 3 * time.Second
