@@ -31,7 +31,8 @@ def test_a_loss_is_an_error_that_arrives_without_a_further_call(client, server, 
     server.delete(key)
     until(lambda: events(caplog, key))
     assert events(caplog, key) == [("ERROR", "lost")]
-    assert guard.valid_for() is None
+    # The engine logs first, so that a program which exits at the loss has the event.
+    until(lambda: guard.valid_for() is None)
 
 
 def test_the_exit_waits_for_the_last_events(programs, url, key):
