@@ -44,7 +44,7 @@ impl OpenLink<'_> {
     /// A quorum must know that a server hangs, since it then goes on without that server.
     fn may_wait_in_backlog(&self) -> bool {
         let is_plausible =
-            self.session.time_outs.host_accepts.unwrap_or(self.was_last_answer_late());
+            self.session.time_outs.host_accepts.unwrap_or_else(|| self.was_last_answer_late());
         is_plausible && self.silence() < MAX_SILENCE && !self.link.purpose.is_vote
     }
 }

@@ -213,8 +213,7 @@ impl RedisNode {
         self.refresh_topology();
         let Some(id) = receipt.sent_by() else {
             let Some(link) = self.link_to(destination) else {
-                let server = Server::at(Arc::clone(&self.address));
-                return self.held_back.last_error().unwrap_or_else(|| server.why_unconnected());
+                return self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             };
             if link.is_backlogged() {
                 link.command(LinkCommand::TimeOut(limit));
@@ -224,6 +223,16 @@ impl RedisNode {
         let Some(link) = self.links.by_id(id) else { return timed_out().maybe_applied() };
         link.command(LinkCommand::TimeOut(limit));
         link.server.error(NodeErrorKind::TimedOut).maybe_applied()
+    }
+
+    /// The error of a request that has timed out before the directory had an answer or an error.
+    fn why_unrouted(&self) -> NodeError {
+        let server = Server::at(Arc::clone(&self.address));
+        // Sentinels have a login of their own, so the source of credentials has not been asked yet.
+        if self.context.is_cluster() {
+            return server.why_unconnected();
+        }
+        server.error(NodeErrorKind::TimedOut)
     }
 
     /// Has the directory ask where the locks are, if there is anybody to ask.
