@@ -106,7 +106,6 @@ func (c *caller) accept() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.overload.recordGrant()
-	q.pace.recordGrant()
 	q.dismiss(c)
 	// Grants in a row suggest room for more. A single grant does not, and each caller that is admitted in
 	// vain costs two scripts.
@@ -122,9 +121,6 @@ func (c *caller) giveUp(ctx context.Context) {
 	if ctx.Err() != nil {
 		q.recordMiss(c)
 	}
-	if c.hasSent {
-		q.pace.recordMiss(time.Now(), q.backlog())
-	}
 	patience := q.patience()
 	q.dismiss(c)
 	q.admit(0)
@@ -139,10 +135,6 @@ func (c *caller) giveUp(ctx context.Context) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.leaving--
-	if c.hasSent {
-		// The undo may be the first to show the delay, and only a slow server keeps the local queue for the next call.
-		q.pace.recordBacklog(time.Now(), q.backlog())
-	}
 	if isAnswered && errors.Is(c.last, ErrBusy) {
 		q.observe(c.last)
 	} else if len(q.admitted)+q.leaving == 0 {
@@ -161,7 +153,7 @@ func (c *caller) report(ctx context.Context, next step) step {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.grantsInARow = 0
-	q.observeAttempt(next.err)
+	q.observe(next.err)
 	q.overload.recordSpread(time.Now(), next.spread)
 	// An overload may have ended since the last admission.
 	q.admit(0)

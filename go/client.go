@@ -60,8 +60,8 @@ func (c *Client) start(given redis.UniversalOptions) {
 		Addrs:             given.Addrs,
 		MasterName:        given.MasterName,
 		IsCluster:         c.isCluster,
-		Connector:         connect.NewConnector(c.links(transport.MaxBacklog)),
-		SentinelConnector: connect.NewSentinelConnector(c.links(maxLimit), &given),
+		Connector:         connect.NewConnector(c.links()),
+		SentinelConnector: connect.NewSentinelConnector(c.links(), &given),
 		Logger:            c.logger,
 		AvoidsBatches:     c.avoidsBatches,
 		Replicas:          c.replicas,
@@ -106,8 +106,10 @@ func (c *Client) awaitReleases() error {
 	})
 	for {
 		before := c.transport.Answers()
-		if _, isDone := receiveWithin(done, maxLimit); isDone {
+		select {
+		case <-done:
 			return nil
+		case <-time.After(maxLimit):
 		}
 		if c.transport.Answers() == before {
 			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+

@@ -26,8 +26,6 @@ pub(super) enum BenchRow {
     SaleMixed,
     /// A sale whose deadlines also end the work.
     SaleLimit,
-    /// A sale with one caller in each process, at a server that takes long for each request.
-    SaleSlow,
     /// [`Self::CycleFar`] over loopback.
     CycleApart,
     /// [`Self::PairsFar`] over loopback.
@@ -55,7 +53,7 @@ pub(super) enum BenchRow {
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 22] = [
+    pub(super) const ALL: [Self; 21] = [
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
@@ -65,7 +63,6 @@ impl BenchRow {
         Self::SaleFar,
         Self::SaleMixed,
         Self::SaleLimit,
-        Self::SaleSlow,
         Self::CycleApart,
         Self::Pairs,
         Self::PairsRedis88,
@@ -98,7 +95,6 @@ impl BenchRow {
             Self::SaleFar => "sale-far",
             Self::SaleMixed => "sale-mixed",
             Self::SaleLimit => "sale-limit",
-            Self::SaleSlow => "sale-slow",
             Self::CycleApart => "cycle-apart",
             Self::Pairs => "pairs",
             Self::PairsRedis88 => "pairs-redis-8.8",
@@ -124,7 +120,7 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
-            Self::Sale | Self::SaleFar | Self::SaleSlow => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
+            Self::Sale | Self::SaleFar => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::SaleMixed => &[HOLDS, SERVER_PER_ROUND, UNKNOWN, SMALL_SHARE],
             Self::SaleLimit => &[FINISHED, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
@@ -153,10 +149,7 @@ impl BenchRow {
     }
 
     pub(super) fn is_sale(self) -> bool {
-        matches!(
-            self,
-            Self::Sale | Self::SaleFar | Self::SaleMixed | Self::SaleLimit | Self::SaleSlow
-        )
+        matches!(self, Self::Sale | Self::SaleFar | Self::SaleMixed | Self::SaleLimit)
     }
 
     /// Whether the sides reach the server with the round trip of a data center.
@@ -166,8 +159,7 @@ impl BenchRow {
 
     /// Whether it has our Python package.
     pub(super) fn is_for_python(self) -> bool {
-        self.is_far()
-            || matches!(self, Self::Sale | Self::SaleLimit | Self::SaleSlow | Self::CycleApart)
+        self.is_far() || matches!(self, Self::Sale | Self::SaleLimit | Self::CycleApart)
     }
 
     /// Whether it has our Go client.
@@ -177,7 +169,7 @@ impl BenchRow {
 
     /// Whether it has our Node.js package.
     pub(super) fn is_for_node(self) -> bool {
-        self.is_far() || matches!(self, Self::Sale | Self::SaleSlow)
+        self.is_far() || self == Self::Sale
     }
 
     pub(super) fn has_chart(self) -> bool {

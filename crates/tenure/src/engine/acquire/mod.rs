@@ -10,7 +10,6 @@ mod attempts;
 mod caller;
 mod decision;
 mod distance;
-mod slow_server;
 
 #[cfg(test)]
 pub(super) use self::caller::acquire;

@@ -18,7 +18,6 @@ mod order;
 mod outage;
 mod overload;
 mod parked;
-mod paused;
 mod polling;
 mod queue_keys;
 mod queued_once;

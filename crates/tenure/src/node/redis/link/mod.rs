@@ -10,7 +10,6 @@
 //! This file dispatches commands and replies. Each other file has one subject, with its private
 //! state and the methods of [`OpenLink`] that use that state.
 
-mod backlog;
 mod batches;
 mod facts;
 #[cfg(test)]
@@ -40,7 +39,6 @@ use tenure_core::{
 };
 
 use self::{
-    backlog::{Baseline, LastAnswer, Measurements},
     batches::Batches,
     facts::{Form, ServerFacts},
     greeting::{Accepted, Greeting, OldConnections},
@@ -69,10 +67,6 @@ pub(super) enum LinkCommand {
     Send(Request),
     /// A request that was sent has exceeded this time limit, which may end the connection.
     TimeOut(Duration),
-    /// Whether the server's host accepts a second connection, while this one is silent.
-    HostAccepts(bool),
-    /// Find out how long an answer takes, by a command about this lock.
-    MeasureBacklog(LockKey),
     /// Read this key, and have the server report its next change.
     Track(LockKey),
     /// Find out whether the server really reports changes, by a key beside this lock.
@@ -144,7 +138,7 @@ pub(super) enum Notice {
     TrackingReset,
     /// The server does not report changed keys.
     TrackingRefused,
-    /// The link's last error, its level or its backlog has changed.
+    /// The link's last error or its level has changed.
     StatusChanged,
 }
 
@@ -163,9 +157,7 @@ impl Link {
     pub(super) fn handle(&mut self, command: LinkCommand) {
         let state = &mut self.state;
         match command {
-            LinkCommand::Send(mut request) => {
-                request.route.has_waited |=
-                    self.session.as_ref().is_none_or(|it| it.accepted.is_none());
+            LinkCommand::Send(request) => {
                 state.accepts_replica |= request.accepts_replica();
                 state.queue.push_back(request);
             }
@@ -174,12 +166,6 @@ impl Link {
                     session.time_outs.record_time_out(limit, &session.in_flight);
                 }
             }
-            LinkCommand::HostAccepts(accepts) => {
-                if let Some(session) = &mut self.session {
-                    session.time_outs.host_accepts = Some(accepts);
-                }
-            }
-            LinkCommand::MeasureBacklog(key) => state.measurements.wanted = Some(key),
             LinkCommand::Track(key) => {
                 // A new connection asks for all keys again.
                 if let Some(session) = &mut self.session {
@@ -268,7 +254,6 @@ impl Link {
         self.state.was_interrupted |= !matches!(end, ConnectionEnd::Reopen);
         // The waiters try again, which also opens the next connection.
         self.state.notify(Notice::MessagesLost);
-        self.state.notify(Notice::StatusChanged);
         end
     }
 
@@ -335,8 +320,6 @@ struct LinkState {
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
-    baseline: Baseline,
-    measurements: Measurements,
     /// A connection has ended, or an attempt to connect has failed.
     was_interrupted: bool,
     is_retired: bool,
@@ -357,8 +340,6 @@ impl LinkState {
             accepts_replica: false,
             old: OldConnections::default(),
             facts: ServerFacts::default(),
-            baseline: Baseline::default(),
-            measurements: Measurements::default(),
             was_interrupted: false,
             is_retired: false,
             must_hang_up: false,
@@ -388,7 +369,6 @@ struct Session {
     /// When the server accepted the connection.
     accepted: Option<Timestamp>,
     in_flight: InFlight,
-    last_answer: LastAnswer,
     idleness: Idleness,
     time_outs: TimeOuts,
     scripts: Scripts,
@@ -409,7 +389,6 @@ impl Session {
             greeting,
             accepted: None,
             in_flight: InFlight::default(),
-            last_answer: LastAnswer::default(),
             idleness: Idleness::default(),
             time_outs: TimeOuts::default(),
             scripts: Scripts::default(),
@@ -443,8 +422,6 @@ enum Expected {
     Fence { waiter: Token, sent: Timestamp },
     /// The question whether the server is still a primary.
     Role,
-    /// A command that only shows how long an answer takes.
-    Measurement,
     /// A login with new credentials.
     Login,
     /// A command about channels.
@@ -497,7 +474,7 @@ impl<'a> OpenLink<'a> {
     /// Fails if the node has asked for the end of the connection, too many requests have timed out,
     /// or a new connection may be a better one.
     pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
-        if self.has_timed_out() || self.link.must_hang_up {
+        if self.session.time_outs.must_end_connection() || self.link.must_hang_up {
             return Err(self.link.server.error(NodeErrorKind::TimedOut));
         }
         if !self.session.greeting.has_resp3()
@@ -638,7 +615,7 @@ impl<'a> OpenLink<'a> {
         }
         // After timeouts, the server itself may hang.
         let is_dead = matches!(error.kind(), NodeErrorKind::Disconnected | NodeErrorKind::TimedOut)
-            && !self.session.time_outs.are_too_many();
+            && !self.session.time_outs.must_end_connection();
         if is_dead && self.is_accepted() && self.session.idleness.is_in_doubt() {
             self.repeat_requests(&error);
         } else {
@@ -683,7 +660,6 @@ impl<'a> OpenLink<'a> {
         if is_greeted {
             self.read_fences();
             self.probe();
-            self.measure_backlog();
         }
     }
 
@@ -720,12 +696,6 @@ impl<'a> OpenLink<'a> {
     ///
     /// Why the connection must end.
     pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
-        let result = self.dispatch_message(incoming);
-        self.record_answer_time();
-        result
-    }
-
-    fn dispatch_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
         self.session.idleness.record_message();
         if let Incoming::Push(fields) = &incoming {
             self.handle_invalidation(fields);
@@ -792,8 +762,8 @@ impl<'a> OpenLink<'a> {
             }
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
             Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
-            // If `ASKING` is refused, so is the request behind it. A refusal takes as long as an answer.
-            Expected::Asking | Expected::Measurement => {}
+            // If it is refused, so is the request behind it.
+            Expected::Asking => {}
         }
         Ok(())
     }

@@ -8,4 +8,3 @@ mod group;
 mod healthy;
 mod market;
 mod order;
-mod slow_server;
