@@ -31,7 +31,7 @@ def test_a_loss_is_an_error_that_arrives_without_a_further_call(client, server, 
     server.delete(key)
     until(lambda: events(caplog, key))
     assert events(caplog, key) == [("ERROR", "lost")]
-    # The engine logs first, so that a program which exits at the loss has the event.
+    # The engine logs a loss before it tells the guard.
     until(lambda: guard.valid_for() is None)
 
 
