@@ -47,8 +47,7 @@ test("onEvent gets its own client's events, from its level up", async (t) => {
   const [{ message, fields }] = verbose.about(key);
   assert.deepEqual([fields.fencing_token, fields.class], [fencingToken, "orders"]);
   assert.ok(message.includes(key));
-  // The engine logs a loss before it tells the guard.
-  await until(() => guard.validFor() === null);
+  assert.equal(guard.validFor(), null);
 });
 
 test("close delivers the last events", async (t) => {

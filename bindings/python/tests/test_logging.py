@@ -31,8 +31,7 @@ def test_a_loss_is_an_error_that_arrives_without_a_further_call(client, server, 
     server.delete(key)
     until(lambda: events(caplog, key))
     assert events(caplog, key) == [("ERROR", "lost")]
-    # The engine logs a loss before it tells the guard.
-    until(lambda: guard.valid_for() is None)
+    assert guard.valid_for() is None
 
 
 def test_the_exit_waits_for_the_last_events(programs, url, key):

@@ -275,8 +275,15 @@ impl LeaseCell {
 
     /// Reports a loss. The first reason stays, unless the lease expired and was restored.
     pub(crate) fn lose(&self, reason: LossReason) {
+        if self.record_loss(reason) {
+            self.announce_loss();
+        }
+    }
+
+    /// Records a loss without waking anybody. `false` if the lease had already ended.
+    pub(in crate::engine) fn record_loss(&self, reason: LossReason) -> bool {
         if self.lost.get().is_some() {
-            return;
+            return false;
         }
         if reason.ran_out() {
             let paused = match reason {
@@ -295,6 +302,11 @@ impl LeaseCell {
                 other => FinalLoss::Other(Box::new(other)),
             });
         }
+        true
+    }
+
+    /// Wakes the tasks that wait for a loss of this lease, or of its set.
+    pub(in crate::engine) fn announce_loss(&self) {
         self.changed.notify_waiters();
         let group = self.group().clone();
         if let Some(group) = group

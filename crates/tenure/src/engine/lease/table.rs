@@ -195,8 +195,10 @@ impl<D: LeaseDetails> Leases<D> {
         match entry.lease.lost() {
             Some(_) if was_lost => {}
             Some(reason) => {
+                // A log handler finds the guard invalid, and a woken holder finds the log written.
+                entry.cell.record_loss(reason.clone());
                 event::lost(entry.cell.key(), &entry.class, reason);
-                entry.cell.lose(reason.clone());
+                entry.cell.announce_loss();
                 entry.details.handle_loss();
             }
             None => {
