@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use tenure_core::{Attempt, FencingToken, Holder, Outcome, Timestamp, Vote};
 
-use crate::engine::limits::MINORITY_LIMIT;
+/// How long the key of a failed attempt may stay until its undo arrives: a round trip to another
+/// continent. An older key belongs to a holder or a dead client.
+const LONGEST_VOTE: Duration = Duration::from_millis(250);
 
 /// The last key for which each node has refused an attempt of one acquisition.
 #[derive(Debug, Default)]
@@ -46,6 +48,6 @@ impl Refusers {
     /// Whether keys that are too old for votes rule out a majority. A holder's keys can look like a
     /// split, since a late grant may have a larger number than the lease.
     pub(super) fn are_lasting(&mut self, attempt: &Attempt) -> bool {
-        matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > MINORITY_LIMIT
+        matches!(attempt.outcome(), Some(Outcome::Held(_))) && self.record(attempt) > LONGEST_VOTE
     }
 }
