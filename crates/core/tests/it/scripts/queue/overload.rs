@@ -123,6 +123,16 @@ fn a_crowds_mark_outlasts_its_only_entry() {
     )]);
 }
 
+/// Otherwise each report would put their turn off, and a crowd would starve other libraries.
+#[test]
+fn a_crowds_report_keeps_the_turn_of_other_libraries() {
+    let turn = [(NOW + 100_000, OTHERS.to_vec())];
+    let before = keys(&[&[waits(5, &ours(), live(0))], &turn]);
+    let after = keys(&[&turn, &[ends(SECOND, OVERLOADED), draws(0)]]);
+    let reply = released(Release::Other(bob()));
+    check(&[Case("its only entry leaves", before, report(8, 1_000), reply, after, vec![])]);
+}
+
 #[test]
 fn a_waiter_that_leaves_changes_no_count() {
     let waiting = waiters(20);
