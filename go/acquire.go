@@ -20,6 +20,8 @@ type acquisition struct {
 	place  wire.Place
 	// watch is the provisional grant of another client that this waiter must check on.
 	watch successorWatch
+	// hasSent says that an attempt was written.
+	hasSent bool
 	// mayRemain says that the server may have a key or a queue entry for the token.
 	mayRemain bool
 	// mayArrive says that an unanswered request may still reach the server.
@@ -141,6 +143,7 @@ func (a *acquisition) attempt(ctx context.Context) (step, bool) {
 	request.OtherLibraries = a.lock.options.OtherLibraries
 	result, err := client.transport.Do(ctx, request, max(requestLimit(ttl), minAttemptLimit))
 	if outcome := transport.OutcomeOf(err); outcome != transport.NotSent {
+		a.hasSent = true
 		a.mayRemain = true
 		a.mayHaveRun = a.mayHaveRun || outcome != transport.Refused || client.replicas > 0
 		a.mayArrive = a.mayArrive || outcome == transport.Unknown || result.WasResent

@@ -106,6 +106,7 @@ func (c *caller) accept() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.overload.recordGrant()
+	q.pace.recordGrant()
 	q.dismiss(c)
 	// Grants in a row suggest room for more. A single grant does not, and each caller that is admitted in
 	// vain costs two scripts.
@@ -121,6 +122,9 @@ func (c *caller) giveUp(ctx context.Context) {
 	if ctx.Err() != nil {
 		q.recordMiss(c)
 	}
+	if c.hasSent {
+		q.pace.recordMiss(time.Now(), c.began, q.backlog())
+	}
 	patience := q.patience()
 	q.dismiss(c)
 	q.admit(0)
@@ -135,6 +139,10 @@ func (c *caller) giveUp(ctx context.Context) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.leaving--
+	if c.hasSent {
+		// The undo may be the first to show the delay, and only a slow server keeps the local queue for the next call.
+		q.pace.recordBacklog(time.Now(), q.backlog())
+	}
 	if isAnswered && errors.Is(c.last, ErrBusy) {
 		q.observe(c.last)
 	} else if len(q.admitted)+q.leaving == 0 {
@@ -153,7 +161,7 @@ func (c *caller) report(ctx context.Context, next step) step {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.grantsInARow = 0
-	q.observe(next.err)
+	q.observeAttempt(next.err)
 	q.overload.recordSpread(time.Now(), next.spread)
 	// An overload may have ended since the last admission.
 	q.admit(0)

@@ -60,8 +60,8 @@ func (c *Client) start(given redis.UniversalOptions) {
 		Addrs:             given.Addrs,
 		MasterName:        given.MasterName,
 		IsCluster:         c.isCluster,
-		Connector:         connect.NewConnector(c.links()),
-		SentinelConnector: connect.NewSentinelConnector(c.links(), &given),
+		Connector:         connect.NewConnector(c.links(transport.MaxBacklog)),
+		SentinelConnector: connect.NewSentinelConnector(c.links(maxLimit), &given),
 		Logger:            c.logger,
 		AvoidsBatches:     c.avoidsBatches,
 		Replicas:          c.replicas,
@@ -106,10 +106,8 @@ func (c *Client) awaitReleases() error {
 	})
 	for {
 		before := c.transport.Answers()
-		select {
-		case <-done:
+		if _, isDone := receiveWithin(done, maxLimit); isDone {
 			return nil
-		case <-time.After(maxLimit):
 		}
 		if c.transport.Answers() == before {
 			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+

@@ -38,11 +38,13 @@ func (q *localQueue) evidence(ctx context.Context) error {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
+	// At a slow server, the admitted callers may be paused, and no further script is worth the news.
+	mayAsk := !q.isServerSlow()
+	if mayAsk && len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
 		// The first caller may be the successor watch.
 		q.admitted[min(len(q.admitted), crowd)-1].hurry()
 	}
-	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
+	if mayAsk && !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
 		if q.latest.news == nil {
 			q.latest.news = make(chan struct{})
 		}
@@ -75,11 +77,18 @@ func (q *localQueue) observe(err error) {
 	q.spreadNews()
 }
 
+func (q *localQueue) observeAttempt(err error) {
+	q.observe(err)
+	if errors.Is(err, ErrBusy) {
+		q.lastHeld = observation{err: err, at: q.latest.at}
+	}
+}
+
 func (q *localQueue) observeGrant(holder *caller) {
 	switch {
 	case q.callers() == 0 && q.latest.news == nil:
 	case !q.lock.isShare() || errors.Is(holder.last, ErrBusy):
-		q.observe(q.lock.busy(holder.token))
+		q.observeAttempt(q.lock.busy(holder.token))
 	case time.Since(q.latest.at) >= recent:
 		// A share that was granted at once does not show that others must wait.
 		q.observe(q.lock.unknown(errors.New("this client has more callers than it can serve in time")))

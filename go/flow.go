@@ -104,14 +104,27 @@ func (a *acquisition) attemptInWindow(ctx context.Context) (step, bool) {
 func awaitServer[T any](c *Client, channel <-chan T, patience time.Duration) (value T, isReceived bool) {
 	for range maxLimit / patience {
 		before := c.transport.Answers()
-		select {
-		case value = <-channel:
+		if value, isReceived = receiveWithin(channel, patience); isReceived {
 			return value, true
-		case <-time.After(patience):
 		}
 		if c.transport.Answers() == before && len(channel) == 0 {
 			break
 		}
+	}
+	return value, false
+}
+
+// receiveWithin waits a little longer if this process was stopped or starved at the end of the span.
+func receiveWithin[T any](channel <-chan T, span time.Duration) (value T, isReceived bool) {
+	var oversleep transport.Oversleep
+	for span > 0 {
+		due := time.Now().Add(span)
+		select {
+		case value = <-channel:
+			return value, true
+		case <-time.After(span):
+		}
+		span = oversleep.Grace(due)
 	}
 	return value, false
 }

@@ -33,7 +33,10 @@ type localQueue struct {
 	grantsInARow int
 
 	overload overload
+	pace     pace
 	latest   observation
+	// lastHeld is the last attempt that found the lock held, or took it.
+	lastHeld observation
 
 	tries window
 	// triesBegun numbers the tries. lastRefusal is the error of the newest that has failed.
@@ -77,7 +80,7 @@ func (q *localQueue) try(ctx context.Context) (*grant, error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.observe(a.last)
+	q.observeAttempt(a.last)
 	if number > q.lastRefused {
 		q.lastRefused = number
 		q.lastRefusal = a.last
@@ -89,7 +92,10 @@ func (q *localQueue) try(ctx context.Context) (*grant, error) {
 func (q *localQueue) wait(ctx context.Context, call intent) (*grant, error) {
 	me := q.join(call)
 	if me.admission != nil && !q.awaitAdmission(ctx, me) {
-		return nil, q.lock.interrupted(ctx, q.evidence(ctx))
+		return nil, q.lock.interrupted(ctx, q.evidenceOutside(ctx, me.began))
+	}
+	if !me.isPatient && !me.awaitStart(ctx) {
+		return nil, me.leavePause(ctx)
 	}
 	return me.acquire(ctx)
 }

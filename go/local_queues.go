@@ -91,6 +91,9 @@ func (q *localQueue) dropIfUnused() {
 		q.expiry.Stop()
 	}
 	end := q.overload.remembersUntil()
+	if q.pace.slowUntil.After(end) {
+		end = q.pace.slowUntil
+	}
 	// The usual case needs no clock.
 	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
 		delete(q.byLock, q.lock.id())

@@ -102,7 +102,13 @@ func (r *release) repeat(ctx context.Context, expiry instant, err error) {
 		if r.isPrecaution && wire.IsRefusal(err) {
 			return
 		}
-		if until(expiry) <= 0 || !client.sleep(jittered(pause)) {
+		next := now().add(jittered(pause))
+		if late, isAnswered := transport.AwaitLate(err); isAnswered {
+			r.removeDeadWaiters(ctx, late.Answer)
+			r.admitShares(ctx, late.Answer)
+			return
+		}
+		if until(expiry) <= 0 || !client.sleep(until(next)) {
 			return
 		}
 		var result transport.Result

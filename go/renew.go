@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
 
@@ -42,19 +43,35 @@ func (g *Guard) renew() {
 
 	failure := g.raiseTTL(g.values, ttl, withFence)
 
-	g.mu.Lock()
-	isNews := failure != nil && g.failure == nil && g.loss == nil
-	if failure != nil && !g.isReleased {
-		g.lock.meter.count(renewalFailed)
+	var failedAt instant
+	if failure != nil {
+		failedAt = now()
+		g.reportFailedRenewal(failure)
+		// A second copy would wait behind the first, whose answer is as good.
+		if late, isAnswered := transport.AwaitLate(failure); isAnswered {
+			failure = g.applyRenewal(late, sent, ttl)
+		}
 	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.failure = failure
 	g.renewAt = nextRenewal(sent, ttl)
 	if failure != nil {
-		g.renewAt = now().add(jittered(min(g.keyTTL/10, maxRenewalPause)))
+		g.renewAt = failedAt.add(jittered(min(g.keyTTL/10, maxRenewalPause)))
 	} else if withFence {
 		g.fenceDue = sent.add(fenceInterval)
 	}
 	g.setTimer()
+}
+
+func (g *Guard) reportFailedRenewal(failure error) {
+	g.mu.Lock()
+	isNews := g.failure == nil && g.loss == nil
+	if !g.isReleased {
+		g.lock.meter.count(renewalFailed)
+	}
+	g.failure = failure
 	g.mu.Unlock()
 	if isNews {
 		g.lock.client.logger.WarnContext(g.values, "tenure: a renewal failed", "key", g.lock.key, "error", failure)
@@ -74,7 +91,10 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	if err != nil {
 		return err
 	}
+	return g.applyRenewal(result, sent, ttl)
+}
 
+func (g *Guard) applyRenewal(result transport.Result, sent instant, ttl time.Duration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	// An answer that comes too late revives no lease.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"log/slog"
 	"math"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"example.com/tenure/internal/connect"
-	"example.com/tenure/internal/transport"
 )
 
 // A ClientOption changes a setting of a [Client].
@@ -85,12 +85,12 @@ func newSettings(given redis.UniversalOptions) settings {
 	return s
 }
 
-func (s *settings) links() connect.Settings {
+func (s *settings) links(timeout time.Duration) connect.Settings {
 	return connect.Settings{
 		Options:   s.options,
 		NewClient: s.newNodeClient,
 		Hooks:     s.hooks,
 		Logger:    s.logger,
-		Timeout:   transport.MaxLimit,
+		Timeout:   timeout,
 	}
 }

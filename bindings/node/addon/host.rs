@@ -1,8 +1,11 @@
 //! One JavaScript thread: how the engines wake its event loop, and what its end releases.
 
 use std::{
-    sync::{Arc, Mutex, Once, Weak},
+    mem,
+    sync::{Arc, Mutex, Once, Weak, mpsc},
     task::Waker,
+    thread::{self, JoinHandle},
+    time::Duration,
 };
 
 use napi::{
@@ -15,6 +18,12 @@ use tenure_bridge::{self as bridge, Bell, Log, locked};
 
 /// Those of all threads.
 static HOSTS: Mutex<Vec<Weak<bridge::Host>>> = Mutex::new(Vec::new());
+
+/// The shutdowns that have outlasted their workers.
+static SLOW_SHUTDOWNS: Mutex<Vec<JoinHandle<()>>> = Mutex::new(Vec::new());
+
+/// How long the end of a thread waits for its releases. A server that works answers much sooner.
+const PATIENCE: Duration = Duration::from_millis(1_500);
 
 /// Weak, so that it keeps the process alive only on request.
 type OnRing = ThreadsafeFunction<(), (), (), Status, false, true>;
@@ -41,9 +50,7 @@ impl Host {
         hosts.retain(|host| host.strong_count() > 0);
         hosts.push(Arc::downgrade(&clients));
         // A terminated worker runs no JavaScript any longer, but it does run these hooks.
-        env.add_env_cleanup_hook(Arc::clone(&clients), |clients| {
-            bridge::Host::shut_down([&*clients]);
-        })?;
+        env.add_env_cleanup_hook(Arc::clone(&clients), |clients| end_thread(&clients))?;
         let on_ring = SharedOnRing::default();
         let shared = Arc::clone(&on_ring);
         let bell = Bell::once_per_batch(move || {
@@ -95,6 +102,27 @@ impl Host {
     }
 }
 
+/// Releases the leases of a thread. An exit stops the workers one after another, so in an outage only
+/// the first of them waits, and the process waits for all at once.
+fn end_thread(clients: &Arc<bridge::Host>) {
+    let (running, ended) = mpsc::channel::<()>();
+    let own = Arc::clone(clients);
+    let shutdown = thread::Builder::new().name("tenure-end".into()).spawn(move || {
+        bridge::Host::shut_down([&*own]);
+        drop(running);
+    });
+    let Ok(shutdown) = shutdown else { return bridge::Host::shut_down([&**clients]) };
+    let is_outage = locked(&SLOW_SHUTDOWNS).iter().any(|earlier| !earlier.is_finished());
+    if !is_outage {
+        _ = ended.recv_timeout(PATIENCE);
+    }
+    if ended.try_recv() == Err(mpsc::TryRecvError::Empty) {
+        let mut slow = locked(&SLOW_SHUTDOWNS);
+        slow.retain(|earlier| !earlier.is_finished());
+        slow.push(shutdown);
+    }
+}
+
 fn close(on_ring: &SharedOnRing) {
     locked(on_ring).take();
 }
@@ -120,4 +148,9 @@ pub(crate) fn prepare_process() {
 extern "C" fn at_exit() {
     let hosts: Vec<_> = locked(&HOSTS).iter().filter_map(Weak::upgrade).collect();
     bridge::Host::shut_down(hosts.iter().map(Arc::as_ref));
+    let slow = mem::take(&mut *locked(&SLOW_SHUTDOWNS));
+    for shutdown in slow {
+        // A panic there has been reported already.
+        _ = shutdown.join();
+    }
 }

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"sync"
@@ -41,6 +42,8 @@ type endpoint struct {
 	options redis.Options
 	// hooks is nil if the user has none.
 	hooks *sharedHooks
+	// lastLogin is the provider's last answer that the server has accepted, and not refused since.
+	lastLogin atomic.Pointer[credentials]
 }
 
 // NewConnector returns a connector for primaries and the nodes of a cluster.
@@ -56,7 +59,8 @@ func NewSentinelConnector(settings Settings, given *redis.UniversalOptions) *Con
 	return connector
 }
 
-// WasDeferred reports whether a server has ever said that it admits no connection for now.
+// WasDeferred reports whether a server has ever said that it admits no connection for now, or has had to
+// wait for a slow credentials provider.
 func (c *Connector) WasDeferred() bool { return c.wasDeferred.Load() }
 
 // NewLink sends nothing.
@@ -65,6 +69,11 @@ func (c *Connector) NewLink(address string) *Link {
 	options := l.endpoint.options
 	if options.Dialer == nil {
 		options.Dialer = dialerWith(options.TLSConfig)
+	}
+	if provide := providerOf(&options); provide != nil {
+		options.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {
+			return l.credentialsFrom(ctx, provide)
+		}
 	}
 	options.OnConnect = l.finishLogin
 	// go-redis would also send CLIENT SETNAME, which needs a permission.

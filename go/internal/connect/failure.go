@@ -72,6 +72,9 @@ func (l *Link) explain(ctx context.Context, err error) error {
 	if greeting := l.greeting.Load(); greeting != nil && isHangUp(err) {
 		err = *greeting
 	}
+	if wire.IsRefusal(err) && l.forgetLogin() && !l.hasServed.Load() {
+		return ErrReconnected
+	}
 	found, isKnown := l.diagnose(ctx, err)
 	if !isKnown {
 		return err

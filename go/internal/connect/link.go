@@ -4,6 +4,7 @@ package connect
 import (
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
@@ -21,9 +22,14 @@ type Link struct {
 	endpoint  *endpoint
 	server    *redis.Client
 
-	stage atomic.Int32
+	// socket is the latest that go-redis has dialed.
+	socket atomic.Pointer[net.Conn]
+	stage  atomic.Int32
+	login  loginChoice
 	// hasServed says that the server has accepted a command after the login.
 	hasServed atomic.Bool
+	// hasFailed says that the login has ended without success.
+	hasFailed atomic.Bool
 	// greeting is the server's refusal of the HELLO that go-redis sends, and then ignores. In protected
 	// mode and with too many clients, the server hangs up after it.
 	greeting atomic.Pointer[error]
@@ -35,6 +41,13 @@ func (l *Link) Close() {
 	_ = l.server.Close()
 }
 
+// HangUp ends a subscription's login, which Close does not.
+func (l *Link) HangUp() {
+	if socket := l.socket.Load(); socket != nil {
+		_ = (*socket).Close()
+	}
+}
+
 // Subscribe returns a subscription without channels. Close it before the link, or go-redis logs an error.
 func (l *Link) Subscribe(ctx context.Context) *redis.PubSub { return l.server.Subscribe(ctx) }
 
@@ -43,6 +56,7 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 	failure := l.process(ctx, commands)
 	isAnswered := failure == nil || wire.IsRefusal(failure)
 	if !l.hasServed.Load() && (!isAnswered || l.stage.Load() != loggedIn) {
+		l.hasFailed.Store(true)
 		return l.explain(ctx, failure)
 	}
 	if !isAnswered {
@@ -66,6 +80,7 @@ func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
 
 func (l *Link) noteSuccess() {
 	if !l.hasServed.Swap(true) {
+		l.rememberLogin()
 		l.connector.hasWorked.Store(true)
 		l.connector.hasWarned.Store(false)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -101,6 +102,21 @@ func setName(ctx context.Context, conn *redis.Conn, name string) error {
 	return err
 }
 
+// watchProvider keeps a slow first token from passing for a wrong address.
+func (l *Link) watchProvider() {
+	if !hasProvider(&l.endpoint.options) || l.connector.hasWorked.Load() {
+		return
+	}
+	time.AfterFunc(slowProvider, func() {
+		if l.stage.Load() == gettingCredentials && !l.hasFailed.Load() {
+			l.connector.wasDeferred.Store(true)
+		}
+	})
+}
+
+// slowProvider is less than the time limit of any attempt.
+const slowProvider = 250 * time.Millisecond
+
 // witness is a hook that sees how far go-redis gets with the login, since its errors do not tell.
 type witness struct{ link *Link }
 
@@ -108,7 +124,13 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := next(ctx, network, address)
 		if err == nil {
+			w.link.socket.Store(&conn)
 			w.link.stage.CompareAndSwap(dialing, gettingCredentials)
+			w.link.watchProvider()
+		}
+		if err == nil && ctx.Err() != nil {
+			// HangUp may have come too early.
+			w.link.HangUp()
 		}
 		return conn, err
 	}

@@ -11,15 +11,15 @@ import (
 
 // probe finds out whether the connection leads to one server. Behind a sharding proxy, the server of
 // a batch's first key would grant locks that another server holds.
-func (c *connection) probe(ctx context.Context) error {
-	t := c.node.transport
-	if c.isOneServer || !c.greeting.IsStandalone || t.IsCluster || t.AvoidsBatches || time.Now().Before(c.nextProbe) {
+func (p pipeline) probe(ctx context.Context) error {
+	t := p.node.transport
+	if p.isOneServer || !p.greeting.IsStandalone || t.IsCluster || t.AvoidsBatches || time.Now().Before(p.nextProbe) {
 		return nil
 	}
 	tracking := redis.NewCmd(ctx, wire.TrackingOff("").Encode(false).Words(nil, false)...)
-	err := c.roundTrip(ctx, tracking)
-	c.isOneServer = err == nil && tracking.Err() == nil
-	c.nextProbe = time.Now().Add(RefusedPause)
+	err := p.roundTrip(ctx, tracking)
+	p.isOneServer = err == nil && tracking.Err() == nil
+	p.nextProbe = time.Now().Add(RefusedPause)
 	return err
 }
 

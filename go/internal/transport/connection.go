@@ -65,8 +65,8 @@ func (n *node) newConnection() *connection {
 }
 
 // open connects, and checks that the server is a primary and no stranger.
-func (c *connection) open(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func (c *connection) open(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(c.node.ctx, cancel)
 	defer stop()

@@ -49,7 +49,7 @@ func newDirectory(t *Transport) *directory {
 func (d *directory) route(r *request, isInDoubt bool) {
 	switch {
 	case d.transport.closed.Err() != nil:
-		r.timer.Reset(0)
+		go r.fail(context.DeadlineExceeded)
 	case r.node != nil:
 		r.node.enqueue(r)
 	case d.only != nil:

@@ -20,6 +20,8 @@ const (
 type Failure struct {
 	Outcome Outcome
 	Cause   error
+	// late is set if a copy was unanswered at the time limit.
+	late *lateResult
 }
 
 func (f *Failure) Error() string {

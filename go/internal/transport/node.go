@@ -30,6 +30,11 @@ type node struct {
 	// era grows with each failure. Connections of an earlier era are not used again.
 	era      int
 	released []pastRelease
+
+	// watches has the oldest first.
+	watches                            []*watch
+	hasRenewalWitness, hasOtherWitness bool
+	delay                              delay
 }
 
 // lane queues requests of one kind. Those that wait together leave as one pipeline, and nothing
@@ -68,7 +73,7 @@ func (n *node) enqueue(r *request) {
 func (n *node) dispatch() {
 	for kind := renewals; kind >= attempts; kind-- {
 		lane := &n.lanes[kind]
-		if len(lane.queue) == 0 || lane.isStarting || !n.hasRoom(kind) {
+		if len(lane.queue) == 0 || lane.isStarting || !n.hasRoom(kind) || n.isHeldBack(kind) {
 			continue
 		}
 		next := start{lane: lane, isBusy: lane.pipelines > 0}
@@ -173,16 +178,24 @@ func (n *node) giveBack(lane *lane, conn *connection) {
 // one of them has probably done so to the others.
 func (n *node) distrust(failed *connection) {
 	n.mu.Lock()
-	if failed.era == n.era {
-		n.era++
-		for _, conn := range n.idle {
-			conn.close()
-		}
-		n.idle = nil
-	}
+	n.endEra(failed)
 	n.mu.Unlock()
 	n.subscription.isInDoubt.Store(true)
 	n.transport.directory.refresh()
+}
+
+// endEra needs n.mu.
+func (n *node) endEra(failed *connection) {
+	if failed.era != n.era {
+		return
+	}
+	n.era++
+	for _, conn := range n.idle {
+		conn.close()
+	}
+	n.idle = nil
+	// The next connection may lead to another server.
+	n.delay.latest = 0
 }
 
 // conclude settles a request, or sends it again. Every script may run twice with the same token.
@@ -190,6 +203,7 @@ func (n *node) conclude(call *call) {
 	t := n.transport
 	r := call.request
 	err := call.err
+	call.finishLate()
 	if err == nil {
 		if r.node == nil {
 			t.answers.Add(1)

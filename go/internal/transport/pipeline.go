@@ -36,37 +36,40 @@ type pipeline struct {
 	*connection
 	lane              laneKind
 	shortest, longest time.Duration
+	// isCheck says that all requests are the transport's own.
+	isCheck bool
+	// patience is how long a reply may take before a witness is called.
+	patience time.Duration
 }
 
 // send returns a finished call for each request that is still wanted.
 func (c *connection) send(requests []*request) []*call {
-	p := pipeline{connection: c, lane: requests[0].lane, shortest: requests[0].limit}
+	p := pipeline{connection: c, lane: requests[0].lane, shortest: requests[0].limit, isCheck: true}
 	for _, r := range requests {
 		p.shortest = min(p.shortest, r.limit)
 		p.longest = max(p.longest, r.limit)
+		p.isCheck = p.isCheck && r.isCheck
 	}
 	// Hooks see the values of the first caller's context.
 	ctx := context.WithoutCancel(requests[0].ctx)
-	limit := p.longest
+	p.patience = p.shortest
 	var err error
 	if !c.isOpen {
-		err = c.open(ctx, max(2*limit, 2*minSilence))
+		err = p.open(ctx)
 	} else if p.lane != renewals {
 		// The connection may have died silently, so keep time for a new one unless the server is far.
 		// A renewal is tried again anyway, and a late answer may save its lease.
-		limit = min(limit, max(limit/2, minSilence+2*c.openingTime+p.replicaLimit()))
+		p.patience = min(p.shortest, max(p.longest/2, minSilence+2*c.openingTime+p.replicaLimit()))
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	if err == nil && len(requests) > 1 {
-		err = c.probe(ctx)
+		err = p.probe(ctx)
 	}
 
 	calls := make([]*call, 0, len(requests))
 	for _, r := range requests {
 		if err != nil {
 			calls = append(calls, &call{request: r, err: err})
-		} else if r.enqueue(c) {
+		} else if r.enqueue() {
 			calls = append(calls, c.newCall(r))
 		}
 	}
@@ -85,6 +88,40 @@ func (c *connection) send(requests []*request) []*call {
 		c.node.distrust(c)
 	}
 	return calls
+}
+
+// open outlasts the requests' time limits, since later requests need the connection too.
+func (p pipeline) open(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	w := p.newWatch()
+	w.isOpening = true
+	w.abort = func() {
+		// Closing ends neither a dial nor a call of the credentials provider.
+		cancel()
+		p.close()
+	}
+	w.start(p.patience)
+	return w.stop(p.connection.open(ctx))
+}
+
+// roundTrip waits for the replies for as long as the connection may be alive.
+func (p pipeline) roundTrip(ctx context.Context, commands ...*redis.Cmd) error {
+	w := p.newWatch()
+	w.start(p.patience)
+	return w.stop(p.connection.roundTrip(ctx, commands...))
+}
+
+func (p pipeline) newWatch() *watch {
+	return &watch{
+		node:         p.node,
+		conn:         p.connection,
+		lane:         p.lane,
+		isCheck:      p.isCheck,
+		limit:        p.longest,
+		replicaLimit: p.replicaLimit(),
+		abort:        p.close,
+	}
 }
 
 func (c *connection) newCall(r *request) *call {

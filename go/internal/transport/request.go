@@ -19,6 +19,8 @@ type request struct {
 	limit time.Duration
 	// node, if set, is the only one that may answer.
 	node *node
+	// isCheck says that the transport asks for itself.
+	isCheck bool
 
 	ctx  context.Context
 	done func(Result, error)
@@ -36,9 +38,14 @@ type request struct {
 	// The rest no longer changes once the request is settled.
 	mu        sync.Mutex
 	timer     *time.Timer
+	deadline  time.Time
+	oversleep Oversleep
 	isSettled bool
-	// dueOn is the connection on which an answer is due.
-	dueOn *connection
+	// hasLeftLane says that the limit has begun anew. Further copies share that time.
+	hasLeftLane bool
+	// isDue says that a copy is under way.
+	isDue bool
+	late  *lateResult
 	// sends counts the copies that were written.
 	sends int
 	// wasResent says that a copy got no answer. That copy may have run, or may still arrive.
@@ -54,8 +61,8 @@ type Result struct {
 	WasResent bool
 }
 
-// Do returns the answer to a request within the limit, or a [Failure]. All but renewals and releases also
-// end with their context, and with [Transport.EndAttempts].
+// Do returns the answer to a request, or a [Failure]. The limit applies to the wait for a connection, and anew
+// from the first write. All but renewals and releases also end with their context, and with [Transport.EndAttempts].
 func (t *Transport) Do(ctx context.Context, body wire.Request, limit time.Duration) (Result, error) {
 	return t.do(ctx, newRequest(body, limit))
 }
@@ -92,29 +99,53 @@ func newRequest(body wire.Request, limit time.Duration) *request {
 	return r
 }
 
-// submit calls done once, within the request's limit and from another goroutine. done must not block.
+// submit calls done once, from another goroutine. done must not block.
 func (t *Transport) submit(ctx context.Context, r *request, done func(Result, error)) {
 	r.ctx = ctx
 	r.done = done
 	r.mu.Lock()
+	r.deadline = time.Now().Add(r.limit)
 	r.timer = time.AfterFunc(r.limit, r.expire)
 	r.mu.Unlock()
 	t.directory.route(r, false)
 }
 
+// expire frees the caller. A copy that is under way keeps its connection.
 func (r *request) expire() {
-	r.mu.Lock()
-	conn := r.dueOn
-	r.mu.Unlock()
-	// The pipeline may wait longer for other requests, and the next try must not meet the same silence.
-	if conn != nil {
-		conn.node.distrust(conn)
+	if r.settleIfExpired() {
+		failure := r.failure(context.DeadlineExceeded)
+		failure.late = r.late
+		r.err = failure
+		r.done(r.result())
 	}
-	r.fail(context.DeadlineExceeded)
 }
 
-// enqueue reports whether the request is still wanted, and then counts a copy on this connection.
-func (r *request) enqueue(conn *connection) bool {
+func (r *request) settleIfExpired() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// The write may have set the timer anew while it fired.
+	if r.isSettled || time.Now().Before(r.deadline) {
+		return false
+	}
+	if grace := r.oversleep.Grace(r.deadline); grace > 0 {
+		r.expireIn(grace)
+		return false
+	}
+	r.isSettled = true
+	if r.isDue {
+		r.late = &lateResult{done: make(chan struct{})}
+	}
+	return true
+}
+
+// expireIn needs r.mu.
+func (r *request) expireIn(span time.Duration) {
+	r.deadline = time.Now().Add(span)
+	r.timer.Reset(span)
+}
+
+// enqueue reports whether the request is still wanted, and then counts a copy.
+func (r *request) enqueue() bool {
 	if r.lane == attempts && r.ctx.Err() != nil {
 		r.fail(ErrLeft)
 	}
@@ -123,7 +154,11 @@ func (r *request) enqueue(conn *connection) bool {
 	if r.isSettled {
 		return false
 	}
-	r.dueOn = conn
+	if !r.hasLeftLane {
+		r.hasLeftLane = true
+		r.expireIn(r.limit)
+	}
+	r.isDue = true
 	r.sends++
 	return true
 }
@@ -135,7 +170,7 @@ func (r *request) complete(wasWritten bool, err error) {
 	if r.isSettled {
 		return
 	}
-	r.dueOn = nil
+	r.isDue = false
 	if !wasWritten {
 		r.sends--
 	} else if err != nil && !wire.IsRefusal(err) {

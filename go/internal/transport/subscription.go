@@ -86,8 +86,10 @@ func (n *node) listen() {
 
 func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 	t := n.transport
+	// due is nil while the server owes no answer.
+	due := n.watchSubscription(end)
+	defer func() { endWatch(due) }()
 	messages, err := t.subscribe(ctx, t.Connector, n.address, t.Channel)
-	isAnswerDue := true
 	nextCheck := time.Now().Add(CheckInterval)
 	for err == nil {
 		var event any
@@ -100,25 +102,46 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 				t.Subscriber.SubscriptionChanged()
 			}
 		}
-		if err != nil && (isAnswerDue || !errors.Is(err, os.ErrDeadlineExceeded)) {
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
+		if err == nil {
+			endWatch(due)
+			due = nil
+		}
 		err = nil
-		isAnswerDue = false
 		// Messages are no reason to skip the check, since a replica passes on those of its primary.
-		if time.Now().Before(nextCheck) {
+		if due != nil || time.Now().Before(nextCheck) {
 			continue
 		}
 		nextCheck = time.Now().Add(CheckInterval)
+		if n.hasOverdue() {
+			// The check would only join a backlog.
+			continue
+		}
 		if n.subscription.wasUsed.Swap(false) || t.Subscriber.IsWaiting() {
 			n.checkSubscription()
 			// Nothing else would show that the connection has died silently. PING would need one more
 			// permission.
-			isAnswerDue = true
+			due = n.watchSubscription(end)
 			err = messages.Subscribe(ctx, t.Channel)
 		}
 	}
 	return err
+}
+
+func (n *node) watchSubscription(end context.CancelCauseFunc) *watch {
+	abort := func() { end(errors.New("the subscription is not answered")) }
+	w := &watch{node: n, isCheck: true, limit: MaxLimit, abort: abort}
+	w.start(CheckInterval)
+	return w
+}
+
+func endWatch(w *watch) {
+	if w != nil {
+		// The subscription's context has the cause of an abort.
+		_ = w.stop(nil)
+	}
 }
 
 // checkSubscription ends a subscription that the scripts cannot see, as after a failover behind one
@@ -129,7 +152,7 @@ func (n *node) checkSubscription() {
 		return
 	}
 	t := n.transport
-	r := &request{body: wire.CountSubscribers(t.Channel), node: n, lane: renewals, limit: CheckInterval}
+	r := &request{body: wire.CountSubscribers(t.Channel), node: n, lane: renewals, limit: CheckInterval, isCheck: true}
 	t.submit(n.ctx, r, func(result Result, _ error) {
 		if result.Kind == wire.NoSubscriber {
 			(*end)(errors.New("the subscription is not at the primary"))
@@ -142,7 +165,10 @@ func (t *Transport) subscribe(ctx context.Context, connector *connect.Connector,
 	// go-redis logs an error unless the subscription is closed before its client.
 	link := t.newLink(context.WithoutCancel(ctx), connector, address)
 	messages := link.server.Subscribe(ctx)
+	// The subscription cannot be closed while it connects.
+	stop := context.AfterFunc(ctx, link.server.HangUp)
 	err := messages.Subscribe(ctx, channel)
+	stop()
 	context.AfterFunc(ctx, func() {
 		_ = messages.Close()
 		link.close()

@@ -10,7 +10,7 @@ use std::{
 use tenure::simulation::{Connecting, Host, Running, Timestamp};
 
 use crate::{
-    network::{Address, Network, Peer, socket},
+    network::{Address, Event, Network, Peer, socket},
     random::mixed,
     time::{Clock, EPOCH_US, Nanos},
 };
@@ -29,8 +29,18 @@ pub(crate) struct SimulatedHost {
     has_rung: Cell<bool>,
     sleeper: RefCell<Option<Waker>>,
     drawn: Cell<u64>,
+    planned_pause: Cell<Option<Pause>>,
+    paused_until: Cell<Nanos>,
     /// The engines and tasks that its process has not begun to run.
     pub(crate) spawned: RefCell<Vec<Running>>,
+}
+
+/// A pause in the middle of a client's code.
+#[derive(Clone, Copy)]
+struct Pause {
+    /// There is a step before each reading of the clock, and one after it.
+    steps_left: usize,
+    span: Nanos,
 }
 
 impl SimulatedHost {
@@ -53,6 +63,8 @@ impl SimulatedHost {
             has_rung: Cell::new(false),
             sleeper: RefCell::new(None),
             drawn: Cell::new(0),
+            planned_pause: Cell::new(None),
+            paused_until: Cell::new(0),
             spawned: RefCell::default(),
         }
     }
@@ -76,9 +88,41 @@ impl SimulatedHost {
         u64::try_from(i128::from(now) + drift).expect("a small drift")
     }
 
+    /// The code that is running goes on at once, but as if the pause were over: its clock is ahead,
+    /// what it writes leaves later, and it cannot read what arrives meanwhile.
+    pub(crate) fn plan_pause(&self, steps_left: usize, span: Nanos) {
+        self.planned_pause.set(Some(Pause { steps_left, span }));
+    }
+
+    /// Returns whether a pause was still to come.
+    pub(crate) fn cancel_pause(&self) -> bool {
+        self.planned_pause.take().is_some()
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.clock.now() < self.paused_until.get()
+    }
+
+    fn take_step(&self) {
+        let Some(Pause { steps_left, span }) = self.planned_pause.take() else { return };
+        if steps_left > 0 {
+            return self.plan_pause(steps_left - 1, span);
+        }
+        let end = self.clock.now() + span;
+        self.paused_until.set(end);
+        let mut network = self.network.borrow_mut();
+        network.paused_until.insert(self.peer(), end);
+        network.agenda.add(end, Event::Tick);
+    }
+
+    fn read_clock(&self) -> Timestamp {
+        let now = self.clock.now().max(self.paused_until.get());
+        Timestamp::from_nanos(BOOTED_NS + self.local(now))
+    }
+
     /// Fires the alarm if it is due.
     pub(crate) fn ring(&self) {
-        if self.alarm.get().is_some_and(|at| self.now() >= at) {
+        if self.alarm.get().is_some_and(|at| self.read_clock() >= at) {
             self.alarm.set(None);
             self.has_rung.set(true);
             if let Some(sleeper) = self.sleeper.take() {
@@ -94,7 +138,10 @@ impl Host for SimulatedHost {
     }
 
     fn now(&self) -> Timestamp {
-        Timestamp::from_nanos(BOOTED_NS + self.local(self.clock.now()))
+        self.take_step();
+        let now = self.read_clock();
+        self.take_step();
+        now
     }
 
     fn wall_us(&self) -> u64 {

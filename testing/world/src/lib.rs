@@ -26,7 +26,7 @@
 //! | run a caller beside the scenario | [`World::start`], [`Client::start`], [`sleep`] |
 //! | cancel a call | [`Task::cancel`], [`timeout`], [`drop_at`] |
 //! | start and disturb servers | [`Server`], [`Quorum`], [`Cluster`], [`SentinelGroup`], [`Proxy`] |
-//! | overload a server | [`Server::set_cost`], [`Server::busy_time`] |
+//! | overload a server | [`Server::set_cost`], [`Server::set_speed`], [`Server::busy_time`] |
 //! | disturb a client or its network | [`Client`], [`Route`] |
 //! | tell one story in every kind of deployment | [`Setup`] |
 //!
@@ -74,7 +74,7 @@ pub use self::{
     network::Gated,
     proxy::ProxyKind,
     runs::{Breach, Plan, Run},
-    server::{Instead, Received, Trouble, Value},
+    server::{Instead, Received, Speed, Trouble, Value},
     task::{Task, drop_at, now, sleep, timeout},
     world::World,
 };

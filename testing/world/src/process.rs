@@ -64,9 +64,9 @@ impl Process {
         self.is_alive.get()
     }
 
-    /// Whether the process is neither stopped nor dead.
-    pub(crate) const fn runs(&self) -> bool {
-        self.is_alive() && !self.is_stopped.get()
+    /// Whether the process is neither stopped, paused nor dead.
+    pub(crate) fn runs(&self) -> bool {
+        self.is_alive() && !self.is_stopped.get() && !self.host.is_paused()
     }
 
     /// Lets the library use this process's host, until the result is dropped.

@@ -2,6 +2,7 @@
 
 mod agenda;
 mod pulse;
+mod time_limit;
 mod timer;
 
 use std::time::SystemTime;
@@ -10,6 +11,7 @@ use tenure_core::{NodeTime, Timestamp};
 
 pub(crate) use agenda::Agenda;
 pub(crate) use pulse::Pulse;
+pub(crate) use time_limit::TimeLimit;
 pub(crate) use timer::{Sleep, Timers};
 
 use crate::platform::lease_time;

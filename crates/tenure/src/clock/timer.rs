@@ -107,6 +107,16 @@ pub(crate) struct Sleep {
     queued: bool,
 }
 
+impl Sleep {
+    pub(super) const fn end(&self) -> Timestamp {
+        self.at
+    }
+
+    pub(super) fn reset(&mut self, end: Timestamp) {
+        *self = self.timers.sleep_until(end);
+    }
+}
+
 impl Future for Sleep {
     type Output = ();
 

@@ -128,7 +128,7 @@ pub(super) fn too_far(name: &Arc<str>, ttl: Ttl, round_trip: Duration) -> NodeEr
     NodeError::new(name, NodeErrorKind::TooFar).with_source(words)
 }
 
-fn whole_ms(span: Duration) -> Duration {
+pub(super) fn whole_ms(span: Duration) -> Duration {
     Duration::from_millis(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
 }
 

@@ -113,7 +113,7 @@ pub enum NodeErrorKind {
     /// keys of the lock.
     KeyWithoutSlot,
     /// The server answers, but was not asked: the wait ended while earlier attempts of this client
-    /// were still waiting to be sent.
+    /// were still waiting to be sent, or while the client paused because the server is slow.
     Overloaded,
 }
 

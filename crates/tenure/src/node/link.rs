@@ -33,6 +33,28 @@ pub(crate) type PendingKeySpace = Pin<Box<dyn Future<Output = Option<KeySpace>>>
 /// Resolves when a link can be used.
 pub(crate) type Reach = Pin<Box<dyn Future<Output = ()>>>;
 
+/// How far a server is behind with its answers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Backlog {
+    /// How much longer than usual the last answer has taken, or the next one is taking.
+    pub(crate) delay: Duration,
+    /// A command that was written after a late answer was answered late, too.
+    pub(crate) is_lasting: bool,
+    /// For seconds, all answers were about equally late, as on a route that has become longer.
+    pub(crate) is_steady: bool,
+    /// The next answer is much later than the last one was, so the server may hang.
+    pub(crate) is_silent: bool,
+}
+
+impl Backlog {
+    /// More than the jitter of a healthy network.
+    pub(crate) const LONG_DELAY: Duration = Duration::from_millis(125);
+
+    pub(crate) fn is_long(self) -> bool {
+        self.delay > Self::LONG_DELAY
+    }
+}
+
 /// The way to the server that has a lock. The defaults suit a table that is always at hand.
 ///
 /// The server of a lock may change, so nobody keeps a link for longer than one step.
@@ -82,6 +104,14 @@ pub(crate) trait Link: fmt::Debug {
         Duration::ZERO
     }
 
+    fn backlog(&self) -> Backlog {
+        Backlog::default()
+    }
+
+    /// Updates the [backlog](Link::backlog) in the background, by a plain command about this lock,
+    /// unless other commands do that or one was sent a few seconds ago.
+    fn measure_backlog(&self, _key: &LockKey) {}
+
     /// The error of the last attempt to connect, unless it succeeded or was several seconds ago.
     fn last_error(&self) -> Option<NodeError> {
         None
@@ -98,9 +128,9 @@ pub(crate) trait Link: fmt::Debug {
         false
     }
 
-    /// Resolves when it makes sense to send a request: at once, or after a failed attempt to
-    /// connect, when the next one may succeed. The link keeps trying to connect while a caller
-    /// awaits this, so callers need not send requests to find out.
+    /// Resolves when it makes sense to repeat a request: once a slow server has answered those that
+    /// have timed out, and after a failed attempt to connect, when the next one may succeed. The link
+    /// keeps trying to connect while a caller awaits this, so callers need not send requests to find out.
     fn reachable(self: Rc<Self>) -> Reach {
         Box::pin(ready(()))
     }

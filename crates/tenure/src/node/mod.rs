@@ -27,7 +27,7 @@ pub(crate) use faulty::{Fault, set_fault};
 pub(crate) use in_use::InUse;
 use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
-pub(crate) use link::{KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
+pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
 pub(crate) use redis::{Inquiry, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};

@@ -35,6 +35,10 @@ impl QueueEntries {
         self.0.iter().map(|(entry, _)| entry.clone()).collect()
     }
 
+    pub(super) fn were_all_refused(&self) -> bool {
+        self.0.iter().all(|(_, presence)| *presence == Presence::Absent)
+    }
+
     /// The earlier entry that a request with `next` should remove.
     pub(super) fn to_replace(&self, next: &Entry) -> Option<&Entry> {
         let others = self.0.iter().filter(|(entry, _)| entry != next);

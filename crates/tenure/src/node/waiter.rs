@@ -109,6 +109,11 @@ impl QueueWaiter {
         self.entries.borrow().current().is_some()
     }
 
+    /// Whether the server has certainly carried out none of its requests with a place.
+    pub(crate) fn was_only_refused(&self) -> bool {
+        !self.ambiguous.get() && self.entries.borrow().were_all_refused()
+    }
+
     /// What a node may have of the waiter, so that its release can remove it.
     pub(crate) fn residue(&self) -> Residue {
         Residue { entries: self.entries.borrow().all(), ambiguous: self.ambiguous.get() }

@@ -36,6 +36,8 @@ impl Extent {
             BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
                 (1, 3_000)
             }
+            // Few holds happen, and clients pause for seconds.
+            BenchRow::SaleSlow => (1, 6_000),
             // A whole TTL, in which every lease is renewed several times.
             BenchRow::Leases => (1, 6_000),
             BenchRow::Burst => (3, 0),
@@ -65,7 +67,7 @@ impl Extent {
             BenchRow::CycleFar | BenchRow::CycleApart | BenchRow::FiveServers => (9, 100),
             BenchRow::HotKeyFar | BenchRow::HotKey => (1, 1_000),
             BenchRow::Semaphore | BenchRow::ReadWrite => (1, 1_000),
-            BenchRow::Sale | BenchRow::Cluster => (1, 2_000),
+            BenchRow::Sale | BenchRow::SaleSlow | BenchRow::Cluster => (1, 2_000),
             BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => (1, 2_000),
             BenchRow::Readers => (1, 4_000),
             BenchRow::Leases => (1, 3_000),

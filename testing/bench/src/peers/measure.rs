@@ -113,6 +113,7 @@ impl Entrant {
             BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
                 sale::measure(row, &mut self.programs, stage.only()?, extent.time)
             }
+            BenchRow::SaleSlow => sale::measure_slowed(&mut self.programs, stage, extent.time),
             BenchRow::Readers => readers::measure(stage.only()?, extent),
             BenchRow::Leases => self.leases(stage, extent),
             BenchRow::Cluster => self.cluster(stage, extent),

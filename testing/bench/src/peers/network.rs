@@ -1,4 +1,4 @@
-//! A proxy on loopback that gives a server the round trip of a network.
+//! A proxy on loopback that gives a server the round trip of a network, and may make it slow.
 //!
 //! One thread serves all connections, and waits on a kernel timer. The timers of tokio count whole
 //! milliseconds, and a thread for each connection would take processor time from the sides.
@@ -30,10 +30,16 @@ use crate::Trouble;
 #[derive(Debug)]
 pub(super) struct Network {
     port: u16,
-    /// In each direction.
-    delay_ns: Arc<AtomicU64>,
+    delays: Arc<Delays>,
     /// The thread ends when this is closed.
     _lifeline: UnixStream,
+}
+
+#[derive(Debug, Default)]
+struct Delays {
+    /// In each direction.
+    travel_ns: AtomicU64,
+    script_ns: AtomicU64,
 }
 
 impl Network {
@@ -45,16 +51,16 @@ impl Network {
         setrlimit(Resource::Nofile, descriptors)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let port = listener.local_addr()?.port();
-        let delay_ns = Arc::new(AtomicU64::new(0));
+        let delays = Arc::<Delays>::default();
         let (ours, theirs) = UnixStream::pair()?;
-        let shared = Arc::clone(&delay_ns);
+        let shared = Arc::clone(&delays);
         thread::spawn(move || {
             let relay = Relay::new(server, shared);
             if let Err(trouble) = relay.and_then(|relay| relay.run(&listener, &theirs)) {
                 eprintln!("bench: the delaying proxy failed: {trouble}");
             }
         });
-        Ok(Self { port, delay_ns, _lifeline: ours })
+        Ok(Self { port, delays, _lifeline: ours })
     }
 
     /// Finds the delay with which a `PING` takes `round_trip`. Loopback and the waking of
@@ -69,7 +75,14 @@ impl Network {
     }
 
     fn set_delay(&self, delay: Duration) -> Result<(), Trouble> {
-        self.delay_ns.store(delay.as_nanos().try_into()?, Ordering::Relaxed);
+        self.delays.travel_ns.store(delay.as_nanos().try_into()?, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Lets the requests of all connections wait in one queue, as at a saturated server. A script
+    /// takes this long there, and a plain command a seventh of it.
+    pub(super) fn set_script_time(&self, time: Duration) -> Result<(), Trouble> {
+        self.delays.script_ns.store(time.as_nanos().try_into()?, Ordering::Relaxed);
         Ok(())
     }
 
@@ -94,13 +107,15 @@ impl Network {
 /// The state of the proxy's thread.
 struct Relay {
     server: u16,
-    delay_ns: Arc<AtomicU64>,
+    delays: Arc<Delays>,
+    /// When the slow server is done with the requests so far.
+    busy_until: Instant,
     epoll: OwnedFd,
     timer: OwnedFd,
     /// By the numbers of their events.
     directions: HashMap<u64, Direction>,
     next_number: u64,
-    /// The earliest first, since all have the same delay.
+    /// The earliest first.
     under_way: VecDeque<Packet>,
 }
 
@@ -108,6 +123,7 @@ struct Relay {
 struct Direction {
     from: Rc<TcpStream>,
     to: Rc<TcpStream>,
+    has_requests: bool,
 }
 
 struct Packet {
@@ -118,10 +134,11 @@ struct Packet {
 }
 
 impl Relay {
-    fn new(server: u16, delay_ns: Arc<AtomicU64>) -> Result<Self, Trouble> {
+    fn new(server: u16, delays: Arc<Delays>) -> Result<Self, Trouble> {
         Ok(Self {
             server,
-            delay_ns,
+            delays,
+            busy_until: Instant::now(),
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
             timer: timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?,
             directions: HashMap::new(),
@@ -161,8 +178,12 @@ impl Relay {
     fn connect(&mut self, client: TcpStream) -> io::Result<()> {
         let client = Rc::new(client);
         let server = Rc::new(TcpStream::connect((Ipv4Addr::LOCALHOST, self.server))?);
-        self.add(Direction { from: Rc::clone(&client), to: Rc::clone(&server) })?;
-        self.add(Direction { from: server, to: client })
+        self.add(Direction {
+            from: Rc::clone(&client),
+            to: Rc::clone(&server),
+            has_requests: true,
+        })?;
+        self.add(Direction { from: server, to: client, has_requests: false })
     }
 
     fn add(&mut self, direction: Direction) -> io::Result<()> {
@@ -177,11 +198,15 @@ impl Relay {
         let direction = self.directions.get(&number).ok_or("an event of no connection")?;
         // A connection that was reset has ended, too.
         let length = direction.from.as_ref().read(buffer).unwrap_or(0);
-        self.under_way.push_back(Packet {
-            due: Instant::now() + Duration::from_nanos(self.delay_ns.load(Ordering::Relaxed)),
-            to: Rc::clone(&direction.to),
-            bytes: buffer.get(..length).unwrap_or_default().to_vec(),
-        });
+        let bytes = buffer.get(..length).unwrap_or_default().to_vec();
+        let delay = |ns: &AtomicU64| Duration::from_nanos(ns.load(Ordering::Relaxed));
+        let mut due = Instant::now() + delay(&self.delays.travel_ns);
+        if direction.has_requests {
+            due = due.max(self.busy_until) + time_for(&bytes, delay(&self.delays.script_ns));
+            self.busy_until = due;
+        }
+        let place = self.under_way.partition_point(|earlier| earlier.due <= due);
+        self.under_way.insert(place, Packet { due, to: Rc::clone(&direction.to), bytes });
         if length == 0 {
             epoll::delete(&self.epoll, &direction.from)?;
             self.directions.remove(&number);
@@ -212,6 +237,21 @@ impl Relay {
     }
 }
 
+/// How long a slow server takes for the commands that begin in these bytes.
+fn time_for(requests: &[u8], script: Duration) -> Duration {
+    if script.is_zero() {
+        return Duration::ZERO;
+    }
+    let mut time = Duration::ZERO;
+    let mut lines = requests.split(|byte| *byte == b'\n');
+    // A command is an array, whose first item has a length and a name.
+    while lines.any(|line| line.starts_with(b"*")) {
+        let name = lines.nth(1).unwrap_or_default().to_ascii_uppercase();
+        time += if name.starts_with(b"EVAL") { script } else { script / 7 };
+    }
+    time
+}
+
 const CORRECTIONS: usize = 5;
 const PINGS: usize = 101;
 
@@ -224,6 +264,12 @@ const FIRST_DIRECTION: u64 = 3;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_server_takes_time_for_each_command_of_a_pipeline() {
+        let requests = b"*1\r\n$4\r\nPING\r\n*3\r\n$7\r\nevalsha\r\n$1\r\na\r\n$1\r\n0\r\n";
+        assert_eq!(time_for(requests, Duration::from_millis(14)), Duration::from_millis(16));
+    }
 
     #[test]
     fn bytes_and_the_end_of_a_stream_arrive_in_order_and_never_early() {

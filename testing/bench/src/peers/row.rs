@@ -26,6 +26,8 @@ pub(super) enum BenchRow {
     SaleMixed,
     /// A sale whose deadlines also end the work.
     SaleLimit,
+    /// A sale with one caller in each process, at a server that takes long for each request.
+    SaleSlow,
     /// [`Self::CycleFar`] over loopback.
     CycleApart,
     /// [`Self::PairsFar`] over loopback.
@@ -53,7 +55,7 @@ pub(super) enum BenchRow {
 }
 
 impl BenchRow {
-    pub(super) const ALL: [Self; 21] = [
+    pub(super) const ALL: [Self; 22] = [
         Self::HotKeyFar,
         Self::CycleFar,
         Self::PairsFar,
@@ -63,6 +65,7 @@ impl BenchRow {
         Self::SaleFar,
         Self::SaleMixed,
         Self::SaleLimit,
+        Self::SaleSlow,
         Self::CycleApart,
         Self::Pairs,
         Self::PairsRedis88,
@@ -95,6 +98,7 @@ impl BenchRow {
             Self::SaleFar => "sale-far",
             Self::SaleMixed => "sale-mixed",
             Self::SaleLimit => "sale-limit",
+            Self::SaleSlow => "sale-slow",
             Self::CycleApart => "cycle-apart",
             Self::Pairs => "pairs",
             Self::PairsRedis88 => "pairs-redis-8.8",
@@ -120,7 +124,7 @@ impl BenchRow {
             Self::CycleFar | Self::CycleApart | Self::FiveServers => &[CYCLE],
             Self::HotKeyFar | Self::HotKey => &HOT_KEY,
             Self::Burst => &BURST,
-            Self::Sale | Self::SaleFar => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
+            Self::Sale | Self::SaleFar | Self::SaleSlow => &[HOLDS, SERVER_PER_ROUND, UNKNOWN],
             Self::SaleMixed => &[HOLDS, SERVER_PER_ROUND, UNKNOWN, SMALL_SHARE],
             Self::SaleLimit => &[FINISHED, SERVER_PER_ROUND, UNKNOWN],
             Self::Leases => &[SERVER_LOAD, COMMANDS, LOST],
@@ -149,7 +153,10 @@ impl BenchRow {
     }
 
     pub(super) fn is_sale(self) -> bool {
-        matches!(self, Self::Sale | Self::SaleFar | Self::SaleMixed | Self::SaleLimit)
+        matches!(
+            self,
+            Self::Sale | Self::SaleFar | Self::SaleMixed | Self::SaleLimit | Self::SaleSlow
+        )
     }
 
     /// Whether the sides reach the server with the round trip of a data center.
@@ -159,7 +166,8 @@ impl BenchRow {
 
     /// Whether it has our Python package.
     pub(super) fn is_for_python(self) -> bool {
-        self.is_far() || matches!(self, Self::Sale | Self::SaleLimit | Self::CycleApart)
+        self.is_far()
+            || matches!(self, Self::Sale | Self::SaleLimit | Self::SaleSlow | Self::CycleApart)
     }
 
     /// Whether it has our Go client.
@@ -169,7 +177,7 @@ impl BenchRow {
 
     /// Whether it has our Node.js package.
     pub(super) fn is_for_node(self) -> bool {
-        self.is_far() || self == Self::Sale
+        self.is_far() || matches!(self, Self::Sale | Self::SaleSlow)
     }
 
     pub(super) fn has_chart(self) -> bool {

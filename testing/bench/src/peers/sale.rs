@@ -6,6 +6,7 @@ use tenure_system::{Program, new_key};
 use tenure_testkit::Server;
 
 use super::row::{BenchRow, HOLD_MS, HOT_PROCESSES};
+use super::stage::Stage;
 use crate::Trouble;
 use crate::process::scheduled_time;
 
@@ -13,6 +14,7 @@ use crate::process::scheduled_time;
 pub(super) fn callers(row: BenchRow) -> Vec<u32> {
     match row {
         BenchRow::SaleFar => vec![4; 25],
+        BenchRow::SaleSlow => vec![1; 60],
         BenchRow::SaleMixed => [vec![1_000; 2], vec![SMALL; 12]].concat(),
         BenchRow::SaleLimit => vec![50; HOT_PROCESSES],
         _ => vec![1_250; HOT_PROCESSES],
@@ -57,10 +59,24 @@ pub(super) fn measure(
     Ok(figures)
 }
 
+/// The same for the sale at a slow server, which has its usual speed before and after it.
+pub(super) fn measure_slowed(
+    programs: &mut [Program],
+    stage: &Stage,
+    time: Duration,
+) -> Result<Vec<f64>, Trouble> {
+    let network = stage.network.as_ref().ok_or("no proxy")?;
+    network.set_script_time(SLOW_SCRIPT)?;
+    let figures = measure(BenchRow::SaleSlow, programs, stage.only()?, time);
+    network.set_script_time(Duration::ZERO)?;
+    figures
+}
+
 /// The words of the order that all processes share.
 fn terms(row: BenchRow, time: Duration) -> String {
     let (wait_ms, hold_ms, covers) = match row {
         BenchRow::SaleFar => (WAIT_MS / 2, HOLD_MS, "wait"),
+        BenchRow::SaleSlow => (WAIT_MS / 2, LONG_HOLD_MS, "wait"),
         BenchRow::SaleLimit => (WAIT_MS, LONG_HOLD_MS, "work"),
         _ => (WAIT_MS, HOLD_MS, "wait"),
     };
@@ -68,6 +84,9 @@ fn terms(row: BenchRow, time: Duration) -> String {
     let warm_up_ms = 2 * wait_ms;
     format!("{wait_ms} {hold_ms} {warm_up_ms} {} {covers}", time.as_millis())
 }
+
+/// Two scripts for each call would need more time than the server has.
+const SLOW_SCRIPT: Duration = Duration::from_millis(5);
 
 /// The callers of a small client beside large ones.
 const SMALL: u32 = 8;

@@ -65,6 +65,9 @@ impl Side {
             // The packages run the library's engine, so these rows need only Rust and Go.
             BenchRow::SaleFar | BenchRow::SaleMixed => [BASELINE, GO_REDIS].contains(&peer.name),
             BenchRow::SaleLimit => [BASELINE, GO_REDIS, REDIS_PY_ASYNCIO].contains(&peer.name),
+            BenchRow::SaleSlow => {
+                [BASELINE, GO_REDIS, REDIS_PY_ASYNCIO, "ioredis"].contains(&peer.name)
+            }
             BenchRow::Leases => peer.renews,
             BenchRow::Semaphore | BenchRow::ReadWrite => peer.has_shares,
             BenchRow::Readers | BenchRow::Cluster => false,

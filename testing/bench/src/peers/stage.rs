@@ -88,7 +88,7 @@ fn round_trip(row: BenchRow) -> Option<Duration> {
     if row == BenchRow::SaleFar {
         return Some(LONG_ROUND_TRIP);
     }
-    row.is_far().then_some(ROUND_TRIP)
+    (row.is_far() || row == BenchRow::SaleSlow).then_some(ROUND_TRIP)
 }
 
 /// As between two regions.

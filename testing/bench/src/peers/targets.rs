@@ -97,7 +97,7 @@ enum Target {
     AheadOfAll,
 }
 
-const TARGETS: [(BenchRow, Measure, Target); 25] = [
+const TARGETS: [(BenchRow, Measure, Target); 26] = [
     (BenchRow::HotKeyFar, HOLDS, Target::AheadOfAll),
     (BenchRow::HotKeyFar, WAIT_P99, Target::AheadOfAll),
     (BenchRow::Sale, HOLDS, Target::RatioAtLeast(0.95, BASELINE)),
@@ -106,6 +106,7 @@ const TARGETS: [(BenchRow, Measure, Target); 25] = [
     (BenchRow::SaleFar, HOLDS, Target::RatioAtLeast(0.9, BASELINE)),
     (BenchRow::SaleMixed, SMALL_SHARE, Target::AtLeast(50.0)),
     (BenchRow::SaleLimit, FINISHED, Target::RatioAtLeast(0.9, BASELINE)),
+    (BenchRow::SaleSlow, HOLDS, Target::RatioAtLeast(0.5, BASELINE)),
     (BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, BASELINE)),
     (BenchRow::Pairs, SERVER_PER_PAIR, Target::RatioAtMost(1.4, BASELINE)),
     (BenchRow::Pairs, PAIRS, Target::RatioAtLeast(0.9, BASELINE)),
@@ -140,7 +141,7 @@ const PYTHON_TARGETS: [(&str, BenchRow, Measure, Target); 6] = [
 
 const PYTHON_LIBRARIES: &[&str] = &[REDIS_PY, REDIS_PY_ASYNCIO, "python-redis-lock"];
 
-const GO_TARGETS: [(&str, BenchRow, Measure, Target); 11] = [
+const GO_TARGETS: [(&str, BenchRow, Measure, Target); 12] = [
     (TENURE_GO, BenchRow::HotKeyFar, WAIT_P99, Target::AheadOf(GO_LIBRARIES)),
     (TENURE_GO, BenchRow::HotKeyFar, HOLDS, Target::RatioAtLeast(1.05, REDSYNC)),
     (TENURE_GO, BenchRow::CycleFar, CYCLE, Target::RatioAtMost(1.1, REDSYNC)),
@@ -152,6 +153,7 @@ const GO_TARGETS: [(&str, BenchRow, Measure, Target); 11] = [
     (TENURE_GO, BenchRow::SaleFar, HOLDS, Target::RatioAtLeast(0.9, GO_REDIS)),
     (TENURE_GO, BenchRow::SaleMixed, SMALL_SHARE, Target::AtLeast(50.0)),
     (TENURE_GO, BenchRow::SaleLimit, FINISHED, Target::RatioAtLeast(0.9, GO_REDIS)),
+    (TENURE_GO, BenchRow::SaleSlow, HOLDS, Target::RatioAtLeast(0.5, GO_REDIS)),
 ];
 
 const GO_LIBRARIES: &[&str] = &["go-zero", GO_REDIS, "redislock", RUEIDISLOCK, REDSYNC];

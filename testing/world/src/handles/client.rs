@@ -1,11 +1,11 @@
 //! A process with a client of the library.
 
-use std::{ops::Deref, rc::Rc};
+use std::{ops::Deref, rc::Rc, time::Duration};
 
 use tenure::ClientBuilder;
 
 use super::{Proxy, Route, Server};
-use crate::{Task, World, network::Peer, process::Process, world::WorldState};
+use crate::{Task, World, network::Peer, process::Process, time::nanos, world::WorldState};
 
 /// A process on a host of its own, with one [`tenure::Client`], to which it dereferences.
 #[derive(Clone, Debug)]
@@ -59,6 +59,20 @@ impl Client {
         self.tell("goes on");
         self.process.is_stopped.set(false);
         self.process.host.ring();
+    }
+
+    /// Pauses the process for this long in the middle of its code, after so many further steps. A
+    /// saturated host does that, and so does a garbage collector.
+    pub fn pause_at_step(&self, step: usize, span: Duration) {
+        self.tell(&format!("will be paused for {span:?} at step {step}"));
+        self.process.host.plan_pause(step, nanos(span));
+    }
+
+    /// Whether the process has reached the step of [`Client::pause_at_step`]. If not, it will not
+    /// be paused.
+    #[must_use]
+    pub fn has_paused(&self) -> bool {
+        !self.process.host.cancel_pause()
     }
 
     /// Kills the process. Its host closes its connections.

@@ -35,6 +35,11 @@ impl Route {
         self.set(&format!("delays requests by {by:?}"), |it| it.request_delay = nanos(by));
     }
 
+    /// Delays each request by a further random time, up to this one.
+    pub fn jitter(&self, most: Duration) {
+        self.set(&format!("jitters by up to {most:?}"), |it| it.jitter = nanos(most));
+    }
+
     /// Delays the replies and pushes that are sent from now on.
     pub fn delay_replies(&self, by: Duration) {
         self.set(&format!("delays replies by {by:?}"), |it| it.reply_delay = nanos(by));

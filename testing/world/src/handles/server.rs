@@ -5,7 +5,7 @@ use std::{cell::Ref, rc::Rc, time::Duration};
 use tenure_core::{LockKey, wire};
 
 use crate::{
-    Instead, Received, Trouble, Value, World,
+    Instead, Received, Speed, Trouble, Value, World,
     datacenter::Datacenter,
     network::Peer,
     server::{
@@ -262,6 +262,11 @@ impl Server {
     /// commands that it calls.
     pub fn set_cost(&self, cost: Duration) {
         self.configure(&format!("takes {cost:?} for a command"), |it| it.cost = nanos(cost));
+    }
+
+    /// Lets each request and each new connection occupy its one thread, as on a saturated host.
+    pub fn set_speed(&self, speed: Speed) {
+        self.configure(&format!("has the {speed:?}"), |it| it.speed = speed);
     }
 
     /// Demands this password of new connections.

@@ -8,6 +8,8 @@ use crate::time::Nanos;
 pub(crate) struct Faults {
     pub(crate) request_delay: Nanos,
     pub(crate) reply_delay: Nanos,
+    /// Each request is delayed by a random part of this time.
+    pub(crate) jitter: Nanos,
     /// Nothing arrives before this time.
     pub(crate) stalled_until: Nanos,
     pub(crate) is_partitioned: bool,
@@ -58,9 +60,9 @@ pub(super) enum Fate {
 }
 
 impl Faults {
-    pub(super) const fn delay(&self, direction: Direction) -> Nanos {
+    pub(super) const fn delay(&self, direction: Direction, random: u64) -> Nanos {
         match direction {
-            Direction::ToServer => self.request_delay,
+            Direction::ToServer => self.request_delay + random % (self.jitter + 1),
             Direction::ToClient => self.reply_delay,
         }
     }

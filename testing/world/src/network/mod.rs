@@ -23,7 +23,7 @@ pub(crate) use self::{
     faults::{Faults, Gate},
     latency::{Latency, Tail},
 };
-use crate::time::Nanos;
+use crate::{random::mixed, time::Nanos};
 
 /// Identifies a connection, for both of its ends.
 pub(crate) type ConnectionId = usize;
@@ -73,6 +73,8 @@ impl fmt::Display for Address {
 #[derive(Debug)]
 pub(crate) struct Network {
     pub(crate) agenda: Agenda,
+    /// What a paused client writes leaves its host at this time.
+    pub(crate) paused_until: BTreeMap<Peer, Nanos>,
     pub(crate) latency: Latency,
     /// Where new connections to each address lead.
     pub(crate) listeners: BTreeMap<Address, Peer>,
@@ -101,6 +103,7 @@ impl Network {
             routes: BTreeMap::new(),
             unplugged: BTreeSet::new(),
             slowness: BTreeMap::new(),
+            paused_until: BTreeMap::new(),
         }
     }
 
@@ -139,15 +142,21 @@ impl Network {
         connection.packets += 1;
         let faults = &self.routes[&(connection.from, connection.to)].faults;
         let route = connection.from.number() * 1_000 + connection.to.number();
-        let travel = self.latency.of([route, connection.nth, connection.packets]);
+        let identity = [route, connection.nth, connection.packets];
+        let travel = self.latency.of(identity);
         let slowness = match direction {
             Direction::ToClient => self.slowness.get(&connection.to).copied().unwrap_or(0),
             Direction::ToServer => 0,
         };
-        let delay = if packet.has_data() { faults.delay(direction) + slowness } else { 0 };
+        let delay = faults.delay(direction, mixed(0, identity)) + slowness;
+        let delay = if packet.has_data() { delay } else { 0 };
+        let leaves = match self.paused_until.get(&connection.from) {
+            Some(end) if direction == Direction::ToServer => sent.max(*end),
+            _ => sent,
+        };
         let pipe = connection.pipe(direction);
         // TCP keeps the order.
-        let due = (sent.max(faults.stalled_until) + travel + delay)
+        let due = (leaves.max(faults.stalled_until) + travel + delay)
             .max(pipe.back().map_or(0, |last| last.due))
             + pause;
         pipe.push_back(InTransit { packet, sent, due });

@@ -3,10 +3,37 @@
 //! A request takes effect when its turn comes. Its replies and messages leave when its cost has
 //! elapsed, and only then does the next request begin.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, mem, time::Duration};
 
 use super::{Output, Redis};
-use crate::{network::ConnectionId, time::Nanos};
+use crate::{
+    network::ConnectionId,
+    time::{Nanos, nanos},
+};
+
+/// How long a server takes for a request, whatever that contains.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Speed {
+    script: Duration,
+}
+
+impl Speed {
+    /// Takes no time.
+    pub const INSTANT: Self = Self::of_script(Duration::ZERO);
+
+    /// A plain command takes a seventh of this time, and a new connection half of it.
+    #[must_use]
+    pub const fn of_script(script: Duration) -> Self {
+        Self { script }
+    }
+
+    /// The time for the command with this name.
+    #[must_use]
+    pub fn time_for(self, command: &[u8]) -> Duration {
+        let is_script = command.to_ascii_lowercase().starts_with(b"eval");
+        if is_script { self.script } else { self.script / 7 }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Load {
@@ -25,6 +52,15 @@ impl Load {
 }
 
 impl Redis {
+    /// Counts the time that the server's [`Speed`] sets for a request.
+    pub(super) fn charge(&mut self, from: ConnectionId, command: &[u8]) {
+        let speed = self.settings.speed;
+        self.busy_time += nanos(speed.time_for(command));
+        if !mem::replace(&mut self.session(from).was_served, true) {
+            self.busy_time += nanos(speed.script / 2);
+        }
+    }
+
     /// Occupies the thread, and holds back the outputs from `first_output` on.
     pub(super) fn spend(&mut self, cost: Nanos, first_output: usize) {
         if cost == 0 {
@@ -52,9 +88,12 @@ impl Redis {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::{
+        io::{Read as _, Write as _},
+        time::Duration,
+    };
 
-    use crate::World;
+    use crate::{Speed, World};
 
     /// The server's time for attempts at free locks, and how long their callers have waited.
     fn attempts(clients: usize, keys: usize) -> (Duration, Duration) {
@@ -82,6 +121,23 @@ mod tests {
         let (one, _) = attempts(1, 1);
         assert!(one > Duration::from_millis(1), "{one:?}");
         assert_eq!(attempts(3, 1), (3 * one, 3 * one + round_trip));
+    }
+
+    #[test]
+    fn a_slow_server_spends_time_on_each_connection_command_and_script() {
+        let world = World::new();
+        let server = world.server();
+        server.set_speed(Speed::of_script(Duration::from_millis(14)));
+        let mut connection = world.raw(&server.address());
+        let mut took = |request: &[u8]| {
+            let before = server.busy_time();
+            connection.write_all(request).unwrap();
+            assert!(connection.read(&mut [0; 16]).unwrap() > 0);
+            (server.busy_time() - before).as_millis()
+        };
+        let ping = b"*1\r\n$4\r\nPING\r\n";
+        let script = b"*3\r\n$4\r\nEVAL\r\n$8\r\nreturn 1\r\n$1\r\n0\r\n";
+        assert_eq!([took(ping), took(ping), took(script)], [7 + 2, 2, 14]);
     }
 
     #[test]

@@ -42,6 +42,7 @@ use self::{
 pub use self::{
     commands::Trouble,
     journal::{Instead, Received},
+    load::Speed,
     value::Value,
 };
 use crate::{
@@ -86,6 +87,7 @@ pub(crate) struct Settings {
     pub(crate) is_isolated: bool,
     /// How long a command takes for each of its keys.
     pub(crate) cost: Nanos,
+    pub(crate) speed: Speed,
     pub(crate) ahead_us: i64,
     pub(crate) drift_ppm: i64,
 }
@@ -326,6 +328,7 @@ impl Redis {
             && let Some(words) = session.commands.pop_front()
         {
             let busy_before = self.busy_time;
+            self.charge(from, &words[0]);
             let first_output = self.outputs.len();
             let mut received = Received::new(Duration::from_nanos(self.now()), from, &words);
             match self.settings.interceptor.as_mut().and_then(|it| it.0(&received)) {

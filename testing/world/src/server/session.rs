@@ -18,6 +18,8 @@ pub(super) struct Session {
     pub(super) id: i64,
     pub(super) is_resp3: bool,
     pub(super) is_logged_in: bool,
+    /// The server has spent time on one of its commands.
+    pub(super) was_served: bool,
     pub(super) db: Db,
     /// The beginning of a command.
     pub(super) input: Vec<u8>,

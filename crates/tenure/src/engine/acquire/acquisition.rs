@@ -17,6 +17,7 @@ use crate::{
         request::{AcquireKind, AcquireRequest},
     },
     error::{AcquireError, ConfigError},
+    node::Backlog,
     platform::random,
 };
 
@@ -57,6 +58,12 @@ pub(in crate::engine) trait Acquiring: 'static {
 
     /// The known round trip within which enough nodes answer about this lock.
     fn round_trip(&self, key: &LockKey) -> Duration;
+
+    /// The backlog within which enough nodes answer about this lock.
+    fn backlog(&self, key: &LockKey) -> Backlog;
+
+    /// Has that backlog measured again now and then, while no attempt does so.
+    fn measure_backlog(&self, key: &LockKey);
 
     /// Sends a request that changes nothing, and waits until enough nodes have answered it, or for
     /// `limit`. That opens the connections.

@@ -185,9 +185,13 @@ async fn await_room(
     // A single try has no deadline: it waits for as long as the server answers.
     let deadline = request.answer_by(&progress.waiting).unwrap_or(Timestamp::MAX);
     let deadline = deadline.max(began + LAST_TRY);
-    while !reservation.has_entered() {
-        let silent_at = reservation.last_answer().max(began) + limit.span;
-        if clock::now() >= silent_at {
+    let silent_at = |reservation: &Reservation| reservation.last_answer().max(began) + limit.span;
+    loop {
+        let end = silent_at(reservation).min(deadline);
+        if context.timers.within_limit(end, reservation.enter(&context.timers)).await.is_some() {
+            break;
+        }
+        if clock::now() >= silent_at(reservation) {
             let error = NodeError::new(protocol.name(), NodeErrorKind::TimedOut);
             return Err(vec![limit.explain(error)]);
         }
@@ -196,10 +200,6 @@ async fn await_room(
             let kind = if answers { NodeErrorKind::Overloaded } else { NodeErrorKind::TimedOut };
             return Err(vec![NodeError::new(protocol.name(), kind)]);
         }
-        context
-            .timers
-            .timeout_at(silent_at.min(deadline), reservation.enter(&context.timers))
-            .await;
     }
     let end = deadline.min(clock::now() + limit.span);
     let flow = reservation.flow();

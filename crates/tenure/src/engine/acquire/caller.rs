@@ -8,6 +8,7 @@ use super::{
     acquisition::{Acquiring, discard},
     attempts::{Applicant, until_settled},
     decision::Progress,
+    slow_server::PacedCaller,
 };
 use crate::{
     clock::{self, Timers},
@@ -109,28 +110,56 @@ impl<'a, P: Acquiring> Caller<'a, P> {
 
     /// The end of the caller's own wait is no surprise, however long that wait was.
     fn record_miss(&self, is_surprise: bool) {
-        if let Some((queue, _)) = self.membership.get() {
-            queue.gate.record_miss(self.waited(), is_surprise);
+        // The next caller must learn of a slow server, even if this one has had no answer at all.
+        if self.membership.get().is_none()
+            && self.request.waits()
+            && self.protocol.backlog(&self.request.key).is_long()
+        {
+            self.join();
         }
+        if let Some((queue, member)) = self.membership.get() {
+            queue.gate.record_miss(self.waited(), is_surprise);
+            self.paced(queue, member).record_miss();
+        }
+    }
+
+    /// Joins the local queue, unless the caller is a member already.
+    fn join(&self) -> &(Rc<LocalQueue>, Rc<Member>) {
+        self.membership.get_or_init(|| {
+            let queue = self.protocol.context().local_queues.find_or_add(self.request);
+            let member = queue.gate.add_admitted(self.arrival, self.request.standing);
+            (queue, member)
+        })
+    }
+
+    fn paced<'b>(&'b self, queue: &'b LocalQueue, member: &'b Member) -> PacedCaller<'b, P> {
+        PacedCaller { protocol: self.protocol, request: self.request, queue, member }
     }
 
     /// Answers a caller at its deadline, unless it should make the last try itself.
     ///
     /// "Held" needs evidence: a recent answer of the nodes, or else that to a last try, which all
     /// callers outside share.
-    async fn answer_at(&self, deadline: Timestamp) -> Option<Result<Acquired, AcquireError>> {
+    async fn answer_at(
+        &self,
+        deadline: Timestamp,
+        may_start: bool,
+    ) -> Option<Result<Acquired, AcquireError>> {
         let (queue, member) = self.membership.get()?;
         if let Some(recent) = queue.gate.recent(deadline)
             && (recent.outcome.is_ok() || !member.is_admitted())
         {
             return Some(self.give_up(&recent));
         }
+        if let Some(observation) = self.paced(queue, member).last_observation(may_start) {
+            return Some(self.give_up(&observation));
+        }
         if member.is_admitted() {
             return None;
         }
         queue.gate.begin_last_try(member);
         let timers = &self.protocol.context().timers;
-        timers.timeout_at(clock::now() + LAST_TRY, member.admitted_or_answered()).await;
+        timers.within_limit(clock::now() + LAST_TRY, member.admitted_or_answered()).await;
         if let Some(observation) = member.take_last_try() {
             return Some(self.give_up(&observation));
         }
@@ -155,6 +184,7 @@ impl<'a, P: Acquiring> Caller<'a, P> {
     fn handle_grant(&self, holding: &Holding) {
         let Some((queue, member)) = self.membership.get() else { return };
         queue.gate.remove_served(member, self.held_by(holding.cell()));
+        queue.pace.borrow_mut().record_grant();
         queue.suspect.forget();
         holding.cell().set_rank(member.best_rank());
         let wait = ServedWait {
@@ -201,12 +231,15 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
         let (queue, member) = self.membership.get()?;
         let deadline = progress.waiting.deadline();
         self.protocol.context().timers.timeout_at(deadline, member.admitted_or_answered()).await;
+        let may_start = !self.paced(queue, member).must_pause()
+            || Box::pin(self.paced(queue, member).pause(deadline)).await;
         if clock::now() >= deadline
-            && let Some(answer) = Box::pin(self.answer_at(deadline)).await
+            && let Some(answer) = Box::pin(self.answer_at(deadline, may_start)).await
         {
             self.record_miss(false);
             return Some(answer);
         }
+        self.paced(queue, member).record_start();
         if let Some(placement) = queue.gate.take_placement(member) {
             progress.place(placement);
         }
@@ -225,11 +258,7 @@ impl<P: Acquiring> Applicant for Caller<'_, P> {
             progress.observation = None;
             return;
         }
-        let (queue, member) = self.membership.get_or_init(|| {
-            let queue = self.protocol.context().local_queues.find_or_add(self.request);
-            let member = queue.gate.add_admitted(self.arrival, self.request.standing);
-            (queue, member)
-        });
+        let (queue, member) = self.join();
         progress.report_to(queue, member, self.protocol.has_queue(&self.request.key));
     }
 

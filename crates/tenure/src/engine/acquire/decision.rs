@@ -192,7 +192,12 @@ impl<'a> Progress<'a> {
         // A node that timed out may only be slow, or still be connecting.
         let is_slow = failure.failed.iter().any(|error| error.kind() == NodeErrorKind::TimedOut);
         let may_be_connecting = is_slow && now < self.began + MAX_LIMIT;
-        let next = if self.contact.was_made() || ends_by_itself || may_be_connecting {
+        // The source of the first credentials has its own time limit.
+        let awaits_login = failure.failed.iter().any(|error| {
+            error.kind() == NodeErrorKind::NoCredentials && error.remedy() == Remedy::Wait
+        });
+        let next = if self.contact.was_made() || ends_by_itself || may_be_connecting || awaits_login
+        {
             self.waiting.handle_not_yet(now, random::jitter())
         } else {
             self.waiting.handle_unknown(now, random::jitter())

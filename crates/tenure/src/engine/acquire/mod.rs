@@ -10,6 +10,7 @@ mod attempts;
 mod caller;
 mod decision;
 mod distance;
+mod slow_server;
 
 #[cfg(test)]
 pub(super) use self::caller::acquire;

@@ -77,6 +77,7 @@ impl Gate {
     pub(in crate::engine) fn add_admitted(&self, number: u64, standing: Standing) -> Rc<Member> {
         let member = Member::new(number, standing.began, Duration::ZERO, standing.is_patient);
         member.admit();
+        member.has_started.set(true);
         self.0.borrow_mut().admitted.insert(member.place, Rc::clone(&member));
         member
     }
@@ -151,6 +152,10 @@ impl Gate {
             return Some(Placement::At(next));
         }
         Some(Placement::HeadStart(member.head_start))
+    }
+
+    pub(in crate::engine) fn callers(&self) -> usize {
+        self.0.borrow().callers()
     }
 
     /// Ends the pause of an admitted caller.

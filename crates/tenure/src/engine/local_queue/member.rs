@@ -28,6 +28,8 @@ pub(in crate::engine) struct Member {
     /// It has a head start or has waited outside, and has yet to take the place of its rank.
     pub(super) needs_placement: Cell<bool>,
     pub(super) is_admitted: Cell<bool>,
+    /// It has begun to ask the nodes.
+    pub(in crate::engine) has_started: Cell<bool>,
     /// It was admitted under overload.
     pub(super) was_chosen: Cell<bool>,
     last_try: RefCell<Option<Rc<Observation>>>,
@@ -60,6 +62,7 @@ impl Member {
             best_rank: Cell::new(rank),
             needs_placement: Cell::new(false),
             is_admitted: Cell::new(false),
+            has_started: Cell::new(false),
             was_chosen: Cell::new(false),
             last_try: RefCell::default(),
             is_hurried: Cell::new(false),

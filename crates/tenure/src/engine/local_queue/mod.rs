@@ -24,6 +24,7 @@ pub(super) use self::{
 };
 use super::{
     overload::{CROWD, LONG_WAIT, Overload},
+    pace::Pace,
     request::AcquireRequest,
 };
 use crate::clock;
@@ -40,8 +41,20 @@ pub(super) struct LocalQueues {
 struct Registry {
     queues: HashMap<Rc<AcquireRequest>, Weak<LocalQueue>>,
     /// What ended queues have learnt, so that a client with one caller at a time learns, too.
-    memories: HashMap<Rc<AcquireRequest>, Overload>,
+    memories: HashMap<Rc<AcquireRequest>, Memory>,
     next_sweep: Timestamp,
+}
+
+#[derive(Debug)]
+struct Memory {
+    overload: Overload,
+    pace: Pace,
+}
+
+impl Memory {
+    fn is_needed(&self, now: Timestamp) -> bool {
+        now < self.overload.remembers_until().max(self.pace.remembers_until())
+    }
 }
 
 impl LocalQueues {
@@ -75,12 +88,14 @@ impl LocalQueues {
             return queue;
         }
         let mut registry = self.registry.borrow_mut();
-        let unlearnt = Overload::new(request.share == Some(Share::READER));
-        let overload = registry.memories.remove(request).unwrap_or(unlearnt);
+        let overload = Overload::new(request.share == Some(Share::READER));
+        let unlearnt = Memory { overload, pace: Pace::default() };
+        let Memory { overload, pace } = registry.memories.remove(request).unwrap_or(unlearnt);
         let queue = Rc::new(LocalQueue {
             terms: Rc::new(request.clone()),
             registry: Rc::clone(&self.registry),
             gate: Gate::new(request.share, overload),
+            pace: RefCell::new(pace),
             suspect: Suspect::default(),
             streak: Streak::default(),
         });
@@ -97,7 +112,7 @@ impl Registry {
         }
         let now = request.standing.began;
         if now >= self.next_sweep {
-            self.memories.retain(|_, overload| now < overload.remembers_until());
+            self.memories.retain(|_, memory| memory.is_needed(now));
             self.memories.shrink_to_fit();
             self.next_sweep = now + LONG_WAIT;
         }
@@ -110,6 +125,7 @@ pub(super) struct LocalQueue {
     terms: Rc<AcquireRequest>,
     registry: Rc<RefCell<Registry>>,
     pub(super) gate: Gate,
+    pub(super) pace: RefCell<Pace>,
     pub(super) suspect: Suspect,
     pub(super) streak: Streak,
 }
@@ -118,9 +134,9 @@ impl Drop for LocalQueue {
     fn drop(&mut self) {
         let mut registry = self.registry.borrow_mut();
         registry.queues.remove(&self.terms);
-        let overload = self.gate.overload();
-        if clock::now() < overload.remembers_until() {
-            registry.memories.insert(Rc::clone(&self.terms), overload);
+        let memory = Memory { overload: self.gate.overload(), pace: *self.pace.get_mut() };
+        if memory.is_needed(clock::now()) {
+            registry.memories.insert(Rc::clone(&self.terms), memory);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{clock, error::NoQuorum};
 /// What an attempt has shown, if not a grant.
 #[derive(Debug)]
 pub(in crate::engine) struct Observation {
-    pub(super) at: Timestamp,
+    pub(in crate::engine) at: Timestamp,
     pub(in crate::engine) queued: Option<Queued>,
     pub(in crate::engine) outcome: Result<Held, NoQuorum>,
     /// Whether this client is the holder. Finding out examines every lease, so it is done once.

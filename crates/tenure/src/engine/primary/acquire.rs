@@ -22,7 +22,7 @@ use crate::{
         request::{AcquireRequest, ONE_ATTEMPT},
     },
     error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
-    node::{InUse, QueueWaiter, RetryContext},
+    node::{Backlog, InUse, QueueWaiter, RetryContext},
     platform::random,
 };
 
@@ -89,6 +89,14 @@ impl Acquiring for PrimaryProtocol {
 
     fn round_trip(&self, key: &LockKey) -> Duration {
         self.link(key).round_trip()
+    }
+
+    fn backlog(&self, key: &LockKey) -> Backlog {
+        self.link(key).backlog()
+    }
+
+    fn measure_backlog(&self, key: &LockKey) {
+        self.link(key).measure_backlog(key);
     }
 
     async fn probe(&self, key: &LockKey, limit: Duration) {
@@ -255,7 +263,7 @@ impl PrimaryAcquisition<'_> {
         if error.may_be_applied() {
             self.waiter.set_ambiguous();
         } else {
-            self.needs_undo &= self.waiter.is_queued();
+            self.needs_undo &= self.waiter.is_queued() && !self.waiter.was_only_refused();
         }
         self.after_failure(limit.explain(error), progress)
     }

@@ -34,6 +34,7 @@ use crate::{
         request::{AcquireRequest, ONE_ATTEMPT},
     },
     error::{AcquireError, ConfigError, NoQuorum, NodeError, NodeErrorKind},
+    node::Backlog,
     platform::random,
 };
 
@@ -99,6 +100,17 @@ impl Acquiring for QuorumProtocol {
         let mut trips: Vec<_> = self.voters.round_trips().collect();
         trips.sort_unstable();
         trips.get(self.quorum().needed() - 1).copied().unwrap_or_default()
+    }
+
+    fn backlog(&self, _key: &LockKey) -> Backlog {
+        let voters = &self.voters;
+        let mut backlogs: Vec<_> = voters.ids().map(|id| voters.link(id).backlog()).collect();
+        backlogs.sort_unstable();
+        backlogs.get(self.quorum().needed() - 1).copied().unwrap_or_default()
+    }
+
+    fn measure_backlog(&self, key: &LockKey) {
+        self.voters.ids().for_each(|id| self.voters.link(id).measure_backlog(key));
     }
 
     async fn probe(&self, key: &LockKey, limit: Duration) {

@@ -156,7 +156,7 @@ impl<'a> Round<'a> {
                 }
                 timer = timer.min(end);
             }
-            match timers.timeout_at(timer.min(patience), self.responses.recv()).await.flatten() {
+            match timers.within_limit(timer.min(patience), self.responses.recv()).await.flatten() {
                 Some(NodeResponse::Vote(id, answer)) => self.handle_vote(id, answer),
                 Some(NodeResponse::Confirmation(id, answer)) => {
                     self.handle_confirmation(id, answer);

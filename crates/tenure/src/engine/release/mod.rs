@@ -66,6 +66,13 @@ impl<R: Recipient> PendingRelease<R> {
         self.recipient.ask(self.release.clone(), MAX_LIMIT)
     }
 
+    /// The same for a repetition. Without more time, a slow server would get one after another.
+    fn send_again(&self) -> PendingAnswer<ops::Release> {
+        let backlog = self.link().backlog();
+        let more = if backlog.is_silent { Duration::ZERO } else { 4 * backlog.delay };
+        self.recipient.ask(self.release.clone(), MAX_LIMIT + more)
+    }
+
     /// The same for the first request, which alone reports the misses.
     pub(super) fn send_first(&mut self) -> PendingAnswer<ops::Release> {
         let answer = self.send();
@@ -161,7 +168,7 @@ impl Releases {
                 }
                 Ok(_) | Err(_) => return result,
             }
-            result = pending.send().await;
+            result = pending.send_again().await;
         }
     }
 

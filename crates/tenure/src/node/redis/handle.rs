@@ -24,8 +24,8 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::{
-        self, KeySpace, PendingKeySpace, PendingLevel, QueueWaiter, Reach, ReleaseListener,
-        ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
+        self, Backlog, KeySpace, PendingKeySpace, PendingLevel, QueueWaiter, Reach,
+        ReleaseListener, ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
     },
     report::Level,
     runtime::task,
@@ -237,12 +237,12 @@ impl LinkHandle {
         if let Some(error) = self.read(|link| link.facts().last_error(clock::now()).cloned()) {
             return error;
         }
-        match &self.server.address.login {
-            Some(login) if login.current().is_none() => {
-                self.server.error(NodeErrorKind::NoCredentials).with_source("no answer yet")
-            }
-            _ => self.server.error(NodeErrorKind::TimedOut),
-        }
+        self.server.why_unconnected()
+    }
+
+    /// Whether the server is slow, and has yet to answer a request that has timed out.
+    pub(super) fn is_backlogged(&self) -> bool {
+        self.read(|link| link.is_backlogged(clock::now()))
     }
 
     /// Keeps the link connecting until its status gives a result.
@@ -277,6 +277,14 @@ impl node::Link for LinkHandle {
         self.read(|link| link.facts().round_trip())
     }
 
+    fn backlog(&self) -> Backlog {
+        self.read(|link| link.backlog(clock::now()))
+    }
+
+    fn measure_backlog(&self, key: &LockKey) {
+        self.command(LinkCommand::MeasureBacklog(key.clone()));
+    }
+
     fn last_error(&self) -> Option<NodeError> {
         self.read(|link| link.facts().last_error(clock::now()).cloned())
     }
@@ -305,7 +313,8 @@ impl node::Link for LinkHandle {
         let is_worth_a_request = |link: &Link| {
             let may_recover =
                 link.facts().last_error(clock::now()).is_some_and(NodeError::is_retryable);
-            (link.is_retired() || !may_recover).then_some(())
+            let must_wait = may_recover || link.is_backlogged(clock::now());
+            (link.is_retired() || !must_wait).then_some(())
         };
         Box::pin(async move { self.until_status(is_worth_a_request).await })
     }

@@ -264,7 +264,7 @@ impl Inquiry {
             }
             Ok(answers)
         };
-        let answers = timers.timeout_at(clock::now() + CONNECT_LIMIT, exchange).await;
+        let answers = timers.within_limit(clock::now() + CONNECT_LIMIT, exchange).await;
         let answers = answers.unwrap_or_else(|| Err(self.server.error(NodeErrorKind::TimedOut)));
         self.failure = answers.as_ref().err().cloned();
         answers

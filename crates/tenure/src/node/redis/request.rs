@@ -2,7 +2,7 @@
 
 use std::{
     cell::Cell,
-    fmt,
+    fmt, mem,
     ops::{Deref, DerefMut},
     rc::Rc,
     task::{Context, Poll, Waker},
@@ -34,7 +34,7 @@ pub(super) struct RequestFields {
     pub(super) waiter: Option<(Rc<QueueWaiter>, RetryContext)>,
     /// The watched keys among those that it renews. The server must be asked to track them again.
     pub(super) watched: Vec<LockKey>,
-    /// When the caller stops waiting.
+    /// When the caller stops waiting. The time that this client takes to write the request is added.
     pub(super) deadline: Timestamp,
     /// How long the caller waits in all.
     pub(super) limit: Duration,
@@ -71,6 +71,8 @@ impl Drop for Request {
 struct Outcome {
     answer: Cell<Option<Result<Reply, NodeError>>>,
     sent_by: Cell<Option<LinkId>>,
+    /// The request's deadline since it was written.
+    deadline: Cell<Timestamp>,
     caller: Cell<Option<Waker>>,
 }
 
@@ -97,6 +99,11 @@ impl Receipt {
     /// The link that has written the request, unless that was certainly without effect.
     pub(super) fn sent_by(&self) -> Option<LinkId> {
         self.0.sent_by.get()
+    }
+
+    /// When the time limit ends, if the request was written without waiting for its server.
+    pub(super) fn deadline(&self) -> Timestamp {
+        self.0.deadline.get()
     }
 }
 
@@ -126,6 +133,8 @@ pub(super) struct Route {
     pub(super) has_met_replica: bool,
     /// It has met a connection that had died while it was idle, and was queued for the next one.
     pub(super) is_repeated: bool,
+    /// It has waited for a connection, for the routing table or for an answer, or was written before.
+    pub(super) has_waited: bool,
     pub(super) slot_channel: SlotChannel,
 }
 
@@ -161,6 +170,14 @@ impl Request {
         self.outcome.sent_by.set(Some(link));
     }
 
+    /// Begins the time limit anew, if only this client has delayed the request so far.
+    pub(super) fn record_written(&mut self, now: Timestamp) {
+        if !mem::replace(&mut self.route.has_waited, true) {
+            self.deadline = now + self.limit;
+            self.outcome.deadline.set(self.deadline);
+        }
+    }
+
     /// Records that the server has certainly not carried it out.
     pub(super) fn mark_unsent(&self) {
         self.outcome.sent_by.set(None);
@@ -192,6 +209,11 @@ impl Request {
     /// Whether the op may run twice without harm.
     pub(super) fn is_repeatable(&self) -> bool {
         !self.needs_undo() && !matches!(self.op.unchecked(), Op::Release { .. })
+    }
+
+    /// Whether it would only lengthen the backlog of a server that has yet to answer older requests.
+    pub(super) fn is_new_work(&self) -> bool {
+        matches!(self.op, Op::Acquire { .. } | Op::Clock)
     }
 
     /// Whether the engine undoes the op if its outcome is unknown.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::fault;
 use crate::{
     address::ServerAddress,
-    error::{NodeError, NodeErrorKind},
+    error::{NodeError, NodeErrorKind, Remedy},
 };
 
 /// The address of one server, and its name in errors and logs.
@@ -24,6 +24,15 @@ impl Server {
 
     pub(super) fn error(&self, kind: NodeErrorKind) -> NodeError {
         NodeError::new(&self.name, kind)
+    }
+
+    /// The error of a request that has timed out while no attempt to connect had failed.
+    pub(super) fn why_unconnected(&self) -> NodeError {
+        if self.address.login.as_ref().is_some_and(|login| login.current().is_none()) {
+            let error = self.error(NodeErrorKind::NoCredentials).remedied_by(Remedy::Wait);
+            return error.with_source("no answer yet");
+        }
+        self.error(NodeErrorKind::TimedOut)
     }
 
     /// Converts an error reply of this server.

@@ -177,6 +177,24 @@ fn a_source_that_fails_is_named_and_costs_no_lock() {
     });
 }
 
+/// The source answers only after the first attempt has timed out.
+#[test]
+fn a_wait_without_a_limit_outlasts_a_slow_first_answer_of_the_source() {
+    let server = server(ServerKind::Redis70);
+    let mode = Arc::new(AtomicU32::new(4));
+    let client = with_mode(&server.url(), &mode);
+    let lock = client.lock(unique_key("cold")).ttl(LONG);
+    thread::scope(|scope| {
+        let waiter = scope.spawn(|| lock.acquire());
+        // Each try takes as long as an attempt of the waiter does.
+        for _ in 0..2 {
+            assert_eq!(kind_of(lock.try_acquire()), NodeErrorKind::NoCredentials);
+        }
+        mode.store(0, SeqCst);
+        waiter.join().unwrap().unwrap().release().unwrap();
+    });
+}
+
 /// Some services end the login of an open connection, and not the connection.
 #[test]
 fn a_login_that_the_server_ends_is_repeated() {

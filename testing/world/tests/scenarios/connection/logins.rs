@@ -132,3 +132,19 @@ fn the_default_user_without_a_password_may_give_any_to_a_server_without_hello() 
 
     assert!(acquired.is_ok(), "she is not logged in: {acquired:?}");
 }
+
+/// Otherwise the error of `close` would hide the one that names the cause.
+#[test]
+fn a_client_without_the_password_has_nothing_to_release() {
+    for wait in [secs(0), secs(5)] {
+        let world = World::new();
+        let server = world.server();
+        server.require_password("secret");
+        let alice = world.client("alice", &server.url());
+
+        let refusal = node_error(world.finish(alice.lock("k").acquire_within(wait)));
+
+        assert_eq!(refusal.kind(), NodeErrorKind::PasswordMissing);
+        world.finish(tenure::Client::clone(&alice).close()).unwrap();
+    }
+}

@@ -67,8 +67,10 @@ fn two_time_outs_in_a_row_end_a_connection() {
     let server = world.server();
     // Without an answer to PING, the client does not take the connection for a forgotten one.
     server.intercept(|it| {
-        let is_ignored = it.command == "ping" || (it.connection == 0 && it.is_script());
-        is_ignored.then_some(Instead::Nothing)
+        if it.command == "ping" {
+            return Some(Instead::HangUp);
+        }
+        (it.connection == 0 && it.is_script()).then_some(Instead::Nothing)
     });
     let alice = world.client("alice", &server.url());
     let lock = alice.lock("k").ttl(ms(200));

@@ -101,8 +101,10 @@ fn a_hung_connection_ends_under_steady_calls_whose_errors_state_their_time() {
     connect(&world, &alice);
     // Without an answer to PING, the client does not take the connection for a forgotten one.
     server.intercept(|it| {
-        let is_ignored = it.command == "ping" || (it.connection == 0 && it.is_script());
-        is_ignored.then_some(Instead::Nothing)
+        if it.command == "ping" {
+            return Some(Instead::HangUp);
+        }
+        (it.connection == 0 && it.is_script()).then_some(Instead::Nothing)
     });
     let try_at = |nth: u32| {
         let lock = alice.lock(format!("k{nth}")).ttl(LONG);
@@ -115,11 +117,11 @@ fn a_hung_connection_ends_under_steady_calls_whose_errors_state_their_time() {
     let tries: Vec<_> = (0..9).map(try_at).collect();
     let mut results: Vec<_> = tries.into_iter().map(|it| world.finish(it)).collect();
 
-    // The second timeout, after 2.3 s, has ended the connection.
-    assert!(results.pop().unwrap().unwrap().is_some());
+    // The second timeout, after 2.3 s, has ended the connection. No try was sent after the first one.
+    assert!(results.drain(7..).all(|result| result.unwrap().is_some()));
     let cause = |result| node_error(result).source().unwrap().to_string();
     let causes: Vec<_> = results.into_iter().map(cause).collect();
     assert!(causes[0].starts_with("no answer within 2s,"), "{causes:?}");
     assert!(causes[2].starts_with("no answer within 1.7s,"), "{causes:?}");
-    assert!(causes[7].starts_with("no answer within 200ms,"), "{causes:?}");
+    assert!(causes[6].starts_with("no answer within 500ms,"), "{causes:?}");
 }

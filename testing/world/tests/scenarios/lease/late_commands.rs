@@ -7,8 +7,8 @@ use super::{close, connected, has, hold, node_error};
 use crate::{LONG, in_each, ms, secs};
 
 /// The server was stopped when it got the request, so the outcome is unknown. When it continues, it
-/// sets the key, and the client deletes the key again. After two time-outs the client has given up
-/// the connection, and the undo uses another one.
+/// sets the key, and the client deletes the key again. After two time-outs, a client that cannot
+/// connect again has given up the connection, and the undo uses another one.
 #[test]
 fn a_key_set_after_the_time_out_is_removed() {
     for keys in [&["a"][..], &["a", "b"]] {
@@ -17,10 +17,15 @@ fn a_key_set_after_the_time_out_is_removed() {
         let alice = connected(&world, "alice", &server.url());
 
         server.freeze();
-        for key in keys {
-            let late = world.finish(alice.lock(key).ttl(LONG).try_acquire());
-            assert_eq!(node_error(late).kind(), NodeErrorKind::TimedOut);
+        alice.route_to(&server).refuse();
+        let start = |key| {
+            let lock = alice.lock(key).ttl(LONG);
+            alice.start(async move { lock.try_acquire().await })
+        };
+        for late in keys.iter().map(start).collect::<Vec<_>>() {
+            assert_eq!(node_error(world.finish(late)).kind(), NodeErrorKind::TimedOut);
         }
+        alice.route_to(&server).heal();
         server.thaw();
 
         let was_granted = |key| server.exists(format!("{{{key}}}:tenure.fence"));

@@ -18,6 +18,7 @@ mod order;
 mod outage;
 mod overload;
 mod parked;
+mod paused;
 mod polling;
 mod queue_keys;
 mod queued_once;

@@ -9,7 +9,7 @@ use std::{
 
 use super::silence::{Silence, SilenceWatch, WAITER_HEARTBEAT};
 use crate::{
-    clock::{self, Sleep},
+    clock::{self, TimeLimit},
     node::redis::{
         credentials::LoggedIn,
         handle::LinkHandle,
@@ -31,7 +31,7 @@ pub(super) async fn listen(link: Rc<LinkHandle>) {
         silence: SilenceWatch::new(&socket),
         socket,
         login: LoggedIn::with_current(&link.server.address),
-        limit: link.context.timers.sleep_until(clock::now() + CONNECT_LIMIT),
+        limit: link.context.timers.time_limit(clock::now() + CONNECT_LIMIT),
         is_checked: false,
     };
     poll_fn(|cx| match listening.advance(cx) {
@@ -46,7 +46,7 @@ struct Listening<'a> {
     socket: Socket,
     login: LoggedIn,
     /// The server must have confirmed the subscription by then.
-    limit: Sleep,
+    limit: TimeLimit,
     silence: SilenceWatch,
     /// Whether the reply to a check is still to come.
     is_checked: bool,

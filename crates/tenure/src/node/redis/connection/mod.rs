@@ -57,7 +57,7 @@ struct Connection<'a> {
 impl Connection<'_> {
     /// Reads and writes until the connection ends; returns the reason.
     async fn until_over(&mut self) -> NodeError {
-        let mut limit = pin!(self.link.context.timers.sleep_until(clock::now() + CONNECT_LIMIT));
+        let mut limit = pin!(self.link.context.timers.time_limit(clock::now() + CONNECT_LIMIT));
         loop {
             let turn = poll_fn(|cx| {
                 let turn = self.poll_turn(cx)?;
@@ -86,8 +86,10 @@ impl Connection<'_> {
     /// Reads and writes until the socket would block. Ready if it has stopped at the limit of one
     /// turn instead.
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
-        self.link.drive_open(|open| open.check_not_given_up())??;
         let mut budget = MAX_READ;
+        // A reply that has arrived may show that the connection works, whatever has timed out.
+        self.read(cx, &mut budget)?;
+        self.link.drive_open(|open| open.check_not_given_up())??;
         loop {
             // Read first, so that no op is written to a connection that has already ended.
             let has_read = self.read(cx, &mut budget)?;
@@ -141,12 +143,14 @@ impl Connection<'_> {
             renew_login(&mut self.login, open, cx);
             open.write_commands(self.link.context.sharding.is_known());
             needs_listener = open.take_listener_request();
-            open.transmit(|out| {
+            let sent = open.transmit(|out| {
                 let before = out.len();
                 let sent = self.socket.poll_send(cx, out);
                 has_written = out.len() < before;
                 Ok(sent?.is_ready())
-            })
+            });
+            open.record_written(clock::now);
+            sent
         })?;
         sent.map_err(|error| self.disconnected(error))?;
         if has_written {

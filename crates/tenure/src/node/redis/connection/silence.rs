@@ -4,7 +4,7 @@
 //! load balancers acknowledge packets.
 
 use std::{
-    future::pending,
+    cell::Cell,
     pin::Pin,
     rc::Rc,
     sync::Arc,
@@ -15,11 +15,12 @@ use std::{
 use tenure_core::Timestamp;
 
 use crate::{
-    clock::{self, Sleep},
+    clock::{self, Sleep, TimeLimit},
     error::NodeErrorKind,
     node::redis::{
         handle::LinkHandle,
         inquiry::{Inquiry, Pipeline},
+        link::LinkCommand,
         socket::{self, CONNECT_LIMIT, Socket},
     },
 };
@@ -49,7 +50,7 @@ enum WatchState {
     /// No reply is expected until the next command, which is due then.
     Listening(Sleep),
     /// A reply is expected by then.
-    Waiting(Sleep),
+    Waiting(TimeLimit),
     /// Completes if the server answers a new connection.
     Trying(Pin<Box<dyn Future<Output = ()>>>),
 }
@@ -91,7 +92,7 @@ impl SilenceWatch {
                     self.heard = false;
                     self.since = clock::now();
                     let limit = (3 * round_trip(link)).max(MIN_SILENCE);
-                    WatchState::Waiting(timers.sleep_until(clock::now() + limit))
+                    WatchState::Waiting(timers.time_limit(clock::now() + limit))
                 }
                 WatchState::Idle => match heartbeat() {
                     Some(interval) => {
@@ -113,9 +114,9 @@ impl SilenceWatch {
                     ready!(Pin::new(sleep).poll(cx));
                     if self.heard || !is_due {
                         WatchState::Idle
-                    } else if !is_late(self.since, deadline()) {
+                    } else if !is_late(self.since, deadline()) || is_usual(link) {
                         // Soon again, since a more urgent request may follow.
-                        WatchState::Waiting(timers.sleep_until(clock::now() + MIN_SILENCE))
+                        WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                     } else {
                         WatchState::Trying(Box::pin(until_answered(Rc::clone(link))))
                     }
@@ -126,7 +127,7 @@ impl SilenceWatch {
                         return Poll::Ready(Silence::Dead);
                     }
                     // A request has joined meanwhile, and has time to wait.
-                    WatchState::Waiting(timers.sleep_until(clock::now() + MIN_SILENCE))
+                    WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                 }
             };
         }
@@ -138,6 +139,11 @@ impl SilenceWatch {
 fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
     let patience = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_PATIENCE);
     deadline.is_none_or(|deadline| clock::now().since(since) >= patience(deadline))
+}
+
+/// Whether the server is known to be this slow. A second connection would only add to its backlog.
+fn is_usual(link: &LinkHandle) -> bool {
+    link.drive_open(|open| open.is_silence_usual()).unwrap_or(false)
 }
 
 /// Completes only if the server answers a new connection, and had time to answer the old one.
@@ -161,12 +167,12 @@ async fn until_reached(link: &LinkHandle) {
     if let Some(last) = link.read(|link| link.facts().last_silence()) {
         timers.sleep_until(last + MIN_INTERVAL).await;
     }
-    while !answers(link).await {
-        // A request ends the connection by its timeouts, but a heartbeat has none.
-        if !link.has_watches() && !link.expects_notifications() {
-            pending::<()>().await;
+    loop {
+        let next = clock::now() + MIN_INTERVAL;
+        if answers(link).await {
+            break;
         }
-        timers.sleep_until(clock::now() + MIN_INTERVAL).await;
+        timers.sleep_until(next).await;
     }
     while pauses_writes(link).await {}
     timers.sleep_until(clock::now() + round_trip(link).max(GRACE)).await;
@@ -174,8 +180,16 @@ async fn until_reached(link: &LinkHandle) {
 
 async fn answers(link: &LinkHandle) -> bool {
     let timers = &link.context.timers;
-    let answer = socket::answers(&link.server.address, timers);
-    timers.timeout_at(clock::now() + CONNECT_LIMIT, answer).await.unwrap_or(false)
+    let accepts = Cell::new(false);
+    let on_accept = || {
+        accepts.set(true);
+        link.command(LinkCommand::HostAccepts(true));
+    };
+    let answer = socket::answers(&link.server.address, timers, on_accept);
+    let answer = timers.within_limit(clock::now() + CONNECT_LIMIT, answer).await;
+    // Only a server that is slow or hangs accepts a connection and leaves it unanswered.
+    link.command(LinkCommand::HostAccepts(accepts.get() && answer != Some(false)));
+    answer.unwrap_or(false)
 }
 
 /// Whether the server holds back a script on a new connection, too. During `CLIENT PAUSE WRITE` or

@@ -1,9 +1,16 @@
 //! Asks the source of credentials.
 
-use std::{cell::RefCell, rc::Rc, sync::Arc, thread, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    future::pending,
+    rc::Rc,
+    sync::Arc,
+    thread,
+    time::Duration,
+};
 
 use tenure_core::Timestamp;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::{
     address::{CredentialSource, Credentials, SourceError},
@@ -22,6 +29,9 @@ use crate::{
 pub(in crate::node::redis) struct CredentialThread {
     timers: Rc<Timers>,
     questions: RefCell<Option<mpsc::UnboundedSender<Question>>>,
+    /// Until when the latest renewal of a lease may wait for a connection.
+    renewal_deadline: Cell<Timestamp>,
+    renewal_began: Notify,
 }
 
 struct Question {
@@ -32,7 +42,19 @@ struct Question {
 
 impl CredentialThread {
     pub(in crate::node::redis) fn new(timers: &Rc<Timers>) -> Self {
-        Self { timers: Rc::clone(timers), questions: RefCell::default() }
+        Self {
+            timers: Rc::clone(timers),
+            questions: RefCell::default(),
+            renewal_deadline: Cell::default(),
+            renewal_began: Notify::new(),
+        }
+    }
+
+    /// Records the renewal of a lease. Until its deadline, no connection waits for a slow source
+    /// while the last credentials are valid.
+    pub(in crate::node::redis) fn hurry_until(&self, deadline: Timestamp) {
+        self.renewal_deadline.set(deadline);
+        self.renewal_began.notify_waiters();
     }
 
     /// Gets the credentials of a new connection, if they may have changed. If the source has none,
@@ -50,13 +72,27 @@ impl CredentialThread {
         if has_denied {
             login.set(None);
         }
-        let has_last = login.current().is_some();
-        match self.replace(server, if has_last { LIMIT_WITH_LAST } else { LIMIT }).await {
-            Err(error) if has_last => {
-                event::login_not_renewed(&error);
-                Ok(())
+        let Some(last) = login.current() else { return self.replace(server, LIMIT).await };
+        tokio::select! {
+            biased;
+            result = self.replace(server, LIMIT_WITH_LAST) => {
+                if let Err(error) = result {
+                    event::login_not_renewed(&error);
+                }
             }
-            result => result,
+            () = self.until_lease_needs(&last) => {}
+        }
+        Ok(())
+    }
+
+    /// Resolves once the source has had a moment, and a renewal should go on with these credentials.
+    async fn until_lease_needs(&self, last: &Credentials) {
+        self.timers.sleep_until(clock::now() + LIMIT_WITH_RENEWAL).await;
+        if clock::now() >= self.renewal_deadline.get() {
+            self.renewal_began.notified().await;
+        }
+        if last.expires.is_some_and(|end| clock::now() >= end) {
+            pending::<()>().await;
         }
     }
 
@@ -140,5 +176,8 @@ async fn answer_all(mut questions: mpsc::UnboundedReceiver<Question>) {
 /// Services that issue tokens answer in less than a second, and may need more when they start.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// The limit if the last credentials may still be valid: leases must not end meanwhile.
+/// The limit if the last credentials may still be valid.
 const LIMIT_WITH_LAST: Duration = Duration::from_secs(1);
+
+/// The same while a lease depends on the connection. Enough to read a file or a cached token.
+const LIMIT_WITH_RENEWAL: Duration = Duration::from_millis(50);

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use tenure_core::Timestamp;
+
 use super::Expected;
 use crate::node::redis::request::Request;
 
@@ -9,6 +11,10 @@ use crate::node::redis::request::Request;
 #[derive(Default)]
 pub(super) struct InFlight {
     queue: VecDeque<Expected>,
+    /// When each was written. The newest ones may have no time yet.
+    written: VecDeque<Timestamp>,
+    /// The same for the last one that was answered.
+    last_answered: Option<Timestamp>,
     answered: usize,
     /// After this number of answers, the last release is safe.
     needed: usize,
@@ -29,12 +35,44 @@ impl InFlight {
     pub(super) fn put_back(&mut self, expected: Expected) {
         self.answered -= 1;
         self.queue.push_front(expected);
+        if let Some(written) = self.last_answered.take() {
+            self.written.push_front(written);
+        }
     }
 
     pub(super) fn pop(&mut self) -> Option<Expected> {
         let expected = self.queue.pop_front()?;
         self.answered += 1;
+        self.last_answered = self.written.pop_front();
         Some(expected)
+    }
+
+    /// Records a write that began at this time. The process may have been paused during it, so the
+    /// time limits of its requests count from a new reading of the clock.
+    pub(super) fn record_written(&mut self, began: Timestamp, clock: impl Fn() -> Timestamp) {
+        if self.written.len() == self.queue.len() {
+            return;
+        }
+        let ended = clock();
+        for expected in self.queue.range_mut(self.written.len()..) {
+            self.written.push_back(began);
+            match expected {
+                Expected::Op { request, .. } => request.record_written(ended),
+                Expected::Batch { requests, .. } => {
+                    requests.iter_mut().for_each(|request| request.record_written(ended));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn first_written(&self) -> Option<Timestamp> {
+        self.written.front().copied()
+    }
+
+    /// When the command was written that has been answered since the last call.
+    pub(super) const fn take_answered(&mut self) -> Option<Timestamp> {
+        self.last_answered.take()
     }
 
     pub(super) fn front_mut(&mut self) -> Option<&mut Expected> {

@@ -10,6 +10,7 @@
 //! This file dispatches commands and replies. Each other file has one subject, with its private
 //! state and the methods of [`OpenLink`] that use that state.
 
+mod backlog;
 mod batches;
 mod facts;
 #[cfg(test)]
@@ -39,6 +40,7 @@ use tenure_core::{
 };
 
 use self::{
+    backlog::{Baseline, LastAnswer, Measurements},
     batches::Batches,
     facts::{Form, ServerFacts},
     greeting::{Accepted, Greeting, OldConnections},
@@ -67,6 +69,10 @@ pub(super) enum LinkCommand {
     Send(Request),
     /// A request that was sent has exceeded this time limit, which may end the connection.
     TimeOut(Duration),
+    /// Whether the server's host accepts a second connection, while this one is silent.
+    HostAccepts(bool),
+    /// Find out how long an answer takes, by a command about this lock.
+    MeasureBacklog(LockKey),
     /// Read this key, and have the server report its next change.
     Track(LockKey),
     /// Find out whether the server really reports changes, by a key beside this lock.
@@ -138,7 +144,7 @@ pub(super) enum Notice {
     TrackingReset,
     /// The server does not report changed keys.
     TrackingRefused,
-    /// The link's last error or its level has changed.
+    /// The link's last error, its level or its backlog has changed.
     StatusChanged,
 }
 
@@ -157,7 +163,9 @@ impl Link {
     pub(super) fn handle(&mut self, command: LinkCommand) {
         let state = &mut self.state;
         match command {
-            LinkCommand::Send(request) => {
+            LinkCommand::Send(mut request) => {
+                request.route.has_waited |=
+                    self.session.as_ref().is_none_or(|it| it.accepted.is_none());
                 state.accepts_replica |= request.accepts_replica();
                 state.queue.push_back(request);
             }
@@ -166,6 +174,12 @@ impl Link {
                     session.time_outs.record_time_out(limit, &session.in_flight);
                 }
             }
+            LinkCommand::HostAccepts(accepts) => {
+                if let Some(session) = &mut self.session {
+                    session.time_outs.host_accepts = Some(accepts);
+                }
+            }
+            LinkCommand::MeasureBacklog(key) => state.measurements.wanted = Some(key),
             LinkCommand::Track(key) => {
                 // A new connection asks for all keys again.
                 if let Some(session) = &mut self.session {
@@ -254,6 +268,7 @@ impl Link {
         self.state.was_interrupted |= !matches!(end, ConnectionEnd::Reopen);
         // The waiters try again, which also opens the next connection.
         self.state.notify(Notice::MessagesLost);
+        self.state.notify(Notice::StatusChanged);
         end
     }
 
@@ -320,6 +335,8 @@ struct LinkState {
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
+    baseline: Baseline,
+    measurements: Measurements,
     /// A connection has ended, or an attempt to connect has failed.
     was_interrupted: bool,
     is_retired: bool,
@@ -340,6 +357,8 @@ impl LinkState {
             accepts_replica: false,
             old: OldConnections::default(),
             facts: ServerFacts::default(),
+            baseline: Baseline::default(),
+            measurements: Measurements::default(),
             was_interrupted: false,
             is_retired: false,
             must_hang_up: false,
@@ -369,6 +388,7 @@ struct Session {
     /// When the server accepted the connection.
     accepted: Option<Timestamp>,
     in_flight: InFlight,
+    last_answer: LastAnswer,
     idleness: Idleness,
     time_outs: TimeOuts,
     scripts: Scripts,
@@ -389,6 +409,7 @@ impl Session {
             greeting,
             accepted: None,
             in_flight: InFlight::default(),
+            last_answer: LastAnswer::default(),
             idleness: Idleness::default(),
             time_outs: TimeOuts::default(),
             scripts: Scripts::default(),
@@ -422,6 +443,8 @@ enum Expected {
     Fence { waiter: Token, sent: Timestamp },
     /// The question whether the server is still a primary.
     Role,
+    /// A command that only shows how long an answer takes.
+    Measurement,
     /// A login with new credentials.
     Login,
     /// A command about channels.
@@ -474,7 +497,7 @@ impl<'a> OpenLink<'a> {
     /// Fails if the node has asked for the end of the connection, too many requests have timed out,
     /// or a new connection may be a better one.
     pub(super) fn check_not_given_up(&self) -> Result<(), NodeError> {
-        if self.session.time_outs.must_end_connection() || self.link.must_hang_up {
+        if self.has_timed_out() || self.link.must_hang_up {
             return Err(self.link.server.error(NodeErrorKind::TimedOut));
         }
         if !self.session.greeting.has_resp3()
@@ -615,7 +638,7 @@ impl<'a> OpenLink<'a> {
         }
         // After timeouts, the server itself may hang.
         let is_dead = matches!(error.kind(), NodeErrorKind::Disconnected | NodeErrorKind::TimedOut)
-            && !self.session.time_outs.must_end_connection();
+            && !self.session.time_outs.are_too_many();
         if is_dead && self.is_accepted() && self.session.idleness.is_in_doubt() {
             self.repeat_requests(&error);
         } else {
@@ -660,6 +683,7 @@ impl<'a> OpenLink<'a> {
         if is_greeted {
             self.read_fences();
             self.probe();
+            self.measure_backlog();
         }
     }
 
@@ -696,6 +720,12 @@ impl<'a> OpenLink<'a> {
     ///
     /// Why the connection must end.
     pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
+        let result = self.dispatch_message(incoming);
+        self.record_answer_time();
+        result
+    }
+
+    fn dispatch_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
         self.session.idleness.record_message();
         if let Incoming::Push(fields) = &incoming {
             self.handle_invalidation(fields);
@@ -762,8 +792,8 @@ impl<'a> OpenLink<'a> {
             }
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
             Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
-            // If it is refused, so is the request behind it.
-            Expected::Asking => {}
+            // If `ASKING` is refused, so is the request behind it. A refusal takes as long as an answer.
+            Expected::Asking | Expected::Measurement => {}
         }
         Ok(())
     }

@@ -95,9 +95,14 @@ impl OpenLink<'_> {
         let mut forming = Forming::with_capacity(if may_batch { self.link.queue.len() } else { 0 });
         let mut held = VecDeque::new();
         let mut has_renewed = false;
+        let is_backlogged = !self.link.queue.is_empty() && self.is_backlogged();
         while self.link.queue.front().is_some_and(|request| self.may_go(request))
             && let Some(mut request) = self.link.queue.pop_front()
         {
+            if is_backlogged && request.is_new_work() {
+                held.push_back(request);
+                continue;
+            }
             self.give_place(&mut request);
             let is_shared = may_batch && request.may_share_script();
             let slot = if is_shared { self.slot_of(request.op.first_key()) } else { None };
@@ -383,7 +388,9 @@ impl OpenLink<'_> {
     /// Fails all unanswered requests, except those that the next connection can still serve. If it
     /// is opened at once, all repeatable requests are queued again.
     pub(super) fn give_up_requests(&mut self, error: &NodeError, is_reopened: bool) {
-        let error = error.clone().maybe_applied();
+        // A server that demands a password carries out nothing before a login.
+        let is_refused = error.kind() == NodeErrorKind::PasswordMissing && !self.is_accepted();
+        let error = if is_refused { error.clone() } else { error.clone().maybe_applied() };
         self.fail_unconfirmed(&error);
         let mut again = VecDeque::new();
         for request in self.session.in_flight.take_requests() {

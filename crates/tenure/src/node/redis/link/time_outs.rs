@@ -2,37 +2,55 @@
 //!
 //! Ending a connection fails all its requests, and a timeout may only show that its caller had
 //! little time. So the connection stays while a caller with a longer time limit waits on it, until
-//! that limit ends too. `connection/silence.rs` replaces a dead connection sooner, if the server
-//! answers a new one.
+//! that limit ends too. It also stays while its requests may merely wait in the server's backlog,
+//! where those of a new connection would wait behind them. `connection/silence.rs` replaces a dead
+//! connection sooner, if the server answers a new one.
 
 use std::time::Duration;
 
-use super::in_flight::InFlight;
+use super::{OpenLink, in_flight::InFlight};
 
-/// The timeouts of one connection.
+/// The timeouts of one connection since its last reply.
 #[derive(Debug, Default)]
 pub(super) struct TimeOuts {
-    /// Since the last reply.
     in_a_row: u32,
-    must_end: bool,
+    are_too_many: bool,
+    /// Whether the server's host accepts another connection, if that was tried.
+    pub(super) host_accepts: Option<bool>,
 }
 
 impl TimeOuts {
-    pub(super) const fn record_reply(&mut self) {
-        self.in_a_row = 0;
+    pub(super) fn record_reply(&mut self) {
+        *self = Self::default();
     }
 
     /// Records that a request with this time limit has got no answer.
     pub(super) fn record_time_out(&mut self, limit: Duration, in_flight: &InFlight) {
         self.in_a_row += 1;
-        self.must_end |= self.in_a_row >= MAX_IN_A_ROW
+        self.are_too_many |= self.in_a_row >= MAX_IN_A_ROW
             && !in_flight.requests().any(|request| request.has_caller() && request.limit > limit);
     }
 
-    pub(super) const fn must_end_connection(&self) -> bool {
-        self.must_end
+    pub(super) const fn are_too_many(&self) -> bool {
+        self.are_too_many
+    }
+}
+
+impl OpenLink<'_> {
+    pub(super) fn has_timed_out(&self) -> bool {
+        self.session.time_outs.are_too_many && !self.may_wait_in_backlog()
+    }
+
+    /// A quorum must know that a server hangs, since it then goes on without that server.
+    fn may_wait_in_backlog(&self) -> bool {
+        let is_plausible =
+            self.session.time_outs.host_accepts.unwrap_or_else(|| self.was_last_answer_late());
+        is_plausible && self.silence() < MAX_SILENCE && !self.link.purpose.is_vote
     }
 }
 
 /// A single timeout may be caused by a slow script.
 const MAX_IN_A_ROW: u32 = 2;
+
+/// Bounds the requests that pile up on the connection to a server that hangs.
+const MAX_SILENCE: Duration = Duration::from_secs(30);

@@ -134,11 +134,14 @@ impl RedisNode {
         let began = clock::now();
         let deadline = began + limit;
         let destination = self.destination_of(&op);
+        if matches!(op.unchecked(), Op::Renew(_)) {
+            self.context.credentials.hurry_until(deadline);
+        }
         let (request, receipt) = Request::new(op, id, waiter, began, limit);
         self.dispatch(request);
         let node = Weak::clone(&self.me);
         let name = Arc::clone(&self.name);
-        let mut timer = self.context.timers.sleep_until(deadline);
+        let mut timer = self.context.timers.time_limit(deadline);
         Box::pin(poll_fn(move |cx| {
             let disconnected = || Err(NodeError::new(&name, NodeErrorKind::Disconnected));
             if let Poll::Ready(answer) = receipt.poll_answer(cx) {
@@ -146,6 +149,9 @@ impl RedisNode {
                 return Poll::Ready(answer.map_err(|error| with_time(error, began, deadline)));
             }
             ready!(Pin::new(&mut timer).poll(cx));
+            if timer.postpone(receipt.deadline()) {
+                ready!(Pin::new(&mut timer).poll(cx));
+            }
             let Some(node) = node.upgrade() else { return Poll::Ready(disconnected()) };
             Poll::Ready(Err(node.time_out(&receipt, destination, limit)))
         }))
@@ -194,6 +200,7 @@ impl RedisNode {
         match self.link_to(self.destination_of(&request.op)) {
             Some(link) if is_admitted => link.send(request),
             _ => {
+                request.route.has_waited = true;
                 self.held_back.push(request);
                 self.refresh_topology();
             }
@@ -205,14 +212,27 @@ impl RedisNode {
         let timed_out = || NodeError::new(&self.name, NodeErrorKind::TimedOut);
         self.refresh_topology();
         let Some(id) = receipt.sent_by() else {
-            return match self.link_to(destination) {
-                Some(link) => link.why_unsent(),
-                None => self.held_back.last_error().unwrap_or_else(timed_out),
+            let Some(link) = self.link_to(destination) else {
+                return self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
             };
+            if link.is_backlogged() {
+                link.command(LinkCommand::TimeOut(limit));
+            }
+            return link.why_unsent();
         };
         let Some(link) = self.links.by_id(id) else { return timed_out().maybe_applied() };
         link.command(LinkCommand::TimeOut(limit));
         link.server.error(NodeErrorKind::TimedOut).maybe_applied()
+    }
+
+    /// The error of a request that has timed out before the directory had an answer or an error.
+    fn why_unrouted(&self) -> NodeError {
+        let server = Server::at(Arc::clone(&self.address));
+        // Sentinels have a login of their own, so the source of credentials has not been asked yet.
+        if self.context.is_cluster() {
+            return server.why_unconnected();
+        }
+        server.error(NodeErrorKind::TimedOut)
     }
 
     /// Has the directory ask where the locks are, if there is anybody to ask.

@@ -69,7 +69,7 @@ impl Socket {
     ) -> Result<Self, NodeError> {
         context.credentials.renew(server, history.has_denied).await?;
         let connecting = Stream::connect(&server.address, &context.timers);
-        let connected = context.timers.timeout_at(clock::now() + CONNECT_LIMIT, connecting).await;
+        let connected = context.timers.within_limit(clock::now() + CONNECT_LIMIT, connecting).await;
         match connected.unwrap_or(Err(io::ErrorKind::TimedOut.into())) {
             Ok(stream) => {
                 let close_on_fork = stream.close_on_fork();

@@ -39,34 +39,47 @@ pub(super) enum Stream {
 impl Stream {
     /// Connects to the server, with a TLS handshake if its address requires it.
     pub(super) async fn connect(address: &ServerAddress, timers: &Rc<Timers>) -> io::Result<Self> {
+        Self::connect_plain(address, timers).await?.encrypted(address, timers).await
+    }
+
+    /// Needs only the server's host, which accepts a connection even if the server is busy.
+    async fn connect_plain(address: &ServerAddress, timers: &Rc<Timers>) -> io::Result<Self> {
         #[cfg(feature = "simulation")]
         if let (Some(on), Endpoint::Tcp { host, port }) =
             (crate::platform::host::current(), &address.place)
         {
             return on.connect(host, *port).await.map(Self::Simulated);
         }
-        let socket = match &address.place {
+        match &address.place {
             // The parser of addresses has refused it.
             #[cfg(not(unix))]
-            Endpoint::Unix(_) => return Err(io::ErrorKind::Unsupported.into()),
+            Endpoint::Unix(_) => Err(io::ErrorKind::Unsupported.into()),
             #[cfg(unix)]
             Endpoint::Unix(path) => {
                 let stream = UnixStream::connect(path).await.map_err(|error| match error.kind() {
                     io::ErrorKind::WouldBlock => io::Error::other("too many wait to connect there"),
                     _ => error,
                 });
-                return Ok(Self::Unix(stream?));
+                Ok(Self::Unix(stream?))
             }
-            Endpoint::Tcp { host, port } => tcp::connect(host, *port, timers).await?,
-        };
-        #[cfg(feature = "tls")]
-        if let Some(tls) = &address.tls {
-            let stream = tls::connect(socket, address, tls, timers).await?;
-            return Ok(Self::Tls(Box::new(stream)));
+            Endpoint::Tcp { host, port } => tcp::connect(host, *port, timers).await.map(Self::Tcp),
         }
-        #[cfg(not(feature = "tls"))]
-        let _ = timers;
-        Ok(Self::Tcp(socket))
+    }
+
+    #[cfg(feature = "tls")]
+    async fn encrypted(self, address: &ServerAddress, timers: &Rc<Timers>) -> io::Result<Self> {
+        match (self, &address.tls) {
+            (Self::Tcp(socket), Some(tls)) => {
+                let stream = tls::connect(socket, address, tls, timers).await?;
+                Ok(Self::Tls(Box::new(stream)))
+            }
+            (stream, _) => Ok(stream),
+        }
+    }
+
+    #[cfg(not(feature = "tls"))]
+    fn encrypted(self, _: &ServerAddress, _: &Rc<Timers>) -> std::future::Ready<io::Result<Self>> {
+        std::future::ready(Ok(self))
     }
 
     pub(super) fn poll_read(
@@ -145,9 +158,16 @@ impl Stream {
     }
 }
 
-/// Whether the server answers a new connection, even if only with an error.
-pub(in crate::node::redis) async fn answers(address: &ServerAddress, timers: &Rc<Timers>) -> bool {
-    let Ok(mut stream) = Stream::connect(address, timers).await else { return false };
+/// Whether the server answers a new connection, even if only with an error. `on_accept` is called
+/// before that, once its host has accepted the connection.
+pub(in crate::node::redis) async fn answers(
+    address: &ServerAddress,
+    timers: &Rc<Timers>,
+    on_accept: impl FnOnce(),
+) -> bool {
+    let Ok(plain) = Stream::connect_plain(address, timers).await else { return false };
+    on_accept();
+    let Ok(mut stream) = plain.encrypted(address, timers).await else { return false };
     let mut answer = [0];
     let mut answer = ReadBuf::new(&mut answer);
     let written = poll_fn(|cx| stream.poll_write(cx, PING)).await;

@@ -10,7 +10,7 @@ use std::{
 
 use tenure::{AcquireError, FencingToken, Lease, LockOptions, error::RunError};
 use tenure_testkit::Rng;
-use tenure_world::{Server, now, sleep, timeout};
+use tenure_world::{Server, Speed, now, sleep, timeout};
 
 use super::group::{Group, Limit, TTL, Tally, Wants};
 
@@ -24,6 +24,9 @@ pub(super) struct Board {
     youngest_served: Cell<Duration>,
     pub(super) is_over: Cell<bool>,
     callers: Cell<usize>,
+    /// The speed of the server for those that poll, and when it has answered their requests so far.
+    pub(super) speed: Cell<Speed>,
+    busy_until: Cell<Duration>,
 }
 
 impl Board {
@@ -182,7 +185,7 @@ impl Caller {
         };
         self.count(|tally| tally.missed += u32::from(has_missed));
         for key in keys.iter().take(held) {
-            self.request(server, &["DEL", key]).await;
+            self.request(server, &["EVAL", "return redis.call('DEL', KEYS[1])", "1", key]).await;
         }
     }
 
@@ -192,6 +195,10 @@ impl Caller {
         const LATENCY: Duration = Duration::from_micros(100);
         let one_way = LATENCY + self.group.round_trip / 2;
         sleep(one_way).await;
+        let cost = self.board.speed.get().time_for(words.first().unwrap().as_bytes());
+        let served = self.board.busy_until.get().max(now()) + cost;
+        self.board.busy_until.set(served);
+        sleep(served - now()).await;
         let is_ok = server.cmd(words).is_ok();
         sleep(one_way).await;
         is_ok

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use tenure_world::{Client, Server, Task, World};
+use tenure_world::{Client, Server, Speed, Task, World};
 
 use super::{
     caller::{Board, Caller, Library},
@@ -57,6 +57,14 @@ impl<'a> Market<'a> {
             let caller = self.new_caller(index, group);
             let library = Library::Polling(server.clone());
             self.callers.get_mut().push((index, self.world.start(caller.keep_calling(library))));
+        }
+    }
+
+    /// Sets the speed of the servers, also for the groups that poll.
+    pub(super) fn set_speed(&self, speed: Speed) {
+        self.board.speed.set(speed);
+        for server in self.world.servers() {
+            server.set_speed(speed);
         }
     }
 

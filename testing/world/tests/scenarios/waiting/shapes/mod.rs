@@ -8,3 +8,4 @@ mod group;
 mod healthy;
 mod market;
 mod order;
+mod slow_server;

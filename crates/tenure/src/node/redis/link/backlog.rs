@@ -1,0 +1,198 @@
+//! How far the server is behind with its answers.
+//!
+//! A request that has timed out stays in a slow server's backlog. So until it is answered, the link
+//! writes no further attempt, and the engine repeats no release.
+
+use std::time::Duration;
+
+use tenure_core::{LockKey, Timestamp};
+
+use super::{Expected, Link, LinkState, Notice, OpenLink, Session};
+use crate::node::{Backlog, redis::resp};
+
+/// The shortest time to an answer: the round trip without a backlog. It is that of the last minute or
+/// two, since the route may change.
+#[derive(Debug, Default)]
+pub(super) struct Baseline {
+    current: Option<Duration>,
+    previous: Option<Duration>,
+    period_end: Timestamp,
+}
+
+impl Baseline {
+    fn record(&mut self, now: Timestamp, took: Duration) {
+        if now >= self.period_end {
+            self.previous = self.current.take();
+            self.period_end = now + PERIOD;
+        }
+        self.current = Some(self.current.map_or(took, |shortest| shortest.min(took)));
+    }
+
+    fn delay_of(&self, took: Duration) -> Duration {
+        let shortest = self.current.into_iter().chain(self.previous).min();
+        shortest.map_or(Duration::ZERO, |shortest| took.saturating_sub(shortest))
+    }
+}
+
+/// The latest answers that have all taken about the same time. A backlog grows and shrinks instead.
+#[derive(Debug, Default)]
+struct Plateau {
+    took: Duration,
+    /// Answers that arrive together count as one.
+    samples: u8,
+    next_sample: Timestamp,
+}
+
+impl Plateau {
+    fn record(&mut self, now: Timestamp, took: Duration) {
+        if took.abs_diff(self.took) > self.deviation() {
+            *self = Self { took, ..Self::default() };
+        }
+        if now >= self.next_sample {
+            self.samples = self.samples.saturating_add(1);
+            self.next_sample = now + SAMPLE_INTERVAL;
+        }
+    }
+
+    /// `longest` includes the answer that is still to come.
+    fn is_steady(&self, longest: Duration) -> bool {
+        self.samples >= STEADY_SAMPLES && longest <= self.took + self.deviation()
+    }
+
+    fn deviation(&self) -> Duration {
+        (self.took / 8).min(MAX_DEVIATION)
+    }
+}
+
+/// The last answer on one connection.
+#[derive(Debug, Default)]
+pub(super) struct LastAnswer {
+    at: Timestamp,
+    took: Duration,
+    /// When the first of the late answers in a row arrived.
+    late_since: Option<Timestamp>,
+    plateau: Plateau,
+}
+
+impl LastAnswer {
+    /// A stall delays only the commands that were written before its end.
+    fn is_lasting(&self) -> bool {
+        self.late_since.is_some_and(|since| self.at >= since + self.took)
+    }
+}
+
+/// Plain commands that only show how long an answer takes.
+#[derive(Debug, Default)]
+pub(super) struct Measurements {
+    /// A key that the user may access.
+    pub(super) wanted: Option<LockKey>,
+    next: Timestamp,
+}
+
+impl Link {
+    pub(in crate::node::redis) fn backlog(&self, now: Timestamp) -> Backlog {
+        self.session.as_ref().map(|it| backlog(now, &self.state, it)).unwrap_or_default()
+    }
+
+    /// Whether the server is slow, and has yet to answer a request that has timed out.
+    pub(in crate::node::redis) fn is_backlogged(&self, now: Timestamp) -> bool {
+        self.session.as_ref().is_some_and(|session| is_backlogged(now, &self.state, session))
+    }
+}
+
+impl OpenLink<'_> {
+    pub(super) fn is_backlogged(&self) -> bool {
+        is_backlogged(self.now, self.link, self.session)
+    }
+
+    pub(super) const fn was_last_answer_late(&self) -> bool {
+        self.session.last_answer.late_since.is_some()
+    }
+
+    /// Whether a recent answer was about as late as the next one is.
+    pub(in crate::node::redis) fn is_silence_usual(&self) -> bool {
+        let LastAnswer { at, took, .. } = self.session.last_answer;
+        let is_recent = self.now.since(at) < MEASUREMENT_INTERVAL + 2 * took;
+        is_recent && self.was_last_answer_late() && self.silence() < 2 * took
+    }
+
+    /// For how long an answer has been due, and none has come.
+    pub(super) fn silence(&self) -> Duration {
+        silence(self.now, self.session)
+    }
+
+    /// Records that the socket has been given all commands so far. `clock` has the time after that.
+    pub(in crate::node::redis) fn record_written(&mut self, clock: impl Fn() -> Timestamp) {
+        self.session.in_flight.record_written(self.now, clock);
+        for request in &mut self.link.queue {
+            request.route.has_waited = true;
+        }
+    }
+
+    /// Measures the answer that the last message has brought, if any.
+    pub(super) fn record_answer_time(&mut self) {
+        let Some(written) = self.session.in_flight.take_answered() else { return };
+        let took = self.now.since(written);
+        self.link.baseline.record(self.now, took);
+        let is_late = self.link.baseline.delay_of(took) > Backlog::LONG_DELAY;
+        let last = &mut self.session.last_answer;
+        let earlier = last.late_since;
+        last.at = self.now;
+        last.took = took;
+        last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
+        last.plateau.record(self.now, took);
+        if is_late || earlier.is_some() {
+            // Releases may wait for the end of the backlog.
+            self.link.notify(Notice::StatusChanged);
+        }
+    }
+
+    /// Sends a plain command if that is wanted and due. `PING` would need a further permission.
+    pub(super) fn measure_backlog(&mut self) {
+        let Some(key) = self.link.measurements.wanted.take() else { return };
+        let may_be_stall = self.was_last_answer_late() && !self.session.last_answer.is_lasting();
+        let is_due = self.now >= self.link.measurements.next;
+        if self.session.in_flight.is_empty() && (is_due || may_be_stall) {
+            self.link.measurements.next = self.now + MEASUREMENT_INTERVAL;
+            resp::encode(&mut self.session.out, &[b"EXISTS", key.as_bytes()]);
+            self.session.in_flight.push(Expected::Measurement);
+        }
+    }
+}
+
+fn backlog(now: Timestamp, link: &LinkState, session: &Session) -> Backlog {
+    let last = &session.last_answer;
+    let oldest = session.in_flight.first_written().map(|written| now.since(written));
+    let longest = last.took.max(oldest.unwrap_or_default());
+    Backlog {
+        delay: link.baseline.delay_of(longest),
+        is_lasting: last.is_lasting(),
+        is_steady: last.late_since.is_some() && last.plateau.is_steady(longest),
+        is_silent: silence(now, session) > 2 * (last.took + Backlog::LONG_DELAY),
+    }
+}
+
+/// A quorum goes on without a slow server, which should still get the keys.
+fn is_backlogged(now: Timestamp, link: &LinkState, session: &Session) -> bool {
+    !link.purpose.is_vote
+        && backlog(now, link, session).is_long()
+        && session.in_flight.requests().any(|request| now >= request.deadline)
+}
+
+fn silence(now: Timestamp, session: &Session) -> Duration {
+    let since = session.in_flight.first_written().map(|it| it.max(session.last_answer.at));
+    since.map_or(Duration::ZERO, |since| now.since(since))
+}
+
+/// A saturated server may answer twice in the same time by chance, but hardly three times.
+const STEADY_SAMPLES: u8 = 3;
+
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The jitter of a usual route. A backlog of seconds changes by more from one answer to the next.
+const MAX_DEVIATION: Duration = Duration::from_millis(50);
+
+const PERIOD: Duration = Duration::from_secs(60);
+
+/// A recovery is noticed within five seconds, and hundreds of clients can ask a slow server so often.
+const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(4);

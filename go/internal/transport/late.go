@@ -1,0 +1,37 @@
+package transport
+
+import "errors"
+
+// lateResult is what becomes of a copy that was still unanswered at its request's time limit.
+type lateResult struct {
+	// done is closed when the rest is set.
+	done      chan struct{}
+	result    Result
+	hasAnswer bool
+}
+
+// AwaitLate takes the error of a request. If a copy of that may still wait in the server's backlog, it returns
+// only when the copy is answered or its connection has ended. It reports whether there is an answer.
+func AwaitLate(err error) (Result, bool) {
+	var failure *Failure
+	if !errors.As(err, &failure) || failure.late == nil {
+		return Result{}, false
+	}
+	<-failure.late.done
+	return failure.late.result, failure.late.hasAnswer
+}
+
+// finishLate ends [AwaitLate] for the call's request, if that has timed out.
+func (c *call) finishLate() {
+	r := c.request
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.late == nil {
+		return
+	}
+	if c.err == nil {
+		r.late.result = Result{Answer: *c.answer, Copies: r.sends, WasResent: r.wasResent}
+		r.late.hasAnswer = true
+	}
+	close(r.late.done)
+}
