@@ -3,7 +3,7 @@ package tenure
 // A miss costs the server an attempt and an undo. If it is slow, those fill its time, and no grant arrives
 // before its caller has left. So a local queue that has missed at a slow server spaces out its first attempts.
 // A longer route delays answers too, and no pause shortens that. So the pace begins only once the delay leaves a
-// caller no time for a hand-over, and it ends if the delay stays constant. Rust has the same names.
+// caller little time for a hand-over, and it ends if the delay stays constant. Rust has the same names.
 
 import (
 	"math/rand/v2"
@@ -16,7 +16,7 @@ import (
 type pace struct {
 	// hasMissed says that a caller has sent an attempt and left without the lock, since the last grant.
 	hasMissed bool
-	// tolerance is the longest delay that left that caller time for a hand-over.
+	// With a longer delay than tolerance, the round trips of a hand-over would have taken most of its wait.
 	tolerance time.Duration
 	slowUntil time.Time
 	// longest doubles with each paced start, and halves with each grant.
@@ -28,7 +28,7 @@ type pace struct {
 
 func (p *pace) recordMiss(now, began time.Time, backlog transport.Backlog) {
 	p.hasMissed = true
-	p.tolerance = max(now.Sub(began)/2, minTolerance)
+	p.tolerance = now.Sub(began) / 4
 	p.recordBacklog(now, backlog)
 }
 
@@ -46,7 +46,7 @@ func (p *pace) recordBacklog(now time.Time, backlog transport.Backlog) bool {
 		p.slowUntil = time.Time{}
 	}
 	isSlow := p.isSlow(now)
-	isHarmful := backlog.Delay > p.tolerance && !backlog.IsSteady
+	isHarmful := backlog.Delay > max(p.tolerance, transport.LongDelay) && !backlog.IsSteady
 	if !isSlow && !isHarmful {
 		p.longest = 0
 		return false
@@ -87,8 +87,6 @@ func (p *pace) recordStart(now time.Time, interval time.Duration) {
 }
 
 const (
-	// Even a caller without time waits for minTolerance for an answer.
-	minTolerance = 250 * time.Millisecond
 	// slowSpan outlasts the quiet moments that the pauses themselves cause.
 	slowSpan = 15 * time.Second
 	// Below minPacedDelay, the server has no backlog.

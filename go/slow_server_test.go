@@ -173,7 +173,7 @@ func TestASingleStallTurnsNoLaterCallAway(t *testing.T) {
 
 func TestALongerRouteKeepsNoCallerFromAFreeLock(t *testing.T) {
 	routes := map[string]func() time.Duration{
-		"with jitter": func() time.Duration { return 200*time.Millisecond + rand.N(100*time.Millisecond) },
+		"with jitter": func() time.Duration { return 140*time.Millisecond + rand.N(100*time.Millisecond) },
 		"constant":    func() time.Duration { return 600 * time.Millisecond },
 	}
 	for name, latency := range routes {

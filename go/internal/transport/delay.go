@@ -50,32 +50,30 @@ func (d *delay) record(written time.Time, hasWaitedForReplicas bool) {
 	}
 	// A stall delays only the requests that were written before its end.
 	d.isLasting = !d.lateSince.IsZero() && !written.Before(d.lateSince)
-	d.plateau.record(now, d.latest)
+	d.plateau.recordAnswer(now, d.latest)
 }
 
-// plateau is the latest answers that have all taken about the same time. A backlog grows and shrinks instead.
+// plateau is the latest answers that have all taken about the same time. Clients that wait for each answer keep a
+// backlog constant too, but that changes once they pause.
 type plateau struct {
 	took time.Duration
-	// Answers that arrive together count as one sample.
-	samples    int
-	nextSample time.Time
+	// pausedSince is when a paused caller first had the delay measured.
+	pausedSince       time.Time
+	hasOutlastedPause bool
 }
 
-func (p *plateau) record(now time.Time, took time.Duration) {
+func (p *plateau) recordAnswer(now time.Time, took time.Duration) {
 	if (took - p.took).Abs() > p.deviation() {
 		*p = plateau{took: took}
 	}
-	if !now.Before(p.nextSample) {
-		p.samples++
-		p.nextSample = now.Add(sampleInterval)
-	}
+	p.hasOutlastedPause = !p.pausedSince.IsZero() && now.Sub(p.pausedSince) >= minProbePause
 }
 
 func (p *plateau) deviation() time.Duration { return min(p.took/8, maxDeviation) }
 
 // isSteady takes a time that includes the answers that are still to come.
 func (p *plateau) isSteady(longest time.Duration) bool {
-	return p.samples >= steadySamples && longest <= p.took+p.deviation()
+	return p.hasOutlastedPause && longest <= p.took+p.deviation()
 }
 
 func (d *delay) shortest() time.Duration { return min(d.current, d.previous) }
@@ -87,7 +85,7 @@ type Backlog struct {
 	Delay time.Duration
 	// IsLasting says that a request that was written after a late answer was answered late, too.
 	IsLasting bool
-	// IsSteady says that for seconds, all answers were about equally late, as on a route that has become longer.
+	// IsSteady says that answers have stayed equally late although callers have paused, as on a longer route.
 	IsSteady bool
 }
 
@@ -139,6 +137,9 @@ func (n *node) beginProbe() (probed chan struct{}, isNew bool) {
 		return d.probed, false
 	}
 	d.nextProbe = now.Add(minProbePause + rand.N(maxProbePause-minProbePause))
+	if d.plateau.pausedSince.IsZero() {
+		d.plateau.pausedSince = now
+	}
 	d.probed = make(chan struct{})
 	return d.probed, true
 }
@@ -154,9 +155,6 @@ const (
 	// LongDelay is more than the jitter of a healthy network.
 	LongDelay  = 125 * time.Millisecond
 	bucketSpan = time.Minute
-	// A saturated server may answer twice in the same time by chance, but hardly three times.
-	steadySamples  = 3
-	sampleInterval = 500 * time.Millisecond
 	// maxDeviation is the jitter of a usual route. A backlog of seconds changes by more from one answer to the next.
 	maxDeviation = 50 * time.Millisecond
 	// The probes of hundreds of clients must leave a slow server time for the lock.

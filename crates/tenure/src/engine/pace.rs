@@ -5,7 +5,7 @@
 //! that grows with the server's delay. Hundreds of clients then keep that delay short between them.
 //!
 //! A longer route delays answers too, and no pause shortens that. So the pace begins only once the
-//! delay leaves a caller no time for a hand-over, and it ends if the delay stays constant.
+//! delay leaves a caller little time for a hand-over, and it ends if the delay stays constant.
 //!
 //! Nothing here waits or sends. `go/pace.go` has the same rule, with the same names.
 
@@ -19,7 +19,7 @@ use crate::node::Backlog;
 pub(super) struct Pace {
     /// An acquisition has ended without the lock, and none has got it since.
     has_missed: bool,
-    /// A longer delay left that acquisition no time for a hand-over.
+    /// With a longer delay, the round trips of a hand-over would have taken most of its wait.
     tolerance: Duration,
     slow_until: Timestamp,
     /// Lets the interval grow step by step, so that one miss costs a mildly slow server's client little.
@@ -47,7 +47,7 @@ impl Pace {
     /// An acquisition that began at `began` has asked the server, and has ended without the lock.
     pub(super) fn record_miss(&mut self, now: Timestamp, began: Timestamp, backlog: Backlog) {
         self.has_missed = true;
-        self.tolerance = (now.since(began) / 2).max(MIN_TOLERANCE);
+        self.tolerance = now.since(began) / 4;
         self.last_start = self.last_start.max(began);
         self.interval(now, backlog);
     }
@@ -90,7 +90,7 @@ impl Pace {
         }
         let delay = backlog.delay;
         let is_slow = self.is_slow(now);
-        let is_harmful = delay > self.tolerance && !backlog.is_steady;
+        let is_harmful = backlog.is_long() && delay > self.tolerance && !backlog.is_steady;
         if !is_slow && !is_harmful {
             self.longest = Duration::ZERO;
             return None;
@@ -106,9 +106,6 @@ impl Pace {
         Some(self.longest.min(MAX_FACTOR * delay).min(MAX_INTERVAL))
     }
 }
-
-/// Even a caller without time waits so long for an answer.
-const MIN_TOLERANCE: Duration = Duration::from_millis(250);
 
 /// The pace shortens the delay, and must not end at once because of that.
 const MEMORY: Duration = Duration::from_secs(15);

@@ -40,7 +40,7 @@ pub(crate) struct Backlog {
     pub(crate) delay: Duration,
     /// A command that was written after a late answer was answered late, too.
     pub(crate) is_lasting: bool,
-    /// For seconds, all answers were about equally late, as on a route that has become longer.
+    /// Answers have stayed equally late although callers have paused, as on a longer route.
     pub(crate) is_steady: bool,
     /// The next answer is much later than the last one was, so the server may hang.
     pub(crate) is_silent: bool,

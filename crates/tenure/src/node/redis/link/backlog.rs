@@ -34,29 +34,28 @@ impl Baseline {
     }
 }
 
-/// The latest answers that have all taken about the same time. A backlog grows and shrinks instead.
+/// The latest answers that have all taken about the same time. Clients that wait for each answer keep
+/// a backlog constant too, but that changes once they pause.
 #[derive(Debug, Default)]
 struct Plateau {
     took: Duration,
-    /// Answers that arrive together count as one.
-    samples: u8,
-    next_sample: Timestamp,
+    /// When a paused caller first had the delay measured.
+    paused_since: Option<Timestamp>,
+    has_outlasted_pause: bool,
 }
 
 impl Plateau {
-    fn record(&mut self, now: Timestamp, took: Duration) {
+    fn record_answer(&mut self, now: Timestamp, took: Duration) {
         if took.abs_diff(self.took) > self.deviation() {
             *self = Self { took, ..Self::default() };
         }
-        if now >= self.next_sample {
-            self.samples = self.samples.saturating_add(1);
-            self.next_sample = now + SAMPLE_INTERVAL;
-        }
+        self.has_outlasted_pause =
+            self.paused_since.is_some_and(|since| now >= since + MEASUREMENT_INTERVAL);
     }
 
     /// `longest` includes the answer that is still to come.
     fn is_steady(&self, longest: Duration) -> bool {
-        self.samples >= STEADY_SAMPLES && longest <= self.took + self.deviation()
+        self.has_outlasted_pause && longest <= self.took + self.deviation()
     }
 
     fn deviation(&self) -> Duration {
@@ -140,7 +139,7 @@ impl OpenLink<'_> {
         last.at = self.now;
         last.took = took;
         last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
-        last.plateau.record(self.now, took);
+        last.plateau.record_answer(self.now, took);
         if is_late || earlier.is_some() {
             // Releases may wait for the end of the backlog.
             self.link.notify(Notice::StatusChanged);
@@ -154,6 +153,7 @@ impl OpenLink<'_> {
         let is_due = self.now >= self.link.measurements.next;
         if self.session.in_flight.is_empty() && (is_due || may_be_stall) {
             self.link.measurements.next = self.now + MEASUREMENT_INTERVAL;
+            self.session.last_answer.plateau.paused_since.get_or_insert(self.now);
             resp::encode(&mut self.session.out, &[b"EXISTS", key.as_bytes()]);
             self.session.in_flight.push(Expected::Measurement);
         }
@@ -183,11 +183,6 @@ fn silence(now: Timestamp, session: &Session) -> Duration {
     let since = session.in_flight.first_written().map(|it| it.max(session.last_answer.at));
     since.map_or(Duration::ZERO, |since| now.since(since))
 }
-
-/// A saturated server may answer twice in the same time by chance, but hardly three times.
-const STEADY_SAMPLES: u8 = 3;
-
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The jitter of a usual route. A backlog of seconds changes by more from one answer to the next.
 const MAX_DEVIATION: Duration = Duration::from_millis(50);

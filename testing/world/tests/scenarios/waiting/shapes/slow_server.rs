@@ -180,7 +180,7 @@ fn failures_at_a_free_lock(lengthen: impl Fn(&Route)) -> usize {
 #[test]
 fn a_longer_route_with_jitter_keeps_no_caller_from_a_free_lock() {
     let lengthen = |route: &Route| {
-        route.delay_replies(ms(200));
+        route.delay_replies(ms(140));
         route.jitter(ms(100));
     };
     assert_eq!(failures_at_a_free_lock(lengthen), 0);
