@@ -1,7 +1,7 @@
 //! How far the server is behind with its answers.
 //!
 //! A request that has timed out stays in a slow server's backlog. So until it is answered, the link
-//! writes no further attempt, and the engine repeats no release.
+//! writes no attempt whose answer would come too late as well, and the engine repeats no release.
 
 use std::time::Duration;
 
@@ -100,8 +100,10 @@ impl Link {
 }
 
 impl OpenLink<'_> {
-    pub(super) fn is_backlogged(&self) -> bool {
-        is_backlogged(self.now, self.link, self.session)
+    /// When a backlogged server would answer a request that is written now.
+    pub(super) fn backlog_end(&self) -> Option<Timestamp> {
+        let is_backlogged = is_backlogged(self.now, self.link, self.session);
+        is_backlogged.then(|| self.now + longest_wait(self.now, self.session))
     }
 
     pub(super) const fn was_last_answer_late(&self) -> bool {
@@ -162,14 +164,19 @@ impl OpenLink<'_> {
 
 fn backlog(now: Timestamp, link: &LinkState, session: &Session) -> Backlog {
     let last = &session.last_answer;
-    let oldest = session.in_flight.first_written().map(|written| now.since(written));
-    let longest = last.took.max(oldest.unwrap_or_default());
+    let longest = longest_wait(now, session);
     Backlog {
         delay: link.baseline.delay_of(longest),
         is_lasting: last.is_lasting(),
         is_steady: last.late_since.is_some() && last.plateau.is_steady(longest),
         is_silent: silence(now, session) > 2 * (last.took + Backlog::LONG_DELAY),
     }
+}
+
+/// How long the last answer has taken, or the next one is taking.
+fn longest_wait(now: Timestamp, session: &Session) -> Duration {
+    let oldest = session.in_flight.first_written().map(|written| now.since(written));
+    session.last_answer.took.max(oldest.unwrap_or_default())
 }
 
 /// A quorum goes on without a slow server, which should still get the keys.

@@ -95,11 +95,11 @@ impl OpenLink<'_> {
         let mut forming = Forming::with_capacity(if may_batch { self.link.queue.len() } else { 0 });
         let mut held = VecDeque::new();
         let mut has_renewed = false;
-        let is_backlogged = !self.link.queue.is_empty() && self.is_backlogged();
+        let backlog_end = if self.link.queue.is_empty() { None } else { self.backlog_end() };
         while self.link.queue.front().is_some_and(|request| self.may_go(request))
             && let Some(mut request) = self.link.queue.pop_front()
         {
-            if is_backlogged && request.is_new_work() {
+            if request.is_new_work() && backlog_end.is_some_and(|end| request.deadline < end) {
                 held.push_back(request);
                 continue;
             }

@@ -190,3 +190,29 @@ fn a_longer_route_with_jitter_keeps_no_caller_from_a_free_lock() {
 fn a_constant_delay_ends_the_pause() {
     assert_eq!(failures_at_a_free_lock(|route| route.delay_replies(ms(600))), 0);
 }
+
+#[test]
+fn calls_that_time_out_hold_back_no_call_that_has_time() {
+    let world = World::new();
+    let server = world.server();
+    let alice = world.client("alice", &server.url());
+    world.finish(alice.lock("first").inspect()).unwrap();
+    alice.route_to(&server).delay_replies(ms(600));
+    let start = |key: String, wait| {
+        let lock = alice.lock(key);
+        alice.start(async move { lock.acquire_within(wait).await.map(drop) })
+    };
+
+    let mut with_time = Vec::new();
+    let mut hasty = Vec::new();
+    for number in 0..40 {
+        hasty.push(start(format!("hasty:{number}"), ms(500)));
+        world.advance(ms(110));
+        with_time.push(start(format!("other:{number}"), ms(700)));
+        world.advance(ms(140));
+    }
+
+    for call in with_time {
+        world.finish(call).unwrap();
+    }
+}
