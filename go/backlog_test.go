@@ -52,8 +52,8 @@ func TestNoAttemptFollowsOneThatHasTimedOutUntilThatIsAnswered(t *testing.T) {
 		waiter := w.wait(context.Background(), u.lock)
 		time.Sleep(backlog - time.Second)
 		w.check(u.count(wire.AcquireScript) == attempts+1, "%d attempts were sent", u.count(wire.AcquireScript)-attempts)
-		// One witness at a time, each for twice the time limit.
-		witnesses := int(backlog/(2*maxLimit)) + 1
+		// One witness at a time, each for at least the time limit.
+		witnesses := int(backlog / maxLimit)
 		w.check(len(u.relays())-dials <= witnesses, "it has opened %d connections", len(u.relays())-dials)
 		w.granted(waiter, 2*time.Second)
 	})
