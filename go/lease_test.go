@@ -160,3 +160,15 @@ func TestAContextThatIsFirstAskedForAfterTheLossHasEnded(t *testing.T) {
 		w.check(guard.Context() == ctx, "the guard has two contexts")
 	})
 }
+
+func TestTheRetentionOfALongLeaseBeginsAtItsRelease(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		lock := w.userWith(w.options, Options{TTL: 365 * 24 * time.Hour}).lock
+		for _, kind := range []*Lock{lock, lock.Reader()} {
+			w.ok(w.hold(kind).Release(w.Context()))
+			left, err := w.admin.PTTL(w.Context(), lock.keys().Fence).Result()
+			w.ok(err)
+			w.check(left > wire.FenceRetention/2 && left < 2*wire.FenceRetention, "the fence key lasts for %v", left)
+		}
+	})
+}

@@ -20,6 +20,8 @@ type release struct {
 	isMiss bool
 	// leavesTombstone keeps a request that arrives later from taking the lock.
 	leavesTombstone bool
+	// hasLongTTL says that the key may last for longer than the retention of its fencing token.
+	hasLongTTL bool
 	// cooling, if set, holds the lock instead until keepUntil.
 	cooling   string
 	keepUntil instant
@@ -48,6 +50,7 @@ func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan erro
 		return first
 	}
 	pending := client.pending.begin(r.lock.key)
+	r.hasLongTTL = keyLasts > wire.FenceRetention
 	request := r.request()
 	if r.wait != nil {
 		// Only here, since a repeated report would count twice.
@@ -136,6 +139,7 @@ func (r *release) removeDeadWaiters(ctx context.Context, answer wire.Answer) {
 func (r *release) request() wire.Release {
 	request := wire.Release{Keys: r.lock.keys(), Token: r.token, Entry: r.entry, Tombstone: r.leavesTombstone}
 	request.OtherLibraries = r.lock.options.OtherLibraries
+	request.HasLongTTL = r.hasLongTTL
 	if r.cooling != "" {
 		if left := until(r.keepUntil); left > 0 {
 			request.CoolDown = &wire.CoolDown{Token: r.cooling, Span: left + time.Millisecond}

@@ -44,7 +44,8 @@ if argument ~= '' then return argument end
 end
 local retention = given(ARGV[4]) or DEFAULT_RETENTION_MS
 local others = given(ARGV[5])
-local leaves_tombstone = ARGV[6] == '1'
+local flags = ARGV[6] or ''
+local leaves_tombstone = flags == '1' or flags == '1L'
 local cooling = given(ARGV[7])
 local misses = string.match(ARGV[9] or '', '^!(.*)')
 local function clock_digits()
@@ -494,7 +495,7 @@ return reply
 end
 local entries = {}
 for i = misses and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
-return release({
+local caller = {
 request = request,
 token = token,
 number = number,
@@ -506,6 +507,17 @@ cooling_ms = ARGV[8],
 misses = misses,
 entries = entries,
 entry = entries[#entries],
-})
+}
+local reply = release(caller)
+if string.sub(flags, -1) ~= 'L' then return reply end
+local function shorten_fence(caller)
+local value = read(LOCK)
+local last = last_number()
+if not last or value and value ~= caller.cooling then return end
+local ttl = number_ttl(last, value and caller.cooling_ms or 0, caller.retention)
+if redis.call('PTTL', KEYS[FENCE]) > ttl then redis.pcall('PEXPIRE', KEYS[FENCE], digits(ttl)) end
+end
+shorten_fence(caller)
+return reply
 end
 return in_general()

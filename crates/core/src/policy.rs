@@ -13,6 +13,9 @@ pub struct Policy {
     pub retention: Retention,
     /// Whether the queue leaves the lock free for other libraries now and then.
     pub other_libraries: OtherLibraries,
+    /// The lock may last for longer than the retention. Its release then shortens the fence key,
+    /// which costs further commands.
+    pub has_long_ttl: bool,
 }
 
 /// Whether clients of other lock libraries use the same key.

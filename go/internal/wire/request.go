@@ -98,7 +98,9 @@ type Release struct {
 	Token, Entry string
 	// Tombstone keeps a request that arrives later from taking the lock.
 	Tombstone bool
-	CoolDown  *CoolDown
+	// HasLongTTL says that the lock may last for longer than [FenceRetention], so its fence key is shortened.
+	HasLongTTL bool
+	CoolDown   *CoolDown
 	// OtherLibraries is as in [Acquire].
 	OtherLibraries bool
 	Misses         Misses
@@ -125,7 +127,8 @@ func (r Release) Encode(bool) Call {
 		cooling = r.CoolDown.Token
 		coolingMillis = millis(r.CoolDown.Span)
 	}
-	args := []string{r.Token, "", "", others(r.OtherLibraries), wordIf(r.Tombstone, "1"), cooling, coolingMillis, r.Entry}
+	flags := wordIf(r.Tombstone, "1") + wordIf(r.HasLongTTL, "L")
+	args := []string{r.Token, "", "", others(r.OtherLibraries), flags, cooling, coolingMillis, r.Entry}
 	if r.Misses.Count > 0 {
 		report := "!" + strconv.Itoa(r.Misses.Count) + " " + millis(r.Misses.Spread)
 		args = slices.Insert(args, len(args)-1, report)

@@ -161,6 +161,9 @@ impl Row {
                     Leaver { token, entries, leaves_tombstone: *leave_tombstone, misses: *misses };
                 let reply =
                     self.release_token(at, leaver, cool_down.as_ref(), *number, &mut outbox);
+                if policy.has_long_ttl {
+                    self.shorten_fence(at, cool_down.as_ref(), retention);
+                }
                 if number.is_some() {
                     outbox.notify_all(key, &reply);
                 }
@@ -194,7 +197,11 @@ impl Row {
             Op::Release { token, entries, leave_tombstone, misses, .. } => {
                 let leaver =
                     Leaver { token, entries, leaves_tombstone: *leave_tombstone, misses: *misses };
-                self.release_share(at, leaver, outbox)
+                let reply = self.release_share(at, leaver, outbox)?;
+                if outbox.policy.has_long_ttl {
+                    self.shorten_fence(at, None, outbox.policy.retention);
+                }
+                Some(reply)
             }
             _ => None,
         }

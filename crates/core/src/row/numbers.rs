@@ -1,8 +1,8 @@
 //! The fencing numbers of one lock, in plain Rust.
 
-use super::{NodeTime, Row, Stored, StoredValue, held, holds, raise};
+use super::{NodeTime, Row, Stored, StoredValue, held, holds, is_string, raise};
 use crate::{
-    Confirmation, FenceFault, FencingToken, Reply, Retention, Token, Ttl, is_far_ahead,
+    Confirmation, CoolDown, FenceFault, FencingToken, Reply, Retention, Token, Ttl, is_far_ahead,
     least_number, next_number,
 };
 
@@ -41,6 +41,26 @@ impl Row {
             && last.is_none_or(|last| last < number)
         {
             _ = self.raise_number(at, number, 0, retention);
+        }
+    }
+
+    /// Lets the retention begin now if the lock has ended, or at the end of the caller's minimum hold.
+    /// Another holder relies on the TTL that it has set.
+    pub(super) fn shorten_fence(
+        &mut self,
+        at: NodeTime,
+        cool_down: Option<&CoolDown>,
+        retention: Retention,
+    ) {
+        let lock_ms = match (self.lock.as_ref().filter(|stored| is_string(stored)), cool_down) {
+            (None, _) => 0,
+            (Some(stored), Some(cool_down)) if holds(stored, &cool_down.token) => cool_down.ms,
+            (Some(_), _) => return,
+        };
+        let Ok(Some(last)) = self.last_number() else { return };
+        let ends_ms = at.ttl_ms + retention.fence_ms(lock_ms, last, at.wall_us);
+        if let Some(fence) = &mut self.fence {
+            fence.ends_ms = fence.ends_ms.map(|before| before.min(ends_ms));
         }
     }
 

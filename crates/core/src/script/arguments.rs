@@ -92,12 +92,18 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             token, policy, entries, leave_tombstone, cool_down, number, misses, ..
         } => {
             let is_default = policy.retention == Retention::DEFAULT;
+            let flags: &[u8] = match (leave_tombstone, policy.has_long_ttl) {
+                (false, false) => b"",
+                (true, false) => b"1",
+                (false, true) => b"L",
+                (true, true) => b"1L",
+            };
             let words = [
                 token.into(),
                 number.as_ref().into(),
                 (!is_default).then_some(policy.retention).into(),
                 policy.other_libraries.into(),
-                leave_tombstone.then_some(Number(1)).into(),
+                Bytes(flags),
                 cool_down.as_ref().map(|cool_down| &cool_down.token).into(),
                 cool_down.as_ref().map(|cool_down| Number(cool_down.ms)).into(),
             ];

@@ -219,7 +219,11 @@ mod tests {
         let key = || LockKey::new("k").unwrap();
         let token = || format!("{}@h", "0".repeat(32)).parse::<Token>().unwrap();
         let [ttl, keep_last] = [1, 2].map(|s| Ttl::new(Duration::from_secs(s)).unwrap());
-        let policy = Policy { retention: Retention::DAY, other_libraries: OtherLibraries::Absent };
+        let policy = Policy {
+            retention: Retention::DAY,
+            other_libraries: OtherLibraries::Absent,
+            has_long_ttl: false,
+        };
         let number = FencingToken::new(9).unwrap();
         let name = || RecordName::every(Duration::from_secs(5));
         let record = JobRecord::started(number, 1, 1, HolderLabel::default());

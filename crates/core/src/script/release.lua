@@ -4,9 +4,10 @@
 -- KEYS    1 lock, 2 fence, 3 queue
 -- ARGV    1 request number, 2 token, 3 number of the lease if several servers vote, 4 retention of
 --         the fence key (ms) unless it is the default, 5 others: 'yes' or 'no', 6 '1' to leave a
---         tombstone, 7 value that keeps the lock for a while, 8 for how long (ms), 9... the token's
---         entries, after an optional report of misses: '!COUNT SPREAD_MS'. From 3 on, an
---         argument may be '', and empty arguments at the end may be missing.
+--         tombstone, and then 'L' if the TTL is longer than the retention, 7 value that keeps the lock
+--         for a while, 8 for how long (ms), 9... the token's entries, after an optional report of
+--         misses: '!COUNT SPREAD_MS'. From 3 on, an argument may be '', and empty arguments at the
+--         end may be missing.
 -- Replies {request, 'released', token, next}
 --         request alone: released, and nobody is next. A table would take as long as a command.
 --         {request, 'free', next}
@@ -42,7 +43,8 @@ local function in_general()
   require 'lib/arguments'
   local retention = given(ARGV[4]) or DEFAULT_RETENTION_MS
   local others = given(ARGV[5])
-  local leaves_tombstone = ARGV[6] == '1'
+  local flags = ARGV[6] or ''
+  local leaves_tombstone = flags == '1' or flags == '1L'
   local cooling = given(ARGV[7])
   local misses = string.match(ARGV[9] or '', '^!(.*)')
 
@@ -56,7 +58,7 @@ local function in_general()
   require 'lib/release'
   local entries = {}
   for i = misses and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
-  return release({
+  local caller = {
     request = request,
     token = token,
     number = number,
@@ -68,6 +70,12 @@ local function in_general()
     misses = misses,
     entries = entries,
     entry = entries[#entries],
-  })
+  }
+  local reply = release(caller)
+  if string.sub(flags, -1) ~= 'L' then return reply end
+
+  require 'lib/long_ttl'
+  shorten_fence(caller)
+  return reply
 end
 return in_general()

@@ -36,14 +36,20 @@ local function release_share(caller)
 
   require 'lib/release'
   require 'lib/last_share'
-  if is_writer then return release_as_holder(caller) end
-  if value ~= SHARED then return release(caller) end
-  if is_holder then return {caller.request, 'released', caller.token, release_last_share(caller)} end
-  local served = admit_next(caller)
-  cover()
-  local reply = release_as_other(caller, value, nil, tombstone_error)
-  if reply.err then return reply end
-  return {caller.request, reply[2] == 'already' and 'already' or 'free', served}
+  require 'lib/long_ttl'
+  local function in_general()
+    if is_writer then return release_as_holder(caller) end
+    if value ~= SHARED then return release(caller) end
+    if is_holder then return {caller.request, 'released', caller.token, release_last_share(caller)} end
+    local served = admit_next(caller)
+    cover()
+    local reply = release_as_other(caller, value, nil, tombstone_error)
+    if reply.err then return reply end
+    return {caller.request, reply[2] == 'already' and 'already' or 'free', served}
+  end
+  local reply = in_general()
+  if caller.has_long_ttl then shorten_fence(caller) end
+  return reply
 end
 
 -- After this write, a server that is out of memory still admits waiters.
@@ -52,12 +58,14 @@ if refusal then return refusal end
 local misses = string.match(ARGV[9] or '', '^!(.*)')
 local entries = {}
 for i = misses and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
+local flags = ARGV[6] or ''
 return release_share({
   request = ARGV[1],
   token = ARGV[2],
   retention = given(ARGV[4]) or DEFAULT_RETENTION_MS,
   others = given(ARGV[5]),
-  leaves_tombstone = ARGV[6] == '1',
+  leaves_tombstone = flags == '1' or flags == '1L',
+  has_long_ttl = string.sub(flags, -1) == 'L',
   misses = misses,
   entries = entries,
   entry = entries[#entries],

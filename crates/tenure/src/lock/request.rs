@@ -104,7 +104,11 @@ impl LockOptions {
             kind,
             share: None,
             settings: LeaseSettings { ttl, renewed: self.is_renewed(), max_hold: self.max_hold },
-            policy: Policy { retention, other_libraries: self.other_libraries },
+            policy: Policy {
+                retention,
+                other_libraries: self.other_libraries,
+                has_long_ttl: ttl.get() > retention.get(),
+            },
             min_hold: self.min_hold,
             wait,
             deadline: None,

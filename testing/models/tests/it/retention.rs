@@ -25,9 +25,22 @@ fn the_retention_must_not_begin_before_the_clock_has_passed_the_number() {
     assert!(counterexample(Rule::RetentionFromTheLock).is_some());
 }
 
+#[test]
+fn numbers_grow_if_a_release_shortens_the_fence_key() {
+    assert_eq!(counterexample(Rule::Shortened), None);
+}
+
+#[test]
+fn a_release_must_not_shorten_the_fence_key_to_the_bare_retention() {
+    assert!(counterexample(Rule::ShortenedToRetention).is_some());
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Rule {
     Full,
+    /// The lock has a TTL of a day, and is released.
+    Shortened,
+    ShortenedToRetention,
     RetentionOfOneServer,
     RetentionFromTheLock,
 }
@@ -67,15 +80,17 @@ struct Servers {
 }
 
 impl Servers {
-    /// Acquires the lock at this minute, and leaves it to its TTL. Returns its number, if the
+    /// Acquires the lock at this minute, and releases it or leaves it to its TTL. Returns its number, if the
     /// servers agree on one.
     fn hold(&mut self, minute: i64, (majority, client_ahead): Hold) -> Option<FencingToken> {
         let retention = match self.rule {
             Rule::RetentionOfOneServer => Retention::DEFAULT,
             _ => Retention::DEFAULT.for_votes(),
         };
-        let policy = Policy { retention, ..Policy::default() };
-        let ttl = Ttl::new(Duration::from_secs(10)).expect("a TTL");
+        let has_long_ttl = matches!(self.rule, Rule::Shortened | Rule::ShortenedToRetention);
+        let policy = Policy { retention, has_long_ttl, ..Policy::default() };
+        let ttl = if has_long_ttl { Retention::DAY.get() } else { Duration::from_secs(10) };
+        let ttl = Ttl::new(ttl).expect("a TTL");
         let key = || LockKey::new("k").expect("a key");
         let token =
             || -> Token { wire::token(minute.unsigned_abs().into(), &HolderLabel::default()) };
@@ -92,7 +107,23 @@ impl Servers {
             matches!(self.ask(*server, minute, &confirm),
                 Reply::Confirmed { answer: Confirmation::Ours(its), .. } if its == number)
         };
-        majority.iter().all(has_it).then_some(number)
+        let is_confirmed = majority.iter().all(has_it);
+        if has_long_ttl {
+            let release = Op::Release {
+                key: key(),
+                token: token(),
+                policy,
+                entries: Vec::new(),
+                leave_tombstone: false,
+                cool_down: None,
+                number: Some(number),
+                misses: None,
+            };
+            for server in majority {
+                self.ask(server, minute, &release);
+            }
+        }
+        is_confirmed.then_some(number)
     }
 
     fn ask(&mut self, server: usize, minute: i64, op: &Op) -> Reply {
@@ -103,6 +134,11 @@ impl Servers {
             && let (Some(fence), Some(lock)) = (&mut row.fence, &row.lock)
         {
             fence.ends_ms = lock.ends_ms.map(|end| end + op.policy().retention.as_millis());
+        }
+        if self.rule == Rule::ShortenedToRetention
+            && let (Some(fence), None) = (&mut row.fence, &row.lock)
+        {
+            fence.ends_ms = Some(at.ttl_ms + op.policy().retention.as_millis());
         }
         reply
     }

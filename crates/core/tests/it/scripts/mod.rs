@@ -224,8 +224,11 @@ fn hash(pttl: i64) -> Seen {
 }
 
 /// The settings of the tables. Those about other libraries have their own.
-const POLICY: Policy =
-    Policy { retention: Retention::DAY, other_libraries: OtherLibraries::Absent };
+const POLICY: Policy = Policy {
+    retention: Retention::DAY,
+    other_libraries: OtherLibraries::Absent,
+    has_long_ttl: false,
+};
 /// The PTTL of a key that never expires.
 const NO_END: i64 = -1;
 /// The number of a first grant: the time on the clock.

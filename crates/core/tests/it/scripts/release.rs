@@ -86,3 +86,26 @@ fn inspect_reports_and_changes_nothing() {
 }
 
 const LAST: u64 = FencingToken::MAX.get();
+
+#[test]
+fn the_release_of_a_long_lease_shortens_its_fence_key() {
+    const YEAR: i64 = 365 * DAY;
+    let mut op = release();
+    if let Op::Release { policy, .. } = &mut op {
+        policy.has_long_ttl = true;
+    }
+    let of_holder = |name, before, after| {
+        let before = [token(&ours(), YEAR), before];
+        let reply = released(Release::Released(alice()));
+        Case(name, before, op.clone(), reply, [nothing(), after])
+    };
+    let ahead = NOW + 60_000_000;
+    let taken = || [token(&theirs(), YEAR), fence(NOW, YEAR + DAY)];
+    check(&[
+        of_holder("to the retention", fence(NOW - 7, YEAR + DAY), fence(NOW - 7, DAY)),
+        of_holder("its number is ahead", fence(ahead, YEAR + DAY), new_fence(ahead, 0)),
+        of_holder("it is short already", fence(NOW - 7, 500), fence(NOW - 7, 500)),
+        of_holder("it is missing", nothing(), nothing()),
+        Case("another holder", taken(), op.clone(), released(Release::Other(bob())), taken()),
+    ]);
+}

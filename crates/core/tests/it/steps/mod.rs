@@ -162,8 +162,11 @@ fn policy() -> impl Strategy<Value = Policy> {
     let short = Retention::new(Retention::MIN).unwrap();
     let retentions = select(vec![short, Retention::DEFAULT, Retention::DAY]);
     let others = select(vec![Unknown, Unknown, Unknown, Present, Absent]);
-    (retentions, others)
-        .prop_map(|(retention, other_libraries)| Policy { retention, other_libraries })
+    (retentions, others).prop_map(|(retention, other_libraries)| Policy {
+        retention,
+        other_libraries,
+        has_long_ttl: false,
+    })
 }
 
 impl Step {

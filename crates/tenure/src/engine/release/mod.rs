@@ -209,7 +209,11 @@ pub(super) fn may_pass(error: &NodeError) -> bool {
 /// The release of a lease, without what its protocol adds for each node.
 pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release {
     let cell = &entry.cell;
-    let release = ops::Release::new(cell.key().clone(), cell.token().clone(), entry.policy);
+    let mut policy = entry.policy;
+    // An extension may have made the key last longer than its own TTL.
+    let left = entry.lease.deadline().since(clock::now());
+    policy.has_long_ttl |= left > policy.retention.get();
+    let release = ops::Release::new(cell.key().clone(), cell.token().clone(), policy);
     ops::Release { cool_down: cool_down(entry), ..release }
 }
 

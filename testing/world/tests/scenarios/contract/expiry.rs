@@ -1,5 +1,7 @@
 //! Leases and keys that nobody renews.
 
+use std::time::Duration;
+
 use tenure::{ExtendError, Loss, LossReason, ReleaseError};
 use tenure_world::Setup;
 
@@ -113,6 +115,41 @@ fn the_last_number_is_forgotten_after_its_retention() {
         let is_quorum = matches!(at.setup(), Setup::Quorum(_));
         assert_eq!(last_number(), is_quorum.then_some(first));
         assert!(world.finish(lock.acquire()).unwrap().fencing_token() > first);
+    });
+}
+
+#[test]
+fn the_retention_of_a_long_lease_begins_at_its_release() {
+    const YEAR: Duration = Duration::from_secs(365 * 86_400);
+    in_each(Setup::ALL, |world, at| {
+        let alice = world.client("alice", at.url());
+        let is_quorum = matches!(at.setup(), Setup::Quorum(_));
+        // The servers of a quorum refuse longer TTLs than they have run for.
+        let long = if is_quorum { secs(20) } else { YEAR };
+        let mut locks = vec![
+            (alice.lock("long").ttl(long), None),
+            (alice.lock("extended").ttl(ms(900)), Some(long)),
+            (alice.lock("cooling").ttl(long).min_hold(ms(300)), None),
+        ];
+        if !is_quorum {
+            locks.push((alice.rw_lock("read").read().ttl(long), None));
+        }
+        for (lock, extension) in locks {
+            let lock = lock.fence_retention(secs(1));
+            let last_number = || world.finish(lock.inspect()).unwrap().last_number;
+            let guard = world.finish(lock.acquire()).unwrap();
+            let number = guard.fencing_token();
+            if let Some(ttl) = extension {
+                world.finish(guard.extend(ttl)).unwrap();
+            }
+
+            world.finish(guard.release()).unwrap();
+
+            world.advance(ms(900));
+            assert_eq!(last_number(), Some(number), "{lock:?}");
+            world.advance(if is_quorum { secs(3_601) } else { ms(500) });
+            assert_eq!(last_number(), None, "{lock:?}");
+        }
     });
 }
 
