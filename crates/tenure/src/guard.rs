@@ -131,8 +131,8 @@ impl LockGuard {
     /// Counted from before the last successful request was sent, less an allowance for clock drift,
     /// on a clock that runs while the machine is suspended. Sends nothing.
     ///
-    /// It does not count [`LockOptions::max_hold`](crate::LockOptions::max_hold), after which the
-    /// lease is lost, but its key still excludes others for this long.
+    /// It never reaches beyond [`LockOptions::max_hold`](crate::LockOptions::max_hold), not even after
+    /// an extension.
     ///
     /// A renewed lease that was waited for may begin with less than a second, until its first
     /// renewal about 25 ms later. [`LockOptions::min_validity`](crate::LockOptions::min_validity)
@@ -443,6 +443,13 @@ impl Lease {
     #[must_use]
     pub fn valid_for(&self) -> Option<Duration> {
         self.cell.valid_for()
+    }
+
+    /// The same without the maximum hold. The command lets its child clean up within this time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_valid_for(&self) -> Option<Duration> {
+        self.cell.key_valid_for()
     }
 
     /// See [`LockGuard::renewal_failure`].

@@ -154,7 +154,7 @@ impl<'a> Supervisor<'a> {
         if self.ending.is_some() {
             return self.kill_when_due(now);
         }
-        let validities = self.leases.iter().map(|lease| (lease, lease.valid_for()));
+        let validities = self.leases.iter().map(|lease| (lease, lease.key_valid_for()));
         let Some((shortest, left)) = validities.min_by_key(|(_, left)| *left) else { return now };
         for (lease, lost) in self.leases.iter().zip(losses) {
             // After a stop of this process, this check may come before the engine's.
@@ -293,7 +293,7 @@ impl<'a> Supervisor<'a> {
 
     /// Shortens a wait so that it ends well before any lease does.
     fn within_leases(&self, wait: Duration) -> Duration {
-        let halves = self.leases.iter().map(|lease| lease.valid_for().unwrap_or_default() / 2);
+        let halves = self.leases.iter().map(|lease| lease.key_valid_for().unwrap_or_default() / 2);
         halves.fold(wait, Duration::min)
     }
 

@@ -208,7 +208,7 @@ impl<'a, P: Acquiring> Caller<'a, P> {
             return None;
         }
         let holder = Holder::Tenure(self.request.label.clone());
-        Some(wire::held(holder, TtlLeft::Ends(lease.valid_for()?)))
+        Some(wire::held(holder, TtlLeft::Ends(lease.key_valid_for()?)))
     }
 }
 

@@ -43,6 +43,8 @@ pub(crate) struct LeaseCell {
     /// The end of validity, in nanoseconds of the lease clock; [`RAN_OUT`] once the expiry was
     /// reported.
     deadline: AtomicU64,
+    /// The end of the maximum hold, on the same clock.
+    hold_until: AtomicU64,
     /// See [`tenure_core::LeaseState::excuse`].
     excuse: AtomicU64,
     /// The length of the pause that caused the last reported expiry; zero if none did.
@@ -91,6 +93,7 @@ impl LeaseCell {
             slots,
             status,
             deadline: AtomicU64::new(RAN_OUT),
+            hold_until: AtomicU64::new(Timestamp::MAX.as_nanos()),
             excuse: AtomicU64::new(0),
             paused: AtomicU64::new(0),
             ran_out: AtomicU64::new(0),
@@ -168,8 +171,14 @@ impl LeaseCell {
         &self.slots
     }
 
-    /// The remaining validity by the local clock; `None` once the lease is lost.
+    /// The time until the lease ends without a renewal, by the local clock; `None` once it is lost.
     pub(crate) fn valid_for(&self) -> Option<Duration> {
+        let hold_until = Timestamp::from_nanos(self.hold_until.load(Ordering::Acquire));
+        Some(self.key_valid_for()?.min(hold_until.since(clock::now())))
+    }
+
+    /// The same for its key, which outlasts the maximum hold.
+    pub(crate) fn key_valid_for(&self) -> Option<Duration> {
         self.loss().is_none().then(|| self.left()).filter(|left| !left.is_zero())
     }
 
@@ -271,6 +280,10 @@ impl LeaseCell {
     pub(in crate::engine) fn set_deadline(&self, deadline: Timestamp, excuse: Timestamp) {
         self.excuse.store(excuse.as_nanos(), Ordering::Release);
         self.deadline.store(deadline.as_nanos(), Ordering::Release);
+    }
+
+    pub(in crate::engine) fn set_hold_until(&self, end: Timestamp) {
+        self.hold_until.store(end.as_nanos(), Ordering::Release);
     }
 
     /// Reports a loss. The first reason stays, unless the lease expired and was restored.

@@ -146,6 +146,7 @@ impl<D: LeaseDetails> Leases<D> {
         let cell =
             LeaseCell::new(key.clone(), token, fencing_token, slots, Arc::clone(&self.status));
         let cell = Arc::new(cell);
+        cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
         cell.set_provisional(lease.is_provisional());
         let due = lease.poll_timeout();
@@ -206,6 +207,7 @@ impl<D: LeaseDetails> Leases<D> {
                     event::held_again(entry.cell.key(), &entry.class);
                 }
                 entry.cell.set_provisional(entry.lease.is_provisional());
+                entry.cell.set_hold_until(entry.lease.hold_until());
                 entry.cell.set_deadline(entry.lease.deadline(), entry.lease.excuse());
             }
         }

@@ -51,6 +51,22 @@ fn max_hold_ends_the_lease_and_its_renewal() {
 }
 
 #[test]
+fn no_validity_reaches_beyond_max_hold() {
+    in_each(Setup::ALL, |world, at| {
+        let alice = world.client("alice", at.url());
+        let guard = world.finish(alice.lock("k").max_hold(secs(3)).acquire()).unwrap();
+        let set = world.finish(alice.lock_all(["a", "b"]).max_hold(secs(3)).acquire()).unwrap();
+        world.advance(secs(1));
+
+        world.finish(guard.extend(secs(20))).unwrap();
+
+        for left in [guard.valid_for(), set.valid_for()] {
+            assert!((ms(1_900)..=secs(2)).contains(&left.unwrap()), "{left:?}");
+        }
+    });
+}
+
+#[test]
 fn a_leader_whose_term_ends_by_max_hold_leads_again() {
     in_each(Setup::ALL, |world, at| {
         let limited = LockOptions::new().ttl(secs(1)).max_hold(ms(200));
