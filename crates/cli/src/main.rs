@@ -32,6 +32,9 @@ use std::process::ExitCode;
 use self::{args::CommandLine, failure::Failure, system::Standard};
 
 fn main() -> ExitCode {
+    if std::env::args_os().next().is_some_and(|name| name == child::witness::NAME) {
+        return child::witness::watch();
+    }
     system::outlive_file_limits();
     events::end_by_signals();
     let outcome = args::parse(std::env::args_os()).and_then(|parsed| match parsed {

@@ -3,9 +3,14 @@
 mod freeze;
 mod program;
 mod terminal;
-mod witness;
+pub(crate) mod witness;
 
-use std::{cell::Cell, io, os::unix::process::CommandExt as _, process::Command};
+use std::{
+    cell::{Cell, RefCell},
+    io,
+    os::unix::process::CommandExt as _,
+    process::{self, Command},
+};
 
 use rustix::{
     io::Errno,
@@ -15,7 +20,6 @@ use rustix::{
     },
 };
 
-use self::witness::Witness;
 pub(crate) use self::{program::check as check_program, terminal::Terminal};
 use crate::{
     exit,
@@ -40,8 +44,9 @@ pub(crate) struct Child {
     strangers: Vec<ProcessInfo>,
     /// Whether a message said that a process cannot be signalled.
     refusal_was_said: Cell<bool>,
-    /// In the command's group, once that has owned the terminal.
-    witness: Witness,
+    /// In the command's group, from when that owns the terminal until the command has ended.
+    witness: RefCell<Option<process::Child>>,
+    got_ctrl_c: Cell<bool>,
 }
 
 /// The state of the command.
@@ -119,16 +124,18 @@ impl Child {
         let pid = Pid::from_child(&child);
         let end = Cell::new(None);
         let refusal_was_said = Cell::new(false);
-        let witness = Witness::default();
-        if handed_over.is_some() {
-            witness.join(pid);
-        }
-        Ok(Self { pid, shares_group, end, strangers, refusal_was_said, witness })
+        let witness = RefCell::new(handed_over.and_then(|_| witness::start(pid)));
+        let got_ctrl_c = Cell::new(false);
+        Ok(Self { pid, shares_group, end, strangers, refusal_was_said, witness, got_ctrl_c })
     }
 
     /// Whether Ctrl-C was typed while the command owned the terminal.
     pub(crate) fn got_ctrl_c(&self) -> bool {
-        self.witness.has_seen_ctrl_c()
+        self.got_ctrl_c.get()
+    }
+
+    fn witness_pid(&self) -> Option<Pid> {
+        self.witness.borrow().as_ref().map(Pid::from_child)
     }
 
     /// Sends a signal to the command's group, and to the command itself if it has left the group.
@@ -150,10 +157,6 @@ impl Child {
     /// Forwards a signal to the command's group. Once the command has ended, also to the groups of
     /// the processes that it has left: only they can still end the wait for them.
     pub(crate) fn forward(&self, number: i32) {
-        if number == libc::SIGINT {
-            // It would take this signal for Ctrl-C.
-            self.witness.dismiss();
-        }
         if self.end.get().is_none() {
             match number {
                 _ if !self.shares_group => self.signal(number),
@@ -235,7 +238,7 @@ impl Child {
     pub(crate) fn others(&self) -> Vec<ProcessInfo> {
         let mut all = descendants(&self.strangers);
         all.retain(|process| process.pid != self.pid || self.end.get().is_some());
-        all.retain(|process| Some(process.pid) != self.witness.pid());
+        all.retain(|process| Some(process.pid) != self.witness_pid());
         all
     }
 
@@ -287,15 +290,16 @@ impl Child {
                 Ok(Some((pid, status))) if pid == self.pid && self.end.get().is_none() => {
                     self.end.set(CommandEnd::of(status));
                 }
-                Ok(Some((pid, status))) if Some(pid) == self.witness.pid() => {
-                    self.witness.record_end(status);
-                }
+                // It was killed, and its process id may now be reused.
+                Ok(Some((pid, _))) if Some(pid) == self.witness_pid() => drop(self.witness.take()),
                 Ok(Some(_)) | Err(Errno::INTR) => {}
                 Ok(None) | Err(_) => break,
             }
         }
-        if self.end.get().is_some() {
-            self.witness.dismiss();
+        if self.end.get().is_some()
+            && let Some(process) = self.witness.take()
+        {
+            self.got_ctrl_c.set(witness::dismiss(process));
         }
     }
 }

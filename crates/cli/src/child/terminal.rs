@@ -22,9 +22,11 @@ use rustix::{
     process::{Pid, Signal, getpid, getppid, kill_current_process_group},
     termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr},
 };
-use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
 
-use super::{Child, CommandEnd};
+use super::{
+    Child, CommandEnd,
+    witness::{self, Interrupts},
+};
 use crate::system::{Recipients, group_of, is_ignored, session_leader, take_terminal};
 
 /// The controlling terminal of the tool and the command.
@@ -42,7 +44,7 @@ pub(crate) struct Terminal {
     /// Whether the command gets the terminal whenever the job is in the foreground.
     is_for_command: Cell<bool>,
     /// Each SIGINT that the tool itself gets, with its origin.
-    interrupts: Option<RefCell<SignalsInfo<WithRawSiginfo>>>,
+    interrupts: Option<RefCell<Interrupts>>,
 }
 
 impl Terminal {
@@ -59,7 +61,7 @@ impl Terminal {
         let may_have_pager = can_ask && writes_to_pipe();
         let mut interrupts = None;
         if !is_ignored(libc::SIGINT) {
-            interrupts = SignalsInfo::new([libc::SIGINT]).ok().map(RefCell::new);
+            interrupts = Interrupts::new([libc::SIGINT]).ok().map(RefCell::new);
         }
         Some(Self {
             tty,
@@ -109,8 +111,8 @@ impl Terminal {
         if !self.is_ours() {
             return false;
         }
-        if child.end.get().is_none() {
-            child.witness.join(child.pid);
+        if child.end.get().is_none() && child.witness_pid().is_none() {
+            child.witness.replace(witness::start(child.pid));
         }
         let handed_over = take_terminal(self.tty(), child.pid).is_ok();
         self.handed_over.set(self.handed_over.get() || handed_over);
@@ -181,7 +183,7 @@ impl Terminal {
     /// Whether the tool has got a SIGINT from the terminal, and not from another process.
     fn has_sent_ctrl_c(&self) -> bool {
         let Some(interrupts) = &self.interrupts else { return false };
-        interrupts.borrow_mut().pending().any(|signal| signal.si_code == FROM_KERNEL)
+        witness::include_ctrl_c(&mut interrupts.borrow_mut())
     }
 
     /// Makes the tool's group the owner again, unless another process has taken the terminal in the
@@ -226,9 +228,6 @@ impl Terminal {
         tcgetpgrp(&self.tty).ok()
     }
 }
-
-/// The origin of a terminal's signal on Linux. Other systems never give this code.
-const FROM_KERNEL: i32 = 0x80;
 
 /// Whether another program reads the output. Some shells build their pipelines from sockets.
 fn writes_to_pipe() -> bool {

@@ -1,64 +1,56 @@
 //! Notices a Ctrl-C that only the command's group gets.
 //!
 //! The terminal sends SIGINT to the group that owns it. If the command catches the signal, its exit
-//! status does not show that. So an idle process joins the group, and dies of the signal.
+//! status does not show that. So an idle copy of the tool joins the group, and asks the kernel who has
+//! sent each SIGINT: `timeout` and other programs signal that group too.
 
 use std::{
-    cell::{Cell, RefCell},
+    io,
     os::unix::process::CommandExt as _,
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitCode, Stdio},
 };
 
-use rustix::{
-    io::retry_on_intr,
-    process::{Pid, Signal, WaitOptions, WaitStatus, kill_process, waitpid},
-};
+use rustix::process::{Pid, Signal, kill_process};
+use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
 
-/// The idle process, and what has ended it.
-#[derive(Debug, Default)]
-pub(super) struct Witness {
-    /// Set until the process is reaped. It reads a pipe, so it also ends if the tool is killed.
-    process: RefCell<Option<Child>>,
-    has_seen_ctrl_c: Cell<bool>,
+use crate::system;
+
+/// The name under which the tool is the witness.
+pub(crate) const NAME: &str = "tenure-witness";
+
+/// The SIGINTs that this process gets, with their origins.
+pub(super) type Interrupts = SignalsInfo<WithRawSiginfo>;
+
+/// Whether the terminal has sent one of them. Only Linux gives this code.
+pub(super) fn include_ctrl_c(interrupts: &mut Interrupts) -> bool {
+    const FROM_KERNEL: i32 = 0x80;
+    interrupts.pending().any(|signal| signal.si_code == FROM_KERNEL)
 }
 
-impl Witness {
-    /// Starts the process in this group, unless it runs already.
-    pub(super) fn join(&self, group: Pid) {
-        if self.pid().is_some() {
-            return;
-        }
-        let mut idle = Command::new("/bin/sh");
-        // These signals may be meant for the command alone.
-        idle.args(["-c", "trap '' HUP QUIT TERM USR1 USR2 ALRM; exec cat"]);
-        idle.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        idle.process_group(group.as_raw_nonzero().get());
-        // Without a shell, only a command that dies of Ctrl-C shows it.
-        self.process.replace(idle.spawn().ok());
-    }
+/// The program of the witness. It ends with its input, and succeeds if Ctrl-C was typed.
+pub(crate) fn watch() -> ExitCode {
+    let Ok(mut interrupts) = Interrupts::new([libc::SIGINT]) else { return ExitCode::FAILURE };
+    system::receive(&[libc::SIGINT]);
+    _ = io::copy(&mut io::stdin(), &mut io::sink());
+    if include_ctrl_c(&mut interrupts) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
 
-    pub(super) fn pid(&self) -> Option<Pid> {
-        self.process.borrow().as_ref().map(Pid::from_child)
+/// Starts a witness in this group. Without one, only a command that dies of Ctrl-C shows it.
+pub(super) fn start(group: Pid) -> Option<Child> {
+    if system::is_ignored(libc::SIGINT) {
+        return None;
     }
+    let mut witness = Command::new("/proc/self/exe");
+    witness.arg0(NAME).process_group(group.as_raw_nonzero().get());
+    witness.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    // They are meant for the command.
+    system::block_all_signals(&mut witness);
+    witness.spawn().ok()
+}
 
-    /// Records that the process was reaped with this status.
-    pub(super) fn record_end(&self, status: WaitStatus) {
-        self.process.take();
-        if status.terminating_signal() == Some(libc::SIGINT) {
-            self.has_seen_ctrl_c.set(true);
-        }
-    }
-
-    /// Ends the process. A SIGINT that it has got before still counts.
-    pub(super) fn dismiss(&self) {
-        let Some(pid) = self.pid() else { return };
-        _ = kill_process(pid, Signal::KILL);
-        if let Ok(Some((_, status))) = retry_on_intr(|| waitpid(Some(pid), WaitOptions::empty())) {
-            self.record_end(status);
-        }
-    }
-
-    pub(super) fn has_seen_ctrl_c(&self) -> bool {
-        self.has_seen_ctrl_c.get()
-    }
+/// Ends a witness, and returns whether it has seen Ctrl-C.
+pub(super) fn dismiss(mut witness: Child) -> bool {
+    // SIGSTOP cannot be blocked.
+    _ = kill_process(Pid::from_child(&witness), Signal::CONT);
+    witness.wait().is_ok_and(|status| status.success())
 }

@@ -20,5 +20,5 @@ pub(crate) use self::{
     signals::{
         ENDING, Recipients, block_terminal_stops, interrupt, outlive_file_limits, receive, stop,
     },
-    spawn::{prepare, take_terminal},
+    spawn::{block_all_signals, prepare, take_terminal},
 };

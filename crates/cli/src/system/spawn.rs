@@ -45,6 +45,20 @@ pub(crate) fn prepare(command: &mut Command, terminal: Option<BorrowedFd<'_>>) {
     unsafe { command.pre_exec(before_exec) };
 }
 
+/// Lets the child begin with all signals blocked.
+pub(crate) fn block_all_signals(command: &mut Command) {
+    // SAFETY: `sigfillset` makes a valid set of the zeroed one, and both calls may be made between
+    // `fork` and `exec`.
+    unsafe {
+        command.pre_exec(|| {
+            let mut all: libc::sigset_t = mem::zeroed();
+            libc::sigfillset(&raw mut all);
+            libc::pthread_sigmask(libc::SIG_SETMASK, &raw const all, ptr::null_mut());
+            Ok(())
+        });
+    }
+}
+
 /// Makes a group the owner of the terminal, even from the background.
 pub(crate) fn take_terminal(terminal: BorrowedFd<'_>, group: Pid) -> io::Result<()> {
     // SAFETY: zeroed is a valid `sigset_t`, both sets live through the calls, and the mask of this

@@ -160,7 +160,7 @@ fn ctrl_c_ends_the_script_around_a_command_that_catches_it() {
     let key = key();
     // The tool may still be starting its witness, which is its only other child.
     let await_witness =
-        "[ -t 0 ] && until cat /proc/*/stat 2>&- | grep -q \"(cat) S $PPID \"; do :; done";
+        "[ -t 0 ] && until cat /proc/*/stat 2>&- | grep -q \"(exe) S $PPID \"; do :; done";
     let work = "echo started; while :; do sleep 0.02; done";
     shell.script("catches", &format!("trap \"exit $1\" INT\n{await_witness}\n{work}\n"));
     for rest in ["1", "0", "1 </dev/null"] {
@@ -184,6 +184,21 @@ fn a_sigint_from_another_process_ends_no_script() {
     let key = key();
     shell.script("catches", "trap 'exit 3' INT; kill -INT $PPID; while :; do sleep 0.02; done\n");
     shell.script("deploy", &format!("$T run {key} sh catches; echo \"goes on after $?\"\n"));
+    shell.types("sh deploy\n");
+    shell.shows("goes on after 3");
+}
+
+/// `timeout -s INT` signals the whole group, as the terminal does.
+#[test]
+fn a_sigint_to_the_commands_group_ends_no_script() {
+    if !needs(Need::Linux) {
+        return;
+    }
+    let mut shell = Shell::start();
+    let key = key();
+    let await_witness = "until cat /proc/*/stat 2>&- | grep -q \"(exe) S $PPID \"; do :; done";
+    shell.script("signals", &format!("trap 'exit 3' INT\n{await_witness}\nkill -INT 0\n"));
+    shell.script("deploy", &format!("$T run {key} sh signals; echo \"goes on after $?\"\n"));
     shell.types("sh deploy\n");
     shell.shows("goes on after 3");
 }
