@@ -1,11 +1,11 @@
 //! `--prefix`: text that is put before every key.
 
-use std::ffi::OsStr;
+use std::{env, ffi::OsStr};
 
-use clap::{Arg, ArgMatches};
+use clap::{Arg, ArgMatches, parser::ValueSource};
 
 use super::{heading, options};
-use crate::failure::quoted;
+use crate::{failure::quoted, messages::print_message};
 
 /// The prefix of the keys. `None` if nothing mentions one, and empty if it is turned off.
 #[derive(Clone, Debug)]
@@ -18,6 +18,9 @@ impl Prefix {
     pub(super) fn read(matches: &ArgMatches) -> Self {
         let is_turned_off = options::ignored_defaults(matches).any(|option| option == "prefix");
         let given = matches.get_one::<String>("prefix").cloned();
+        if matches.value_source("prefix") == Some(ValueSource::DefaultValue) {
+            warn_of_remains();
+        }
         Self(given.or_else(|| is_turned_off.then(String::new)))
     }
 
@@ -34,6 +37,23 @@ impl Prefix {
     /// A key as shown in messages: with the prefix, as it is on the server.
     pub(crate) fn shown(&self, key: &OsStr) -> String {
         quoted(&[self.as_str().as_bytes(), key.as_encoded_bytes()].concat())
+    }
+}
+
+/// Shells, systemd and Docker read one env file differently. The prefix is used as it is, since
+/// earlier releases do that, and would otherwise lock another key.
+fn warn_of_remains() {
+    let prefix = env::var(Prefix::VARIABLE).unwrap_or_default();
+    let is_remains = |letter: char| letter.is_whitespace() || ['"', '\''].contains(&letter);
+    let has_syntax = prefix.contains(" #") || prefix.contains("${");
+    if prefix.starts_with(is_remains) || prefix.ends_with(is_remains) || has_syntax {
+        print_message(&format!(
+            "{} is {}, and all of that is part of each key; if another host reads the \
+             value differently, both can hold the lock. Write it without quotes, comments or \
+             variables, in a file with Unix line endings",
+            Prefix::VARIABLE,
+            quoted(prefix.as_bytes())
+        ));
     }
 }
 
