@@ -11,6 +11,7 @@ use futures_util::StreamExt as _;
 use tenure::{
     LockOptions, Token,
     job::{Once, Period},
+    options::Wait,
 };
 
 use crate::{
@@ -41,11 +42,11 @@ pub enum Mode {
 }
 
 impl Lock {
-    /// `None` waits without a limit.
-    pub fn acquire(&self, wait: Option<Duration>) -> Result<Call<Value>, Failure> {
+    /// `None` waits as the options say.
+    pub fn acquire(&self, wait: Option<Wait>) -> Result<Call<Value>, Failure> {
         self.call(move |lock, engine| async move {
             let guard = match wait {
-                Some(longest) => lock.acquire_within(longest).await?,
+                Some(wait) => lock.wait(wait).acquire().await?,
                 None => lock.acquire().await?,
             };
             Ok(Held::of_lock(engine, guard).into())
@@ -179,12 +180,12 @@ pub struct LockSet {
 }
 
 impl LockSet {
-    /// `None` waits without a limit.
-    pub fn acquire(&self, wait: Option<Duration>) -> Result<Call<Value>, Failure> {
+    /// `None` waits as the options say.
+    pub fn acquire(&self, wait: Option<Wait>) -> Result<Call<Value>, Failure> {
         let (set, engine) = self.handle()?;
         Ok(Call::new(&Arc::clone(&engine), async move {
             let guard = match wait {
-                Some(longest) => set.acquire_within(longest).await?,
+                Some(wait) => set.wait(wait).acquire().await?,
                 None => set.acquire().await?,
             };
             Ok(Held::of_set(engine, guard).into())

@@ -52,9 +52,15 @@ pub(crate) fn prepare() {
     TABLE.get();
 }
 
-/// Rings the bell now, and from then on at the first count after each [`take`].
+/// Rings the bell at the first count after each [`take`], and now if there have been counts.
 pub fn announce_to(bell: Arc<Bell>) {
-    locked(TABLE.get()).bell.insert(bell).ring(None);
+    let mut table = locked(TABLE.get());
+    // A forked child has its parent's flag, but none of its counts.
+    IS_ANNOUNCED.store(false, Ordering::SeqCst);
+    if !table.series.is_empty() {
+        bell.ring(None);
+    }
+    table.bell = Some(bell);
 }
 
 fn announce() {

@@ -28,6 +28,7 @@ pub fn with_option(
     let time = |amount| terms.duration(name, amount);
     Ok(match (terms.option(name), value) {
         ("ttl", Time(amount)) => options.ttl(time(amount)?),
+        ("wait", Time(amount)) => options.wait(terms.wait(amount)?),
         ("max_hold", Time(amount)) => options.max_hold(time(amount)?),
         ("min_hold", Time(amount)) => options.min_hold(time(amount)?),
         ("min_validity", Time(amount)) => options.min_validity(time(amount)?),

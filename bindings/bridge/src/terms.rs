@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tenure::options::Wait;
+
 use crate::failure::Failure;
 
 #[derive(Debug)]
@@ -19,6 +21,14 @@ impl Terms {
         let why = |_| format!("{amount:?} {} are out of range", self.unit);
         let time = Duration::try_from_secs_f64(amount / self.units_per_second).map_err(why);
         time.map_err(|why| Failure::invalid(argument, why))
+    }
+
+    /// The wait that the host gives. Infinity lifts the limit of a default.
+    pub fn wait(&self, amount: f64) -> Result<Wait, Failure> {
+        if amount == f64::INFINITY {
+            return Ok(Wait::Forever);
+        }
+        self.duration("wait", amount).map(Wait::Within)
     }
 
     /// The library's name of an option.

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use pyo3::{prelude::*, types::PyDict};
+use tenure::options::{Credentials, Wait};
 use tenure_bridge::{self as bridge, Log, Mode};
 
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     held::Held,
     host::HOST,
     settings::{Period, lock_options},
-    terms::duration,
+    terms::{TERMS, duration},
 };
 
 #[pyclass(frozen, module = "tenure._native")]
@@ -20,8 +21,16 @@ pub(crate) struct Client(Arc<bridge::Client>);
 #[pymethods]
 impl Client {
     #[new]
-    fn new(addresses: &str, prefix: &[u8], provider: Option<Py<PyAny>>) -> Result<Self> {
-        let builder = tenure::Client::builder().address(addresses);
+    fn new(
+        addresses: &str,
+        prefix: &[u8],
+        provider: Option<Py<PyAny>>,
+        sentinel_login: Option<(String, String)>,
+    ) -> Result<Self> {
+        let mut builder = tenure::Client::builder().address(addresses);
+        if let Some((user, password)) = sentinel_login {
+            builder = builder.sentinel_credentials(Credentials::new(user, password));
+        }
         let provider = provider.map(|function| -> bridge::Provider { Arc::new(function) });
         Ok(Self(bridge::Client::new(bridge::Settings {
             host: Arc::clone(&HOST),
@@ -78,7 +87,7 @@ impl Lock {
     }
 
     fn acquire(&self, wait: Option<f64>) -> Result<Call> {
-        Ok(Call(self.0.acquire(limit_of(wait)?)?))
+        Ok(Call(self.0.acquire(wait_of(wait)?)?))
     }
 
     fn try_acquire(&self) -> Result<Call> {
@@ -106,7 +115,7 @@ impl Lock {
     }
 
     fn once(&self, period: &Period, wait: Option<f64>) -> Result<Call> {
-        let wait = limit_of(wait)?.unwrap_or(Duration::MAX);
+        let wait = wait.map_or(Ok(Duration::MAX), |seconds| duration("wait", seconds))?;
         Ok(Call(self.0.once(period.period.clone(), wait)?))
     }
 
@@ -143,7 +152,7 @@ pub(crate) struct LockSet(bridge::LockSet);
 #[pymethods]
 impl LockSet {
     fn acquire(&self, wait: Option<f64>) -> Result<Call> {
-        Ok(Call(self.0.acquire(limit_of(wait)?)?))
+        Ok(Call(self.0.acquire(wait_of(wait)?)?))
     }
 
     fn try_acquire(&self) -> Result<Call> {
@@ -161,6 +170,6 @@ impl Observer {
     }
 }
 
-fn limit_of(wait: Option<f64>) -> Result<Option<Duration>> {
-    Ok(wait.map(|seconds| duration("wait", seconds)).transpose()?)
+fn wait_of(seconds: Option<f64>) -> Result<Option<Wait>> {
+    Ok(seconds.map(|seconds| TERMS.wait(seconds)).transpose()?)
 }

@@ -19,11 +19,30 @@ Check: TypeAlias = Callable[[str, object], object]
 _MAX_COUNT = 2**32 - 1
 
 
-class Options(TypedDict, total=False):
+class HoldOptions(TypedDict, total=False):
+    """Those of `Options` that do not clash with a call's own ``wait``."""
+
+    ttl: Seconds | None
+    max_hold: Seconds | None
+    min_hold: Seconds | None
+    renew: bool | None
+    label: str | None
+    class_: str | None
+    other_libraries: bool | None
+    min_validity: Seconds | None
+    node_limit: Seconds | None
+    fence_retention: Seconds | None
+    overwrite_data: bool | None
+    max_ttl: Seconds | None
+    repair: bool | None
+
+
+class Options(HoldOptions, total=False):
     """The options of a lock. Times are seconds or a ``timedelta``; ``None`` is the default.
 
     Attributes:
         ttl: How long others wait if the holder crashes: 10 s, and at least 0.1 s.
+        wait: The longest wait of a call that gives none. No limit.
         max_hold: The lease ends after this time, even if the interpreter hangs. No limit.
         min_hold: The lock stays held for this long, even if it is released earlier.
         renew: Whether the lease is renewed in the background. It is by default.
@@ -41,19 +60,7 @@ class Options(TypedDict, total=False):
             It is on by default.
     """
 
-    ttl: Seconds | None
-    max_hold: Seconds | None
-    min_hold: Seconds | None
-    renew: bool | None
-    label: str | None
-    class_: str | None
-    other_libraries: bool | None
-    min_validity: Seconds | None
-    node_limit: Seconds | None
-    fence_retention: Seconds | None
-    overwrite_data: bool | None
-    max_ttl: Seconds | None
-    repair: bool | None
+    wait: Seconds | None
 
 
 def wrong_type(name: str, expected: str, value: object) -> TypeError:
@@ -76,6 +83,11 @@ def limit(name: str, value: object) -> float | None:
     if value is None or value == math.inf:
         return None
     return seconds(name, value)
+
+
+def wait(name: str, value: object) -> float | None:
+    """A limit on a wait; ``None`` leaves the default, and infinity lifts it."""
+    return math.inf if value == math.inf else limit(name, value)
 
 
 def flag(name: str, value: object) -> bool:
@@ -127,7 +139,7 @@ def _advice(name: str, checks: Mapping[str, Check]) -> str:
     return f"there are {', '.join(checks)}"
 
 
-def lock_options(defaults: Mapping[str, object], given: Options) -> dict[str, object]:
+def lock_options(defaults: Mapping[str, object], given: HoldOptions) -> dict[str, object]:
     """The client's options, with those that a lock replaces."""
     kept = {name: value for name, value in defaults.items() if name not in given}
     return kept | checked(given, _LOCK_CHECKS)
@@ -135,6 +147,7 @@ def lock_options(defaults: Mapping[str, object], given: Options) -> dict[str, ob
 
 _LOCK_CHECKS: dict[str, Check] = {
     "ttl": seconds,
+    "wait": wait,
     "max_hold": seconds,
     "min_hold": seconds,
     "renew": flag,
@@ -151,8 +164,7 @@ _LOCK_CHECKS: dict[str, Check] = {
 
 # For what users of redis-py are used to.
 _ADVICE = {
-    "timeout": "use max_hold to limit the hold, or acquire(wait=...) to limit the wait",
-    "wait": "use acquire(wait=...)",
-    "blocking_timeout": "use acquire(wait=...)",
+    "timeout": "use ttl with renew=False for a fixed lease, or max_hold to limit a renewed one",
+    "blocking_timeout": "use wait=..., or acquire(wait=...)",
     "blocking": "use try_acquire() to make one attempt",
 }

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Literal, ParamSpec, TypeVar, overload
 
 from . import _arguments, _base, _decorator, _log, _wait
-from ._arguments import Key, Options, Seconds
+from ._arguments import HoldOptions, Key, Options, Seconds
 from ._errors import Busy, Error
 from ._guards import Guard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
@@ -59,7 +59,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: Literal[False] = False,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[[Callable[P, T]], Callable[P, T]]: ...
 
     @overload
@@ -69,7 +69,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[[Callable[P, T]], Callable[P, T | None]]: ...
 
     def locked(
@@ -78,14 +78,14 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[[Callable[P, T]], Callable[P, T | None]]:
         """A decorator that runs a function under a lock. `current_guard` returns its guard.
 
         Args:
             key: A template such as ``"order:{order_id}"``, whose fields are parameters of the
                 function, or a function with the same parameters that returns the key.
-            wait: The longest wait, after which the call raises `Busy`.
+            wait: The longest wait, instead of the client's. Then the call raises `Busy`.
             skip_if_busy: Whether the call returns ``None`` instead, at once or after ``wait``.
             **options: Those of the lock.
         """

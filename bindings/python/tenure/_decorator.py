@@ -28,7 +28,7 @@ def longest_wait(wait: Seconds | None, skip_if_busy: bool) -> float | None:
     # A call that waits without a limit would never be skipped.
     if _arguments.flag("skip_if_busy", skip_if_busy) and wait is None:
         return 0
-    return _arguments.limit("wait", wait)
+    return _arguments.wait("wait", wait)
 
 
 def check_function(function: Callable[..., object]) -> None:

@@ -25,7 +25,7 @@ class _Block(_base.Hold, _native.Block):
         return self._loss()
 
     def extend(self, ttl: Seconds) -> None:
-        """Lets the lease last for at least ``ttl`` from now. It never becomes shorter.
+        """Lets the lease last for at least ``ttl`` from now, unless ``max_hold`` ends it.
 
         Raises:
             Lost: The lease has ended.

@@ -27,13 +27,13 @@ class Lock(_base.Keyed, _base.NoContextManager):
         """Waits for the lock, in the order of arrival.
 
         Args:
-            wait: The longest wait. Without it, the wait outlasts every outage, unless the
-                client has never reached its servers.
+            wait: The longest wait, instead of the lock's. Without a limit, as with ``math.inf``,
+                the wait outlasts every outage, unless the client has never reached its servers.
 
         Raises:
             Busy: Another holder still has the lock after ``wait``.
         """
-        call = self._native.acquire(_arguments.limit("wait", wait))
+        call = self._native.acquire(_arguments.wait("wait", wait))
         try:
             return _wait.grant(call, self._guard)
         except Busy as busy:
@@ -104,7 +104,7 @@ class LockSet(Rebuilt, _base.NoContextManager):
 
     def acquire(self, *, wait: Seconds | None = None) -> SetGuard:
         """Waits for all locks, as `Lock.acquire` does for one."""
-        call = self._native.acquire(_arguments.limit("wait", wait))
+        call = self._native.acquire(_arguments.wait("wait", wait))
         try:
             return _wait.grant(call, self._guard)
         except Busy as busy:

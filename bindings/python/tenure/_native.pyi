@@ -48,7 +48,11 @@ class Call(Generic[_T_co]):
 @final
 class Client:
     def __init__(
-        self, addresses: str, prefix: bytes, provider: Callable[[], object] | None
+        self,
+        addresses: str,
+        prefix: bytes,
+        provider: Callable[[], object] | None,
+        sentinel_login: tuple[str, str] | None,
     ) -> None: ...
     def addresses(self) -> str: ...
     def ping(self, options: dict[str, object]) -> Call[list[_Record]]: ...

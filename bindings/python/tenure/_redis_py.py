@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import inspect
 import os
+from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -15,58 +16,146 @@ _SCHEMES = {
     "Connection": "redis",
     "SSLConnection": "rediss",
     "UnixDomainSocketConnection": "redis+unix",
+    "SentinelManagedConnection": "redis-sentinel",
+    "SentinelManagedSSLConnection": "rediss-sentinel",
 }
+
+_COPIED_OF_TLS = ["ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_cert_reqs"]
 
 # Before redis-py 6, the host name was not checked by default. We check it with the certificate.
-_KNOWN_OF_TLS = [
-    "ssl_ca_certs",
-    "ssl_certfile",
-    "ssl_keyfile",
-    "ssl_cert_reqs",
-    "ssl_check_hostname",
-]
+_IGNORED_OF_TLS = ["ssl_check_hostname"]
+
+# `ssl.TLSVersion.TLSv1_2`, the oldest that tenure speaks. Importing `ssl` takes milliseconds.
+_TLS_1_2 = 0x0303
 
 _REMEDIES = {
-    "ssl_ca_data": "write the certificates to a file, and pass its path as ssl_ca_certs",
-    "ssl_ca_path": "join the certificates in one file, and pass its path as ssl_ca_certs",
-    "ssl_password": "pass an unencrypted private key as ssl_keyfile",
+    "ssl_ca_data": "write the certificates to a file, and name it as ssl_ca_certs",
+    "ssl_ca_path": "join the certificates in one file, and name it as ssl_ca_certs",
+    "ssl_password": "name an unencrypted private key as ssl_keyfile",
 }
 
-_ADVICE = "give tenure.Client an address, such as redis-sentinel://… or redis-cluster://…"
+_ADVICE = (
+    "give tenure.Client an address, such as redis-cluster://…, or memory:// in a test with a mock"
+)
+
+# A user with `nopass` accepts any password, and tenure sends no empty one.
+_NO_PASSWORD = "nopass"
 
 
-def arguments_of(redis: object) -> dict[str, Any]:
+def arguments_of(
+    redis: object, credentials: object, replace: Mapping[str, object]
+) -> dict[str, Any]:
     """The arguments of a client that reaches the same database as the same user."""
-    pool: Any = getattr(redis, "connection_pool", None)
-    if not hasattr(pool, "connection_kwargs"):
-        raise TypeError(f"redis: it must be a redis.Redis, not {type(redis).__name__}; {_ADVICE}")
+    if not isinstance(replace, Mapping):
+        raise _arguments.wrong_type("replace", "a dict of settings", replace)
+    pool = _pool_of(redis)
+    scheme = _scheme_of(pool)
+    settings = {**pool.connection_kwargs, **replace}
+    _refuse_unsupported(settings)
+    query = {"db": settings.get("db") or 0}
+    if scheme.startswith("rediss"):
+        query |= _tls_parameters(settings)
+    arguments = _login(settings) if credentials is None else {"credentials": credentials}
+    if scheme == "redis+unix":
+        place = quote(os.path.abspath(settings["path"]))
+    elif scheme.endswith("-sentinel"):
+        sentinels = _sentinels_of(pool, settings, replace)
+        place = ",".join(map(_host_and_port, sentinels))
+        query["master_name"] = pool.service_name
+        arguments |= _login_of_sentinels(sentinels[0])
+    else:
+        place = _host_and_port(settings)
+    return {"address": f"{scheme}://{place}?{urlencode(query, quote_via=quote)}", **arguments}
+
+
+def _pool_of(redis: object) -> Any:
+    pool = getattr(redis, "connection_pool", None)
+    if isinstance(getattr(pool, "connection_kwargs", None), dict):
+        return pool
+    if type(redis).__name__ == "Sentinel":
+        raise TypeError("redis: a Sentinel names no primary; pass its master_for(name)")
+    raise TypeError(f"redis: it must be a redis.Redis, not {type(redis).__name__}; {_ADVICE}")
+
+
+def _scheme_of(pool: Any) -> str:
     kind = pool.connection_class
     # Any other class may connect to another server than its settings name.
     if not kind.__module__.startswith(("redis.", "valkey.")) or kind.__name__ not in _SCHEMES:
         raise Invalid(f"connection_class: {kind.__name__} is not supported; {_ADVICE}")
-    settings = pool.connection_kwargs
-    _refuse_unsupported(settings)
-    return {
-        "address": _address(_SCHEMES[kind.__name__], settings),
-        "username": settings.get("username"),
-        "password": settings.get("password"),
-        "credentials": _credentials(settings.get("credential_provider")),
-    }
+    return _SCHEMES[kind.__name__]
+
+
+def _sentinels_of(
+    pool: Any, of_servers: dict[str, Any], replace: Mapping[str, object]
+) -> list[dict[str, Any]]:
+    """The settings of each sentinel."""
+    manager = pool.sentinel_manager
+    if not pool.is_master:
+        raise Invalid("redis: locks are on the primary, so pass the client of master_for(name)")
+    if getattr(manager, "_force_master_ip", None):
+        raise Invalid(
+            "force_master_ip: tenure connects to the address that the sentinels announce; "
+            "set replica-announce-ip on the servers, and pass a client without it"
+        )
+    if not manager.sentinels:
+        raise Invalid("sentinels: the list is empty")
+    has_tls = _scheme_of(pool).startswith("rediss")
+    shared = {name: value for name, value in replace.items() if _is_refusable(name)}
+    found = []
+    for own_pool in map(_pool_of, manager.sentinels):
+        settings = {**own_pool.connection_kwargs, **shared}
+        _refuse_unsupported(settings)
+        is_same = _scheme_of(own_pool) == ("rediss" if has_tls else "redis")
+        if not is_same or (has_tls and _tls_parameters(settings) != _tls_parameters(of_servers)):
+            raise Invalid(
+                "sentinel_kwargs: tenure needs the same TLS settings for sentinels and servers; "
+                "use TLS for both, and name the files for both in replace={…}"
+            )
+        found.append(settings)
+    return found
+
+
+def _is_refusable(name: str) -> bool:
+    return name.startswith("ssl_") or name in {"redis_connect_func", "valkey_connect_func"}
 
 
 def _refuse_unsupported(settings: dict[str, Any]) -> None:
-    if codecs.lookup(settings.get("encoding", "utf-8")).name not in {"utf-8", "ascii"}:
-        raise Invalid("encoding: it would change the keys; use an address, and keys as bytes")
+    if codecs.lookup(settings.get("encoding") or "utf-8").name not in {"utf-8", "ascii"}:
+        raise Invalid(
+            "encoding: it would change the keys; pass keys as bytes, and replace={'encoding': None}"
+        )
     for name, value in settings.items():
-        is_unknown_tls = name.startswith("ssl_") and name not in _KNOWN_OF_TLS
-        if value and (is_unknown_tls or name in {"redis_connect_func", "valkey_connect_func"}):
-            remedy = _REMEDIES.get(name, "pass a client without it, or give tenure an address")
+        is_known = name in _COPIED_OF_TLS or name in _IGNORED_OF_TLS
+        is_met = name == "ssl_min_version" and isinstance(value, int) and value <= _TLS_1_2
+        if value and _is_refusable(name) and not is_known and not is_met:
+            remedy = f"give from_redis replace={{{name!r}: None}}"
+            if name in _REMEDIES:
+                remedy += f"; there, also {_REMEDIES[name]}"
             raise Invalid(f"{name}: tenure cannot follow this setting; {remedy}")
 
 
+def _login(settings: dict[str, Any]) -> dict[str, Any]:
+    if settings.get("credential_provider") is not None:
+        return {"credentials": _credentials(settings["credential_provider"])}
+    username, password = (_text(settings.get(name)) for name in ["username", "password"])
+    return {"username": username, "password": password or (username and _NO_PASSWORD)}
+
+
+def _login_of_sentinels(settings: dict[str, Any]) -> dict[str, Any]:
+    if settings.get("credential_provider") is not None:
+        raise Invalid(
+            "sentinel_kwargs: tenure has no credential_provider for sentinels; "
+            "pass a client whose sentinels have a password"
+        )
+    return {f"sentinel_{name}": value for name, value in _login(settings).items()}
+
+
+def _text(value: object) -> object:
+    """redis-py also takes a login as bytes. The client refuses those that are not UTF-8."""
+    return value.decode(errors="surrogateescape") if isinstance(value, bytes) else value
+
+
 def _credentials(provider: object) -> object:
-    if provider is None:
-        return None
     method = getattr(provider, "get_credentials", None)
     # The method of redis-py's base class only raises an error.
     is_abstract = getattr(method, "__qualname__", None) == "CredentialProvider.get_credentials"
@@ -74,8 +163,8 @@ def _credentials(provider: object) -> object:
     if method is None or is_abstract or inspect.iscoroutinefunction(method):
         raise Invalid(
             f"credential_provider: {type(provider).__name__} has no blocking get_credentials(), "
-            "which tenure calls on a thread of its own; add that method, or give the client an "
-            "address and credentials="
+            "which tenure calls on a thread of its own; add that method, or give from_redis "
+            "credentials="
         )
     return method
 
@@ -98,14 +187,7 @@ def _tls_parameters(settings: dict[str, Any]) -> dict[str, str]:
     return parameters
 
 
-def _address(scheme: str, settings: dict[str, Any]) -> str:
-    query = {"db": settings.get("db") or 0}
-    if scheme == "rediss":
-        query |= _tls_parameters(settings)
-    if scheme == "redis+unix":
-        place = quote(os.path.abspath(settings["path"]))
-    else:
-        host = _arguments.text("host", settings.get("host", "localhost"))
-        port = settings.get("port", 6379)
-        place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    return f"{scheme}://{place}?{urlencode(query, quote_via=quote)}"
+def _host_and_port(settings: dict[str, Any]) -> str:
+    host = _arguments.text("host", settings.get("host", "localhost"))
+    port = settings.get("port", 6379)
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

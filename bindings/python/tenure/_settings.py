@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
@@ -29,6 +29,8 @@ class ClientBase(Shared):
         password: str | None = None,
         password_file: str | os.PathLike[str] | None = None,
         credentials: Callable[[], Credentials] | None = None,
+        sentinel_username: str | None = None,
+        sentinel_password: str | None = None,
         **options: Unpack[Options],
     ) -> None:
         """Checks the address. It connects at its first call in each process.
@@ -43,6 +45,8 @@ class ClientBase(Shared):
             credentials: A function that returns ``(username, password)``, or
                 ``(username, password, lifetime)``. A thread of its own calls it for each new
                 connection, after a refusal, and before the lifetime ends.
+            sentinel_username: The user on the sentinels, if they have a login of their own.
+            sentinel_password: The password on the sentinels.
             **options: The defaults of its locks; see `tenure.Options`.
 
         Raises:
@@ -66,24 +70,37 @@ class ClientBase(Shared):
             if login or password_file is not None:
                 raise Invalid("credentials: it replaces username, password and password_file")
         self._credentials = credentials
+        self._sentinel_login = _sentinel_login(sentinel_username, sentinel_password)
         self._prefix = _arguments.encoded("prefix", prefix)
         self._options = _arguments.lock_options({}, options)
-        complete = _addresses(",".join(addresses), password_file, login)
-        self._native = _native.Client(complete, self._prefix, credentials)
+        self._open(_addresses(",".join(addresses), password_file, login))
 
     @classmethod
-    def from_redis(cls, redis: object, *, prefix: Key = "", **options: Unpack[Options]) -> Self:
-        """A client with the server, database, login and TLS settings of a redis-py client.
+    def from_redis(
+        cls,
+        redis: object,
+        *,
+        prefix: Key = "",
+        credentials: Callable[[], Credentials] | None = None,
+        replace: Mapping[str, object] | None = None,
+        **options: Unpack[Options],
+    ) -> Self:
+        """A client with the servers, database, login and TLS settings of a redis-py client.
 
         Args:
-            redis: A ``redis.Redis`` or ``redis.asyncio.Redis``. Its connections are not used.
+            redis: A ``redis.Redis`` or ``redis.asyncio.Redis``, also one from
+                ``Sentinel.master_for``. Its connections are not used.
             prefix: Put before every key.
+            credentials: Replaces its login at the servers.
+            replace: Settings of redis-py that replace its own, even those that would be refused,
+                such as ``{"ssl_ciphers": None}``.
             **options: The defaults of its locks.
 
         Raises:
             Invalid: It has a setting that tenure can neither follow nor safely ignore.
         """
-        return cls(**_redis_py.arguments_of(redis), prefix=prefix, **options)
+        copied = _redis_py.arguments_of(redis, credentials, {} if replace is None else replace)
+        return cls(**copied, prefix=prefix, **options)
 
     def __getstate__(self) -> dict[str, Any]:
         """The settings, with the password."""
@@ -96,8 +113,13 @@ class ClientBase(Shared):
         return vars(self) | {"_native": addresses}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update(state)
-        self._native = _native.Client(state["_native"], self._prefix, self._credentials)
+        # A pickle of 0.1.1 has no login for sentinels.
+        vars(self).update({"_sentinel_login": None} | state)
+        self._open(state["_native"])
+
+    def _open(self, addresses: str) -> None:
+        login = self._sentinel_login
+        self._native = _native.Client(addresses, self._prefix, self._credentials, login)
 
     def _lock(self, key: Key, options: Options) -> _native.Lock:
         settings = _arguments.lock_options(self._options, options)
@@ -113,6 +135,15 @@ class ClientBase(Shared):
         settings = _arguments.lock_options(self._options, options)
         native = self._native.lock_all([encoded for _, encoded in pairs], settings)
         return native, {key: self._prefix + encoded for key, encoded in pairs}
+
+
+def _sentinel_login(username: str | None, password: str | None) -> tuple[str, str] | None:
+    user = _arguments.text("sentinel_username", username or "")
+    if password:
+        return user, _arguments.text("sentinel_password", password)
+    if user:
+        raise Invalid("sentinel_username: it needs sentinel_password")
+    return None
 
 
 def _addresses(given: str, password_file: str | None, login: dict[str, str]) -> str:

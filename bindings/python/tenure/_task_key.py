@@ -73,19 +73,16 @@ class KeyMaker:
         bound = self._signature.bind_partial(*args)
         given = set(bound.arguments)
         bound.apply_defaults()
-        by_position, by_default = {}, {}
-        for name in names:
-            parameter = self._signature.parameters[name]
-            is_variadic = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+        values = {}
+        for name in names & bound.arguments.keys():
+            kind = self._signature.parameters[name].kind
             # A key function need not use all its parameters, and its `*args` are not those of the
             # function.
-            if callable(self._key) and (is_variadic or name not in given):
-                continue
-            if name in given or parameter.kind is parameter.VAR_POSITIONAL:
-                by_position[name] = bound.arguments[name]
-            elif not is_variadic:
-                by_default[name] = parameter.default
-        return _wrappers.assuming(self._check, _wrappers.Assumption(args, by_position, by_default))
+            is_unused = name not in given or kind is kind.VAR_POSITIONAL
+            if kind is not kind.VAR_KEYWORD and not (callable(self._key) and is_unused):
+                values[name] = bound.arguments[name]
+        assumption = _wrappers.Assumption((*args, *kwargs.values()), values)
+        return _wrappers.assuming(self._check, assumption)
 
     def _values(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Mapping[str, object]:
         """The values of a template's fields."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import MethodType
@@ -26,24 +26,23 @@ ADVICE = (
 class Assumption:
     """What a key assumes about the parameters of the function."""
 
-    # The caller's positional arguments.
-    args: tuple[object, ...]
-    # The parameters that should get one of those.
-    by_position: Mapping[str, object]
-    # The parameters that should keep their default.
-    by_default: Mapping[str, object]
+    # All of the caller's arguments.
+    given: tuple[object, ...]
+    values: Mapping[str, object]
 
-    def verify(self, received: Mapping[str, object]) -> None:
-        for name, assumed in {**self.by_position, **self.by_default}.items():
-            actual = received.get(name, assumed)
+    def verify(self, args: tuple[object, ...], received: inspect.BoundArguments) -> None:
+        """A wrapper may convert an argument, as from an id to its record, but must not move it."""
+        parameters = received.signature.parameters
+        defaults = dict(enumerate(one.default for one in parameters.values()))
+        passed = [one for index, one in enumerate(args) if one is not defaults.get(index)]
+        for name, assumed in self.values.items():
+            actual = received.arguments.get(name, assumed)
             if actual is assumed:
                 continue
-            has_moved = _is_among(actual, self.args) or _is_among(assumed, (*received.values(),))
-            if isinstance(actual, tuple) and isinstance(assumed, tuple):
-                # As for `*args`, which may have taken up more of the caller's arguments.
-                has_moved |= sum(_is_among(one, self.args) for one in actual) > len(assumed)
-            # A wrapper may convert a value in its place, as from an id to its record.
-            if (has_moved or name in self.by_default) and str(actual) != str(assumed):
+            is_converted = _count(assumed, passed) < _count(assumed, self.given)
+            if parameters[name].kind is inspect.Parameter.VAR_POSITIONAL:
+                is_converted = isinstance(assumed, tuple) and len(actual) == len(assumed)
+            if (_count(actual, self.given) or not is_converted) and str(actual) != str(assumed):
                 raise TypeError(
                     f"locked: a decorator below it changes the arguments, so the key does not "
                     f"have the value of `{name}`, and the function has not run; {ADVICE}"
@@ -72,7 +71,7 @@ class Check:
             if check is self:
                 received = self._signature.bind(*args, **kwargs)
                 received.apply_defaults()
-                assumption.verify(received.arguments)
+                assumption.verify(args, received)
         # The function may call itself, with other arguments.
         if inspect.iscoroutinefunction(self._function):
             return _await_without_assumptions(self._function, args, kwargs)
@@ -166,5 +165,5 @@ def _innermost_wrapper(function: Any) -> tuple[Any, Any]:
     return found
 
 
-def _is_among(value: object, values: tuple[object, ...]) -> bool:
-    return any(value is one for one in values)
+def _count(value: object, values: Iterable[object]) -> int:
+    return sum(value is one for one in values)

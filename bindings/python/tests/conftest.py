@@ -12,6 +12,7 @@ import tenure
 import tenure.asyncio
 from support import OPTIONS, PATIENCE
 from support.facade import Facade, running_loop
+from support.logins import SECRET
 from support.programs import Programs
 from support.proxy import Proxy
 from support.server import Server
@@ -87,6 +88,15 @@ def server(url):
 @pytest.fixture
 def key():
     return f"py:{uuid.uuid4().hex}"
+
+
+@pytest.fixture
+def user(server, key):
+    """A user who has the name of the key."""
+    keys = [f"~*{key}*", "~tenure:*"]
+    server.execute_command("ACL", "SETUSER", key, "on", f">{SECRET}", *keys, "&*", "+@all")
+    yield key
+    server.acl_deluser(key)
 
 
 @pytest.fixture(params=["blocking", "asyncio"])

@@ -78,7 +78,7 @@ def test_flags_and_labels(client):
 def test_unknown_options_get_advice(client):
     with pytest.raises(TypeError, match=r"^tll: .*\bttl\b"):
         client.lock("k", tll=1)
-    with pytest.raises(TypeError, match=r"^timeout: .*max_hold"):
+    with pytest.raises(TypeError, match=r"^timeout: .*renew=False.*max_hold"):
         client.lock("k", timeout=1)
     with pytest.raises(TypeError, match=r"^blocking_timeout: .*acquire\(wait="):
         client.lock("k", blocking_timeout=1)

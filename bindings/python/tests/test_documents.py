@@ -56,6 +56,20 @@ def test_the_whole_page_runs_and_reaches_each_print(url, tmp_path):
     assert "1 passed" in printed
 
 
+def test_the_recipe_for_owners_names(url, key):
+    page = {}
+    exec(snippets("docs/migrating.md")[0].replace(PRINTED_ADDRESS, url), page)
+    acquire, release = page["acquire"], page["release"]
+    with page["client"], page["r"]:
+        assert [acquire(key, owner, TTL) for owner in ["job-7_a", "other"]] == [True, False]
+        assert [release(key, owner) for owner in ["7_a", "job-7_a", "job-7_a"]] == [
+            False,
+            True,
+            False,
+        ]
+        assert acquire(key, "other", TTL)
+
+
 def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
     tokens = []
 

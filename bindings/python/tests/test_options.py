@@ -1,12 +1,13 @@
 """Each option reaches the engine. What the engine makes of it is tested in Rust."""
 
+import math
 import os
 from datetime import timedelta
 
 import pytest
 
 import tenure
-from support import TTL
+from support import OPTIONS, TTL
 from support.server import Server
 from support.waits import in_thread, until
 
@@ -106,3 +107,27 @@ def test_repair_restores_the_key_on_a_server_of_a_quorum(connect, key):
 
         until(is_repaired)
         assert not server.exists(off.key)
+
+
+def test_the_wait_of_a_client_or_lock_limits_each_call_that_gives_none(connect, url, rival, key):
+    client = connect(url, wait=0.001)
+    locks = [client.lock(key), client.lock_all([key]), client.semaphore(key, 2).permit()]
+    with rival.lock(key).acquire():
+        for lock in [*locks, client.rw_lock(key).read(), connect(url).lock(key, wait=0)]:
+            with pytest.raises(tenure.Busy):
+                lock.acquire()
+
+
+def test_infinity_lifts_the_default_wait(url, rival, server, key):
+    with tenure.Client(url, wait=0, **OPTIONS) as client:
+        calls = [
+            lambda: client.lock(key).acquire(wait=math.inf).release(),
+            lambda: client.lock(key, wait=None).acquire().release(),
+            client.locked(key, wait=math.inf)(lambda: None),
+        ]
+        with rival.lock(key).acquire():
+            waits = [in_thread(call) for call in calls]
+            until(lambda: len(server.waiters(key)) == len(calls))
+            with pytest.raises(tenure.Busy):
+                client.locked(key)(lambda: None)()
+        assert [wait.result() for wait in waits] == [None] * len(calls)

@@ -1,36 +1,18 @@
-"""Logins, the settings of redis-py, and the health check."""
+"""Logins, and the health check."""
 
 import logging
 import os
 import socket
-import ssl
-import subprocess
 import threading
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import urlsplit
 
 import pytest
-import redis
-import redis.asyncio
 
 import tenure
 import tenure.asyncio
 from support import OPTIONS
+from support.logins import SECRET, is_connected
 from support.waits import until
-
-SECRET = "hunter2 @/?#&%+,redis://é"
-
-
-@pytest.fixture
-def user(server, key):
-    """A user who has the name of the key."""
-    keys = [f"~*{key}*", "~tenure:*"]
-    server.execute_command("ACL", "SETUSER", key, "on", f">{SECRET}", *keys, "&*", "+@all")
-    yield key
-    server.acl_deluser(key)
-
-
-def is_connected(server, user):
-    return any(one["user"] == user for one in server.client_list())
 
 
 def test_a_login_needs_no_encoding(user, connect, url, server):
@@ -149,59 +131,3 @@ def test_ping_finds_an_outage_of_a_connected_client(proxy, connect):
     with pytest.raises(tenure.Unavailable):
         client.ping()
     proxy.resume()
-
-
-@pytest.mark.parametrize("kind", [redis.Redis, redis.asyncio.Redis])
-def test_from_redis_keeps_the_database_and_the_login(user, url, server, kind):
-    provider = redis.UsernamePasswordCredentialProvider(user, SECRET)
-    for login in [{"username": user, "password": SECRET}, {"credential_provider": provider}]:
-        with tenure.Client.from_redis(kind.from_url(url, db=3, **login), **OPTIONS) as client:
-            with client.lock(user).acquire(), redis.Redis.from_url(url, db=3) as theirs:
-                assert not theirs.lock(user).acquire(blocking=False)
-                assert is_connected(server, user)
-
-
-def test_the_tls_settings_of_redis_py():
-    parts = urlsplit(os.environ["TENURE_TEST_TLS_URL"])
-    address = f"rediss://{parts.netloc}"
-    [authority] = parse_qs(parts.query)["ca"]
-    verified = {"ssl_ca_certs": authority}
-    unverified = {"ssl_cert_reqs": ssl.CERT_NONE}
-    for settings in [verified, unverified, verified | unverified]:
-        assert tenure.Client.from_redis(redis.Redis.from_url(address, **settings)).ping()
-    assert tenure.Client(f"{address}?ssl_check_hostname=false&ssl_cert_reqs=none").ping()
-    with pytest.raises(tenure.Invalid, match="certificate"):
-        tenure.Client.from_redis(redis.Redis.from_url(address)).ping()
-
-
-def test_from_redis_reads_the_key_from_the_file_of_the_certificate(tmp_path):
-    both = tmp_path / "both.pem"
-    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout - -out -"
-    both.write_bytes(subprocess.run(request.split(), check=True, capture_output=True).stdout)
-    both.chmod(0o600)
-    # The client reads its files when it is created.
-    tenure.Client.from_redis(redis.Redis(ssl=True, ssl_certfile=both)).close()
-    with pytest.raises(tenure.Invalid, match=r"^ssl_keyfile: .*ssl_certfile"):
-        tenure.Client.from_redis(redis.Redis(ssl=True, ssl_keyfile=both))
-
-
-def test_from_redis_refuses_a_provider_that_is_only_async(url):
-    class Provider(redis.CredentialProvider):
-        async def get_credentials_async(self):
-            return "app", SECRET
-
-    theirs = redis.asyncio.Redis.from_url(url, credential_provider=Provider())
-    with pytest.raises(tenure.Invalid, match=r"^credential_provider: .*get_credentials\(\)"):
-        tenure.asyncio.Client.from_redis(theirs)
-
-
-def test_from_redis_refuses_by_name(url):
-    with pytest.raises(tenure.Invalid, match=r"^ssl_ca_data: .* as ssl_ca_certs$"):
-        tenure.Client.from_redis(redis.Redis(ssl=True, ssl_ca_data="certificates"))
-    for name, value in [("encoding", "gbk"), ("redis_connect_func", print), ("ssl_password", "a")]:
-        with pytest.raises(tenure.Invalid, match=f"^{name}: "):
-            tenure.Client.from_redis(redis.Redis.from_url(url, **{name: value}))
-    with pytest.raises(tenure.Invalid, match="redis-sentinel://"):
-        tenure.Client.from_redis(redis.Sentinel([]).master_for("main"))
-    with pytest.raises(TypeError, match=r"^redis: "):
-        tenure.asyncio.Client.from_redis(url)

@@ -113,11 +113,33 @@ def test_a_decorator_that_moves_nothing_is_no_obstacle(locked, decorator):
     assert locked(ORDER)(decorator(ship))("connection", 7) == "order:7"
 
 
+def test_a_converted_argument_may_equal_another(locked):
+    def load_order(function):
+        @functools.wraps(function)
+        def run(order_id, quantity=1):
+            return function({"id": order_id}, quantity)
+
+        return run
+
+    work = locked(ORDER)(load_order(lambda order_id, quantity=1: held()))
+    assert [work(1, 1), work(1), work(2, 2), work(2, quantity=2)] == ["order:1"] * 2 + [
+        "order:2"
+    ] * 2
+
+
+def test_an_argument_that_is_both_moved_and_converted_is_refused(locked):
+    load = changing(lambda order_id, quantity: (("connection", {"id": order_id}, quantity), {}))
+    with pytest.raises(TypeError, match=r"^locked: "):
+        locked(ORDER)(load(ship))(7, 2)
+
+
 def test_variadic_parameters_in_the_key(locked):
     def pack(connection, *orders, **notes):
         return held()
 
     assert locked("{orders}{notes}")(unchanged(pack))("connection", 7, a=1) == "(7,){'a': 1}"
+    load = changing(lambda connection, *ids: ((connection, *({"id": one} for one in ids)), {}))
+    assert locked("{orders}")(load(pack))("connection", 7) == "(7,)"
     for orders in [(7,), (7, 7)]:
         with pytest.raises(TypeError, match=r"^locked: "):
             locked("{orders}")(with_connection(pack))(*orders)

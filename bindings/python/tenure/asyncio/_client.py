@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Literal, ParamSpec, TypeVar, overload
 
 from .. import _arguments, _base, _decorator, _log
-from .._arguments import Key, Options, Seconds
+from .._arguments import HoldOptions, Key, Options, Seconds
 from .._errors import Busy, Error
 from .._records import Server
 from .._settings import ClientBase
@@ -61,7 +61,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: Literal[False] = False,
         without_cancellation: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[[Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T]]]: ...
 
     @overload
@@ -72,7 +72,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: bool,
         without_cancellation: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
     ]: ...
@@ -84,7 +84,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: bool = False,
         without_cancellation: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[HoldOptions],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
     ]:
@@ -93,7 +93,7 @@ class Client(ClientBase):
         Args:
             key: A template such as ``"order:{order_id}"``, whose fields are parameters of the
                 function, or a function with the same parameters that returns the key.
-            wait: The longest wait, after which the call raises `Busy`.
+            wait: The longest wait, instead of the client's. Then the call raises `Busy`.
             skip_if_busy: Whether the call returns ``None`` instead, at once or after ``wait``.
             without_cancellation: Whether the function runs to its end after a loss, which then
                 raises `Lost`. By default, a loss cancels it.

@@ -45,7 +45,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
                 return loss
 
     async def extend(self, ttl: Seconds) -> None:
-        """Lets the lease last for at least ``ttl`` from now. It never becomes shorter.
+        """Lets the lease last for at least ``ttl`` from now, unless ``max_hold`` ends it.
 
         Raises:
             Lost: The lease has ended.

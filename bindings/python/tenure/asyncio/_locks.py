@@ -29,13 +29,13 @@ class Lock(_base.Keyed, _base.NoContextManager):
         """Waits for the lock, in the order of arrival.
 
         Args:
-            wait: The longest wait. Without it, the wait outlasts every outage, unless the
-                client has never reached its servers.
+            wait: The longest wait, instead of the lock's. Without a limit, as with ``math.inf``,
+                the wait outlasts every outage, unless the client has never reached its servers.
 
         Raises:
             Busy: Another holder still has the lock after ``wait``.
         """
-        return Acquiring(self._acquire(_arguments.limit("wait", wait)))
+        return Acquiring(self._acquire(_arguments.wait("wait", wait)))
 
     async def try_acquire(self) -> Guard | None:
         """Makes one attempt. Returns ``None`` if another holder has the lock."""
@@ -109,7 +109,7 @@ class LockSet(Rebuilt, _base.NoContextManager):
 
     def acquire(self, *, wait: Seconds | None = None) -> Acquiring[SetGuard]:
         """Waits for all locks, as `Lock.acquire` does for one."""
-        return Acquiring(self._acquire(_arguments.limit("wait", wait)))
+        return Acquiring(self._acquire(_arguments.wait("wait", wait)))
 
     async def try_acquire(self) -> SetGuard | None:
         """Makes one attempt. Returns ``None``, and holds nothing, if any lock is held."""
