@@ -1,9 +1,10 @@
 //! Locks and sets of locks.
 
 use napi_derive::napi;
-use tenure_bridge::{self as bridge, Mode};
+use tenure::options::Wait;
+use tenure_bridge::{self as bridge, Failure, Mode};
 
-use crate::{call::Call, convert::limit};
+use crate::{call::Call, terms::TERMS};
 
 #[napi]
 pub struct Lock {
@@ -20,7 +21,7 @@ impl From<bridge::Lock> for Lock {
 impl Lock {
     #[napi]
     pub fn acquire(&self, wait: Option<f64>) -> Call {
-        limit("wait", wait).and_then(|wait| self.lock.acquire(wait)).into()
+        wait_of(wait).and_then(|wait| self.lock.acquire(wait)).into()
     }
 
     #[napi]
@@ -69,11 +70,15 @@ impl From<bridge::LockSet> for LockSet {
 impl LockSet {
     #[napi]
     pub fn acquire(&self, wait: Option<f64>) -> Call {
-        limit("wait", wait).and_then(|wait| self.set.acquire(wait)).into()
+        wait_of(wait).and_then(|wait| self.set.acquire(wait)).into()
     }
 
     #[napi]
     pub fn try_acquire(&self) -> Call {
         self.set.try_acquire().into()
     }
+}
+
+fn wait_of(millis: Option<f64>) -> Result<Option<Wait>, Failure> {
+    millis.map(|millis| TERMS.wait(millis)).transpose()
 }

@@ -7,6 +7,8 @@ import type { Addon } from "./native.js";
 
 const BUILD = "with Rust and a C compiler, `npm install git+URL` builds one for this host";
 
+const ALLOW = "start Node.js without --no-addons, and add --allow-addons to --permission";
+
 let loaded: Addon | undefined;
 
 export function addon(): Addon {
@@ -33,7 +35,9 @@ function load(): Addon {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import` loads no addon.
     return require(file) as Addon;
   } catch (cause) {
-    throw new Error(`tenure cannot load its addon for ${name}: ${String(cause)}; ${BUILD}`, {
+    const isForbidden = (cause as { code?: unknown }).code === "ERR_DLOPEN_DISABLED";
+    const advice = isForbidden ? ALLOW : BUILD;
+    throw new Error(`tenure cannot load its addon for ${name}: ${String(cause)}; ${advice}`, {
       cause,
     });
   }
@@ -53,7 +57,9 @@ function usesMusl(): boolean {
     return readFileSync("/proc/self/maps", "latin1").includes("/ld-musl-");
   } catch {
     // The report is slow, since it looks up the host names of all open sockets.
-    const report = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+    const report = process.report.getReport() as {
+      header: { glibcVersionRuntime?: string };
+    };
     return report.header.glibcVersionRuntime === undefined;
   }
 }

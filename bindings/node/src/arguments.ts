@@ -52,6 +52,14 @@ export function limit(name: string, value: unknown): number | undefined {
   return time(name, value);
 }
 
+/** A limit on a wait. A deadline that has passed gives a negative time, which leaves one attempt. */
+export function wait(name: string, value: unknown): number {
+  if (value === Infinity) {
+    return value;
+  }
+  return time(name, typeof value === "number" ? Math.max(value, 0) : value);
+}
+
 export function count(name: string, value: unknown): number {
   if (typeof value !== "number") {
     throw wrongType(name, "a number", value);
@@ -70,10 +78,13 @@ export function callback(name: string, value: unknown): (...args: unknown[]) => 
 }
 
 export function abortSignal(name: string, value: unknown): AbortSignal | undefined {
-  if (value !== undefined && typeOf(value) !== "AbortSignal") {
+  if (value === undefined || value === null) {
+    return undefined;
+  }
+  if (typeOf(value) !== "AbortSignal") {
     throw wrongType(name, "an AbortSignal", value);
   }
-  return value as AbortSignal | undefined;
+  return value as AbortSignal;
 }
 
 /** Refuses other names, so that a misspelt limit is not ignored. */

@@ -1,5 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import { AsyncResource } from "node:async_hooks";
+
 import { addon } from "./addon.js";
 import * as check from "./arguments.js";
 import { Callers } from "./callers.js";
@@ -89,44 +91,25 @@ export class Client {
     this.#native = valueOf(addon().connect(thread.host(), servers, settings));
     thread.useBell();
     if (provider ?? onEvent) {
-      this.#callCallbacks = callbacks(this.#native, provider, onEvent);
+      this.#callCallbacks = AsyncResource.bind(callbacks(this.#native, provider, onEvent));
       thread.listen(this.#number, this.#callCallbacks);
       // The bell may have been closed when the first events came.
-      queueMicrotask(this.#callCallbacks);
+      void Promise.resolve().then(this.#callCallbacks);
     }
   }
 
   /**
    * A client with the servers, database, login, TLS settings and `keyPrefix` of a client of ioredis
    * or node-redis, or of its options. It uses none of that client's connections.
-   * @param options They replace what `redis` says, but a `prefix` follows its `keyPrefix`.
-   * @throws {TenureError} `invalid` for a setting that tenure can neither follow nor safely ignore.
+   * @param redis An array of them makes a quorum.
+   * @param options They replace what `redis` says, even a setting that would be refused. A `prefix`
+   * follows its `keyPrefix`.
+   * @throws {TenureError} `invalid` for a mock, and for a setting that tenure can neither follow nor
+   * safely ignore.
    */
-  static fromRedis(redis: object, options?: ClientOptions): Client {
-    const given = check.onlyOptions(options, OPTIONS);
-    const copied = settingsOfRedis(redis);
-    const merged: Record<string, unknown> = { ...copied.options };
-    // The caller's login replaces the copied one, also if it is of another kind.
-    if ((given.credentials ?? given.password ?? given.passwordFile) !== undefined) {
-      delete merged.credentials;
-      delete merged.password;
-    }
-    if (given.credentials !== undefined) {
-      delete merged.username;
-    }
-    for (const [name, value] of Object.entries(given)) {
-      if (value !== undefined) {
-        merged[name] = value;
-      }
-    }
-    if (copied.options.prefix !== undefined && given.prefix !== undefined) {
-      const parts = [
-        check.key("keyPrefix", copied.options.prefix),
-        check.key("prefix", given.prefix),
-      ];
-      merged.prefix = Buffer.concat(parts.map((part) => Buffer.from(part)));
-    }
-    return new Client(copied.address, merged);
+  static fromRedis(redis: object | readonly object[], options?: ClientOptions): Client {
+    const copied = settingsOfRedis(redis, check.onlyOptions(options, OPTIONS));
+    return new Client(copied.address, copied.options);
   }
 
   /** The exclusive lock at this key. */

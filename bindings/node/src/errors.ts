@@ -26,6 +26,17 @@ export interface Failure {
 /** @internal */
 export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
+/** What an error has, by its code. */
+type Details =
+  | { code: "busy"; key: string | Uint8Array; holder: string }
+  | { code: "lost"; reason: LossReason; refused: boolean }
+  | { code: Exclude<ErrorCode, "busy" | "lost"> };
+
+type ErrorClass = abstract new (...args: never[]) => TenureError;
+
+/** Any type but `unknown` and `any`, which a caught error has. */
+type Known = object | string | number | bigint | boolean | symbol | null | undefined;
+
 const BRAND = Symbol.for("tenure.error");
 
 /** Any failure of tenure. An argument of the wrong type is a `TypeError` instead. */
@@ -46,6 +57,15 @@ export class TenureError extends Error {
   }
 
   /** Also true for an error from another copy of this module, as after Jest has reset modules. */
+  static override [Symbol.hasInstance]<C extends ErrorClass>(
+    this: C,
+    value: Known,
+  ): value is InstanceType<C>;
+  /** The `code` of a caught error then tells TypeScript which details it has. */
+  static override [Symbol.hasInstance]<C extends ErrorClass>(
+    this: C,
+    value: unknown,
+  ): value is InstanceType<C> & Details;
   static override [Symbol.hasInstance](value: unknown): boolean {
     if (this !== TenureError) {
       return super[Symbol.hasInstance](value);

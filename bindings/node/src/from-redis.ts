@@ -1,9 +1,12 @@
 // Reads the settings of an ioredis or node-redis client, without loading either package.
 
-import { invalid, wrongType } from "./errors.js";
+import { key, text } from "./arguments.js";
+import { invalid, typeOf } from "./errors.js";
+import { FOR_MOCKS, type Fields, fields, isSet } from "./from-redis/fields.js";
 import { ofIoredis, ofIoredisCluster } from "./from-redis/ioredis.js";
 import { ofNodeRedis, optionsOfDuplicate, optionsOfPool } from "./from-redis/node-redis.js";
-import { type Fields, type RedisSettings, fields, isSet } from "./from-redis/settings.js";
+import type { RedisSettings } from "./from-redis/settings.js";
+import { commonTls } from "./from-redis/tls.js";
 
 const OF_IOREDIS = ["host", "port", "path", "sentinels", "db", "tls"];
 const OF_NODE_REDIS = [
@@ -17,22 +20,99 @@ const OF_NODE_REDIS = [
 
 const EXPECTED = "a client of ioredis or node-redis, or the options of one";
 
-/** The arguments of a client that reaches the same keys as the same user. @internal */
-export function settingsOfRedis(redis: unknown): RedisSettings {
-  if (typeof redis !== "object" || redis === null) {
-    throw wrongType("redis", EXPECTED, redis);
+/**
+ * The arguments of a client that reaches the same keys as the same user. The caller's `own` options
+ * replace the copied ones.
+ * @internal
+ */
+export function settingsOfRedis(redis: unknown, own: Fields): RedisSettings {
+  const all: unknown[] = Array.isArray(redis) ? redis : [redis];
+  const [first, ...others] = all.map((one) => withoutReplaced(ofOne(one), own));
+  if (first === undefined) {
+    throw invalid("redis", "the array has no client");
   }
+  const { address, options } = others.length === 0 ? first : ofQuorum([first, ...others]);
+  const copiedPrefix = options.prefix;
+  for (const [name, value] of Object.entries(own)) {
+    if (value !== undefined) {
+      options[name] = value;
+    }
+  }
+  throwRefusal(options);
+  if (copiedPrefix !== undefined && own.prefix !== undefined) {
+    const parts = [key("keyPrefix", copiedPrefix), key("prefix", own.prefix)];
+    options.prefix = Buffer.concat(parts.map((part) => Buffer.from(part)));
+  }
+  return { address, options };
+}
+
+function throwRefusal(options: Fields): void {
+  const refusal = Object.values(options).find((value) => value instanceof Error);
+  if (refusal) {
+    throw refusal;
+  }
+}
+
+/** The caller's login replaces the copied one, also if it is of another kind. */
+function withoutReplaced(copied: RedisSettings, own: Fields): RedisSettings {
+  if ((own.credentials ?? own.password ?? own.passwordFile) !== undefined) {
+    delete copied.options.credentials;
+    delete copied.options.password;
+  }
+  if ((own.credentials ?? own.username) !== undefined) {
+    delete copied.options.username;
+  }
+  return copied;
+}
+
+/** Each address gets its server's login. All else must be the same for all. */
+function ofQuorum(servers: RedisSettings[]): RedisSettings {
+  const prefixes = servers.map(({ options }) =>
+    Buffer.from(key("keyPrefix", options.prefix ?? "")),
+  );
+  if (new Set(prefixes.map((prefix) => prefix.toString("hex"))).size > 1) {
+    throw invalid("keyPrefix", "the servers of a quorum need the same keys; pass options with one");
+  }
+  const addresses = servers.map(({ address, options }) => {
+    if (options.credentials !== undefined) {
+      const why = "a quorum has one function for all servers; give fromRedis `credentials`";
+      throw invalid("credentialsProvider", why);
+    }
+    const login = ["username", "password"].filter((name) => options[name] !== undefined);
+    const query = login.map((name) => `&${name}=${encodeURIComponent(text(name, options[name]))}`);
+    return address + query.join("");
+  });
+  const allTls = servers.map(({ options }) => options.tls);
+  const options = {
+    prefix: servers[0]?.options.prefix,
+    tls: commonTls("tls", allTls),
+  };
+  return { address: addresses.join(","), options };
+}
+
+function ofOne(redis: unknown): RedisSettings {
   const given = fields(redis);
   if (typeof given.defineCommand === "function") {
+    refuseMock(typeof given.sendCommand === "function" && typeof given.status === "string");
     return ofIoredisClient(given);
   }
   if (typeof given.sendCommand === "function") {
     return ofNodeRedis(optionsOfNodeRedis(given));
   }
-  if (!isPlain(given)) {
-    throw wrongType("redis", EXPECTED, redis);
+  if (given !== redis || !isPlain(given)) {
+    throw new TypeError(`redis: it must be ${EXPECTED}, not ${typeOf(redis)}; ${FOR_MOCKS}`);
   }
   return ofOptions(given);
+}
+
+/** A mock has an address too, where a real server may listen. */
+function refuseMock(isReal: boolean): void {
+  if (!isReal) {
+    throw invalid(
+      "redis",
+      `this is a mock, and tenure would connect to a real server; ${FOR_MOCKS}`,
+    );
+  }
 }
 
 function ofIoredisClient(client: Fields): RedisSettings {
@@ -40,30 +120,34 @@ function ofIoredisClient(client: Fields): RedisSettings {
   if (client.isCluster === true) {
     return ofIoredisCluster(client.startupNodes, options);
   }
-  // A `SELECT` changes the database, but not the options.
-  return ofIoredis({ ...options, db: fields(client.condition).select ?? options.db });
+  // A `SELECT` changes the database, but not the options. While ioredis 5 reconnects, only its
+  // previous condition has that database.
+  const condition = fields(client.prevCondition ?? client.condition);
+  return ofIoredis({ ...options, db: condition.select ?? options.db });
 }
 
 function optionsOfNodeRedis(client: Fields): Fields {
   if ("options" in client) {
+    refuseMock(typeof client.isOpen === "boolean");
     return fields(client.options);
   }
   return "idleClients" in client ? optionsOfPool(client) : optionsOfDuplicate(client);
 }
 
 function ofOptions(options: Fields): RedisSettings {
-  const ofOne = OF_IOREDIS.find((name) => isSet(options[name]));
-  const ofOther = OF_NODE_REDIS.find((name) => isSet(options[name]));
-  if (ofOne !== undefined && ofOther !== undefined) {
-    const why = `it is an option of node-redis, and ${ofOne} is one of ioredis; pass the client`;
-    throw invalid(ofOther, why);
+  const ofIoredisName = OF_IOREDIS.find((name) => isSet(options[name]));
+  const ofNodeRedisName = OF_NODE_REDIS.find((name) => isSet(options[name]));
+  if (ofIoredisName !== undefined && ofNodeRedisName !== undefined) {
+    const why = `it is an option of node-redis, and ${ofIoredisName} is one of ioredis; pass the client`;
+    throw invalid(ofNodeRedisName, why);
   }
-  if (ofOther !== undefined) {
+  if (ofNodeRedisName !== undefined) {
     return ofNodeRedis(options);
   }
   // Otherwise any object, such as a whole configuration, would stand for the server on localhost.
-  if (ofOne === undefined) {
-    throw invalid("redis", "these options name no server; add host or url, or pass the client");
+  if (ofIoredisName === undefined) {
+    const why = "these options name no server; add host or url, or pass the client";
+    throw invalid("redis", `${why}; ${FOR_MOCKS}`);
   }
   return ofIoredis(options);
 }

@@ -76,7 +76,8 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Lets the lease last for at least `ttl` milliseconds from now. It never becomes shorter.
+   * Lets the lease last for at least `ttl` milliseconds from now, unless `maxHold` ends it. It never
+   * becomes shorter.
    * @throws {TenureError} `lost`, or `unavailable` if it is unknown whether the servers did it.
    */
   async extend(ttl: number): Promise<void> {

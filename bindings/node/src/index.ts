@@ -10,5 +10,5 @@ export { flushMetrics, type MetricsHook, reportMetrics } from "./metrics.js";
 export type { LockOptions } from "./options.js";
 export type { Inspection, Server } from "./records.js";
 export type { RedisClient, RedisCommand } from "./redis-data.js";
-export type { ServerOptions } from "./servers.js";
+export type { ServerOptions, TlsOptions } from "./servers.js";
 export { fenceTable, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";

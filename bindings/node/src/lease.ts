@@ -1,5 +1,7 @@
 // The part of a guard that must outlive it: whoever has a `Lease` keeps the lock held.
 
+import { AsyncResource } from "node:async_hooks";
+
 import { errorOf, type Failure, hasCode, type TenureError, valueOf } from "./errors.js";
 import type { Held } from "./native.js";
 import { begin, outcomeOf } from "./thread.js";
@@ -20,7 +22,9 @@ export class Lease {
   #isOpen = true;
   #loss: TenureError | undefined;
   #releasing: Promise<unknown> | undefined;
-  #controller: AbortController | undefined;
+  #signal: AbortSignal | undefined;
+  /** Calls the listeners in the asynchronous context of the holder that has asked for the signal. */
+  #abort: ((loss: TenureError) => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
   /** `onEnd` is called at least once, when the holder no longer needs the client. */
@@ -46,7 +50,7 @@ export class Lease {
     if (this.#isOpen) {
       this.#onEnd(this);
     }
-    this.#controller?.abort(this.#loss);
+    this.#abort?.(this.#loss);
   }
 
   /** Notices a loss without being asked. That costs a call, which most holds do not need. */
@@ -83,16 +87,23 @@ export class Lease {
   }
 
   get signal(): AbortSignal {
-    if (!this.#controller) {
+    if (!this.#signal) {
       const loss = this.loss();
-      this.#controller = new AbortController();
+      const controller = new AbortController();
+      const context = new AsyncResource("TenureGuard");
+      this.#signal = controller.signal;
+      this.#abort = (reason) => {
+        context.runInAsyncScope(() => {
+          controller.abort(reason);
+        });
+      };
       if (loss) {
-        this.#controller.abort(loss);
+        controller.abort(loss);
       }
-      this.#letAskEngine(this.#controller.signal);
+      this.#letAskEngine(controller.signal);
       this.watch();
     }
-    return this.#controller.signal;
+    return this.#signal;
   }
 
   /** So a signal that is kept in a variable notices a loss within a synchronous loop, too. */
@@ -148,7 +159,7 @@ export class Lease {
     this.#isOpen = false;
     this.#stopWatching?.();
     // An error takes long to build, and only a signal needs it now.
-    if (this.#controller) {
+    if (this.#signal) {
       this.loss();
     }
   }

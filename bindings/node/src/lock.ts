@@ -1,4 +1,4 @@
-import { abortSignal, callback, count, limit, onlyOptions, text } from "./arguments.js";
+import { abortSignal, callback, count, onlyOptions, text, wait } from "./arguments.js";
 import type { Callers } from "./callers.js";
 import { hasCode, TenureError, typeOf } from "./errors.js";
 import { type BaseGuard, Guard, SetGuard } from "./guard.js";
@@ -10,12 +10,13 @@ import { finish } from "./thread.js";
 /** Limits a wait, and not the work that follows. */
 export interface WaitOptions {
   /**
-   * The longest wait in milliseconds. Without it, the wait outlasts every outage, unless the
-   * client has never reached its servers.
+   * The longest wait in milliseconds, instead of the lock's `wait`. Zero or less makes one attempt.
+   * Without a limit, as with `Infinity`, the wait outlasts every outage, unless the client has never
+   * reached its servers.
    */
   wait?: number | undefined;
   /** Ends the wait, which then rejects with the signal's reason. */
-  signal?: AbortSignal | undefined;
+  signal?: AbortSignal | null | undefined;
 }
 
 const WAIT_OPTIONS = ["wait", "signal"];
@@ -49,14 +50,14 @@ export abstract class BaseLock<G extends BaseGuard> {
    */
   async run<T>(work: (guard: G) => T, options?: WaitOptions): Promise<Awaited<T>> {
     callback("work", work);
-    refuseGenerator(work);
+    refuseLazy(work);
     const guard = await this.acquire(options);
     let result: Awaited<T>;
     try {
       // Another caller's work may have blocked the event loop since the grant.
       guard.ensureHeld();
       result = await work(guard);
-      refuseGenerator(result);
+      refuseLazy(result);
     } catch (error) {
       const failure = await guard.release().catch((caught: unknown) => caught);
       throw isAbortedBy(error, failure) ? failure : error;
@@ -81,7 +82,8 @@ export abstract class BaseLock<G extends BaseGuard> {
   async acquire(options?: WaitOptions): Promise<G> {
     const given = onlyOptions(options, WAIT_OPTIONS);
     const signal = abortSignal("signal", given.signal);
-    const guard = await this.grant(this.#native.acquire(limit("wait", given.wait)), signal);
+    const longest = given.wait === undefined ? undefined : wait("wait", given.wait);
+    const guard = await this.grant(this.#native.acquire(longest), signal);
     // Only a single attempt has no guard.
     return guard as G;
   }
@@ -225,10 +227,21 @@ function hex(key: native.Key): string {
   return Buffer.from(key).toString("hex");
 }
 
-function refuseGenerator(workOrResult: unknown): void {
+function refuseLazy(workOrResult: unknown): void {
   if (typeOf(workOrResult).includes("Generator")) {
     throw new TypeError("work: a generator would run after the release; iterate it in the work");
   }
+  if (isObservable(workOrResult)) {
+    throw new TypeError(
+      "work: an Observable would run after the release; await it in the work, as by lastValueFrom",
+    );
+  }
+}
+
+/** RxJS and its relatives have this method, under a symbol if a polyfill has defined one. */
+function isObservable(value: unknown): boolean {
+  const name = (Symbol as { observable?: symbol }).observable ?? "@@observable";
+  return typeof value === "object" && value !== null && (name in value || "@@observable" in value);
 }
 
 /** Whether the error only says that `guard.signal` has aborted, as those of `node:timers` do. */

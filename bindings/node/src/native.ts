@@ -66,6 +66,7 @@ export interface Client {
 }
 
 export interface LockSet {
+  /** Without a `wait`, that of the options applies. */
   acquire(wait: number | undefined): Call<Held>;
   tryAcquire(): Call<Held | null>;
 }

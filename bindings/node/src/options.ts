@@ -1,10 +1,12 @@
-import { flag, limit, text, time } from "./arguments.js";
+import { flag, limit, text, time, wait } from "./arguments.js";
 import type { Options } from "./native.js";
 
 /** The options of a lock. Times are in milliseconds. Those of a client are its locks' defaults. */
 export interface LockOptions {
   /** How long others wait if the holder crashes: 10 s by default, and at least 100 ms. */
   ttl?: number | undefined;
+  /** The longest wait of a call that gives no `wait` of its own. There is no limit by default. */
+  wait?: number | undefined;
   /** The lease ends after this time, even if the work never does. There is no limit by default. */
   maxHold?: number | undefined;
   /** The lock stays held for this long, even if it is released earlier. */
@@ -36,6 +38,7 @@ type Check = (name: string, value: unknown) => Options[string] | undefined;
 
 const CHECKS = Object.entries<Check>({
   ttl: time,
+  wait,
   maxHold: limit,
   minHold: time,
   renew: flag,

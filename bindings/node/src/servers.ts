@@ -51,7 +51,8 @@ export interface ServerSettings extends Omit<ServerOptions, "tls"> {
   tls: TlsSettings;
 }
 
-interface TlsSettings {
+/** @internal */
+export interface TlsSettings {
   ca?: string | undefined;
   cert?: string | undefined;
   key?: string | undefined;
@@ -118,7 +119,8 @@ function unlessEmpty(name: string, value: unknown): string | undefined {
   return value === undefined || value === "" ? undefined : text(name, value);
 }
 
-function tlsSettings(given: unknown): TlsSettings {
+/** @internal */
+export function tlsSettings(given: unknown): TlsSettings {
   if (given !== undefined && (typeof given !== "object" || given === null)) {
     throw wrongType("tls", "an object such as { ca }", given);
   }

@@ -1,13 +1,10 @@
 // Polls the addon's calls on this thread's event loop.
 
-import { setImmediate as importedSetImmediate } from "node:timers";
+import { scheduler } from "node:timers/promises";
 
 import { addon } from "./addon.js";
 import { type Outcome, valueOf } from "./errors.js";
 import type { Call, Host } from "./native.js";
-
-// Taken now, before a test installs fake timers.
-const setImmediate = importedSetImmediate;
 
 interface Thread {
   host: Host;
@@ -47,7 +44,7 @@ export function useBell(): void {
   const state = thread();
   if (state.bellUsers === 0) {
     // Node.js serves up to 1000 rings in a row, which would starve timers and sockets.
-    state.host.openBell(() => setImmediate(callListeners));
+    state.host.openBell(() => void nextTurn().then(callListeners));
   }
   state.bellUsers += 1;
 }
@@ -93,6 +90,7 @@ export function newNumber(): number {
   return state.lastNumber;
 }
 
+/** The listener runs in the asynchronous context of whoever has opened the bell. */
 export function listen(number: number, listener: () => void): void {
   useBell();
   thread().listeners.set(number, listener);
@@ -138,7 +136,9 @@ export function begin<T>(
   if (early) {
     stop();
     // A loop of calls that end at their first poll must not starve timers.
-    setImmediate(onOutcome, early);
+    void nextTurn().then(() => {
+      onOutcome(early);
+    });
   }
   return () => {
     call.cancel();
@@ -146,8 +146,9 @@ export function begin<T>(
   };
 }
 
+/** Fake timers replace `setImmediate`, perhaps before this module is loaded, but not this method. */
 export function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+  return scheduler.yield();
 }
 
 export function outcomeOf<T>(call: Call<T>): Promise<Outcome<T>> {

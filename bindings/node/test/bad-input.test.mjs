@@ -98,7 +98,7 @@ test("unknown options and the calls of other libraries are refused", async (t) =
   const { signal } = new AbortController();
   await wrongType("tll", () => client.lock("k", { tll: 1 }));
   await wrongType("max_hold", () => client.lockAll(["k"], { max_hold: 1 }));
-  await wrongType("wait", () => client.semaphore("k", 2, { wait: 1 }));
+  await wrongType("wait", () => client.semaphore("k", 2, { wait: "1" }));
   await wrongType("ttl", () => lock.acquire({ ttl: 1 }));
   await wrongType("timeout", () => lock.run(assert.fail, { timeout: 1 }));
   await wrongType("options", () => lock.tryAcquire({ wait: 1 }));
@@ -129,9 +129,7 @@ test("bad waits and signals are refused", async (t) => {
     for (const wait of NO_TIMES) {
       await wrongType("wait", () => lock.acquire({ wait }));
     }
-    for (const wait of BAD_TIMES) {
-      await invalid("wait", () => lock.run(assert.fail, { wait }));
-    }
+    await invalid("wait", () => lock.run(assert.fail, { wait: NaN }));
     for (const signal of [new AbortController(), true, {}]) {
       await wrongType("signal", () => lock.acquire({ signal }));
     }

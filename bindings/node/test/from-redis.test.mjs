@@ -107,8 +107,59 @@ test("a login of the caller replaces the copied one", async (t) => {
   }
 });
 
-test("a user name without a password is no login", async (t) => {
+test("a user without a password keeps its name", async (t) => {
+  const { username, isConnected } = await addUser(t, url);
+  await server.acl("SETUSER", username, "nopass");
+  for (const redis of [{ ...plain, username }, createClient({ url, username })]) {
+    const client = fromRedis(t, redis);
+    await client.lock(uniqueKey()).run(async () => assert.ok(await isConnected()));
+    await client.close();
+    await until(async () => !(await isConnected()));
+  }
   await leadsTo(t, createClient({ url, username: "default" }), url);
+});
+
+test("a credentialsProvider beside a user name gives the login", async (t) => {
+  const credentials = async () => ({ password: PASSWORD });
+  const credentialsProvider = { type: "async-credentials-provider", credentials };
+  const socket = placeOf(guarded);
+  await leadsTo(t, createClient({ socket, username: "app", credentialsProvider }), guarded);
+});
+
+test("an array of clients makes a quorum, and each server keeps its login", async (t) => {
+  const quorum = addressOf("quorum");
+  const servers = quorum.split(",").map((address) => address.split("?")[0]);
+  const users = await Promise.all(servers.map((address) => addUser(t, address)));
+  const all = servers.map((address, index) => {
+    const { username, password } = users[index];
+    return new Redis(address, { username, password, keyPrefix: "app:", lazyConnect });
+  });
+  await leadsTo(t, all, quorum, "app:");
+  for (const user of users) {
+    await until(user.isConnected);
+  }
+  await leadsTo(t, [plain], url);
+  assert.throws(() => Client.fromRedis([...all, plain]), { message: /^keyPrefix: / });
+});
+
+test("a mock is refused, and the error names memory://", () => {
+  const call = () => {};
+  for (const mock of [
+    { defineCommand: call, options: plain },
+    { defineCommand: call, sendCommand: call },
+    { sendCommand: call, options: { url } },
+    { sendCommand: call },
+    { get: call, set: call },
+    new (class RedisMock {})(),
+  ]) {
+    assert.throws(() => Client.fromRedis(mock), /memory:\/\//);
+  }
+});
+
+test("the database is the selected one while ioredis 5 reconnects", async (t) => {
+  const redis = new Redis(url, { lazyConnect });
+  Object.assign(redis, { condition: { select: 0 }, prevCondition: { select: 3 } });
+  await leadsTo(t, redis, `${url}/3`);
 });
 
 test("the database is the one that ioredis has selected", async (t) => {
@@ -150,8 +201,9 @@ test("a cluster of either library", async (t) => {
   const link = `redis://${node.host}:${node.port}`;
   const keyPrefix = "app:";
   const login = { username, password };
-  await leadsTo(t, new Cluster([node], { redisOptions: login, lazyConnect }), cluster);
+  await leadsTo(t, new Cluster([node, { ...node, ...login }], { lazyConnect }), cluster);
   assert.ok(await isConnected());
+  await leadsTo(t, new Cluster([node], { redisOptions: login, lazyConnect }), cluster);
   for (const redis of [
     new Cluster([node.port, link, `${node.host}:${node.port}`], { keyPrefix, lazyConnect }),
     new Cluster([node], { redisOptions: { keyPrefix }, scaleReads: "slave", lazyConnect }),
@@ -203,6 +255,34 @@ test("TLS keeps its certificates, its name and its verification", async (t) => {
   await assert.rejects(doubting.lock(uniqueKey()).tryAcquire(), /trust/);
 });
 
+test("the caller's own settings replace those that would be refused", async (t) => {
+  const parts = partsOf(addressOf("tls"));
+  const tls = { ca: readFileSync(parts.ca) };
+  const unknown = { type: "other" };
+  for (const [redis, own] of [
+    [new Redis(parts.bare, { tls: { checkServerIdentity() {} }, lazyConnect }), { tls }],
+    [{ url: parts.bare, socket: { minVersion: "TLSv1.3" } }, { tls }],
+    [{ socket: placeOf(guarded), credentialsProvider: unknown }, { password: PASSWORD }],
+  ]) {
+    assert.throws(() => Client.fromRedis(redis), /give fromRedis/);
+    assert.ok(await fromRedis(t, redis, own).ping());
+  }
+});
+
+test("harmless settings are accepted", (t) => {
+  const ca = readFileSync(partsOf(addressOf("tls")).ca);
+  const monitored = { name, sentinels: [placeOf(sentinel)] };
+  const both = { enableTLSForSentinelMode: true, tls: { ca }, sentinelTLS: { ca: String(ca) } };
+  for (const redis of [
+    { ...monitored, natMap: {}, ...both },
+    { ...plain, tls: { minVersion: "TLSv1.2", requestCert: true } },
+    new Cluster([plain], { natMap: {}, redisOptions: { readOnly: true }, lazyConnect }),
+    createCluster({ rootNodes: [{ url }], nodeAddressMap: {}, defaults: { readonly: true } }),
+  ]) {
+    assert.ok(fromRedis(t, redis));
+  }
+});
+
 test("a credentialsProvider is asked, and no subscription stays", async (t) => {
   const login = { password: PASSWORD };
   let subscriptions = 0;
@@ -238,7 +318,6 @@ test("a setting that tenure cannot follow is refused by its name", () => {
     [new Cluster([plain], { useSRVRecords: true, lazyConnect }), "useSRVRecords"],
     [new Cluster([], { lazyConnect }), "startupNodes"],
     [{ ...base, Connector: class {} }, "Connector"],
-    [{ ...base, readOnly: true }, "readOnly"],
     [{ ...monitored, role: "slave" }, "role"],
     [{ ...monitored, sentinelTLS: {} }, "sentinelTLS"],
     [{ ...monitored, tls: {}, enableTLSForSentinelMode: true }, "sentinelTLS"],
@@ -251,7 +330,6 @@ test("a setting that tenure cannot follow is refused by its name", () => {
     [{ ...base, url }, "url"],
     [{ url: `redis://:${SECRET}@` }, "url"],
     [{ socket: { ...plain, tls: true, pfx: SECRET } }, "socket.pfx"],
-    [{ url, readonly: true }, "readonly"],
     [{ url, credentialsProvider: { type: "other" } }, "credentialsProvider"],
     [createCluster({ rootNodes: [{ url }], nodeAddressMap: map }), "nodeAddressMap"],
     [
@@ -259,6 +337,7 @@ test("a setting that tenure cannot follow is refused by its name", () => {
       "sentinelClientOptions.credentialsProvider",
     ],
     [{ connection: base }, "redis"],
+    [[], "redis"],
   ]) {
     assert.throws(
       () => Client.fromRedis(redis),
@@ -273,7 +352,7 @@ test("a setting that tenure cannot follow is refused by its name", () => {
 });
 
 test("anything else than a client or its options is a TypeError", () => {
-  for (const given of [undefined, null, url, 6379, [plain], Promise.resolve(plain), Redis]) {
+  for (const given of [undefined, null, url, 6379, [url], Promise.resolve(plain), Redis]) {
     assert.throws(() => Client.fromRedis(given), { name: "TypeError", message: /^redis: / });
   }
 });

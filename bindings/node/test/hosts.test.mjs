@@ -205,6 +205,53 @@ test("calls finish under fake timers", async (t) => {
   t.mock.timers.reset();
 });
 
+test("calls finish if fake timers came before the package", async (t) => {
+  async function program({ require, url, OPTIONS, key }) {
+    require("node:test").mock.timers.enable();
+    for (const path of Object.keys(require.cache).filter((name) => name.endsWith(".js"))) {
+      delete require.cache[path];
+    }
+    const lock = new (require("tenure").Client)(url, OPTIONS).lock(key);
+    console.log(await lock.run(() => lock.acquire({ wait: 1 }).catch((error) => error.code)));
+  }
+  const lines = await run(t, program, { key: uniqueKey() }, { flags: ["--no-warnings"] });
+  assert.deepEqual(lines, ["busy"]);
+});
+
+test("callbacks have the context of their client's creator, or of their holder", async (t) => {
+  async function program({ tenure, require, url, OPTIONS, key }) {
+    const storage = new (require("node:async_hooks").AsyncLocalStorage)();
+    const seen = new Set();
+    const note = (name) => seen.add(`${name} ${storage.getStore()}`);
+    const first = storage.run("first", () => new tenure.Client(url, OPTIONS));
+    const client = storage.run("creator", () => {
+      const credentials = () => note("credentials") && { password: "any", username: "default" };
+      return new tenure.Client(url, { ...OPTIONS, credentials, onEvent: () => note("onEvent") });
+    });
+    await storage.run("holder", async () => {
+      const { signal } = await client.lock(key).acquire();
+      const aborted = require("node:events").once(signal, "abort");
+      signal.addEventListener("abort", () => note("abort"));
+      await first.lock(key).forceRelease();
+      // A listener does not keep the process alive.
+      const alive = setInterval(() => {}, 1_000);
+      await aborted;
+      clearInterval(alive);
+    });
+    await client.close();
+    console.log([...seen].sort().join());
+  }
+  const lines = await run(t, program, { key: uniqueKey() });
+  assert.deepEqual(lines, ["abort holder,credentials creator,onEvent creator"]);
+});
+
+test("the error without permission for addons names the flag", async (t) => {
+  function program({ tenure, assert }) {
+    assert.throws(() => new tenure.Client("memory://"), /--allow-addons/);
+  }
+  await run(t, program, {}, { flags: ["--no-addons"] });
+});
+
 test("work and the code after a call keep the context of their caller", async (t) => {
   const storage = new AsyncLocalStorage();
   const lock = connect(t).lock(uniqueKey());

@@ -63,7 +63,17 @@ test("the manifest for git URLs describes the same package, in the crates' versi
 });
 
 const TYPED_PROGRAM = `
-import { Client, type Guard, TenureError } from "tenure";
+import { Client, type Guard, TenureError, type TlsOptions } from "tenure";
+
+export const tls: TlsOptions = { ca: "…" };
+
+class Unlucky extends TenureError {
+  tries = 1;
+}
+
+export function describe(failure: TenureError | string): string {
+  return failure instanceof TenureError ? (failure.holder ?? failure.code) : failure.trim();
+}
 
 export async function main(): Promise<number> {
   await using client = new Client("memory://", { ttl: 5_000 });
@@ -75,6 +85,12 @@ export async function main(): Promise<number> {
   try {
     return await lock.run(async (guard) => guard.fencingToken, { wait: 5_000 });
   } catch (error) {
+    if (error instanceof TenureError && error.code === "busy") {
+      return error.holder.length;
+    }
+    if (error instanceof Unlucky && error.code === "lost") {
+      return error.reason.length + error.tries;
+    }
     // @ts-expect-error There is no such code.
     return error instanceof TenureError && error.code === "timeout" ? 0 : 1;
   }

@@ -270,3 +270,15 @@ test("a semaphore admits holders up to its limit", async (t) => {
   await one.release();
   assert.ok(await server.isClean(key));
 });
+
+test("an Observable as the result is refused, since it would run after the release", async (t) => {
+  const key = uniqueKey();
+  const lock = connect(t).lock(key);
+  const lazy = { subscribe: assert.fail, "@@observable": assert.fail };
+  await assert.rejects(
+    lock.run(() => lazy),
+    { name: "TypeError", message: /lastValueFrom/ },
+  );
+  assert.ok(await server.isClean(key));
+  assert.equal(await lock.run(() => server), server);
+});

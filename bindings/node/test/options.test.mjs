@@ -128,3 +128,29 @@ test("repair restores the key on a server of a quorum", async (t) => {
   assert.equal(await first.exists(off.key), 0);
   await Promise.all([off.release(), on.release()]);
 });
+
+test("the wait of a client or lock limits each call that gives none", async (t) => {
+  const key = uniqueKey();
+  const held = await connectRival(t).lock(key).acquire();
+  const client = connect(t, undefined, { wait: 1 });
+  const permit = client.semaphore(key, 2).permit();
+  for (const lock of [client.lock(key), client.lockAll([key]), permit]) {
+    await assert.rejects(lock.run(assert.fail), { code: "busy" });
+  }
+  await assert.rejects(connect(t).lock(key, { wait: 0 }).acquire(), { code: "busy" });
+
+  const unlimited = [
+    client.lock(key).run(() => "held", { wait: Infinity }),
+    client.lock(key, { wait: Infinity }).run(() => "held"),
+  ];
+  await server.awaitWaiters(key, 2);
+  await assert.rejects(client.lock(key).acquire(), { code: "busy" });
+  await held.release();
+  assert.deepEqual(await Promise.all(unlimited), ["held", "held"]);
+});
+
+test("a wait that has passed makes one attempt, and null is no signal", async (t) => {
+  const lock = connect(t).lock(uniqueKey());
+  const late = { wait: -5, signal: null };
+  await lock.run(() => assert.rejects(lock.acquire(late), { code: "busy" }), late);
+});

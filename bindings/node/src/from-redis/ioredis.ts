@@ -1,20 +1,17 @@
 // The options of ioredis's `Redis` and `Cluster`.
 
+import { type Fields, fields, unsupported, whichAreSet } from "./fields.js";
 import {
   type Connection,
-  type Fields,
   type RedisSettings,
-  fields,
   nodesIn,
   ofCluster,
   ofSentinels,
   ofServer,
   partsOfUrl,
-  refuse,
-  tlsIn,
-  unsupported,
-  whichAreSet,
+  refuseMap,
 } from "./settings.js";
+import { OWN_TLS, tlsIn } from "./tls.js";
 
 /** For sentinels and the nodes of a cluster. A single server is on `localhost` by default. */
 const DEFAULT_HOST = "127.0.0.1";
@@ -26,10 +23,14 @@ export function ofIoredis(options: Fields): RedisSettings {
     const { host, port, path } = fields(options.tls);
     return ofServer({ ...toServers, ...whichAreSet({ host, port, path }) }, options.keyPrefix);
   }
+  refuseMap("natMap", options.natMap);
   const sentinels = nodesIn("sentinels", options.sentinels);
   const group = {
     name: options.name,
-    sentinels: sentinels.map((one) => ({ host: DEFAULT_HOST, ...whichAreSet(fields(one)) })),
+    sentinels: sentinels.map((one) => ({
+      host: DEFAULT_HOST,
+      ...whichAreSet(fields(one)),
+    })),
     toSentinels: {
       username: options.sentinelUsername,
       password: options.sentinelPassword,
@@ -41,7 +42,10 @@ export function ofIoredis(options: Fields): RedisSettings {
 }
 
 export function ofIoredisCluster(startupNodes: unknown, options: Fields): RedisSettings {
-  refuse(options, ["natMap", "useSRVRecords"]);
+  refuseMap("natMap", options.natMap);
+  if (options.useSRVRecords) {
+    throw unsupported("useSRVRecords", "give `new Client` the nodes, as redis-cluster://h1,h2");
+  }
   const shared = fields(options.redisOptions);
   const nodes = nodesIn("startupNodes", startupNodes).map((given) => {
     const own = whichAreSet(startupNode(given));
@@ -65,18 +69,28 @@ function startupNode(node: unknown): Fields {
 }
 
 function connection(options: Fields): Connection {
-  refuse(options, ["natMap", "Connector", "readOnly"]);
+  if (options.Connector) {
+    throw unsupported("Connector", "give `new Client` the address that it connects to");
+  }
   if ((options.role ?? "master") !== "master") {
-    throw unsupported("role");
+    throw unsupported("role", "locks are on the primary, so pass options without it");
   }
   const { host, port, path, db: database, username, password } = options;
-  return { host, port, path, database, username, password, tls: tls("tls", options.tls) };
+  return {
+    host,
+    port,
+    path,
+    database,
+    username,
+    password,
+    tls: tls("tls", options.tls),
+  };
 }
 
-function tls(name: string, given: unknown): Fields | undefined {
+function tls(name: string, given: unknown): Fields | Error | undefined {
   // It names a built-in profile, unless it comes from `?tls=true` in a URL.
   if (typeof given === "string" && given !== "" && given !== "true") {
-    throw unsupported(name);
+    return unsupported(name, OWN_TLS);
   }
   return given ? tlsIn(name, given) : undefined;
 }

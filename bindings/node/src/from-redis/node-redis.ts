@@ -2,21 +2,19 @@
 
 import { text } from "../arguments.js";
 import { invalid } from "../errors.js";
+import { FOR_MOCKS, type Fields, fields, isSet, unsupported } from "./fields.js";
 import {
   type Connection,
-  type Fields,
+  NO_PASSWORD,
   type RedisSettings,
-  fields,
-  isSet,
   nodesIn,
   ofCluster,
   ofSentinels,
   ofServer,
   partsOfUrl,
-  refuse,
-  tlsIn,
-  unsupported,
+  refuseMap,
 } from "./settings.js";
+import { tlsIn } from "./tls.js";
 
 interface Login {
   username?: string;
@@ -36,7 +34,7 @@ const STREAMED_LIFETIME = 60_000;
 const HIDDEN = "pass the options that it was created with";
 
 export function ofNodeRedis(options: Fields): RedisSettings {
-  refuse(options, ["nodeAddressMap"]);
+  refuseMap("nodeAddressMap", options.nodeAddressMap);
   if (isSet(options.rootNodes)) {
     const defaults = fields(options.defaults);
     const nodes = nodesIn("rootNodes", options.rootNodes).map((given) => {
@@ -54,7 +52,8 @@ export function ofNodeRedis(options: Fields): RedisSettings {
       toServers: connection(fields(options.nodeClientOptions)),
     };
     if (group.toSentinels.credentials !== undefined) {
-      throw unsupported("sentinelClientOptions.credentialsProvider");
+      const remedy = "give fromRedis a `sentinelPassword`";
+      group.toSentinels.password = unsupported("sentinelClientOptions.credentialsProvider", remedy);
     }
     return ofSentinels(group, options.keyPrefix, "sentinelClientOptions.socket");
   }
@@ -65,7 +64,9 @@ export function ofNodeRedis(options: Fields): RedisSettings {
 export function optionsOfPool(pool: Fields): Fields {
   let options: Fields | undefined;
   if (pool.idleClients !== 0) {
-    const lender = pool as { execute(task: (client: Fields) => void): Promise<void> };
+    const lender = pool as {
+      execute(task: (client: Fields) => void): Promise<void>;
+    };
     const lent = lender.execute((client) => {
       options = fields(client.options);
     });
@@ -98,44 +99,54 @@ export function optionsOfDuplicate(client: Fields): Fields {
   } catch {
     // This version has no such method, or another one.
   }
-  throw invalid("redis", `this client does not show its settings; ${HIDDEN}`);
+  throw invalid("redis", `this client does not show its settings; ${HIDDEN}, or ${FOR_MOCKS}`);
 }
 
 function connection(options: Fields): Connection {
-  refuse(options, ["readonly"]);
   const socket = fields(options.socket);
   const { host, port, path } = socket;
   const { database, username, password } = options;
   // A client has already turned a URL of a Unix socket into its path.
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
-  const all: Connection = { host, port, path, database, username, password, ...ofUrl };
+  const all: Connection = {
+    host,
+    port,
+    path,
+    database,
+    username,
+    password,
+    ...ofUrl,
+  };
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }
   // node-redis makes a provider of each fixed login, which we can have without the event loop.
-  if (isSet(options.credentialsProvider) && !isSet(all.username) && !isSet(all.password)) {
+  if (isSet(options.credentialsProvider) && !isSet(all.password)) {
     all.credentials = credentialsOf(options.credentialsProvider as Provider);
   }
   return all;
 }
 
-function credentialsOf(provider: Provider): () => Promise<Login & { lifetime?: number }> {
+function credentialsOf(provider: Provider): (() => Promise<Connection>) | Error {
   switch (provider.type) {
     case "async-credentials-provider":
       return async () => onlyLogin(await provider.credentials());
     case "streaming-credentials-provider":
       return async () => {
         const ignore = (): void => undefined;
-        const [login, subscription] = await provider.subscribe({ onNext: ignore, onError: ignore });
+        const [login, subscription] = await provider.subscribe({
+          onNext: ignore,
+          onError: ignore,
+        });
         subscription.dispose();
         return { ...onlyLogin(login), lifetime: STREAMED_LIFETIME };
       };
     default:
-      throw unsupported("credentialsProvider");
+      return unsupported("credentialsProvider", "give fromRedis `credentials` or a `password`");
   }
 }
 
-function onlyLogin({ username, password }: Login): Login {
-  return { username: username ?? "", password: password ?? "" };
+function onlyLogin({ username, password }: Login): Connection {
+  return { username: username ?? "", password: password ?? NO_PASSWORD };
 }

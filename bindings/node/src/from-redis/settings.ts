@@ -2,16 +2,16 @@
 
 import { isIPv6 } from "node:net";
 import { resolve } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 
 import { text } from "../arguments.js";
 import { invalid, wrongType } from "../errors.js";
-import { TLS_OPTIONS } from "../servers.js";
+import { type Fields, fields, isSet, unsupported, whichAreSet } from "./fields.js";
+import { commonTls } from "./tls.js";
 
-/** An object of another library. */
-export type Fields = Record<string, unknown>;
-
-/** The arguments of a client, which checks the options. */
+/**
+ * The arguments of a client, which checks the options. An option that cannot be copied has its
+ * error as its value, since the caller may replace it.
+ */
 export interface RedisSettings {
   address: string;
   options: Fields;
@@ -31,54 +31,16 @@ export interface Connection extends Place {
   password?: unknown;
   credentials?: unknown;
   /** Absent for plain text. */
-  tls?: Fields | undefined;
+  tls?: Fields | Error | undefined;
 }
 
-/** The options of a socket that say nothing about trust. */
-const OF_SOCKET = [
-  "autoSelectFamily",
-  "autoSelectFamilyAttemptTimeout",
-  "connectTimeout",
-  "family",
-  "hints",
-  "host",
-  "keepAlive",
-  "keepAliveInitialDelay",
-  "lookup",
-  "noDelay",
-  "path",
-  "port",
-  "reconnectStrategy",
-  "signal",
-  "socketTimeout",
-  "timeout",
-  "tls",
-];
-
-const ADVICE = "pass a client without it, or give `new Client` an address";
-
-export function fields(value: unknown): Fields {
-  return typeof value === "object" && value !== null ? (value as Fields) : {};
-}
-
-/** Both libraries take `null` and an empty string for the default. */
-export function isSet(value: unknown): boolean {
-  return value !== undefined && value !== null && value !== "";
-}
-
-export function whichAreSet(options: Fields): Fields {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => isSet(value)));
-}
-
-export function unsupported(name: string): Error {
-  return invalid(name, `tenure cannot follow this setting; ${ADVICE}`);
-}
-
-/** Refuses options with which the other client may reach another server than tenure would. */
-export function refuse(options: Fields, names: string[]): void {
-  const name = names.find((one) => options[one]);
-  if (name !== undefined) {
-    throw unsupported(name);
+/** With a map, the other client reaches other addresses than those that the servers announce. */
+export function refuseMap(name: string, map: unknown): void {
+  if (typeof map === "function" || Object.keys(fields(map)).length > 0) {
+    const remedy =
+      "have the servers announce addresses that this host can reach, as by cluster-announce-ip " +
+      "or replica-announce-ip, and pass options without it";
+    throw unsupported(name, remedy);
   }
 }
 
@@ -90,17 +52,6 @@ export function nodesIn(name: string, nodes: unknown): unknown[] {
     throw invalid(name, "it names no server");
   }
   return nodes;
-}
-
-/** Our options of TLS among those of `tls.connect`. */
-export function tlsIn(name: string, given: unknown): Fields {
-  const all = Object.entries(whichAreSet(fields(given)));
-  const ofTls = all.filter(([option]) => !OF_SOCKET.includes(option));
-  const unknown = ofTls.find(([option]) => !TLS_OPTIONS.includes(option));
-  if (unknown !== undefined) {
-    throw unsupported(`${name}.${unknown[0]}`);
-  }
-  return Object.fromEntries(ofTls);
 }
 
 /** The parts of a `redis://` or `rediss://` URL that are not empty. */
@@ -131,10 +82,13 @@ export function ofServer(server: Connection, prefix: unknown): RedisSettings {
   return settings(`+unix://${path}?`, server, { prefix });
 }
 
-/** The first node has the login and the TLS of all. */
+/** All nodes have one login and one kind of TLS, but the options may give them to only some. */
 export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
-  return settings(`-cluster://${hosts.join(",")}?`, { ...nodes[0] }, { prefix });
+  const withLogin = nodes.find((node) => [node.password, node.credentials].some(isSet));
+  const tls = nodes.find((node) => node.tls !== undefined)?.tls;
+  const toAll = { ...(withLogin ?? nodes[0]), tls };
+  return settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
 }
 
 /** A primary that sentinels name. */
@@ -147,29 +101,37 @@ export interface Monitored {
 
 export function ofSentinels(group: Monitored, prefix: unknown, tlsOption: string): RedisSettings {
   const { toSentinels, toServers } = group;
-  if (!isDeepStrictEqual(toSentinels.tls, toServers.tls)) {
-    throw invalid(tlsOption, "tenure needs the same TLS settings for sentinels and servers");
+  if ((toSentinels.tls === undefined) !== (toServers.tls === undefined)) {
+    throw invalid(tlsOption, "tenure needs TLS for both the sentinels and the servers, or neither");
   }
+  const tls = commonTls(tlsOption, [toSentinels.tls, toServers.tls]);
   const hosts = group.sentinels.map((sentinel) => hostAndPort(sentinel, 26379));
   const name = encodeURIComponent(text("name", group.name));
   const { username: sentinelUsername, password: sentinelPassword } = loginOf(toSentinels);
   const options = { prefix, sentinelUsername, sentinelPassword };
-  return settings(`-sentinel://${hosts.join(",")}?master_name=${name}&`, toServers, options);
+  const middle = `-sentinel://${hosts.join(",")}?master_name=${name}&`;
+  return settings(middle, { ...toServers, tls }, options);
 }
 
 /** `middle` is the part of the address between the scheme's `redis` and the database. */
 function settings(middle: string, connection: Connection, options: Fields): RedisSettings {
   const { tls, credentials } = connection;
+  const login = credentials === undefined ? loginOf(connection) : { credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
   return {
     address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
-    options: whichAreSet({ ...options, ...loginOf(connection), credentials, tls }),
+    options: whichAreSet({ ...options, ...login, tls }),
   };
 }
 
-/** A user name alone logs nobody in. */
+/** A user with `nopass` accepts any password, and tenure sends no empty one. */
+export const NO_PASSWORD = "nopass";
+
 function loginOf({ username, password }: Connection): Connection {
-  return isSet(password) ? { username, password } : {};
+  if (isSet(password)) {
+    return { username, password };
+  }
+  return isSet(username) && username !== "default" ? { username, password: NO_PASSWORD } : {};
 }
 
 function hostAndPort(place: Place, defaultPort: number): string {

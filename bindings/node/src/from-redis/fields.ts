@@ -1,0 +1,24 @@
+// Reads the objects of another library.
+
+import { invalid } from "../errors.js";
+
+export type Fields = Record<string, unknown>;
+
+export const FOR_MOCKS = 'in a test with a mock, use `new Client("memory://")`';
+
+export function fields(value: unknown): Fields {
+  return typeof value === "object" && value !== null ? (value as Fields) : {};
+}
+
+/** Both libraries take `null` and an empty string for the default. */
+export function isSet(value: unknown): boolean {
+  return value !== undefined && value !== null && value !== "";
+}
+
+export function whichAreSet(options: Fields): Fields {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => isSet(value)));
+}
+
+export function unsupported(name: string, remedy: string): Error {
+  return invalid(name, `tenure cannot follow this setting; ${remedy}`);
+}
