@@ -35,6 +35,11 @@ pub(crate) fn clients(invocation: Invocation<'_>) -> Result<(), CommandFailure> 
     run(command(&["scenarios"]).args(invocation.args))
 }
 
+/// Takes `[FILTER]`.
+pub(crate) fn migration(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["migration"]).args(invocation.args))
+}
+
 /// Takes `[--soak] [--seconds N] [WORD…]`.
 pub(crate) fn faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(command(&["faults"]).args(invocation.args))

@@ -6,12 +6,14 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Redlock as Maintained } from "@sesamecare-oss/redlock";
+import { Mutex } from "redis-semaphore";
 import Original from "redlock";
 
 /** By name. Each takes ioredis clients, and the TTL. */
 export const LIBRARIES = {
   ioredis: ([redis], ttl) => plainLock(redis, ttl),
   redlock: (clients, ttl) => redlock(Original, clients, ttl),
+  "redis-semaphore": ([redis], ttl) => renewedMutex(redis, ttl),
   "sesamecare-redlock": (clients, ttl) => redlock(Maintained, clients, ttl),
 };
 
@@ -62,6 +64,21 @@ async function unlessRefused(call) {
     }
     throw error;
   }
+}
+
+function renewedMutex(redis, ttl) {
+  async function tryAcquire(key) {
+    const mutex = new Mutex(redis, key, { lockTimeout: ttl, acquireAttemptsLimit: 1 });
+    if (!(await mutex.tryAcquire())) {
+      return null;
+    }
+    return {
+      extend: async () => mutex.isAcquired,
+      release: () => mutex.release().then(() => true),
+    };
+  }
+
+  return { acquire: (key) => poll(tryAcquire, key, 0), tryAcquire };
 }
 
 // The lock that many projects write themselves.

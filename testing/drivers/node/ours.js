@@ -53,6 +53,8 @@ const orders = {
   acquire: async ([key], signal) => keep(key, await lockOf(key).acquire({ signal })),
   join: async ([key]) => keep(key, await waits.get(key)),
   fence: ([key]) => `fence ${guards.get(key)[0].fencingToken}`,
+  detach: ([key]) => guards.get(key).shift().detach(),
+  resume: async ([key, token]) => keep(key, await lockOf(key).resume(token)),
   sale: (words) => sell(words, acquireWithin),
 
   start([key]) {
@@ -85,6 +87,11 @@ const orders = {
 
   "max-hold"([time]) {
     options.maxHold = Number(time);
+    return "set";
+  },
+
+  renew([answer]) {
+    options.renew = answer !== "no";
     return "set";
   },
 

@@ -55,6 +55,38 @@ class PythonRedisLock:
         return unless(redis_lock.NotAcquired, self.lock.release)
 
 
+class DjangoRedis(RedisPy):
+    def __init__(self, key: str) -> None:
+        from django.conf import settings
+        from django.core.cache import cache
+
+        if not settings.configured:
+            backend = "django_redis.cache.RedisCache"
+            default = {"BACKEND": backend, "LOCATION": f"redis://{servers}"}
+            settings.configure(CACHES={"default": default})
+        self.lock = cache.lock(key, timeout=ttl)
+
+
+class Pottery:
+    def __init__(self, key: str) -> None:
+        import pottery
+
+        # By default, it allows three extensions.
+        self.lock = pottery.Redlock(
+            key=key, masters={client}, auto_release_time=ttl, num_extensions=sys.maxsize
+        )
+        self.refusal = pottery.PotteryError
+
+    def acquire(self, blocking: bool = True) -> bool:
+        return self.lock.acquire(blocking=blocking)
+
+    def extend(self) -> bool:
+        return unless(self.refusal, self.lock.extend)
+
+    def release(self) -> bool:
+        return unless(self.refusal, self.lock.release)
+
+
 def unless(refusal, action):
     try:
         action()
@@ -63,7 +95,12 @@ def unless(refusal, action):
         return False
 
 
-Lock = {"redis-py": RedisPy, "python-redis-lock": PythonRedisLock}[name]
+Lock = {
+    "redis-py": RedisPy,
+    "python-redis-lock": PythonRedisLock,
+    "django-redis": DjangoRedis,
+    "pottery": Pottery,
+}[name]
 
 
 def loop(keys, counter, workers, hold, length):

@@ -28,6 +28,7 @@ class Program(Generic[L, G]):
         self._new_lock: Callable[..., L] = new_lock
         self._ttl = ttl
         self._max_hold: float | None = None
+        self._renew = True
         self._locks: dict[str, L] = {}
         # For each key, the oldest first.
         self._guards: dict[str, deque[G]] = defaultdict(deque)
@@ -52,6 +53,11 @@ class Program(Generic[L, G]):
             case ["max-hold", millis]:
                 self._max_hold = int(millis) / 1000
                 return "set"
+            case ["renew", "no"]:
+                self._renew = False
+                return "set"
+            case ["detach", key]:
+                return self._guards[key].popleft().detach()
             case ["fence", key]:
                 return f"fence {self._guards[key][0].fencing_token}"
             case ["check", key]:
@@ -64,7 +70,9 @@ class Program(Generic[L, G]):
     def _lock(self, key: str) -> L:
         """The one lock object of a key."""
         if key not in self._locks:
-            self._locks[key] = self._new_lock(key, ttl=self._ttl, max_hold=self._max_hold)
+            self._locks[key] = self._new_lock(
+                key, ttl=self._ttl, max_hold=self._max_hold, renew=self._renew
+            )
         return self._locks[key]
 
     def _locks_of(self, loop: Loop) -> list[L]:
@@ -127,6 +135,8 @@ class BlockingProgram(Program[tenure.Lock, tenure.Guard]):
                 return self._keep(key, self._lock(key).try_acquire())
             case ["acquire", key]:
                 return self._keep(key, self._lock(key).acquire())
+            case ["resume", key, token]:
+                return self._keep(key, self._lock(key).resume(token))
             case ["start", key]:
                 self._waits[key] = in_daemon_thread(self._lock(key).acquire)
                 return "started"
@@ -181,6 +191,8 @@ class AsyncioProgram(Program[tenure.asyncio.Lock, tenure.asyncio.Guard]):
                 return self._keep(key, await self._lock(key).try_acquire())
             case ["acquire", key]:
                 return self._keep(key, await self._lock(key).acquire())
+            case ["resume", key, token]:
+                return self._keep(key, await self._lock(key).resume(token))
             case ["start", key]:
                 self._waits[key] = asyncio.create_task(self._lock(key).acquire())
                 return "started"

@@ -3,7 +3,8 @@
 //! ```text
 //! tenure-system scenarios [FILTER]         the scenarios that all of tenure's clients share
 //! tenure-system faults [OPTION…] [WORD…]   the runs under faults
-//! tenure-system stacks [--rust] [WORD…]    `fence` through real ORMs
+//! tenure-system stacks [--rust] [WORD…]    `fence` through real ORMs, and locks in real hosts
+//! tenure-system migration [FILTER]         the manual's ports of other libraries' locks
 //! tenure-system releases [FILTER | build | programs | freeze COMMIT]
 //! tenure-system with-servers [OPTION] -- PROGRAM [ARGUMENT…]
 //! tenure-system go check-scripts | write-scripts | peers
@@ -37,6 +38,7 @@ fn main() -> ExitCode {
         [first, args @ ..] if first == "go" => tenure_system::test_go(args),
         [first, args @ ..] if first == "with-servers" => tenure_system::with_servers(args),
         [first, args @ ..] if first == "stacks" => tenure_system::test_stacks(args),
+        [first, args @ ..] if first == "migration" => tenure_system::test_migration(args),
         [first, args @ ..] if first == "faults" => tenure_system::test_faults(args),
         _ => tenure_system::run_matrix(&words),
     };

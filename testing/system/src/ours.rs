@@ -12,7 +12,7 @@ use std::time::Duration;
 use std::{env, io, thread};
 
 use tenure::error::{AcquireError, ErrorKind};
-use tenure::options::OtherLibraries;
+use tenure::options::{OtherLibraries, Renewal};
 use tenure::{Client, Lock, LockGuard, LockOptions};
 use tenure_testkit::Server;
 use tokio::runtime::Runtime;
@@ -128,6 +128,11 @@ impl OurState {
                 let longest = Duration::from_millis(millis.parse()?);
                 self.options = self.options.clone().max_hold(longest);
             }
+            ["renew", "no"] => self.options = self.options.clone().renewal(Renewal::Manual),
+            ["resume", key, token] => {
+                let resumed = self.lock(key).resume(token.parse()?).await;
+                return self.keep(key, resumed);
+            }
             ["use", "semaphore", limit] => self.usage = Usage::Semaphore { limit: limit.parse()? },
             ["use", "read-write", reads] => self.usage = Usage::ReadWrite { reads: reads.parse()? },
             ["loop", rest @ ..] => {
@@ -162,6 +167,7 @@ impl OurState {
                 self.keep(key, wait.await?.map(Some))
             }
             "fence" => Ok(format!("fence {}", self.guard(key)?.fencing_token())),
+            "detach" => Ok(self.take_guard(key)?.detach().as_str().to_owned()),
             "check" => match self.guard(key)?.ensure_held() {
                 Ok(()) => Ok("held".into()),
                 Err(loss) => Ok(format!("lost {}", loss.reason.name())),

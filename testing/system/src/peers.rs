@@ -139,13 +139,22 @@ pub(crate) const REDIS_PY: Peer = peer("redis-py", Toolchain::Python, PeerKind::
 const REDISSON: Peer =
     peer("redisson", Toolchain::Java, PeerKind::Hash, "redisson").renewing().with_shares();
 
-// Only the comparison under faults runs these two variants.
+// The matrix leaves these two variants out.
 pub(crate) const WATCHDOG: Peer = Peer { name: "watchdog", ..GO_REDIS }.renewing();
 pub(crate) const REDISSON_FENCED: Peer = Peer { name: "redisson-fenced", ..REDISSON }.with_program(
     // Two dozen start, and each makes few calls, so a quick start matters more than optimized code.
     "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC \
      -cp 'target/interop/java/classes:target/interop/java/dependency/*' Main",
 );
+
+/// Only the test of the manual's migration tables runs these.
+pub(crate) const ONLY_IN_MIGRATION: [Peer; 5] = [
+    WATCHDOG,
+    peer("redis-semaphore", Toolchain::Node, PeerKind::Single, "redis-semaphore").renewing(),
+    peer("pottery", Toolchain::Python, PeerKind::Quorum, "pottery"),
+    peer("django-redis", Toolchain::Python, PeerKind::Single, "django-redis"),
+    Peer { name: "redisson-leased", renews: false, ..REDISSON_FENCED },
+];
 
 const fn peer(
     name: &'static str,

@@ -77,6 +77,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:compat", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
     Suite { name: "full:examples", needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
     Suite { name: "full:stacks", needs: &["build:system", "build:stacks"], reads: &[MANUAL], load: Builds, run: stacks::with_slow_builds },
+    Suite { name: "full:migration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:first-run", needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
     Suite { name: "full:cross", needs: &[], reads: ALL_RUST, load: Busy, run: cross::with_tests },
     Suite { name: "full:portable", needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
@@ -109,7 +110,8 @@ const SERVERS: &[&str] = &["build:servers"];
 const RUST: &[&str] = &["build:rust"];
 const CLIENTS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:go"];
-const WITH_STACKS: &[&str] = &["build:system", "install:python", "install:node", "build:stacks"];
+const WITH_STACKS: &[&str] =
+    &["build:system", "install:command", "install:python", "install:node", "build:stacks"];
 const WITH_RELEASES: &[&str] =
     &["build:releases", "install:command", "install:python", "install:node", "build:go"];
 

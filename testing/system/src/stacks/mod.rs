@@ -2,11 +2,12 @@
 #![expect(clippy::expect_used, reason = "a panic fails its case, as in a test")]
 
 mod database;
+mod hosts;
 mod manual;
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
@@ -17,7 +18,7 @@ use self::database::{Database, DatabaseKind};
 use crate::runs::wait_until;
 use crate::{Trouble, cases, installed};
 
-/// Takes `[--rust] [WORD…]`. The words select databases and languages. Prints the table of stacks.
+/// Takes `[--rust] [WORD…]`. The words select databases, `hosts` and languages. Prints the table of stacks.
 ///
 /// # Errors
 /// For an unknown word, and if a line of the manual is in none of the programs.
@@ -27,14 +28,17 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let mut words: Vec<_> = args.iter().map(String::as_str).collect();
     let has_rust = words.contains(&"--rust");
     words.retain(|word| *word != "--rust");
-    let known = [&LANGUAGES[..], &DatabaseKind::ALL.map(DatabaseKind::name)].concat();
+    let places = [&DatabaseKind::ALL.map(DatabaseKind::name)[..], &[HOSTS]].concat();
+    let known = [&LANGUAGES[..], &places].concat();
     if let Some(unknown) = words.iter().find(|word| !known.contains(word)) {
         return Err(format!("{unknown:?} is none of {}", known.join(", ")).into());
     }
-    let mut languages = selected(&LANGUAGES, &words, |language| language);
+    let mut languages = selected(&LANGUAGES, &words);
     languages.retain(|language| has_rust || *language != "rust");
     let passed = Arc::new(Mutex::new(BTreeMap::<_, Vec<_>>::new()));
-    let mut kinds = selected(&DatabaseKind::ALL, &words, DatabaseKind::name);
+    let places = selected(&places, &words);
+    let mut kinds = DatabaseKind::ALL.to_vec();
+    kinds.retain(|kind| places.contains(&kind.name()));
     kinds.retain(|kind| languages.iter().any(|language| has_driver(language, *kind)));
     let trials = kinds.into_iter().map(|kind| {
         let languages = languages.clone();
@@ -51,7 +55,11 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             Ok(())
         })
     });
-    let have_passed = cases::run(trials.collect(), "", 1)?;
+    let mut trials: Vec<_> = trials.collect();
+    if places.contains(&HOSTS) {
+        trials.extend(hosts::trials(&languages));
+    }
+    let have_passed = cases::run(trials, "", 1)?;
     println!("| language | stack | passed on |\n|---|---|---|");
     for (stack, kinds) in passed.lock().expect("no case panics here").iter_mut() {
         kinds.sort_unstable();
@@ -62,9 +70,11 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
 
 const LANGUAGES: [&str; 4] = ["python", "node", "go", "rust"];
 
+const HOSTS: &str = "hosts";
+
 /// Those that a word names, or all if none does.
-fn selected<T: Copy>(all: &[T], words: &[&str], name: fn(T) -> &'static str) -> Vec<T> {
-    let named: Vec<_> = all.iter().copied().filter(|it| words.contains(&name(*it))).collect();
+fn selected(all: &[&'static str], words: &[&str]) -> Vec<&'static str> {
+    let named: Vec<_> = all.iter().copied().filter(|name| words.contains(name)).collect();
     if named.is_empty() { all.to_vec() } else { named }
 }
 
@@ -168,9 +178,12 @@ fn expect(program: &Process, event: &str) -> Result<(), String> {
 }
 
 /// `cargo xtask` builds the programs in a copy of their sources, which `TENURE_STACKS` names.
+fn built() -> Result<PathBuf, Trouble> {
+    Ok(env::var_os("TENURE_STACKS").ok_or("run this through `cargo xtask stacks`")?.into())
+}
+
 fn program(language: &str) -> Result<Command, Trouble> {
-    let built = env::var_os("TENURE_STACKS").ok_or("run this through `cargo xtask stacks`")?;
-    let built = Path::new(&built);
+    let built = built()?;
     let (program, script) = match language {
         "python" => {
             (installed::python()?, Some(workspace_dir().join("testing/stacks/python/main.py")))

@@ -26,6 +26,8 @@ public final class Main {
     private static RedissonClient client;
     private static long ttl;
     private static boolean isFenced;
+    /** The lease time of a try, which turns the watchdog off, or -1. */
+    private static long leaseTime;
     /** The fencing token of the last acquisition of each key. */
     private static final Map<String, Long> TOKENS = new HashMap<>();
     private static final Set<String> KEYS_WITH_PERMITS = new HashSet<>();
@@ -44,6 +46,7 @@ public final class Main {
         config.setLockWatchdogTimeout(ttl);
         setServers(config, args[1]);
         isFenced = args[0].equals("redisson-fenced");
+        leaseTime = args[0].equals("redisson-leased") ? ttl : -1;
         client = Redisson.create(config);
         Scanner orders = new Scanner(System.in);
         while (orders.hasNextLine()) {
@@ -76,7 +79,7 @@ public final class Main {
         RLock lock = isFenced ? client.getFencedLock(words[1]) : client.getLock(words[1]);
         switch (words[0]) {
             case "try":
-                return lock.tryLock() ? "held" : "busy";
+                return lock.tryLock(0, leaseTime, TimeUnit.MILLISECONDS) ? "held" : "busy";
             case "acquire":
                 if (lock instanceof RFencedLock fenced) {
                     TOKENS.put(words[1], fenced.lockAndGetToken());
