@@ -19,30 +19,13 @@ Check: TypeAlias = Callable[[str, object], object]
 _MAX_COUNT = 2**32 - 1
 
 
-class HoldOptions(TypedDict, total=False):
-    """Those of `Options` that do not clash with a call's own ``wait``."""
-
-    ttl: Seconds | None
-    max_hold: Seconds | None
-    min_hold: Seconds | None
-    renew: bool | None
-    label: str | None
-    class_: str | None
-    other_libraries: bool | None
-    min_validity: Seconds | None
-    node_limit: Seconds | None
-    fence_retention: Seconds | None
-    overwrite_data: bool | None
-    max_ttl: Seconds | None
-    repair: bool | None
-
-
-class Options(HoldOptions, total=False):
+class Options(TypedDict, total=False):
     """The options of a lock. Times are seconds or a ``timedelta``; ``None`` is the default.
+
+    A client or lock also takes ``wait``, the longest wait of each call that gives none.
 
     Attributes:
         ttl: How long others wait if the holder crashes: 10 s, and at least 0.1 s.
-        wait: The longest wait of a call that gives none. No limit.
         max_hold: The lease ends after this time, even if the interpreter hangs. No limit.
         min_hold: The lock stays held for this long, even if it is released earlier.
         renew: Whether the lease is renewed in the background. It is by default.
@@ -59,6 +42,24 @@ class Options(HoldOptions, total=False):
         repair: For a quorum, whether to set the key again on a server that has lost it.
             It is on by default.
     """
+
+    ttl: Seconds | None
+    max_hold: Seconds | None
+    min_hold: Seconds | None
+    renew: bool | None
+    label: str | None
+    class_: str | None
+    other_libraries: bool | None
+    min_validity: Seconds | None
+    node_limit: Seconds | None
+    fence_retention: Seconds | None
+    overwrite_data: bool | None
+    max_ttl: Seconds | None
+    repair: bool | None
+
+
+class OptionsWithWait(Options, total=False):
+    """`Options` lacks ``wait``, since programs pass those to `locked` beside its own ``wait``."""
 
     wait: Seconds | None
 
@@ -139,7 +140,7 @@ def _advice(name: str, checks: Mapping[str, Check]) -> str:
     return f"there are {', '.join(checks)}"
 
 
-def lock_options(defaults: Mapping[str, object], given: HoldOptions) -> dict[str, object]:
+def lock_options(defaults: Mapping[str, object], given: Options) -> dict[str, object]:
     """The client's options, with those that a lock replaces."""
     kept = {name: value for name, value in defaults.items() if name not in given}
     return kept | checked(given, _LOCK_CHECKS)

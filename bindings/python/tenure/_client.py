@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Literal, ParamSpec, TypeVar, overload
 
 from . import _arguments, _base, _decorator, _log, _wait
-from ._arguments import HoldOptions, Key, Options, Seconds
+from ._arguments import Key, Options, OptionsWithWait, Seconds
 from ._errors import Busy, Error
 from ._guards import Guard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
@@ -30,25 +30,25 @@ class Client(ClientBase):
 
     __module__ = "tenure"
 
-    def lock(self, key: Key, **options: Unpack[Options]) -> Lock:
+    def lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> Lock:
         """The exclusive lock at this key."""
         return Lock(self._lock(key, options), key)._from(self.lock, key, **options)
 
-    def lock_all(self, keys: Iterable[Key], **options: Unpack[Options]) -> LockSet:
+    def lock_all(self, keys: Iterable[Key], **options: Unpack[OptionsWithWait]) -> LockSet:
         """The locks at all these keys, as one."""
         native, named = self._lock_all(keys, options)
         return LockSet(native, named)._from(self.lock_all, list(named), **options)
 
-    def semaphore(self, key: Key, limit: int, **options: Unpack[Options]) -> Semaphore:
+    def semaphore(self, key: Key, limit: int, **options: Unpack[OptionsWithWait]) -> Semaphore:
         """The semaphore at this key, with so many permits."""
         semaphore = Semaphore(self._lock(key, options), key, limit)
         return semaphore._from(self.semaphore, key, limit, **options)
 
-    def rw_lock(self, key: Key, **options: Unpack[Options]) -> RwLock:
+    def rw_lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> RwLock:
         """The read-write lock at this key."""
         return RwLock(self._lock(key, options), key)._from(self.rw_lock, key, **options)
 
-    def election(self, key: Key, **options: Unpack[Options]) -> Election:
+    def election(self, key: Key, **options: Unpack[OptionsWithWait]) -> Election:
         """The election at this key."""
         return Election(self._lock(key, options), key)._from(self.election, key, **options)
 
@@ -59,7 +59,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: Literal[False] = False,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[[Callable[P, T]], Callable[P, T]]: ...
 
     @overload
@@ -69,7 +69,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[[Callable[P, T]], Callable[P, T | None]]: ...
 
     def locked(
@@ -78,7 +78,7 @@ class Client(ClientBase):
         *,
         wait: Seconds | None = None,
         skip_if_busy: bool = False,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[[Callable[P, T]], Callable[P, T | None]]:
         """A decorator that runs a function under a lock. `current_guard` returns its guard.
 

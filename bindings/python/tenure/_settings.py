@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
-from ._arguments import Key, Options
+from ._arguments import Key, Options, OptionsWithWait
 from ._credentials import Credentials
 from ._errors import Invalid
 from ._pickling import Shared
@@ -31,7 +31,7 @@ class ClientBase(Shared):
         credentials: Callable[[], Credentials] | None = None,
         sentinel_username: str | None = None,
         sentinel_password: str | None = None,
-        **options: Unpack[Options],
+        **options: Unpack[OptionsWithWait],
     ) -> None:
         """Checks the address. It connects at its first call in each process.
 
@@ -83,7 +83,7 @@ class ClientBase(Shared):
         prefix: Key = "",
         credentials: Callable[[], Credentials] | None = None,
         replace: Mapping[str, object] | None = None,
-        **options: Unpack[Options],
+        **options: Unpack[OptionsWithWait],
     ) -> Self:
         """A client with the servers, database, login and TLS settings of a redis-py client.
 

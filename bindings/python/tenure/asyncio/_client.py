@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Literal, ParamSpec, TypeVar, overload
 
 from .. import _arguments, _base, _decorator, _log
-from .._arguments import HoldOptions, Key, Options, Seconds
+from .._arguments import Key, Options, OptionsWithWait, Seconds
 from .._errors import Busy, Error
 from .._records import Server
 from .._settings import ClientBase
@@ -31,25 +31,25 @@ class Client(ClientBase):
 
     __module__ = "tenure.asyncio"
 
-    def lock(self, key: Key, **options: Unpack[Options]) -> Lock:
+    def lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> Lock:
         """The exclusive lock at this key."""
         return Lock(self._lock(key, options), key)._from(self.lock, key, **options)
 
-    def lock_all(self, keys: Iterable[Key], **options: Unpack[Options]) -> LockSet:
+    def lock_all(self, keys: Iterable[Key], **options: Unpack[OptionsWithWait]) -> LockSet:
         """The locks at all these keys, as one."""
         native, named = self._lock_all(keys, options)
         return LockSet(native, named)._from(self.lock_all, list(named), **options)
 
-    def semaphore(self, key: Key, limit: int, **options: Unpack[Options]) -> Semaphore:
+    def semaphore(self, key: Key, limit: int, **options: Unpack[OptionsWithWait]) -> Semaphore:
         """The semaphore at this key, with so many permits."""
         semaphore = Semaphore(self._lock(key, options), key, limit)
         return semaphore._from(self.semaphore, key, limit, **options)
 
-    def rw_lock(self, key: Key, **options: Unpack[Options]) -> RwLock:
+    def rw_lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> RwLock:
         """The read-write lock at this key."""
         return RwLock(self._lock(key, options), key)._from(self.rw_lock, key, **options)
 
-    def election(self, key: Key, **options: Unpack[Options]) -> Election:
+    def election(self, key: Key, **options: Unpack[OptionsWithWait]) -> Election:
         """The election at this key."""
         return Election(self._lock(key, options), key)._from(self.election, key, **options)
 
@@ -61,7 +61,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: Literal[False] = False,
         without_cancellation: bool = False,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[[Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T]]]: ...
 
     @overload
@@ -72,7 +72,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: bool,
         without_cancellation: bool = False,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
     ]: ...
@@ -84,7 +84,7 @@ class Client(ClientBase):
         wait: Seconds | None = None,
         skip_if_busy: bool = False,
         without_cancellation: bool = False,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[Options],
     ) -> Callable[
         [Callable[P, Coroutine[Any, Any, T]]], Callable[P, Coroutine[Any, Any, T | None]]
     ]:
