@@ -20,7 +20,7 @@ type release struct {
 	isMiss bool
 	// leavesTombstone keeps a request that arrives later from taking the lock.
 	leavesTombstone bool
-	// hasLongTTL says that the key may last for longer than the retention of its fencing token.
+	// hasLongTTL says that the key may last for longer than [wire.LongTTL].
 	hasLongTTL bool
 	// cooling, if set, holds the lock instead until keepUntil.
 	cooling   string
@@ -50,7 +50,7 @@ func (r *release) start(ctx context.Context, keyLasts time.Duration) <-chan erro
 		return first
 	}
 	pending := client.pending.begin(r.lock.key)
-	r.hasLongTTL = keyLasts > wire.FenceRetention
+	r.hasLongTTL = keyLasts > wire.LongTTL
 	request := r.request()
 	if r.wait != nil {
 		// Only here, since a repeated report would count twice.

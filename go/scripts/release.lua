@@ -511,11 +511,13 @@ entry = entries[#entries],
 local reply = release(caller)
 if string.sub(flags, -1) ~= 'L' then return reply end
 local function shorten_fence(caller)
+pcall(function()
 local value = read(LOCK)
 local last = last_number()
 if not last or value and value ~= caller.cooling then return end
 local ttl = number_ttl(last, value and caller.cooling_ms or 0, caller.retention)
-if redis.call('PTTL', KEYS[FENCE]) > ttl then redis.pcall('PEXPIRE', KEYS[FENCE], digits(ttl)) end
+if redis.call('PTTL', KEYS[FENCE]) > ttl then redis.call('PEXPIRE', KEYS[FENCE], digits(ttl)) end
+end)
 end
 shorten_fence(caller)
 return reply

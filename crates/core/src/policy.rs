@@ -13,8 +13,7 @@ pub struct Policy {
     pub retention: Retention,
     /// Whether the queue leaves the lock free for other libraries now and then.
     pub other_libraries: OtherLibraries,
-    /// The lock may last for longer than the retention. Its release then shortens the fence key,
-    /// which costs further commands.
+    /// Whether the release shortens the fence key; see [`Retention::is_long_ttl`].
     pub has_long_ttl: bool,
 }
 
@@ -80,6 +79,13 @@ impl Retention {
     #[must_use]
     pub const fn for_votes(self) -> Self {
         Self(self.0 + MAX_CLOCK_DISTANCE.as_secs() * 1_000)
+    }
+
+    /// Whether the release of a lock with this TTL should let the retention begin at once. Such a
+    /// release takes further commands and joins no batch, which a TTL of up to an hour is not worth.
+    #[must_use]
+    pub fn is_long_ttl(self, ttl: Duration) -> bool {
+        ttl > self.get().max(Duration::from_secs(3_600))
     }
 
     /// The retention in milliseconds.

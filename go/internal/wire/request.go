@@ -98,7 +98,7 @@ type Release struct {
 	Token, Entry string
 	// Tombstone keeps a request that arrives later from taking the lock.
 	Tombstone bool
-	// HasLongTTL says that the lock may last for longer than [FenceRetention], so its fence key is shortened.
+	// HasLongTTL says that the lock may last for longer than [LongTTL], so its fence key is shortened.
 	HasLongTTL bool
 	CoolDown   *CoolDown
 	// OtherLibraries is as in [Acquire].
@@ -160,3 +160,6 @@ func fenceTTL(ttl time.Duration) string { return millis(ttl + FenceRetention) }
 
 // FenceRetention is how long the last fencing token outlives its lock, as in the other clients.
 const FenceRetention = 10 * time.Minute
+
+// LongTTL is the longest TTL whose release leaves the fence key as it is, and so can join a batch.
+const LongTTL = time.Hour

@@ -4,10 +4,10 @@
 -- KEYS    1 lock, 2 fence, 3 queue
 -- ARGV    1 request number, 2 token, 3 number of the lease if several servers vote, 4 retention of
 --         the fence key (ms) unless it is the default, 5 others: 'yes' or 'no', 6 '1' to leave a
---         tombstone, and then 'L' if the TTL is longer than the retention, 7 value that keeps the lock
---         for a while, 8 for how long (ms), 9... the token's entries, after an optional report of
---         misses: '!COUNT SPREAD_MS'. From 3 on, an argument may be '', and empty arguments at the
---         end may be missing.
+--         tombstone, and then 'L' to shorten the fence key, 7 value that keeps the lock for a while,
+--         8 for how long (ms), 9... the token's entries, after an optional report of misses:
+--         '!COUNT SPREAD_MS'. From 3 on, an argument may be '', and empty arguments at the end may be
+--         missing.
 -- Replies {request, 'released', token, next}
 --         request alone: released, and nobody is next. A table would take as long as a command.
 --         {request, 'free', next}

@@ -107,7 +107,7 @@ impl LockOptions {
             policy: Policy {
                 retention,
                 other_libraries: self.other_libraries,
-                has_long_ttl: ttl.get() > retention.get(),
+                has_long_ttl: retention.is_long_ttl(ttl.get()),
             },
             min_hold: self.min_hold,
             wait,

@@ -3,11 +3,14 @@
 require 'lib/numbers'
 
 -- Lets the retention begin now if the lock has ended, or at the end of the caller's minimum hold.
--- Another holder relies on the TTL that it has set. pcall: the release is done, and must not fail.
+-- Another holder relies on the TTL that it has set.
 local function shorten_fence(caller)
-  local value = read(LOCK)
-  local last = last_number()
-  if not last or value and value ~= caller.cooling then return end
-  local ttl = number_ttl(last, value and caller.cooling_ms or 0, caller.retention)
-  if redis.call('PTTL', KEYS[FENCE]) > ttl then redis.pcall('PEXPIRE', KEYS[FENCE], digits(ttl)) end
+  -- pcall: the release is done, and must not fail. A migrating slot refuses a key that is gone.
+  pcall(function()
+    local value = read(LOCK)
+    local last = last_number()
+    if not last or value and value ~= caller.cooling then return end
+    local ttl = number_ttl(last, value and caller.cooling_ms or 0, caller.retention)
+    if redis.call('PTTL', KEYS[FENCE]) > ttl then redis.call('PEXPIRE', KEYS[FENCE], digits(ttl)) end
+  end)
 end

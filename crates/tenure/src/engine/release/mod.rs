@@ -212,7 +212,7 @@ pub(super) fn release_of(entry: &LeaseEntry<impl LeaseDetails>) -> ops::Release 
     let mut policy = entry.policy;
     // An extension may have made the key last longer than its own TTL.
     let left = entry.lease.deadline().since(clock::now());
-    policy.has_long_ttl |= left > policy.retention.get();
+    policy.has_long_ttl |= policy.retention.is_long_ttl(left);
     let release = ops::Release::new(cell.key().clone(), cell.token().clone(), policy);
     ops::Release { cool_down: cool_down(entry), ..release }
 }

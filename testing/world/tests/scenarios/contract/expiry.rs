@@ -1,7 +1,5 @@
 //! Leases and keys that nobody renews.
 
-use std::time::Duration;
-
 use tenure::{ExtendError, Loss, LossReason, ReleaseError};
 use tenure_world::Setup;
 
@@ -120,15 +118,15 @@ fn the_last_number_is_forgotten_after_its_retention() {
 
 #[test]
 fn the_retention_of_a_long_lease_begins_at_its_release() {
-    const YEAR: Duration = Duration::from_secs(365 * 86_400);
     in_each(Setup::ALL, |world, at| {
         let alice = world.client("alice", at.url());
         let is_quorum = matches!(at.setup(), Setup::Quorum(_));
-        // The servers of a quorum refuse longer TTLs than they have run for.
-        let long = if is_quorum { secs(20) } else { YEAR };
+        let long = 2 * LONG;
+        // The servers of a quorum grant no longer TTL than they have run for.
+        world.advance(long + secs(60));
         let mut locks = vec![
             (alice.lock("long").ttl(long), None),
-            (alice.lock("extended").ttl(ms(900)), Some(long)),
+            (alice.lock("extended").ttl(ms(900)).max_ttl(long), Some(long)),
             (alice.lock("cooling").ttl(long).min_hold(ms(300)), None),
         ];
         if !is_quorum {

@@ -221,6 +221,21 @@ fn a_release_in_a_migrating_slot_keeps_the_last_tombstone() {
     assert_eq!(source.members(&queue).len(), 1);
 }
 
+/// Pitfall: the script shortens the fence key after the lock is gone, which such a slot refuses.
+#[test]
+fn a_long_lease_is_released_in_a_migrating_slot() {
+    let world = World::new();
+    let (cluster, source, target) = shards(&world);
+    let alice = world.client("alice", &cluster.url());
+    let guard = hold(&world, &alice, "a", 2 * LONG);
+    source.cmd(&["ZADD", queue_key("a").as_str(), "9000000000000000", "!late"]);
+    let _migration = cluster.begin_migration("a", &target);
+
+    world.finish(guard.release()).unwrap();
+
+    assert!(!source.exists("a"));
+}
+
 /// Pitfall: the script deletes the shares of an earlier group, and fails after it has begun its own.
 #[test]
 fn a_downgrade_in_a_migrating_slot_leaves_no_empty_group() {
