@@ -31,9 +31,10 @@ fn revoke(server: &Server, right: &str) {
 
 const ALL: [&str; 3] = ["~*", "&*", "+@all"];
 
-/// The commands that a connection sends, and those that scripts call.
+/// The commands that a connection sends, and those that scripts call. `EVAL` has a test of its own,
+/// since a user without it depends on the scripts that others have loaded by then.
 fn commands() -> BTreeSet<String> {
-    let outside = "eval evalsha info get client|tracking client|caching client|kill subscribe \
+    let outside = "evalsha info get client|tracking client|caching client|kill subscribe \
                    unsubscribe select";
     let calls = script::ALL.iter().flat_map(|script| {
         let calls = script.text.split("redis.call('").flat_map(|part| part.split("redis.pcall('"));
