@@ -20,6 +20,8 @@ _SCHEMES = {
     "SentinelManagedSSLConnection": "rediss-sentinel",
 }
 
+_REPLACEABLE = ["db", "encoding"]
+
 _COPIED_OF_TLS = ["ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_cert_reqs"]
 
 # Before redis-py 6, the host name was not checked by default. We check it with the certificate.
@@ -43,11 +45,10 @@ _NO_PASSWORD = "nopass"
 
 
 def arguments_of(
-    redis: object, credentials: object, replace: Mapping[str, object]
+    redis: object, own_login: Mapping[str, object], replace: Mapping[str, object]
 ) -> dict[str, Any]:
     """The arguments of a client that reaches the same database as the same user."""
-    if not isinstance(replace, Mapping):
-        raise _arguments.wrong_type("replace", "a dict of settings", replace)
+    _check_replacements(replace)
     pool = _pool_of(redis)
     scheme = _scheme_of(pool)
     settings = {**pool.connection_kwargs, **replace}
@@ -55,7 +56,7 @@ def arguments_of(
     query = {"db": settings.get("db") or 0}
     if scheme.startswith("rediss"):
         query |= _tls_parameters(settings)
-    arguments = _login(settings) if credentials is None else {"credentials": credentials}
+    arguments = _login_at_servers(settings, own_login)
     if scheme == "redis+unix":
         place = quote(os.path.abspath(settings["path"]))
     elif scheme.endswith("-sentinel"):
@@ -66,6 +67,17 @@ def arguments_of(
     else:
         place = _host_and_port(settings)
     return {"address": f"{scheme}://{place}?{urlencode(query, quote_via=quote)}", **arguments}
+
+
+def _check_replacements(replace: Mapping[str, object]) -> None:
+    if not isinstance(replace, Mapping):
+        raise _arguments.wrong_type("replace", "a dict of settings", replace)
+    for name in replace:
+        if name not in _REPLACEABLE and not _is_refusable(name):
+            raise Invalid(
+                f"replace: {name} cannot be replaced; it takes {', '.join(_REPLACEABLE)}, "
+                "redis_connect_func, and the settings that begin with ssl_"
+            )
 
 
 def _pool_of(redis: object) -> Any:
@@ -132,6 +144,14 @@ def _refuse_unsupported(settings: dict[str, Any]) -> None:
             if name in _REMEDIES:
                 remedy += f"; there, also {_REMEDIES[name]}"
             raise Invalid(f"{name}: tenure cannot follow this setting; {remedy}")
+
+
+def _login_at_servers(settings: dict[str, Any], own: Mapping[str, object]) -> dict[str, Any]:
+    if "credentials" in own:
+        return dict(own)
+    if "password" in own or "password_file" in own:
+        return {"username": _text(settings.get("username")), **own}
+    return _login(settings | dict(own))
 
 
 def _login(settings: dict[str, Any]) -> dict[str, Any]:

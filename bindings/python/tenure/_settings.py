@@ -81,6 +81,9 @@ class ClientBase(Shared):
         redis: object,
         *,
         prefix: Key = "",
+        username: str | None = None,
+        password: str | None = None,
+        password_file: str | os.PathLike[str] | None = None,
         credentials: Callable[[], Credentials] | None = None,
         replace: Mapping[str, object] | None = None,
         **options: Unpack[OptionsWithWait],
@@ -91,7 +94,10 @@ class ClientBase(Shared):
             redis: A ``redis.Redis`` or ``redis.asyncio.Redis``, also one from
                 ``Sentinel.master_for``. Its connections are not used.
             prefix: Put before every key.
-            credentials: Replaces its login at the servers.
+            username: Replaces its user at the servers.
+            password: Replaces its password or credential provider there.
+            password_file: The same, from a file.
+            credentials: Replaces its whole login there.
             replace: Settings of redis-py that replace its own, even those that would be refused,
                 such as ``{"ssl_ciphers": None}``.
             **options: The defaults of its locks.
@@ -99,7 +105,14 @@ class ClientBase(Shared):
         Raises:
             Invalid: It has a setting that tenure can neither follow nor safely ignore.
         """
-        copied = _redis_py.arguments_of(redis, credentials, {} if replace is None else replace)
+        login = {
+            "username": username,
+            "password": password,
+            "password_file": password_file,
+            "credentials": credentials,
+        }
+        own = {name: value for name, value in login.items() if value is not None}
+        copied = _redis_py.arguments_of(redis, own, {} if replace is None else replace)
         return cls(**copied, prefix=prefix, **options)
 
     def __getstate__(self) -> dict[str, Any]:

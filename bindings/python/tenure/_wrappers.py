@@ -166,4 +166,7 @@ def _innermost_wrapper(function: Any) -> tuple[Any, Any]:
 
 
 def _count(value: object, values: Iterable[object]) -> int:
-    return sum(value is one for one in values)
+    """An id stays the same argument if a wrapper parses it, or turns it into text."""
+    if type(value) not in (int, str):
+        return sum(value is one for one in values)
+    return sum(type(one) in (int, str) and str(one) == str(value) for one in values)

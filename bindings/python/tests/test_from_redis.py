@@ -151,6 +151,28 @@ def test_a_user_without_a_password_keeps_its_name(user, url, server):
         assert is_connected(server, user)
 
 
+def test_a_login_of_the_caller_replaces_the_copied_one(user, url, tmp_path):
+    file = tmp_path / "password"
+    file.write_text(SECRET, encoding="utf-8")
+    file.chmod(0o600)
+    for copied, own in [
+        ({"username": user}, {"password_file": file}),
+        ({"username": user, "password": "old"}, {"password": SECRET}),
+        ({"username": "old", "password": SECRET}, {"username": user}),
+        ({"credential_provider": object()}, {"username": user, "password": SECRET}),
+    ]:
+        with tenure.Client.from_redis(redis.Redis.from_url(url, **copied), **own) as client:
+            assert client.ping()
+            with pytest.raises(tenure.Unavailable, match="permission"):
+                client.lock("of another user").try_acquire()
+
+
+def test_a_replacement_without_an_effect_is_refused():
+    for name in ["database", "ssl", "connection_class"]:
+        with pytest.raises(tenure.Invalid, match=f"^replace: {name} "):
+            tenure.Client.from_redis(redis.Redis(), replace={name: 1})
+
+
 def test_a_mock_is_refused_and_the_error_names_memory():
     class FakeConnection(redis.Connection):
         pass

@@ -131,6 +131,9 @@ def test_an_argument_that_is_both_moved_and_converted_is_refused(locked):
     load = changing(lambda order_id, quantity: (("connection", {"id": order_id}, quantity), {}))
     with pytest.raises(TypeError, match=r"^locked: "):
         locked(ORDER)(load(ship))(7, 2)
+    parse = changing(lambda *args: (("connection", *map(int, args)), {}))
+    with pytest.raises(TypeError, match=r"^locked: "):
+        locked(ORDER)(parse(ship))("7", "100")
 
 
 def test_variadic_parameters_in_the_key(locked):
