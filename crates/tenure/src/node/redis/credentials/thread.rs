@@ -29,9 +29,15 @@ use crate::{
 pub(in crate::node::redis) struct CredentialThread {
     timers: Rc<Timers>,
     questions: RefCell<Option<mpsc::UnboundedSender<Question>>>,
-    /// Until when the latest renewal of a lease may wait for a connection.
-    renewal_deadline: Cell<Timestamp>,
+    /// Of the recent renewals of leases, the one with the shortest limit.
+    renewal: Cell<Renewal>,
     renewal_began: Notify,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Renewal {
+    limit: Duration,
+    deadline: Timestamp,
 }
 
 struct Question {
@@ -45,16 +51,19 @@ impl CredentialThread {
         Self {
             timers: Rc::clone(timers),
             questions: RefCell::default(),
-            renewal_deadline: Cell::default(),
+            renewal: Cell::default(),
             renewal_began: Notify::new(),
         }
     }
 
-    /// Records the renewal of a lease. Until its deadline, no connection waits for a slow source
-    /// while the last credentials are valid.
-    pub(in crate::node::redis) fn hurry_until(&self, deadline: Timestamp) {
-        self.renewal_deadline.set(deadline);
-        self.renewal_began.notify_waiters();
+    /// Records the renewal of a lease. While the last credentials are valid, a slow source gets
+    /// only half of the renewal's limit.
+    pub(in crate::node::redis) fn note_renewal(&self, began: Timestamp, limit: Duration) {
+        let recent = self.renewal.get();
+        if limit <= recent.limit || began >= recent.deadline {
+            self.renewal.set(Renewal { limit, deadline: began + limit });
+            self.renewal_began.notify_waiters();
+        }
     }
 
     /// Gets the credentials of a new connection, if they may have changed. If the source has none,
@@ -85,11 +94,20 @@ impl CredentialThread {
         Ok(())
     }
 
-    /// Resolves once the source has had a moment, and a renewal should go on with these credentials.
+    /// Resolves once a renewal should go on with these credentials. That is as late as its limit
+    /// allows, since the server may have revoked them.
     async fn until_lease_needs(&self, last: &Credentials) {
-        self.timers.sleep_until(clock::now() + LIMIT_WITH_RENEWAL).await;
-        if clock::now() >= self.renewal_deadline.get() {
-            self.renewal_began.notified().await;
+        let began = clock::now();
+        let mut patience = LIMIT_WITH_LAST;
+        loop {
+            let renewal = self.renewal.get();
+            if clock::now() < renewal.deadline {
+                patience = patience.min(renewal.limit / 2).max(LEAST_PATIENCE);
+            }
+            let next_renewal = self.renewal_began.notified();
+            if self.timers.timeout_at(began + patience, next_renewal).await.is_none() {
+                break;
+            }
         }
         if last.expires.is_some_and(|end| clock::now() >= end) {
             pending::<()>().await;
@@ -179,5 +197,5 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// The limit if the last credentials may still be valid.
 const LIMIT_WITH_LAST: Duration = Duration::from_secs(1);
 
-/// The same while a lease depends on the connection. Enough to read a file or a cached token.
-const LIMIT_WITH_RENEWAL: Duration = Duration::from_millis(50);
+/// What a source gets even under the shortest lease. Enough to read a file or a cached token.
+const LEAST_PATIENCE: Duration = Duration::from_millis(50);

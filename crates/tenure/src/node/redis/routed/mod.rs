@@ -135,7 +135,7 @@ impl RedisNode {
         let deadline = began + limit;
         let destination = self.destination_of(&op);
         if matches!(op.unchecked(), Op::Renew(_)) {
-            self.context.credentials.hurry_until(deadline);
+            self.context.credentials.note_renewal(began, limit);
         }
         let (request, receipt) = Request::new(op, id, waiter, began, limit);
         self.dispatch(request);
