@@ -59,7 +59,8 @@ function withoutReplaced(copied: RedisSettings, own: Fields): RedisSettings {
     delete copied.options.credentials;
     delete copied.options.password;
   }
-  if ((own.credentials ?? own.username) !== undefined) {
+  // A function that remains returns the user too.
+  if ((own.credentials ?? own.username ?? copied.options.credentials) !== undefined) {
     delete copied.options.username;
   }
   return copied;

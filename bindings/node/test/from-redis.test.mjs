@@ -107,6 +107,14 @@ test("a login of the caller replaces the copied one", async (t) => {
   }
 });
 
+test("a password of the caller is for the copied user", async (t) => {
+  const { username, isConnected } = await addUser(t, url);
+  await server.acl("SETUSER", username, "resetpass", `>${PASSWORD}`);
+  await fromRedis(t, createClient({ url, username }), { password: PASSWORD })
+    .lock(uniqueKey())
+    .run(async () => assert.ok(await isConnected()));
+});
+
 test("a user without a password keeps its name", async (t) => {
   const { username, isConnected } = await addUser(t, url);
   await server.acl("SETUSER", username, "nopass");

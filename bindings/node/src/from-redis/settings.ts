@@ -116,7 +116,8 @@ export function ofSentinels(group: Monitored, prefix: unknown, tlsOption: string
 /** `middle` is the part of the address between the scheme's `redis` and the database. */
 function settings(middle: string, connection: Connection, options: Fields): RedisSettings {
   const { tls, credentials } = connection;
-  const login = credentials === undefined ? loginOf(connection) : { credentials };
+  const { username } = connection;
+  const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
   return {
     address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
