@@ -240,8 +240,15 @@ function refuseLazy(workOrResult: unknown): void {
 
 /** RxJS and its relatives have this method, under a symbol if a polyfill has defined one. */
 function isObservable(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) {
+    return false;
+  }
+  // Subjects, stores and actors have it too, but a subscription to them starts no work.
+  if (["next", "getState", "getSnapshot"].some((method) => method in value)) {
+    return false;
+  }
   const name = (Symbol as { observable?: symbol }).observable ?? "@@observable";
-  return typeof value === "object" && value !== null && (name in value || "@@observable" in value);
+  return name in value || "@@observable" in value;
 }
 
 /** Whether the error only says that `guard.signal` has aborted, as those of `node:timers` do. */

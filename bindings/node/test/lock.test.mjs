@@ -280,5 +280,7 @@ test("an Observable as the result is refused, since it would run after the relea
     { name: "TypeError", message: /lastValueFrom/ },
   );
   assert.ok(await server.isClean(key));
-  assert.equal(await lock.run(() => server), server);
+  for (const result of [server, { ...lazy, next() {} }, { ...lazy, getState() {} }]) {
+    assert.equal(await lock.run(() => result), result);
+  }
 });
