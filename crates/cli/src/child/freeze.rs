@@ -24,8 +24,11 @@ impl Child {
     pub(crate) fn freeze(&self, grace: Duration) -> Frozen {
         let group = self.pid.as_raw_nonzero().get();
         let running = || descendants(&self.strangers).into_iter().filter(|one| !one.is_stopped);
+        // The witness obeys only SIGSTOP.
+        let is_awaited =
+            |one: ProcessInfo| one.group == group && Some(one.pid) != self.witness_pid();
         let until = Moment::now() + grace;
-        while running().any(|one| one.group == group) && Moment::now() < until {
+        while running().any(is_awaited) && Moment::now() < until {
             thread::sleep(Duration::from_millis(2));
         }
         self.signal(libc::SIGSTOP);
