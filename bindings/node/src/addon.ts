@@ -57,9 +57,7 @@ function usesMusl(): boolean {
     return readFileSync("/proc/self/maps", "latin1").includes("/ld-musl-");
   } catch {
     // The report is slow, since it looks up the host names of all open sockets.
-    const report = process.report.getReport() as {
-      header: { glibcVersionRuntime?: string };
-    };
+    const report = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
     return report.header.glibcVersionRuntime === undefined;
   }
 }

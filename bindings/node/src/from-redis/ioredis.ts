@@ -27,10 +27,7 @@ export function ofIoredis(options: Fields): RedisSettings {
   const sentinels = nodesIn("sentinels", options.sentinels);
   const group = {
     name: options.name,
-    sentinels: sentinels.map((one) => ({
-      host: DEFAULT_HOST,
-      ...whichAreSet(fields(one)),
-    })),
+    sentinels: sentinels.map((one) => ({ host: DEFAULT_HOST, ...whichAreSet(fields(one)) })),
     toSentinels: {
       username: options.sentinelUsername,
       password: options.sentinelPassword,
@@ -76,15 +73,7 @@ function connection(options: Fields): Connection {
     throw unsupported("role", "locks are on the primary, so pass options without it");
   }
   const { host, port, path, db: database, username, password } = options;
-  return {
-    host,
-    port,
-    path,
-    database,
-    username,
-    password,
-    tls: tls("tls", options.tls),
-  };
+  return { host, port, path, database, username, password, tls: tls("tls", options.tls) };
 }
 
 function tls(name: string, given: unknown): Fields | Error | undefined {

@@ -64,9 +64,7 @@ export function ofNodeRedis(options: Fields): RedisSettings {
 export function optionsOfPool(pool: Fields): Fields {
   let options: Fields | undefined;
   if (pool.idleClients !== 0) {
-    const lender = pool as {
-      execute(task: (client: Fields) => void): Promise<void>;
-    };
+    const lender = pool as { execute(task: (client: Fields) => void): Promise<void> };
     const lent = lender.execute((client) => {
       options = fields(client.options);
     });
@@ -109,15 +107,7 @@ function connection(options: Fields): Connection {
   // A client has already turned a URL of a Unix socket into its path.
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
-  const all: Connection = {
-    host,
-    port,
-    path,
-    database,
-    username,
-    password,
-    ...ofUrl,
-  };
+  const all: Connection = { host, port, path, database, username, password, ...ofUrl };
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }
@@ -135,10 +125,7 @@ function credentialsOf(provider: Provider): (() => Promise<Connection>) | Error 
     case "streaming-credentials-provider":
       return async () => {
         const ignore = (): void => undefined;
-        const [login, subscription] = await provider.subscribe({
-          onNext: ignore,
-          onError: ignore,
-        });
+        const [login, subscription] = await provider.subscribe({ onNext: ignore, onError: ignore });
         subscription.dispose();
         return { ...onlyLogin(login), lifetime: STREAMED_LIFETIME };
       };
