@@ -121,5 +121,6 @@ const MAX_FACTOR: u32 = 128;
 /// With half of it, 500 clients swamp a server that takes 20 ms for a script.
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A crowd asks as often as so many single callers, since each answer tells all of them who holds the lock.
+/// A local queue sends requests at the rate of at most this many callers, since each reply tells all
+/// of its callers who holds the lock.
 const MAX_CALLERS: u32 = 16;
