@@ -3,6 +3,7 @@
 mod archive;
 mod debian;
 mod files;
+mod glibc;
 mod merge;
 mod node;
 mod notices;
@@ -51,6 +52,10 @@ const USAGE: &str = "usage: cargo xtask dist [--python | --node] [--complete], o
 fn build(plan: &Plan) -> Result<(), CommandFailure> {
     let tools = Tools::install()?;
     files::begin()?;
+    // A download that fails should do so before the builds.
+    for platform in plan.platforms_of(Package::Static) {
+        glibc::pack_source(platform)?;
+    }
     for platform in plan.platforms_of(Package::Command) {
         let staged = program::pack_wheel(platform, &tools)?;
         archive::pack(&staged, &platform.to_string())?;

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::files;
 use super::platform::Platform;
@@ -47,30 +46,7 @@ const SQLITE: &str = "The authors of SQLite have dedicated its code to the publi
 
 const RUST: &str = "Copyright (c) The Rust Project Contributors. Licensed as MIT OR Apache-2.0.";
 
-/// Where Debian and Ubuntu keep the copyright notices and the licence of glibc.
-pub(super) const GLIBC_DOCUMENTS: [&str; 2] =
-    ["/usr/share/doc/libc6/copyright", "/usr/share/common-licenses/LGPL-2.1"];
-
-/// The notices of the host's glibc, which only the static command includes.
-pub(super) fn of_glibc() -> Result<String, CommandFailure> {
-    let package = format!("libc6-dev:{}", Platform::HOST.debian_architecture());
-    let query = ["--show", "--showformat=${source:Version}", &package];
-    let version = run_quietly(Command::new("dpkg-query").args(query))?;
-    let name = ". /etc/os-release && printf %s \"$PRETTY_NAME\"";
-    let system = run_quietly(Command::new("sh").args(["-c", name]))?;
-    let mut text = format!(
-        "This program includes glibc {version} of {system}, under the LGPL 2.1 or later.\n\
-         On that system, `apt-get source glibc={version}` fetches the library's source.\n\
-         To link the program with another glibc, run `cargo xtask dist` in tenure's source.\n"
-    );
-    for document in GLIBC_DOCUMENTS {
-        text += "\n";
-        text += &files::read(Path::new(document))?;
-    }
-    Ok(section("The GNU C Library", &text))
-}
-
-fn section(title: &str, text: &str) -> String {
+pub(super) fn section(title: &str, text: &str) -> String {
     let rule = "=".repeat(80);
     format!("\n{rule}\n{title}\n{rule}\n\n{text}\n")
 }

@@ -1,9 +1,8 @@
 //! Decides which packages this host can build, and explains why it cannot build the others.
 
-use std::path::Path;
 use std::process::Command;
 
-use super::notices::GLIBC_DOCUMENTS;
+use super::glibc;
 use super::platform::Platform;
 use super::tools::npm;
 use crate::command::{CommandFailure, run_quietly};
@@ -51,7 +50,7 @@ pub(super) struct Host {
     targets: Vec<Platform>,
     has_dpkg: bool,
     has_npm: bool,
-    has_static_glibc: bool,
+    obstacle_of_glibc: Option<&'static str>,
 }
 
 impl Host {
@@ -67,7 +66,7 @@ impl Host {
             targets,
             has_dpkg: run_quietly(Command::new("dpkg-deb").arg("--version")).is_ok(),
             has_npm: run_quietly(npm().arg("--version")).is_ok(),
-            has_static_glibc: has_static_glibc(),
+            obstacle_of_glibc: glibc::obstacle(),
         })
     }
 
@@ -85,24 +84,11 @@ impl Host {
         let advice = match package {
             Package::Debian if !self.has_dpkg => "install dpkg",
             Package::Node if !self.has_npm => "install Node.js with npm",
-            Package::Static if !self.has_static_glibc => {
-                "needs libc6-dev 2.34 or later, as on Debian 12 and Ubuntu 22.04"
-            }
+            Package::Static => self.obstacle_of_glibc?,
             _ => return None,
         };
         Some(advice.to_owned())
     }
-}
-
-/// Before 2.34, even a static program loads shared libraries to resolve a host name. The notices
-/// need the documents of Debian's package.
-fn has_static_glibc() -> bool {
-    let version = run_quietly(Command::new("getconf").arg("GNU_LIBC_VERSION")).unwrap_or_default();
-    let minor = version.trim().strip_prefix("glibc 2.").and_then(|minor| minor.parse::<u32>().ok());
-    let library =
-        run_quietly(Command::new("cc").arg("-print-file-name=libc.a")).unwrap_or_default();
-    let mut files = GLIBC_DOCUMENTS.into_iter().chain([library.trim()]);
-    minor.is_some_and(|minor| minor >= 34) && files.all(|file| Path::new(file).is_file())
 }
 
 /// Which packages are built, and which are left out.
@@ -183,7 +169,7 @@ mod tests {
 
     fn host(platform: Platform, targets: &[Platform]) -> Host {
         let targets = targets.to_vec();
-        Host { platform, targets, has_dpkg: true, has_npm: true, has_static_glibc: true }
+        Host { platform, targets, has_dpkg: true, has_npm: true, obstacle_of_glibc: None }
     }
 
     #[test]
@@ -204,7 +190,7 @@ mod tests {
         let bare = Host {
             has_dpkg: false,
             has_npm: false,
-            has_static_glibc: false,
+            obstacle_of_glibc: Some("needs glibc"),
             ..host(INTEL, &[INTEL])
         };
         let plan = Plan::new(&bare, &Package::ALL);

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::platform::Platform;
 use super::tools::{RELEASE, Tools};
-use super::{files, notices, python};
+use super::{files, glibc, notices, python};
 use crate::command::{CommandFailure, cargo, root, run, run_quietly};
 
 /// Packs the command's wheel. Returns a directory with the same program, and its documents.
@@ -42,7 +42,7 @@ fn write_completions(program: &Path, directory: &Path) -> Result<(), CommandFail
 pub(super) fn make_static(staged: &Path, platform: Platform) -> Result<(), CommandFailure> {
     let target = platform.rust_target();
     let mut build = cargo(&["build", "--package=tenure-cli", "--target", &target]);
-    run(build.args(RELEASE).env("RUSTFLAGS", STATIC_FLAGS))?;
+    run(build.args(RELEASE).env("RUSTFLAGS", glibc::STATIC_FLAGS))?;
     let program = root().join("target").join(target).join("release/tenure");
     let segments = run_quietly(Command::new("readelf").arg("--program-headers").arg(&program))?;
     if segments.contains("INTERP") {
@@ -51,10 +51,5 @@ pub(super) fn make_static(staged: &Path, platform: Platform) -> Result<(), Comma
     files::copy_into(&program, staged)?;
     files::copy_into(&root().join("Containerfile"), staged)?;
     let notices = staged.join(notices::FILE);
-    files::write(&notices, &(files::read(&notices)? + &notices::of_glibc()?))
+    files::write(&notices, &(files::read(&notices)? + &glibc::notice(platform)?))
 }
-
-/// By default the crate getrandom looks for glibc's function with `dlsym`, which finds nothing in a
-/// static program. It would then need `/dev/urandom`, which an empty root lacks.
-const STATIC_FLAGS: &str =
-    r#"-C target-feature=+crt-static --cfg getrandom_backend="linux_getrandom""#;
