@@ -110,5 +110,5 @@ func (q *localQueue) patience() time.Duration {
 	return undoPatience
 }
 
-// recent is about as old as what a waiter knows that polls.
+// recent is how long an observation of the lock stays valid: about one polling interval.
 const recent = 250 * time.Millisecond
