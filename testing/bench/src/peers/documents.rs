@@ -143,16 +143,12 @@ mod tests {
     use crate::peers::side::BASELINE;
 
     #[test]
-    fn the_files_have_all_counts_and_each_row_unless_the_manual_says_otherwise() {
+    fn the_files_have_all_counts_and_three_rounds_of_each_row() {
         let record = recorded().unwrap();
-        let manual = fs::read_to_string(workspace_dir().join("docs/performance.md")).unwrap();
         for row in BenchRow::ALL {
-            let name = row.name();
-            if manual.contains(&format!("{BEGIN}{name} -->\nNot measured.")) {
-                continue;
-            }
-            let has_ours = record.row(row).is_some_and(|row| !row.failures.contains_key(TENURE));
-            assert!(has_ours, "run `cargo xtask bench peers --rows {name} --merge`");
+            let first = row.measures().first().unwrap();
+            let rounds = record.row(row).map_or(0, |row| row.series(first, TENURE).len());
+            assert!(rounds >= 3, "run `cargo xtask bench peers --rows {} --merge`", row.name());
         }
         let counts = recorded_counts().unwrap();
         for count in Count::ALL {

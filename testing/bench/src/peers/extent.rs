@@ -20,8 +20,8 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// All rows together take about a quarter of an hour. The speed of a machine changes within
-    /// seconds, so many short rounds give better ratios than a few long ones.
+    /// All rows together take about half an hour. The speed of a machine changes within seconds, so
+    /// many short rounds give better ratios than a few long ones.
     pub(super) fn full(row: BenchRow) -> Self {
         let (rounds, millis) = match row {
             BenchRow::Pairs
@@ -34,19 +34,19 @@ impl Extent {
             BenchRow::HotKeyFar | BenchRow::HotKey => (3, 1_000),
             // Each round first takes seconds to build up the overload.
             BenchRow::Sale | BenchRow::SaleFar | BenchRow::SaleMixed | BenchRow::SaleLimit => {
-                (1, 3_000)
+                (3, 3_000)
             }
             // Few holds happen, and clients pause for seconds.
-            BenchRow::SaleSlow => (1, 6_000),
+            BenchRow::SaleSlow => (3, 6_000),
             // A whole TTL, in which every lease is renewed several times.
-            BenchRow::Leases => (1, 6_000),
+            BenchRow::Leases => (3, 6_000),
             BenchRow::Burst => (3, 0),
-            BenchRow::Crash => (1, 0),
+            BenchRow::Crash => (3, 0),
             BenchRow::Semaphore | BenchRow::ReadWrite => (3, 1_500),
             // Every reader is renewed once in that time.
-            BenchRow::Readers => (1, 4_000),
+            BenchRow::Readers => (3, 4_000),
             // For each kind of work. Every lease is renewed once in that time.
-            BenchRow::Cluster => (1, 2_000),
+            BenchRow::Cluster => (3, 2_000),
         };
         let time = Duration::from_millis(millis);
         Self {

@@ -169,13 +169,18 @@ impl RowRecord {
         self.failures.contains_key(side) || self.samples.values().any(|all| all.contains_key(side))
     }
 
-    /// Whether two sides differ by no more than the baseline differs from itself in a typical round.
+    /// Whether the rounds disagree on the better side, or the sides differ by no more than the
+    /// baseline differs from itself in a typical round.
     pub(super) fn is_tie(&self, measure: &Measure, side: &str, other: &str) -> bool {
-        if self.median(measure, side).total_cmp(&self.median(measure, other)).is_eq() {
+        let Some(ratio) = self.ratio_to(measure, side, other) else { return false };
+        let [of, to] = [side, other].map(|side| self.series(measure, side));
+        let higher = of.iter().zip(to).filter(|(of, to)| of > to).count();
+        let lower = of.iter().zip(to).filter(|(of, to)| of < to).count();
+        // A noisy host spoils a short round now and then, so one in five may disagree.
+        if higher.max(lower) < of.len() - of.len() / 5 {
             return true;
         }
-        let Some(noise) = self.noise(measure) else { return false };
-        self.ratio_to(measure, side, other).is_some_and(|ratio| factor(ratio) <= noise)
+        self.noise(measure).is_some_and(|noise| factor(ratio) <= noise)
     }
 
     /// The factor by which the baseline differs from itself in a typical round; `None` without a
@@ -203,7 +208,7 @@ impl RowRecord {
 }
 
 /// The larger of two figures divided by the smaller, from their ratio.
-fn factor(ratio: f64) -> f64 {
+pub(super) fn factor(ratio: f64) -> f64 {
     ratio.max(ratio.recip())
 }
 
@@ -270,6 +275,24 @@ mod tests {
         let [measure] = row.measures() else { panic!("one measure") };
         assert!(figures.is_tie(measure, "near", BASELINE));
         assert!(!figures.is_tie(measure, "far", BASELINE));
+    }
+
+    #[test]
+    fn rounds_that_disagree_are_a_tie() {
+        let row = BenchRow::CycleFar;
+        let [measure] = row.measures() else { panic!("one measure") };
+        let is_tie = |rounds: &[f64]| {
+            let mut figures = RowRecord::default();
+            for &ours in rounds {
+                let sides = [(BASELINE, 100.0), (CONTROL, 100.0), (TENURE, ours)];
+                sides.iter().for_each(|(side, figure)| figures.add(row, side, &[*figure]));
+            }
+            figures.is_tie(measure, TENURE, BASELINE)
+        };
+        assert!(!is_tie(&[80.0, 80.0, 99.0]));
+        assert!(is_tie(&[80.0, 80.0, 101.0]));
+        assert!(is_tie(&[100.0; 3]));
+        assert!(!is_tie(&[120.0, 120.0, 120.0, 120.0, 99.0]));
     }
 
     #[test]

@@ -3,12 +3,11 @@
 use tenure_system::{Peer, named};
 
 use super::language::{Bilingual, Language};
-use super::record::{Record, RowRecord};
+use super::record::{Record, RowRecord, factor};
 use super::row::{
-    BenchRow, CYCLE, HOLDS, Measure, PAIRS, SERVED, SERVER_PER_HOLD, SERVER_PER_PAIR, WAIT_P50,
-    WAIT_P99,
+    BenchRow, CYCLE, HOLDS, Measure, PAIRS, SERVER_PER_HOLD, SERVER_PER_PAIR, WAIT_P99,
 };
-use super::side::{BASELINE, TENURE, TENURE_ASYNCIO, TENURE_GO, TENURE_NODE, TENURE_PYTHON};
+use super::side::{BASELINE, TENURE, TENURE_GO, TENURE_NODE, TENURE_PYTHON};
 use super::table::{TIE, ratio, shown};
 use crate::Trouble;
 
@@ -24,16 +23,12 @@ pub(super) fn summary(record: &Record, language: Language) -> Result<String, Tro
         (TENURE_GO, rivals(Peer::is_go)),
         (TENURE_NODE, rivals(Peer::is_node)),
     ];
-    let corner = language.of(Bilingual("tenure / best other", "tenure / 其他库中的最佳者"));
+    let corner = language.of(Bilingual("tenure is", "tenure 的表现"));
     let head = format!("| {corner} | Rust | Python | Go | Node.js |");
     let mut lines = vec![head, "|---|---|---|---|---|".to_owned()];
     for Line(row, measure, title) in SUMMARY {
         let Some(figures) = record.row(row) else { continue };
         let cells = clients.each_ref().map(|(ours, rivals)| {
-            let ours = match (row, *ours) {
-                (BenchRow::Sale, TENURE_PYTHON) => TENURE_ASYNCIO,
-                _ => ours,
-            };
             beside_the_best(figures, &measure, ours, rivals, language).unwrap_or_else(|| "–".into())
         });
         lines.push(format!("| {} | {} |", language.of(title), cells.join(" | ")));
@@ -41,7 +36,7 @@ pub(super) fn summary(record: &Record, language: Language) -> Result<String, Tro
     Ok(lines.join("\n"))
 }
 
-/// Our figure and that of the best rival, with the better one in bold.
+/// By which factor we are better or worse than the best rival.
 fn beside_the_best(
     figures: &RowRecord,
     measure: &Measure,
@@ -52,14 +47,20 @@ fn beside_the_best(
     let ranking = figures.ranking(measure);
     let our_rank = ranking.iter().position(|side| *side == ours)?;
     let (rank, &rival) = ranking.iter().enumerate().find(|(_, side)| rivals.contains(side))?;
-    let [our, their] = [ours, rival].map(|side| shown(figures.median(measure, side)));
     if figures.is_tie(measure, ours, rival) {
-        return Some(format!("{our} / {their} {rival} ({})", language.of(TIE)));
+        return Some(language.of(TIE).to_owned());
     }
-    if our_rank < rank {
-        return Some(format!("**{our}** / {their} {rival}"));
-    }
-    Some(format!("{our} / **{their}** {rival}"))
+    let times = match factor(figures.ratio_to(measure, ours, rival)?) {
+        large @ 10.0.. => format!("{large:.0}×"),
+        medium @ 1.5.. => format!("{medium:.1}×"),
+        small => format!("{small:.2}×"),
+    };
+    Some(match (language, our_rank < rank) {
+        (Language::English, true) => format!("**{times} better**"),
+        (Language::English, false) => format!("{times} worse"),
+        (Language::Chinese, true) => format!("**领先，{times}**"),
+        (Language::Chinese, false) => format!("落后，{times}"),
+    })
 }
 
 /// What tenure costs beside the plain lock.
@@ -83,51 +84,16 @@ pub(super) fn price(record: &Record, language: Language) -> String {
 /// A measure of a row, and what it is for a reader who sees only this line.
 struct Line(BenchRow, Measure, Bilingual);
 
-const SUMMARY: [Line; 8] = [
+/// The comparisons that decide for or against tenure.
+const SUMMARY: [Line; 4] = [
     Line(
         BenchRow::HotKeyFar,
-        HOLDS,
-        Bilingual(
-            "16 workers at one lock: holds per second",
-            "16 个 worker 争一把锁：每秒持锁次数",
-        ),
+        WAIT_P99,
+        Bilingual("a contended lock: p99 wait", "有竞争的锁：p99 等待时间"),
     ),
-    Line(BenchRow::HotKeyFar, WAIT_P99, Bilingual("– p99 wait, ms", "– p99 等待，ms")),
-    Line(BenchRow::HotKeyFar, WAIT_P50, Bilingual("– median wait, ms", "– 等待中位数，ms")),
-    Line(
-        BenchRow::HotKeyFar,
-        SERVER_PER_HOLD,
-        Bilingual("– server CPU per hold, ms", "– 每次持锁的服务器 CPU，ms"),
-    ),
-    Line(
-        BenchRow::Sale,
-        HOLDS,
-        Bilingual(
-            "a sale with 5 000 callers: holds per second",
-            "5 000 个调用者秒杀：每秒持锁次数",
-        ),
-    ),
-    Line(
-        BenchRow::Burst,
-        SERVED,
-        Bilingual(
-            "a burst of 100 callers at one lock: time to serve all, ms",
-            "100 个调用者同时争一把锁：全部完成用时，ms",
-        ),
-    ),
-    Line(
-        BenchRow::CycleFar,
-        CYCLE,
-        Bilingual("a free lock: acquire and release, µs", "空闲的锁：加锁并释放，µs"),
-    ),
-    Line(
-        BenchRow::PairsFar,
-        PAIRS,
-        Bilingual(
-            "256 tasks with a lock each: locks per second",
-            "256 个任务各用一把锁：每秒加锁释放次数",
-        ),
-    ),
+    Line(BenchRow::HotKeyFar, HOLDS, Bilingual("– throughput", "– 吞吐量")),
+    Line(BenchRow::HotKeyFar, SERVER_PER_HOLD, Bilingual("– server CPU", "– 服务器 CPU")),
+    Line(BenchRow::CycleFar, CYCLE, Bilingual("a free lock: latency", "空闲的锁：延迟")),
 ];
 
 const PRICE: [Line; 9] = [
