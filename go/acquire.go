@@ -64,11 +64,11 @@ type step struct {
 
 func (l *Lock) acquire(ctx context.Context, waits bool) (*Guard, error) {
 	guard, err := l.take(ctx, intentOf(ctx, waits))
-	l.meter.countRefusal(err)
+	l.meter.countCall(err)
 	return guard, err
 }
 
-// take counts no refusal, since it may be only one step in the call of a set.
+// take counts no call, since it may be only one step in the call of a set.
 func (l *Lock) take(ctx context.Context, call intent) (*Guard, error) {
 	began := l.meter.now()
 	if err := l.check(); err != nil {

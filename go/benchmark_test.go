@@ -34,7 +34,7 @@ func BenchmarkCounting(b *testing.B) {
 			meter := metrics.meterOf("stock")
 			began := meter.now()
 			meter.countAttempt(nil)
-			meter.countRefusal(nil)
+			meter.countCall(nil)
 			acquired := meter.now()
 			meter.measure(leaseAcquired, acquired-began)
 			meter.countRelease(nil, meter.now()-acquired)

@@ -47,6 +47,8 @@ type Lock struct {
 	options           Options
 	// share is zero for the exclusive lock.
 	share share
+	// isCandidate marks the holder as a leader.
+	isCandidate bool
 	// meter is nil if the lock is not counted.
 	meter *meter
 }
@@ -87,6 +89,14 @@ func (l *Lock) Acquire(ctx context.Context) (*Guard, error) { return l.acquire(c
 // TryAcquire makes one attempt. It returns [ErrBusy] if another client holds the lock or waits for it.
 func (l *Lock) TryAcquire(ctx context.Context) (*Guard, error) { return l.acquire(ctx, false) }
 
+// Candidate returns this lock for an election. It behaves the same, but `tenure dashboard` knows its
+// holder as a leader, whose long term raises no alert. Readers and permit holders are never leaders.
+func (l *Lock) Candidate() *Lock {
+	changed := *l
+	changed.isCandidate = true
+	return &changed
+}
+
 func (l *Lock) keys() wire.Keys {
 	return wire.Keys{Lock: l.key, Fence: l.fence, Queue: l.queue, IsShare: l.isShare()}
 }
@@ -95,6 +105,9 @@ func (l *Lock) keys() wire.Keys {
 func (l *Lock) newToken() string {
 	if l.isShare() {
 		return wire.NewShareToken(l.options.Label, l.share.permits, l.share.limit)
+	}
+	if l.isCandidate {
+		return wire.NewCandidateToken(l.options.Label)
 	}
 	return wire.NewToken(l.options.Label)
 }

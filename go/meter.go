@@ -26,6 +26,7 @@ const (
 	renewalFailed
 	attemptContended
 	attemptIndeterminate
+	callGranted
 	refusedAsBusy
 	refusedAsUnavailable
 	eventCount
@@ -86,11 +87,13 @@ func (m *meter) countAttempt(err error) {
 	}
 }
 
-// countRefusal takes the error that an acquiring call returns. A caller that is cancelled before the server
+// countCall takes the error that an acquiring call returns. A caller that is cancelled before the server
 // answers gets [ErrUnavailable], but shows no outage.
-func (m *meter) countRefusal(err error) {
+func (m *meter) countCall(err error) {
 	switch {
 	case m == nil:
+	case err == nil:
+		m.count(callGranted)
 	case errors.Is(err, ErrBusy) || errors.Is(err, context.Canceled):
 		m.count(refusedAsBusy)
 	case errors.Is(err, ErrUnavailable):

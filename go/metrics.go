@@ -90,6 +90,7 @@ func (m *Metrics) Snapshot() []Metric {
 		counter("tenure_released_total", "Confirmed releases.", leaseReleased),
 		histogram("tenure_wait_seconds", "Time from call to acquisition.", leaseAcquired),
 		histogram("tenure_hold_seconds", "Time from acquisition to release.", leaseReleased),
+		counter("tenure_granted_total", "Acquiring calls that ended with the lock.", callGranted),
 	}
 }
 

@@ -88,7 +88,7 @@ func (s *LockSet) acquire(ctx context.Context, waits bool) (*SetGuard, error) {
 		return nil, s.invalid
 	}
 	guard, err := s.take(ctx, intentOf(ctx, waits))
-	s.locks[0].meter.countRefusal(err)
+	s.locks[0].meter.countCall(err)
 	return guard, err
 }
 

@@ -70,7 +70,7 @@ type Elector struct {
 var _ gocron.Elector = (*Elector)(nil)
 
 // NewElector elects the holder of this lock.
-func NewElector(lock *tenure.Lock) *Elector { return &Elector{lock: lock} }
+func NewElector(lock *tenure.Lock) *Elector { return &Elector{lock: lock.Candidate()} }
 
 // IsLeader returns nil if this scheduler leads, or becomes the leader now. It logs errors as
 // [Locker.Lock] does.

@@ -75,7 +75,7 @@ fn announce() {
 pub fn take() -> Vec<Entry> {
     IS_ANNOUNCED.store(false, Ordering::SeqCst);
     // A copy, so that the engine can go on counting.
-    let table = locked(TABLE.get()).series.clone();
+    let table: Vec<_> = locked(TABLE.get()).series.clone().into_iter().collect();
     let entries = table.iter().filter_map(|(key, series)| {
         let values = series.take();
         let labels = key.labels().map(|label| (label.key().to_owned(), label.value().to_owned()));
@@ -87,7 +87,8 @@ pub fn take() -> Vec<Entry> {
 /// One metric with one set of labels.
 #[derive(Debug, Default)]
 struct Series {
-    increase: Mutex<u64>,
+    /// `None` if nothing was counted. An increase of zero makes the host create the series.
+    increase: Mutex<Option<u64>>,
     /// By the time in nanoseconds, [`rounded_up`].
     times: Mutex<BTreeMap<u128, Times>>,
 }
@@ -109,8 +110,7 @@ impl Series {
 
     /// Similar times are replaced by their mean, which keeps their count and their sum.
     fn take(&self) -> Vec<(f64, u64)> {
-        let increase = mem::take(&mut *locked(&self.increase));
-        if increase > 0 {
+        if let Some(increase) = locked(&self.increase).take() {
             return vec![(increase as f64, 1)];
         }
         let times = mem::take(&mut *locked(&self.times));
@@ -121,7 +121,7 @@ impl Series {
 
 impl CounterFn for Series {
     fn increment(&self, value: u64) {
-        *locked(&self.increase) += value;
+        *locked(&self.increase).get_or_insert(0) += value;
         announce();
     }
 

@@ -114,6 +114,8 @@ pub enum Source {
 pub struct Inspection {
     /// The holder, if the lock is held.
     pub held: Option<Held>,
+    /// Whether the holder is the leader of an election. Leaders before 0.1.2 do not say so.
+    pub has_leader: bool,
     /// The readers or the holders of permits, if they hold the lock together. The holder is then
     /// named `shared`.
     pub shares: Option<Shares>,

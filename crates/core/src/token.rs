@@ -80,6 +80,23 @@ impl Token {
 
 const SECRET_DIGITS: usize = 32;
 
+/// The last digits of a candidate's secret. Only monitoring reads them, so that it does not take a
+/// leader's long term for a stuck lock. Another token has them by a chance of one in 2^32.
+const CANDIDATE: u128 = 0xe1ec_7ed0;
+
+/// Turns the random bits of a token into those of a candidate.
+#[must_use]
+pub const fn candidate_bits(random: u128) -> u128 {
+    random & !0xffff_ffff | CANDIDATE
+}
+
+/// Whether the value at a lock's key is the token of a candidate.
+pub(crate) fn is_of_candidate(value: &[u8]) -> bool {
+    let secret = value.get(..SECRET_DIGITS).and_then(|secret| str::from_utf8(secret).ok());
+    let bits = secret.and_then(|secret| u128::from_str_radix(secret, 16).ok());
+    bits.is_some_and(|bits| bits == candidate_bits(bits)) && !Holder::from_value(value).is_foreign()
+}
+
 const fn hex_digit(value: u8) -> u8 {
     if value < 10 { b'0' + value } else { b'a' + value - 10 }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub use crate::token::candidate_bits;
 use crate::{
     FencingToken, Held, Holder, HolderLabel, Inspection, JobRecord, KeyError, LockKey, RecordName,
     Share, Source, Ticket, Token, Ttl, TtlLeft, Waiter, inspection,
@@ -149,6 +150,7 @@ pub const fn waiter(holder: Holder, ticket: Ticket) -> Waiter {
 pub const fn inspection(wall_us: u64, source: Source) -> Inspection {
     Inspection {
         held: None,
+        has_leader: false,
         shares: None,
         last_number: None,
         fault: None,

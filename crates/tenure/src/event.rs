@@ -27,24 +27,30 @@ pub fn set_metrics_enabled(is_enabled: bool) {
     METRICS_ENABLED.store(is_enabled, Ordering::Relaxed);
 }
 
+/// Reports to each version of the facade. Every version has a recorder of its own, and an exporter
+/// listens to only one.
+macro_rules! report {
+    ($($call:tt)+) => {
+        #[cfg(feature = "metrics")]
+        if METRICS_ENABLED.load(Ordering::Relaxed) {
+            metrics::$($call)+;
+            metrics_024::$($call)+;
+        }
+    };
+}
+
 macro_rules! count {
     ($name:literal, $class:ident) => {
         count!($name, "class" => Class::clone($class));
     };
     ($name:literal, $($label:literal => $value:expr),+) => {
-        #[cfg(feature = "metrics")]
-        if METRICS_ENABLED.load(Ordering::Relaxed) {
-            metrics::counter!($name, $($label => $value),+).increment(1);
-        }
+        report!(counter!($name, $($label => $value),+).increment(1));
     };
 }
 
 macro_rules! measure {
     ($name:literal, $class:expr, $span:expr) => {
-        #[cfg(feature = "metrics")]
-        if METRICS_ENABLED.load(Ordering::Relaxed) {
-            metrics::histogram!($name, "class" => Class::clone($class)).record($span.as_secs_f64());
-        }
+        report!(histogram!($name, "class" => Class::clone($class)).record($span.as_secs_f64()));
     };
 }
 
@@ -74,10 +80,18 @@ pub(crate) fn contended(key: &LockKey, class: &Class, holder: &Holder) {
     count!("tenure_contended_total", class);
 }
 
+/// A call has ended with its lock, or with all locks of its set.
+#[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
+pub(crate) fn granted(class: &Class) {
+    count!("tenure_granted_total", class);
+}
+
 /// A call has ended without its lock. It is not logged, since its caller gets the reason.
 #[cfg_attr(not(feature = "metrics"), expect(unused_variables, reason = "it is only counted"))]
 pub(crate) fn refused(class: &Class, reason: ErrorKind) {
     count!("tenure_refused_total", "class" => Class::clone(class), "reason" => reason.name());
+    // Without this series, the alerts take the client for an older one, and read acquisitions.
+    report!(counter!("tenure_granted_total", "class" => Class::clone(class)).increment(0));
 }
 
 /// Logged as a warning, since a key without a TTL may never expire.

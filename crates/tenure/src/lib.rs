@@ -160,8 +160,8 @@
 //!   certificate.
 //! * `cron`: jobs that run once for each scheduled time of a cron expression in a time zone:
 //!   `job::Calendar`, `Period::cron` and `Lock::schedule`.
-//! * `metrics`: counters and histograms, through the [`metrics`](https://docs.rs/metrics/0.24)
-//!   facade 0.24.
+//! * `metrics`: counters and histograms, through the [`metrics`](https://docs.rs/metrics/0.25)
+//!   facade. Recorders of its versions 0.24 and 0.25 both get them.
 //! * `serde`: `Serialize` and `Deserialize` of [`serde`](https://docs.rs/serde/1) 1. A
 //!   [`FencingToken`] is a number; a [`Token`] is its text, which is a secret.
 //! * `redis-1`: [`options::ClientBuilder`] from the `ConnectionInfo` of the crate

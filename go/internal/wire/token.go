@@ -38,6 +38,12 @@ func NewShareToken(label string, permits, limit int64) string {
 	return fmt.Sprintf("%s%%p%d/%d", token, permits, limit)
 }
 
+// NewCandidateToken returns a token by which monitoring knows its holder as a leader.
+func NewCandidateToken(label string) string {
+	token := NewToken(label)
+	return token[:secretDigits-len(candidate)] + candidate + token[secretDigits:]
+}
+
 // WithoutLuck returns the token for a patient caller. The scripts give it no head start, and do not move it.
 func WithoutLuck(token string) string { return noLuck + token[len(noLuck):] }
 
@@ -128,6 +134,8 @@ const (
 	secretDigits  = 32
 	// noLuck begins the token of a patient caller.
 	noLuck = "ffff"
+	// candidate ends the secret of a candidate.
+	candidate = "e1ec7ed0"
 	// noSecret begins the values that the scripts write for no single holder.
 	noSecret = "00000000000000000000000000000000"
 	// SharedValue is at the key while readers or permit holders have the lock.

@@ -68,6 +68,12 @@ impl Counted<'_> {
         gauges.if_known("tenure_longest_wait_seconds", "Longest wait that still lasts.", wait);
         let hold = self.longest(Watched::held_for);
         gauges.if_known("tenure_longest_hold_seconds", "Longest hold that still lasts.", hold);
+        let wait = waiters.and_then(|_| self.longest(Watched::ordinary_wait));
+        let help = "Longest wait that still lasts, except behind leaders.";
+        gauges.if_known("tenure_longest_ordinary_wait_seconds", help, wait);
+        let hold = self.longest(Watched::ordinary_hold);
+        let help = "Longest hold that still lasts, except those of leaders and jobs.";
+        gauges.if_known("tenure_longest_ordinary_hold_seconds", help, hold);
     }
 
     fn jobs(&self, gauges: &mut Gauges) {

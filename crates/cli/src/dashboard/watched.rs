@@ -38,6 +38,7 @@ impl Sample {
     pub(super) fn vacated(&self, asked: Instant, answered: Instant) -> Self {
         let mut inspection = self.inspection.clone();
         inspection.held = None;
+        inspection.has_leader = false;
         inspection.shares = None;
         inspection.waiters.clear();
         inspection.waiting = inspection.waiting.and(Some(0));
@@ -192,6 +193,19 @@ impl Watched {
 
     pub(super) fn held_for(&self, now: Instant) -> Option<Duration> {
         Some(self.sample.inspection.held_for()? + self.advance(now))
+    }
+
+    /// The hold, unless it is meant to be long: that of a leader, a job's run, or a minimum hold.
+    pub(super) fn ordinary_hold(&self, now: Instant) -> Option<Duration> {
+        let is_meant_to_last = self.sample.inspection.has_leader
+            || self.state == LockState::CoolingDown
+            || self.job().is_some_and(|job| job.outcome == Outcome::Running);
+        self.held_for(now).filter(|_| !is_meant_to_last)
+    }
+
+    /// The longest wait, unless the waiters are the candidates behind a leader.
+    pub(super) fn ordinary_wait(&self, now: Instant) -> Option<Duration> {
+        self.longest_wait(now).filter(|_| !self.sample.inspection.has_leader)
     }
 
     pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {

@@ -22,7 +22,7 @@ use crate::{
     Channel, Confirm, Eligibility, FenceFault, FencingToken, ForceRelease, Held, Holder,
     Inspection, Notification, Op, OtherLibraries, Place, Policy, Poll, PollAnswer, RenewRequest,
     RenewalAnswer, Reply, Retention, Source, Ticket, Token, Ttl, TtlLeft, WriteRecord,
-    queue::MAX_SERVED,
+    queue::MAX_SERVED, token::is_of_candidate,
 };
 
 /// The time of a node's two clocks during one op.
@@ -377,8 +377,10 @@ impl Row {
         let waiting = Some(u64::try_from(waiters.len()).unwrap_or(u64::MAX));
         waiters.truncate(Inspection::MAX_WAITERS);
         let queue = self.queue_is_foreign().then_some(FenceFault::Queue);
+        let value = self.lock.as_ref().map(|stored| &stored.value);
         Inspection {
             held: self.lock.as_ref().map(|stored| held(stored, at)),
+            has_leader: matches!(value, Some(StoredValue::Bytes(value)) if is_of_candidate(value)),
             shares: self.is_shared().then(|| self.inspect_shares(at)),
             last_number: self.last_number().ok().flatten(),
             fault: queue.or_else(|| self.next_number(at, None).err()),

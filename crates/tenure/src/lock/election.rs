@@ -4,11 +4,12 @@ use tenure_core::{KeyError, LockKey};
 use tracing::Instrument as _;
 
 use super::{
-    Lock, LockOptions, Missed, finish, flatten_boxed, flatten_typed,
+    Lock, LockOptions, Missed,
+    call_count::CallCount,
+    finish, flatten_boxed, flatten_typed,
     mode::Mode,
     observer::{self, Leader, Observer},
     patience::Patience,
-    refusal::Refusal,
     run::unless,
 };
 use crate::{
@@ -306,11 +307,11 @@ impl Election {
     ) -> Result<LockGuard, AcquireError> {
         let candidate = self.candidate(value);
         let mut patience = Patience::begin(candidate.options.wait);
-        let refusal = Refusal::of(&candidate);
+        let call = CallCount::of(&candidate);
         loop {
             match candidate.acquire_as(AcquireKind::IfFree, patience.left()).await {
                 Err(error) if patience.outlasts(&error) => {}
-                result => return refusal.settle(result)?.map_err(Missed::into_error),
+                result => return call.settle(result)?.map_err(Missed::into_error),
             }
             patience.pause(&candidate.engine).await;
         }

@@ -1,6 +1,7 @@
 //! A lock that has not been acquired yet, the operations on it, and the handles that are built from
 //! it.
 
+mod call_count;
 mod doctor;
 mod election;
 mod guard_methods;
@@ -12,7 +13,6 @@ mod options;
 mod owner;
 mod patience;
 mod period;
-mod refusal;
 mod request;
 mod run;
 mod rw_lock;
@@ -32,6 +32,7 @@ use tracing::Instrument as _;
 
 #[cfg(feature = "cron")]
 pub use self::once::Schedule;
+use self::{call_count::CallCount, mode::Mode};
 pub use self::{
     election::Election,
     observer::{Leader, Observer},
@@ -50,7 +51,6 @@ pub(crate) use self::{
     run::{finish, flatten, flatten_boxed, flatten_typed},
     setters::{deprecated_setters, setters},
 };
-use self::{mode::Mode, refusal::Refusal};
 use crate::{
     engine::{
         AcquireKind, AcquireReply, AcquireRequest, Acquired, Command, Engine, NodesReply,
@@ -235,9 +235,9 @@ impl Lock {
     /// ```
     #[doc(alias("tryLock", "try_lock"))]
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>, AcquireError> {
-        let refusal = Refusal::of(self);
+        let call = CallCount::of(self);
         let acquired = self.acquire_as(AcquireKind::IfFree, ONE_ATTEMPT).await;
-        Ok(refusal.settle(acquired)?.ok())
+        Ok(call.settle(acquired)?.ok())
     }
 
     /// Resumes the lease of a token, from [`LockGuard::detach`] or another process.
@@ -352,10 +352,10 @@ impl Lock {
     /// ```
     pub async fn steal(&self) -> Result<LockGuard, AcquireError> {
         self.mode.require_exclusive("steal").map_err(|error| self.bad_input(error))?;
-        let refusal = Refusal::of(self);
+        let call = CallCount::of(self);
         let kind = AcquireKind::Steal { any: self.options.overwrite_data };
         let acquired = self.acquire_as(kind, ONE_ATTEMPT).await;
-        refusal.settle(acquired)?.map_err(Missed::into_error)
+        call.settle(acquired)?.map_err(Missed::into_error)
     }
 
     /// Deletes the key of any holder, and returns the holder; `None` if there was none. With
@@ -452,9 +452,9 @@ impl Lock {
     }
 
     async fn acquire_waiting(&self, wait: Wait) -> Result<LockGuard, AcquireError> {
-        let refusal = Refusal::of(self);
+        let call = CallCount::of(self);
         let acquired = self.acquire_as(AcquireKind::IfFree, wait).await;
-        refusal.settle(acquired)?.map_err(Missed::into_error)
+        call.settle(acquired)?.map_err(Missed::into_error)
     }
 
     async fn acquire_as(

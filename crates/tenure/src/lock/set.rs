@@ -5,8 +5,9 @@ use std::time::Duration;
 use tenure_core::Wait;
 
 use super::{
-    Lock, LockOptions, Missed, finish, flatten, flatten_boxed, flatten_typed,
-    refusal::Refusal,
+    Lock, LockOptions, Missed,
+    call_count::CallCount,
+    finish, flatten, flatten_boxed, flatten_typed,
     run::{OnCancel, unless},
     set_acquisition::acquire_all,
     set_guard::LockSetGuard,
@@ -233,9 +234,9 @@ impl LockSet {
         &self,
         wait: Wait,
     ) -> Result<Result<LockSetGuard, Missed>, AcquireError> {
-        let refusal = Refusal::of_set(&self.locks);
+        let call = CallCount::of_set(&self.locks);
         let acquired = acquire_all(&self.locks, wait).await;
-        refusal.settle(acquired)
+        call.settle(acquired)
     }
 }
 

@@ -6,7 +6,7 @@ use super::Answer;
 use crate::{
     Confirmation, FenceFault, FencingToken, Held, Holder, Inspection, JobRecord, Next, PollAnswer,
     Recorded, Release, Released, RenewRequest, RenewalAnswer, Reply, Share, ShareHolder, Shares,
-    Source, StoredRecord, Ticket, Token, TtlLeft, Waiter, share::SHARED,
+    Source, StoredRecord, Ticket, Token, TtlLeft, Waiter, share::SHARED, token::is_of_candidate,
 };
 
 /// The remaining fields of a reply.
@@ -142,6 +142,7 @@ impl Fields {
         let waiters: Vec<_> = entries.chunks(2).map(waiter).collect::<Option<_>>()?;
         let value = self.0.as_slice().get(1);
         let is_shared = matches!(value, Some(Answer::Bytes(value)) if value == SHARED.as_bytes());
+        let has_leader = matches!(value, Some(Answer::Bytes(value)) if is_of_candidate(value));
         let held = match self.text()?.as_str() {
             "free" => None,
             form => Some(self.held_by_any(form)?),
@@ -150,6 +151,7 @@ impl Fields {
         let listed = u64::try_from(waiters.len()).unwrap_or(u64::MAX);
         let inspection = Inspection {
             held,
+            has_leader,
             shares,
             last_number,
             fault,

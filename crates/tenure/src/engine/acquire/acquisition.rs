@@ -108,6 +108,9 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
     if request.standing.is_patient {
         random = patient_bits(random);
     }
+    if request.standing.is_candidate {
+        random = wire::candidate_bits(random);
+    }
     let token = wire::token(random, &request.label);
     Ok(match request.share {
         Some(share) => wire::share_token(&token, share),

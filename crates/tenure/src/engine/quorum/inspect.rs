@@ -128,6 +128,7 @@ pub(in crate::engine) fn merge_inspections(
     clocks.sort_unstable();
     let wall_us = clocks.get(clocks.len() / 2).copied().unwrap_or_default();
     let mut inspection = wire::inspection(wall_us, source);
+    inspection.has_leader = held.is_some() && inspections.iter().any(|one| one.has_leader);
     inspection.held = held;
     inspection.last_number = last_number;
     inspection.fault = fault;

@@ -20,7 +20,12 @@ use self::call::Call;
 #[cfg(feature = "cron")]
 pub use self::schedule::Schedule;
 pub use self::{past_run::PastRun, run::PeriodRun};
-use super::{Lock, patience::Patience, period::Period, refusal::Refusal};
+use super::{
+    Lock,
+    call_count::{CallCount, Ending},
+    patience::Patience,
+    period::Period,
+};
 use crate::error::{AcquireError, ErrorKind, InspectError};
 
 /// What [`Lock::once`] found.
@@ -148,12 +153,13 @@ impl Lock {
         period: &Period,
         longest: Duration,
     ) -> Result<Once, AcquireError> {
-        let refusal = Refusal::of(self);
+        let call = CallCount::of(self);
         let answer = self.take_turn(period, longest).await;
-        refusal.count(match &answer {
-            Ok(Once::Due(_) | Once::Done(_) | Once::Failed(_)) => None,
-            Ok(Once::Running(_)) => Some(ErrorKind::Busy),
-            Err(error) => Some(error.kind()),
+        call.count(match &answer {
+            Ok(Once::Due(_)) => Ending::Granted,
+            Ok(Once::Done(_) | Once::Failed(_)) => Ending::Other,
+            Ok(Once::Running(_)) => Ending::Failed(ErrorKind::Busy),
+            Err(error) => Ending::Failed(error.kind()),
         });
         answer
     }

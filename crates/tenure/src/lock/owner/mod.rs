@@ -15,8 +15,9 @@ use tracing::Instrument as _;
 
 pub use self::set::ReentrantSetGuard;
 use super::{
-    Lock, Missed, finish, flatten_boxed, flatten_typed,
-    refusal::Refusal,
+    Lock, Missed,
+    call_count::CallCount,
+    finish, flatten_boxed, flatten_typed,
     run::{OnCancel, unless},
 };
 use crate::{
@@ -208,11 +209,11 @@ impl Owner {
         let request = lock.checked_request()?;
         let wanted = request.share;
         let id = (lock.engine.id(), request.key);
-        let refusal = Refusal::of(lock);
+        let call = CallCount::of(lock);
         // Re-entry is polled first, so nothing is sent if the owner holds the lock already.
         let first =
             unless(lock.acquire_as(AcquireKind::IfFree, wait), self.reenter(&id, wanted)).await;
-        refusal.settle(match first {
+        call.settle(match first {
             Err(reentered) => reentered.map(Ok),
             Ok(Ok(Ok(guard))) => self.add(id, guard).map(Ok),
             Ok(Ok(Err(missed))) => Ok(Err(missed)),

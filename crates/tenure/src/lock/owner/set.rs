@@ -12,8 +12,8 @@ use crate::{
     guard::Lease,
     lock::{
         LockSet, Missed,
+        call_count::CallCount,
         patience::Patience,
-        refusal::Refusal,
         run::unless,
         set_acquisition::acquire_all,
         set_entries::{Entry, entries},
@@ -77,9 +77,9 @@ impl Owner {
         set: &LockSet,
         wait: Wait,
     ) -> Result<Result<ReentrantSetGuard, Missed>, AcquireError> {
-        let refusal = Refusal::of_set(set.locks());
+        let call = CallCount::of_set(set.locks());
         let entered = self.enter_all(set, wait).await;
-        refusal.settle(entered)
+        call.settle(entered)
     }
 
     /// Enters the locks that this owner holds, and acquires the others.

@@ -1,4 +1,4 @@
-//! Counts the calls that end without their lock.
+//! Counts the calls that end with their lock, and those that end without it.
 //!
 //! Only the caller's side knows what one call is: a set, a campaign or a job may ask the engine many
 //! times, and a caller that is cancelled may not have reached the engine yet.
@@ -13,9 +13,9 @@ use crate::{
 ///
 /// It is one pointer, since every waiting caller has one.
 #[must_use = "dropping it counts a refusal"]
-pub(super) struct Refusal<'a>(Option<&'a Lock>);
+pub(super) struct CallCount<'a>(Option<&'a Lock>);
 
-impl<'a> Refusal<'a> {
+impl<'a> CallCount<'a> {
     pub(super) const fn of(lock: &'a Lock) -> Self {
         Self(Some(lock))
     }
@@ -25,29 +25,33 @@ impl<'a> Refusal<'a> {
         Self(locks.first())
     }
 
-    /// Counts the result if it is a refusal, and passes it on.
+    /// Counts the result, and passes it on.
     pub(super) fn settle<T>(
         self,
         result: Result<Result<T, Missed>, AcquireError>,
     ) -> Result<Result<T, Missed>, AcquireError> {
         self.count(match &result {
-            Ok(Ok(_)) => None,
-            Ok(Err(missed)) => missed.held.is_some().then_some(ErrorKind::Busy),
-            Err(error) => Some(error.kind()),
+            Ok(Ok(_)) => Ending::Granted,
+            Ok(Err(missed)) if missed.held.is_some() => Ending::Failed(ErrorKind::Busy),
+            Ok(Err(_)) => Ending::Other,
+            Err(error) => Ending::Failed(error.kind()),
         });
         result
     }
 
-    /// Ends the call with this kind of failure, if any.
-    pub(super) fn count(mut self, failure: Option<ErrorKind>) {
+    pub(super) fn count(mut self, ending: Ending) {
         let Some(lock) = self.0.take() else { return };
-        if let Some(reason @ (ErrorKind::Busy | ErrorKind::Unavailable)) = failure {
-            event::refused(&lock.options.class, reason);
+        match ending {
+            Ending::Granted => event::granted(&lock.options.class),
+            Ending::Failed(reason @ (ErrorKind::Busy | ErrorKind::Unavailable)) => {
+                event::refused(&lock.options.class, reason);
+            }
+            Ending::Failed(_) | Ending::Other => {}
         }
     }
 }
 
-impl Drop for Refusal<'_> {
+impl Drop for CallCount<'_> {
     fn drop(&mut self) {
         // After the end of the client, or in a forked child, the call no longer waited.
         if let Some(lock) = self.0
@@ -56,4 +60,13 @@ impl Drop for Refusal<'_> {
             event::refused(&lock.options.class, ErrorKind::Busy);
         }
     }
+}
+
+/// How a call has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ending {
+    Granted,
+    Failed(ErrorKind),
+    /// The call needed no lock, such as that of a job which has run already.
+    Other,
 }
