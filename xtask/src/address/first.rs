@@ -1,4 +1,4 @@
-//! Adds the address to manifests and documents that have never had one.
+//! Adds the address to manifests, documents and messages that have never had one.
 
 use crate::files::SourceFile;
 
@@ -18,7 +18,7 @@ pub(super) fn add(source: &SourceFile, url: &str) -> String {
             add_below(text, "readme = ", &format!("urls = {{ Repository = \"{url}\" }}"))
         }
         _ if source.is(&["md"]) => fill_in(&without_notes(text), url),
-        _ => text.clone(),
+        _ => with_urls(text, url),
     }
 }
 
@@ -48,10 +48,7 @@ fn without_notes(document: &str) -> String {
 }
 
 fn fill_in(document: &str, url: &str) -> String {
-    let mut filled = document.to_owned();
-    for usage in ["--git URL", "git+URL", "git clone URL", "URL/releases"] {
-        filled = filled.replace(usage, &usage.replace("URL", url));
-    }
+    let mut filled = with_urls(document, url);
     for directory in ["/gocron", ""] {
         let module = format!("{GO_PLACEHOLDER}{directory}");
         let from_clone = format!("go mod edit -replace {module}=CLONE/go{directory}");
@@ -59,6 +56,15 @@ fn fill_in(document: &str, url: &str) -> String {
     }
     for (words, page) in LINKS {
         filled = filled.replace(words, &format!("[{words}]({url}{page})"));
+    }
+    filled
+}
+
+/// Fills in the commands, which a program's messages may name too.
+fn with_urls(text: &str, url: &str) -> String {
+    let mut filled = text.to_owned();
+    for usage in ["--git URL", "git+URL", "git clone URL", "URL/releases"] {
+        filled = filled.replace(usage, &usage.replace("URL", url));
     }
     filled
 }

@@ -54,8 +54,9 @@ fn outdated(sources: &[SourceFile], repository: &Repository) -> Vec<SourceFile> 
 
 /// Whether a file is about the placeholders themselves.
 fn is_exempt(source: &SourceFile) -> bool {
-    const PATHS: [&str; 4] = [
+    const PATHS: [&str; 5] = [
         "xtask/src/address/",
+        "xtask/src/stacks/installers.rs",
         "docs/contributing/publishing.md",
         "docs/upgrading.md",
         "docs/zh-CN/upgrading.md",
@@ -98,12 +99,14 @@ mod tests {
 
     #[test]
     fn each_manifest_gets_the_address_and_no_placeholder_is_left() {
-        const LEFT: [&str; 11] = [
+        const LEFT: [&str; 13] = [
             first::GO_PLACEHOLDER,
             "--git URL",
             "+URL",
             "clone URL",
-            "URL/",
+            " URL/",
+            "(URL/",
+            "`URL/",
             "URL is this",
             "URL 是本",
             "=CLONE",
@@ -115,8 +118,7 @@ mod tests {
         let sources = with_address(files::sources().unwrap(), url);
         for source in sources.iter().filter(|source| !is_exempt(source)) {
             let path = source.path.as_str();
-            let checked = if source.is(&["md"]) { &LEFT[..] } else { &LEFT[..1] };
-            for left in checked {
+            for left in LEFT {
                 assert!(!source.text.contains(left), "{path} still has {left:?}");
             }
             let is_named = ["Cargo.toml", "SECURITY.md", "package.json"].contains(&path);
