@@ -1,6 +1,10 @@
-//! Builds the programs of `testing/stacks`, and runs `fence` through their libraries.
+//! Builds the programs of `testing/stacks`, and runs `fence` through their libraries. Also runs the
+//! install lines for Node.js with the real package managers.
 //!
 //! Each variant builds in a copy of the sources, so generated code and newer versions stay there.
+
+mod installers;
+mod stand_in;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,6 +16,7 @@ use crate::{go, install, installed, newest, system};
 
 pub(crate) fn build(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     install::servers::mysql(invocation.options)?;
+    installers::install_node(invocation.options)?;
     let copy = copy_sources(PINNED)?;
     install::npm_packages(&copy.join("node"))?;
     generate_prisma(&copy)?;
@@ -20,11 +25,32 @@ pub(crate) fn build(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 
 /// Takes `[WORD…]`.
 pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(harness(&root().join(PINNED)).args(invocation.args))
+    let install = || installers::with_stand_in(&installers::CURRENT, "target/stacks-installers");
+    let fence = || run(harness(&root().join(PINNED)).args(invocation.args));
+    run_selected(invocation, install, fence)
 }
 
-/// The libraries that take minutes to compile: ent, and those for Rust.
+/// The word `installers` selects only the install lines, and other words are for the harness.
+fn run_selected(
+    invocation: Invocation<'_>,
+    install: impl FnOnce() -> Result<(), CommandFailure>,
+    fence: impl FnOnce() -> Result<(), CommandFailure>,
+) -> Result<(), CommandFailure> {
+    match invocation.args {
+        [] => fence().and_then(|()| install()),
+        [word] if word == "installers" => install(),
+        _ => fence(),
+    }
+}
+
+/// What takes minutes to compile: ent, the libraries for Rust, and the real package in each install.
 pub(crate) fn with_slow_builds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let all = [installers::CURRENT, installers::EARLIER].concat();
+    let install = || installers::with_package(&all, "target/stacks-installers-full");
+    run_selected(invocation, install, || fence_with_slow_builds(invocation))
+}
+
+fn fence_with_slow_builds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let copy = copy_sources("target/stacks-ent")?;
     let generate = ["tool", "ent", "generate", "--feature", "sql/execquery", "./ent/schema"];
     run(go::tool("go", &copy.join("go")).args(generate))?;
@@ -40,6 +66,12 @@ pub(crate) fn with_slow_builds(invocation: Invocation<'_>) -> Result<(), Command
 }
 
 pub(crate) fn with_newest(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let install =
+        || installers::with_stand_in(&installers::NEWEST, "target/stacks-installers-newest");
+    run_selected(invocation, install, || fence_with_newest(invocation))
+}
+
+fn fence_with_newest(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let copy = copy_sources("target/stacks-newest")?;
     let mut npm = Command::new("npm");
     npm.args(["install", "--ignore-scripts", "--no-audit", "--no-fund"]);

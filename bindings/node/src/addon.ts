@@ -5,7 +5,8 @@ import { join } from "node:path";
 
 import type { Addon } from "./native.js";
 
-const BUILD = "with Rust and a C compiler, `npm install git+URL` builds one for this host";
+const BUILD =
+  "with Rust and a C compiler, `npm install --allow-git=root git+URL` builds one for this host";
 
 const ALLOW = "start Node.js without --no-addons, and add --allow-addons to --permission";
 

@@ -76,7 +76,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:fuzz", needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
     Suite { name: "full:compat", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
     Suite { name: "full:examples", needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
-    Suite { name: "full:stacks", needs: &["build:system", "build:stacks"], reads: &[MANUAL], load: Builds, run: stacks::with_slow_builds },
+    Suite { name: "full:stacks", needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "full:migration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:first-run", needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
     Suite { name: "full:cross", needs: &[], reads: ALL_RUST, load: Busy, run: cross::with_tests },

@@ -78,14 +78,6 @@ with tenure.Client(os.environ['TENURE_SERVERS']).lock('demo').acquire(wait=60) a
 }
 
 pub(crate) fn node(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    const HOLDER: &str = r#"
-import { text } from "node:stream/consumers";
-import { Client } from "tenure";
-const lock = new Client(process.env.TENURE_SERVERS).lock("demo");
-const guard = await lock.acquire({ wait: 60_000 });
-console.log(guard.token);
-await text(process.stdin);
-await guard.release();"#;
     let application = root().join(NODE_APPLICATION);
     emptied(&format!("{NODE_APPLICATION}/node_modules"));
     let mut npm = Command::new("npm");
@@ -94,19 +86,38 @@ await guard.release();"#;
     // The clone that npm makes would compile all dependencies again.
     npm.env("TENURE_CARGO_ARGS", "--profile dev").env("TENURE_CARGO_WORKSPACE", root());
     run(npm.current_dir(&application))?;
-    let mut holder = Command::new("node");
-    holder.args(["--input-type=module", "--eval", HOLDER]).current_dir(application);
-    check(holder)
+    let mut node = Command::new("node");
+    node.current_dir(application);
+    check_node(node)
+}
+
+/// Holds a lock with the package that this command `node` finds.
+pub(crate) fn check_node(mut node: Command) -> Result<(), CommandFailure> {
+    const HOLDER: &str = r#"
+import { text } from "node:stream/consumers";
+import { Client } from "tenure";
+const lock = new Client(process.env.TENURE_SERVERS).lock("demo");
+const guard = await lock.acquire({ wait: 60_000 });
+console.log(guard.token);
+await text(process.stdin);
+await guard.release();"#;
+    node.args(["--input-type=module", "--eval", HOLDER]);
+    check(node)
 }
 
 /// Commits the working tree to a new repository in `directory`, and returns that repository.
 pub(crate) fn snapshot(directory: &Path) -> Result<PathBuf, CommandFailure> {
+    snapshot_of(root(), directory)
+}
+
+/// The same for any tree.
+pub(crate) fn snapshot_of(tree: &Path, directory: &Path) -> Result<PathBuf, CommandFailure> {
     let repository = directory.join("snapshot.git");
     drop(fs::remove_dir_all(&repository));
     run_quietly(Command::new("git").args(["init", "--quiet", "--bare"]).arg(&repository))?;
     let git = |args: &[&str]| {
         let mut git = Command::new("git");
-        git.arg("--git-dir").arg(&repository).args(["--work-tree", "."]).current_dir(root());
+        git.arg("--git-dir").arg(&repository).args(["--work-tree", "."]).current_dir(tree);
         // In a hook of git, this names the index of the clone.
         git.env_remove("GIT_INDEX_FILE");
         git.args(["-c", "user.name=xtask", "-c", "user.email=", "-c", "commit.gpgSign=false"]);

@@ -1,4 +1,4 @@
-//! Reads the commands of the README.
+//! Reads the commands of the README and the guides.
 
 use crate::command::CommandFailure;
 
@@ -6,11 +6,11 @@ use crate::command::CommandFailure;
 pub(super) const COMMAND: &str = "cargo install --locked --path ";
 pub(super) const COMMAND_FROM_GIT: &str = "cargo install --locked --git ";
 pub(super) const PYTHON: &str = "pip install ";
-pub(super) const NODE: &str = "npm install ";
+pub(crate) const NODE: &str = "npm install ";
 
 /// The first command with this beginning. It has `URL` in place of the repository's address.
 pub(crate) fn command(beginning: &str) -> Result<String, CommandFailure> {
-    let readme = without_address(README, env!("CARGO_PKG_REPOSITORY"));
+    let readme = without_address(README);
     let found = commands(&readme).find(|command| command.starts_with(beginning));
     let missing = || CommandFailure::new(format!("README.md has no command `{beginning}…`"));
     found.map(str::to_owned).ok_or_else(missing)
@@ -19,8 +19,17 @@ pub(crate) fn command(beginning: &str) -> Result<String, CommandFailure> {
 const README: &str = include_str!("../../../README.md");
 
 /// Puts the placeholder back, so that the commands install this clone instead of the public one.
-fn without_address(markdown: &str, address: &str) -> String {
-    if address.is_empty() { markdown.to_owned() } else { markdown.replace(address, "URL") }
+pub(crate) fn without_address(text: &str) -> String {
+    let address = env!("CARGO_PKG_REPOSITORY");
+    if address.is_empty() { text.to_owned() } else { text.replace(address, "URL") }
+}
+
+/// The lines of a document's blocks for the shell, without comments, and with `URL` as above.
+pub(crate) fn shell_lines(markdown: &str) -> Vec<String> {
+    let markdown = without_address(markdown);
+    let blocks = markdown.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let lines = blocks.flat_map(str::lines).filter_map(|line| line.split('#').next());
+    lines.map(|line| line.trim().to_owned()).collect()
 }
 
 /// The lines of code, in blocks or inline, without their comments.
@@ -47,7 +56,7 @@ mod tests {
 
     #[test]
     fn no_command_installs_from_the_public_repository() {
-        let readme = without_address(README, env!("CARGO_PKG_REPOSITORY"));
+        let readme = without_address(README);
         let commands = install_commands(&readme);
         assert!(commands.iter().any(|command| command.contains("URL")), "{commands:?}");
         assert!(commands.iter().all(|command| !command.contains("://")), "{commands:?}");
