@@ -8,13 +8,20 @@ permissions:
 defaults:
   run:
     shell: bash
+env:
+  # Go finds the versions of a module by tags that begin with its directory.
+  GO_TAG: HEAD:refs/tags/go/${{ github.ref_name }}
+  GOCRON_TAG: HEAD:refs/tags/go/gocron/${{ github.ref_name }}
 jobs:
   tag:
     runs-on: ubuntu-latest
+    permissions:
+      # Even a dry run of a push needs this.
+      contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # For gofmt.
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           cache: false
@@ -26,12 +33,8 @@ jobs:
         run: |
           cargo xtask address "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           git diff --stat --exit-code
-      - name: the registries' tokens are set
-        run: ': "${CARGO_REGISTRY_TOKEN:?}" "${PYPI_TOKEN:?}" "${NPM_TOKEN:?}"'
-        env:
-          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN && 'set' }}
-          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN && 'set' }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN && 'set' }}
+      - name: no other commit has Go's tags
+        run: git push --dry-run --atomic origin "$GO_TAG" "$GOCRON_TAG"
 
   # For a tag, this includes the deep suites.
   tests:
@@ -47,100 +50,160 @@ jobs:
     steps:
       # The packages' licences are symbolic links. On Windows, git would write plain files.
       - run: git config --global core.symlinks true && git config --global core.autocrlf false
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # `tenure --version` names the commit only in a clone with the history.
           fetch-depth: 0
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
+      # The static command comes with glibc's source, which apt may have only for the newest version.
+      - if: runner.os == 'Linux'
+        run: sudo apt-get update && sudo apt-get install --yes libc6-dev
       - run: cargo xtask dist --complete
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist-${{ matrix.runner }}
           path: target/dist
           if-no-files-found: error
+          overwrite: true
 
   # A registry never takes a version twice, so all packages are checked before the first upload.
   packages:
     needs: dist
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: dist-*
           path: target/platforms
       - run: cargo xtask dist --merge target/platforms
       - run: pipx run twine check --strict target/dist/*.whl "target/dist/tenure-${GITHUB_REF_NAME#v}.tar.gz"
       - run: cargo package --locked -p tenure-core -p tenure -p tenure-cli
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: target/dist
+          overwrite: true
 
-  # Each upload has its own job, so that one which fails can be repeated alone.
-  rust:
+  # A registry trusts each package's own environment, so its token proves that the name is ours.
+  check:
     needs: packages
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [node-tenure, python-tenure, python-tenure-cli, rust-tenure-core, rust-tenure, rust-tenure-cli]
     runs-on: ubuntu-latest
+    environment: ${{ matrix.package }}
+    permissions: &trusted
+      contents: read
+      id-token: write
     steps:
-      - uses: actions/checkout@v4
-      # The job `packages` has built them, and no build script needs to see the token.
-      - run: cargo publish --locked --no-verify -p tenure-core -p tenure -p tenure-cli
-        env:
-          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
-
-  python:
-    needs: packages
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - &download
+        uses: actions/download-artifact@v8
         with:
           name: packages
-      - run: pipx run twine upload --non-interactive --skip-existing ./*.whl "tenure-${GITHUB_REF_NAME#v}.tar.gz"
-        env:
-          TWINE_USERNAME: __token__
-          TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
-
-  node:
-    needs: packages
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/download-artifact@v4
+          path: target/dist
+      - &npm
+        uses: actions/setup-node@v7
         with:
-          name: packages
-      - run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#https:}:_authToken=$NPM_TOKEN"
-          npm publish "./tenure-${GITHUB_REF_NAME#v}.tgz"
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          # Trusted publishing needs npm 11.5.1 or later.
+          node-version: 24
+      - if: startsWith(matrix.package, 'rust-')
+        uses: rust-lang/crates-io-auth-action@v1
+      - run: cargo xtask release check ${{ matrix.package }}
 
-  # Go finds the versions of a module by tags that begin with its directory.
-  go:
-    needs: packages
+  # The remaining jobs run in turn: first what can be undone, and then what is most likely to fail.
+  draft:
+    needs: check
     runs-on: ubuntu-latest
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
-      - run: git push --atomic origin "HEAD:refs/tags/go/$GITHUB_REF_NAME" "HEAD:refs/tags/go/gocron/$GITHUB_REF_NAME"
-
-  page:
-    needs: packages
-    runs-on: ubuntu-latest
-    permissions:
-      contents: write
-    steps:
-      - uses: actions/download-artifact@v4
-        with:
-          name: packages
-      - run: |
-          changelog="$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md"
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See [the changelog]($changelog)." ./*
-        env:
+      - uses: actions/checkout@v7
+      - *download
+      - run: cargo xtask release draft
+        env: &gh
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
+
+  # GitHub may refuse these tags if a workflow has changed since this commit, and a dry run does not tell.
+  go:
+    needs: draft
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v7
+      - run: git push --atomic origin "$GO_TAG" "$GOCRON_TAG"
+
+  node-tenure:
+    needs: go
+    runs-on: ubuntu-latest
+    environment: node-tenure
+    permissions: *trusted
+    steps:
+      - uses: actions/checkout@v7
+      - *download
+      - *npm
+      - run: cargo xtask release upload node-tenure
+
+  python:
+    needs: node-tenure
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { package: python-tenure, files: "tenure-*.whl tenure-*[0-9].tar.gz" }
+          - { package: python-tenure-cli, files: "tenure_cli-*.whl" }
+    runs-on: ubuntu-latest
+    environment: ${{ matrix.package }}
+    permissions: *trusted
+    steps:
+      - *download
+      - run: mkdir dist && cd target/dist && mv ${{ matrix.files }} ../../dist
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          skip-existing: true
+
+  # Each crate requires the one before it.
+  rust-tenure-core:
+    needs: python
+    runs-on: ubuntu-latest
+    environment: rust-tenure-core
+    permissions: *trusted
+    steps: &crate
+      - uses: actions/checkout@v7
+      - id: login
+        uses: rust-lang/crates-io-auth-action@v1
+      - run: cargo xtask release upload "$GITHUB_JOB"
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ steps.login.outputs.token }}
+
+  rust-tenure:
+    needs: rust-tenure-core
+    runs-on: ubuntu-latest
+    environment: rust-tenure
+    permissions: *trusted
+    steps: *crate
+
+  rust-tenure-cli:
+    needs: rust-tenure
+    runs-on: ubuntu-latest
+    environment: rust-tenure-cli
+    permissions: *trusted
+    steps: *crate
+
+  page:
+    needs: rust-tenure-cli
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    steps:
+      - run: gh release edit "$GITHUB_REF_NAME" --draft=false
+        env: *gh

@@ -23,6 +23,7 @@ mod node;
 mod page;
 mod programs;
 mod python;
+mod release;
 mod server;
 mod stacks;
 mod system;
@@ -48,6 +49,7 @@ fn main() -> ExitCode {
         "version" => version::write(rest),
         "address" => address::write(rest),
         "dist" => dist::run(rest),
+        "release" => release::run(rest),
         "bench" => programs::bench(rest),
         "interop" => programs::interop(rest),
         "server" => server::run(rest),
@@ -102,6 +104,8 @@ usage: cargo xtask TASK
                                  build the packages that this host can, or one language's, in
                                  target/dist; --complete fails if it cannot build all of its own
   dist --merge DIR               combine the packages of several hosts, each a directory in DIR
+  release check PACKAGE | upload PACKAGE | draft
+                                 the steps of the release workflow, which alone has their tokens
   bench [--install] NAME [ARGS]  run a benchmark: instructions, list, peers, startup or store
   interop [--install] [--quick] [PEER...]
                                  run other lock libraries beside tenure, on the same keys
