@@ -209,10 +209,15 @@ fn connect(wanted: &RunArgs) -> Result<(Client, Vec<Lock>), Failure> {
     if let Some(least) = wanted.min_hold {
         options = options.min_hold(least);
     }
-    let value = wanted.candidate.as_ref().and_then(|candidate| candidate.value.as_deref());
-    let locks = wanted.keys().map(|key| match value {
-        Some(value) => client.election(key.as_encoded_bytes()).candidate(value),
-        None => client::lock(&client, key, wanted.acquire.share),
+    let locks = wanted.keys().map(|key| {
+        let Some(candidate) = &wanted.candidate else {
+            return client::lock(&client, key, wanted.acquire.share);
+        };
+        let election = client.election(key.as_encoded_bytes());
+        match &candidate.value {
+            Some(value) => election.candidate(value),
+            None => election.candidate_by_label(),
+        }
     });
     let locks = locks.map(|lock| lock.with_options(options.clone())).collect();
     Ok((client, locks))

@@ -74,7 +74,14 @@ impl Election {
     /// ASCII count as three. The first operation refuses a longer one.
     #[must_use]
     pub fn candidate(&self, value: &str) -> Lock {
-        self.lock.with_mode(Mode::Candidate { value: value.into() })
+        self.lock.with_mode(Mode::Candidate { value: Some(value.into()) })
+    }
+
+    /// A candidate whose value is its label, for `tenure elect`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn candidate_by_label(&self) -> Lock {
+        self.lock.with_mode(Mode::Candidate { value: None })
     }
 
     /// Waits until this candidate is the leader, for one term. Releasing the guard resigns.

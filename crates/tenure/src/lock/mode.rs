@@ -17,9 +17,9 @@ pub(super) enum Mode {
         permits: u32,
         limit: u32,
     },
-    /// The exclusive lock, with a leader's value as its label.
+    /// The exclusive lock, with a leader's value as its label if it has a value.
     Candidate {
-        value: Arc<str>,
+        value: Option<Arc<str>>,
     },
 }
 
@@ -40,7 +40,9 @@ impl Mode {
                 refuse_min_hold(request, NO_MIN_HOLD)?;
                 request.label = cut(&request.label);
             }
-            Self::Candidate { value } => {
+            // `tenure elect` without a value accepts a minimum hold.
+            Self::Candidate { value: None } => request.standing.is_candidate = true,
+            Self::Candidate { value: Some(value) } => {
                 request.label = leader_label(value)?;
                 request.standing.is_candidate = true;
                 refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
