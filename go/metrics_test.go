@@ -135,7 +135,7 @@ func TestMetricsCountEachLossOnce(t *testing.T) {
 		guard := w.hold(m.lock)
 		time.Sleep(ttl)
 		w.fails(guard.Release(w.Context()), ErrLost)
-		w.counted(m, counts{"acquired": 4, "lost": 4})
+		w.counted(m, counts{"acquired": 4, "granted": 4, "lost": 4})
 	})
 }
 
@@ -145,14 +145,14 @@ func TestMetricsCountAnOutage(t *testing.T) {
 		guard := w.hold(m.lock)
 		m.set(first(wire.RenewScript, silence))
 		time.Sleep(ttl / 2)
-		w.counted(m, counts{"acquired": 1, "renewal_failed": 1})
+		w.counted(m, counts{"acquired": 1, "granted": 1, "renewal_failed": 1})
 
 		m.setDown(true)
 		w.fails(guard.Extend(w.Context(), ttl), ErrUnavailable)
 		_, err := m.lock.TryAcquire(w.Context())
 		w.fails(err, ErrUnavailable)
 		w.fails(guard.Release(w.Context()), ErrUnavailable)
-		w.counted(m, counts{"acquired": 1, "renewal_failed": 2, "indeterminate": 1, "refused unavailable": 1})
+		w.counted(m, counts{"acquired": 1, "granted": 1, "renewal_failed": 2, "indeterminate": 1, "refused unavailable": 1})
 		m.setDown(false)
 	})
 }
@@ -185,6 +185,16 @@ func TestMetricsCountARefusedSetOnce(t *testing.T) {
 	})
 }
 
+func TestMetricsCountAGrantedSetOnce(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		m := w.metered(Options{TTL: ttl})
+		set, err := m.LockAll([]string{w.key, w.key + ":b"}, m.lock.options).TryAcquire(w.Context())
+		w.ok(err)
+		w.ok(set.Release(w.Context()))
+		w.counted(m, counts{"acquired": 2, "granted": 1, "released": 2})
+	})
+}
+
 func TestMetricsCountResumedLeasesAndShares(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		m := w.metered(Options{TTL: ttl})
@@ -195,11 +205,11 @@ func TestMetricsCountResumedLeasesAndShares(t *testing.T) {
 		w.ok(guard.Release(w.Context()))
 		_, err = m.lock.Resume(w.Context(), token)
 		w.fails(err, ErrLost)
-		w.counted(m, counts{"acquired": 2, "released": 1})
+		w.counted(m, counts{"acquired": 2, "granted": 1, "released": 1})
 
 		w.hold(m.lock.Reader())
 		w.ok(m.Close())
-		w.counted(m, counts{"acquired": 3, "released": 2})
+		w.counted(m, counts{"acquired": 3, "granted": 2, "released": 2})
 	})
 }
 

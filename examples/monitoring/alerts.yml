@@ -1,5 +1,8 @@
-# Prometheus alert rules for the metrics of the Rust, Python and Go clients: see docs/monitoring.md.
-# The rules for jobs, servers and current waits are in docs/operating.md.
+# Prometheus alert rules for the metrics of the clients: see docs/monitoring.md.
+# The rules for stuck locks, jobs and servers are in docs/operating.md.
+#
+# Refusals are normal in the classes cache, job and leader, and so are long holds in the last two.
+# Clients before 0.1.2 have no tenure_granted_total, so their acquisitions stand in for it.
 groups:
   - name: tenure-clients
     rules:
@@ -12,30 +15,45 @@ groups:
         expr: sum by (class) (rate(tenure_renewal_failed_total[2m])) > 0
         for: 5m
         annotations:
-          summary: Renewals of the class {{ $labels.class }} keep failing, so leases may be lost. Run tenure doctor.
+          summary: Renewals of the class {{ $labels.class }} keep failing, so leases may be lost. The program's log has the key and the cause. Run tenure doctor.
       - alert: TenureLockUnavailable
         expr: |
           sum by (class) (rate(tenure_refused_total{reason="unavailable"}[2m])) > 0
           unless sum by (class) (rate(tenure_refused_total{reason="unavailable"}[2m]))
-            <= 0.05 * sum by (class) (rate(tenure_acquired_total[2m]))
+            <= 0.05 * sum by (class) (rate(tenure_granted_total[2m]) or rate(tenure_acquired_total[2m]))
         for: 5m
         annotations:
-          summary: Calls for the class {{ $labels.class }} get no usable answer from the servers. Run tenure doctor.
+          summary: Calls for the class {{ $labels.class }} get no usable answer from the servers. Their errors name the key and the cause. Run tenure doctor.
       - alert: TenureLockOverloaded
         expr: |
-          sum by (class) (rate(tenure_refused_total{reason="busy"}[2m])) > 1
+          sum by (class) (rate(tenure_refused_total{class!~"cache|job|leader", reason="busy"}[2m])) > 1
           unless sum by (class) (rate(tenure_refused_total{reason="busy"}[2m]))
-            <= sum by (class) (rate(tenure_acquired_total[2m]))
+            <= sum by (class) (rate(tenure_granted_total[2m]) or rate(tenure_acquired_total[2m]))
         for: 5m
         annotations:
-          summary: Most calls for the class {{ $labels.class }} are refused as busy. Run tenure list to find the key.
+          summary: Most calls for the class {{ $labels.class }} are refused as busy. In tenure list, look for a key that is overloaded, changing hands, or held for long.
+      # One burst of refusals leaves the window before `for` has passed.
+      - alert: TenureLockNotGranted
+        expr: |
+          sum by (class, reason) (rate(tenure_refused_total{class!~"job|leader"}[10m])) > 0
+          unless on (class) sum by (class) (rate(tenure_granted_total[10m]) or rate(tenure_acquired_total[10m])) > 0
+        for: 11m
+        annotations:
+          summary: Every call for the class {{ $labels.class }} is refused as {{ $labels.reason }}. If busy, tenure list shows the key and its holder. If unavailable, run tenure doctor.
+      # In this rule and the next, the second part covers classes with too few events for five minutes.
       - alert: TenureSlowAcquisition
-        expr: histogram_quantile(0.99, sum by (class, le) (rate(tenure_wait_seconds_bucket[5m]))) > 10
+        expr: |
+          histogram_quantile(0.99, sum by (class, le) (rate(tenure_wait_seconds_bucket{class!~"job|leader"}[5m]))) > 10
+          or histogram_quantile(0.5, sum by (class, le) (rate(tenure_wait_seconds_bucket{class!~"job|leader"}[1h]))) > 10
+            and sum by (class) (increase(tenure_wait_seconds_count[1h])) > 2.5
         for: 10m
         annotations:
-          summary: Over 1 % of the acquisitions of the class {{ $labels.class }} take more than 10 s. Run tenure list to find the key.
+          summary: Acquisitions of the class {{ $labels.class }} take more than 10 s. In tenure list, look at the column LONGEST WAIT.
       - alert: TenureLongHold
-        expr: histogram_quantile(0.99, sum by (class, le) (rate(tenure_hold_seconds_bucket[5m]))) > 60
+        expr: |
+          histogram_quantile(0.99, sum by (class, le) (rate(tenure_hold_seconds_bucket{class!~"job|leader"}[5m]))) > 60
+          or histogram_quantile(0.5, sum by (class, le) (rate(tenure_hold_seconds_bucket{class!~"job|leader"}[1h]))) > 60
+            and sum by (class) (increase(tenure_hold_seconds_count[1h])) > 2.5
         for: 10m
         annotations:
-          summary: Over 1 % of the holds of the class {{ $labels.class }} last more than a minute. Check the work under those locks.
+          summary: Holds of the class {{ $labels.class }} last more than a minute. In tenure list, look at the column HELD.

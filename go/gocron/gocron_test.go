@@ -137,6 +137,8 @@ func TestOneElectorLeadsUntilItResignsOrLosesItsLease(t *testing.T) {
 	key := rand.Text()
 	a := NewElector(open(t).Lock(key, tenure.Options{TTL: time.Minute}))
 	b := NewElector(open(t).Lock(key, tenure.Options{TTL: time.Minute}))
+	server := redis.NewClient(&redis.Options{Addr: os.Getenv("TENURE_TEST_ADDR")})
+	defer server.Close()
 	var last int64
 	leads := func(leader, follower *Elector) {
 		t.Helper()
@@ -150,6 +152,10 @@ func TestOneElectorLeadsUntilItResignsOrLosesItsLease(t *testing.T) {
 			t.Fatal("the term has no new fencing token")
 		}
 		last = leader.Term().FencingToken()
+		// The dashboard knows a leader by these digits.
+		if token := server.Get(ctx, key).Val(); !strings.Contains(token, "e1ec7ed0@") {
+			t.Fatalf("the token %q has no mark", token)
+		}
 	}
 
 	leads(a, b)

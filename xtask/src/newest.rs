@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::command::{CommandFailure, checking_cargo, root, run, run_quietly};
+use crate::command::{CommandFailure, cargo, checking_cargo, root, run, run_quietly};
 use crate::installed::{self, PYTHON_ENVIRONMENT};
 use crate::invocation::Invocation;
 use crate::{go, node, python};
 
-/// Type-checks what is published, without the lock file.
+/// Type-checks what is published, without the lock file, and runs the example for Prometheus.
 pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let copy = new_directory("newest-rust")?;
     let mut git = Command::new("git");
@@ -24,8 +24,47 @@ pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
         command
     };
     run(&mut in_copy(&["update"]))?;
-    run(&mut in_copy(&["check", "--all-features", "-p", "tenure", "-p", "tenure-cli"]))
+    run(&mut in_copy(&["check", "--all-features", "-p", "tenure", "-p", "tenure-cli"]))?;
+    // The second is the last exporter for the earlier version of the facade.
+    for exporter in ["metrics-exporter-prometheus", "metrics-exporter-prometheus@0.18"] {
+        export_metrics(exporter)?;
+    }
+    Ok(())
 }
+
+/// Runs the manual's example as a new program. It also compiles with an exporter that listens to
+/// another version of the facade, so only its output shows that.
+fn export_metrics(exporter: &str) -> Result<(), CommandFailure> {
+    let program = new_directory("newest-exporter")?;
+    copy(&[root().join("examples/monitoring/prometheus.rs")], &program)?;
+    let manifest = program.join("Cargo.toml");
+    fs::write(&manifest, EXAMPLE).map_err(|error| CommandFailure::at(&manifest, &error))?;
+    let in_program = |args: &[&str]| {
+        let mut command = cargo(args);
+        command
+            .current_dir(&program)
+            .env("CARGO_TARGET_DIR", root().join("target/checks/exporter"));
+        command
+    };
+    run(in_program(&["add", "--features=metrics", "--path"]).arg(root().join("crates/tenure")))?;
+    // The default features only add servers and clients for HTTP.
+    run(&mut in_program(&["add", "--no-default-features", exporter]))?;
+    run(&mut in_program(&["clippy", "--", "--deny=warnings"]))?;
+    let exported = run_quietly(&mut in_program(&["run"]))?;
+    if !exported.contains("tenure_wait_seconds_bucket{class=\"orders\",le=\"300\"} 1") {
+        return Err(CommandFailure::new(format!(
+            "{exporter} has exported {exported:?}; if it uses a new version of the crate metrics, \
+            add that one to crates/tenure/src/event.rs"
+        )));
+    }
+    Ok(())
+}
+
+const EXAMPLE: &str = r#"
+workspace = {}
+package = { name = "example", edition = "2024" }
+bin = [{ name = "example", path = "prometheus.rs" }]
+"#;
 
 pub(crate) fn python(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     python::test_in(&python_environment("newest-python")?, invocation)

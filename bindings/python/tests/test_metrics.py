@@ -60,6 +60,7 @@ def test_the_metrics_have_the_names_and_meanings_of_the_manual(client, rival, ke
     assert counts == {
         "tenure_acquired_total": 2,
         "tenure_contended_total": 1,
+        "tenure_granted_total": 2,
         "tenure_lost_total": 1,
         "tenure_refused_total busy": 1,
         "tenure_released_total": 1,
@@ -82,6 +83,8 @@ async def test_a_cancelled_wait_a_set_and_an_outage_are_refusals(aio, rival, pro
     counts = reported()
     assert counts["tenure_refused_total busy"] == 51
     assert counts["tenure_refused_total unavailable"] == 1
+    # The series exists, so the alerts do not take the set's first key for a granted call.
+    assert counts["tenure_granted_total"] == 0
 
 
 def test_nothing_is_counted_without_a_hook(blocking, key):

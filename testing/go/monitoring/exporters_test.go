@@ -87,8 +87,7 @@ func (s shop) hold(class string) *tenure.Guard {
 func (s shop) sell(class string, refused int) {
 	guard := s.hold(class)
 	for range refused {
-		_, err := s.lock(class).TryAcquire(s.Context())
-		expect(s.T, err, tenure.ErrBusy)
+		s.refuse(class)
 	}
 	expect(s.T, guard.Release(s.Context()), nil)
 }
@@ -222,6 +221,7 @@ func TestOpenTelemetryGetsExactCountsAfterItsExporterHasHung(t *testing.T) {
 	maps.DeleteFunc(found, func(_ string, value float64) bool { return value == 0 })
 	wanted := samples{
 		"tenure_acquired_total class=stock":            2,
+		"tenure_granted_total class=stock":             2,
 		"tenure_released_total class=stock":            2,
 		"tenure_contended_total class=stock":           3,
 		"tenure_refused_total class=stock,reason=busy": 3,

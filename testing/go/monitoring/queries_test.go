@@ -1,6 +1,6 @@
 package monitoring
 
-// promtool runs the queries of the dashboard and of the alerts on what a client and the command have emitted.
+// promtool runs the queries of the dashboard on what a client and the command have emitted.
 
 import (
 	"bufio"
@@ -18,24 +18,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"example.com/tenure"
 )
 
-const (
-	dashboardFile = root + "examples/monitoring/grafana.json"
-	alertsFile    = root + "examples/monitoring/alerts.yml"
-)
-
-// troubles has the class of locks that each alert must name, and no other.
-var troubles = map[string]string{
-	"TenureLeaseLost":       "lost",
-	"TenureRenewalsFail":    "outage",
-	"TenureLockUnavailable": "outage",
-	"TenureLockOverloaded":  "sale",
-	"TenureSlowAcquisition": "slow_wait",
-	"TenureLongHold":        "slow_hold",
-}
+const dashboardFile = root + "examples/monitoring/grafana.json"
 
 // clientSamples causes each trouble once, beside a calm lock.
 func clientSamples(t *testing.T) samples {
@@ -45,27 +30,15 @@ func clientSamples(t *testing.T) samples {
 	s.sell("sale", 3)
 	s.sell("slow_wait", 0)
 	s.sell("slow_hold", 0)
-
-	guard := s.hold("lost")
-	s.server.Del("lost")
-	expect(t, guard.Release(t.Context()), tenure.ErrLost)
-
-	guard = s.hold("outage")
-	s.server.SetError("LOADING Redis is loading the dataset in memory")
-	expect(t, guard.Extend(t.Context(), time.Minute), tenure.ErrUnavailable)
-	_, err := s.lock("outage").TryAcquire(t.Context())
-	expect(t, err, tenure.ErrUnavailable)
-	s.server.SetError("")
-	expect(t, guard.Release(t.Context()), nil)
+	s.lose("lost")
+	s.failRenewal("outage")
+	s.failCall("outage")
+	s.hold("transfer")
+	s.refuseSet("transfer")
 
 	found := parse(t, s.scrape())
-	// No test waits for minutes, so these two durations are moved into the last bucket.
-	slow := regexp.MustCompile(`^tenure_(wait_seconds_bucket{class="slow_wait"|hold_seconds_bucket{class="slow_hold"),le="\d`)
-	for series := range found {
-		if slow.MatchString(series) {
-			found[series] = 0
-		}
-	}
+	found.prolong("wait", "slow_wait", 70)
+	found.prolong("hold", "slow_hold", 70)
 	return found
 }
 
@@ -106,32 +79,19 @@ func commandSamples(t *testing.T) samples {
 
 type object = map[string]any
 
-// timeline gives each series a value for each of 45 minutes.
-func timeline(all samples, valueAt func(sample float64, minute int) string) (input []object) {
-	for series, sample := range all {
+// timeline gives each series a value for each minute.
+func timeline(all samples, valueAt func(series string, minute int) string) (input []object) {
+	for series := range all {
 		var values []string
-		for minute := range 45 {
-			values = append(values, valueAt(sample, minute))
+		for minute := range lastMinute + 1 {
+			values = append(values, valueAt(series, minute))
 		}
 		input = append(input, object{"series": series, "values": strings.Join(values, " ")})
 	}
 	return input
 }
 
-// rush repeats what was counted a hundred times a minute, for the second quarter of an hour.
-func rush(sample float64, minute int) string {
-	return fmt.Sprint(sample * 100 * float64(min(max(minute-14, 0), 15)))
-}
-
-func steady(sample float64, _ int) string { return fmt.Sprint(sample) }
-
-// once has no series before its first event, as in Rust. That event is in the 28th minute.
-func once(sample float64, minute int) string {
-	if sample == 0 || minute < 28 {
-		return "_"
-	}
-	return fmt.Sprint(sample)
-}
+const lastMinute = 130
 
 // yields expects a query to have exactly these series in this minute.
 func yields(query string, minute int, labels ...string) object {
@@ -156,7 +116,7 @@ func evaluate(t *testing.T, input []object, cases ...object) {
 
 var (
 	selectors = regexp.MustCompile(`(tenure_\w+)(?:{([^}]*)})?`)
-	matchers  = regexp.MustCompile(`(\w+)(=~|!=|=)("[^"]*")`)
+	matchers  = regexp.MustCompile(`(\w+)(=~|!~|!=|=)("[^"]*")`)
 	// labelUses finds the labels of groupings, legends and annotations.
 	labelUses = regexp.MustCompile(`by \(([^)]*)\)|{{(\w+)}}|\$labels\.(\w+)|label_values\(\w+, (\w+)\)`)
 )
@@ -175,10 +135,15 @@ func checkNames(t *testing.T, emitted samples, query string) {
 	for _, selector := range found {
 		var parts []string
 		for _, label := range labels {
-			parts = append(parts, label+"=")
+			// A query also reads metrics that lack these.
+			isOfOthers := label == "le" && !strings.HasSuffix(selector[1], "_bucket") ||
+				label == "reason" && selector[1] != "tenure_refused_total"
+			if !isOfOthers {
+				parts = append(parts, label+"=")
+			}
 		}
 		for _, matcher := range matchers.FindAllStringSubmatch(selector[2], -1) {
-			if matcher[2] == "=~" {
+			if matcher[2] == "=~" || matcher[2] == "!~" {
 				parts = append(parts, matcher[1]+"=")
 			} else {
 				parts = append(parts, matcher[1]+"="+matcher[3])
@@ -195,29 +160,6 @@ func checkNames(t *testing.T, emitted samples, query string) {
 	}
 }
 
-func TestEachAlertFiresForItsClassAndResolves(t *testing.T) {
-	emitted := clientSamples(t)
-	var firing []string
-	for _, rule := range strings.Split(read(t, alertsFile), "- alert: ")[1:] {
-		name, rest, _ := strings.Cut(rule, "\n")
-		checkNames(t, emitted, rest)
-		firing = append(firing, fmt.Sprintf("{alertname=%q, class=%q}", name, troubles[name]))
-		for _, manual := range manuals {
-			if !strings.Contains(read(t, manual), "| `"+name+"` |") {
-				t.Errorf("%s does not list %s", manual, name)
-			}
-		}
-	}
-	if len(firing) != len(troubles) {
-		t.Errorf("the rules are %v, want %v", firing, troubles)
-	}
-	const alerts = `count by (alertname, class) (ALERTS{alertstate="firing"})`
-	evaluate(t, timeline(emitted, rush), yields(alerts, 14), yields(alerts, 29, firing...), yields(alerts, 44))
-
-	const firstLoss = `{alertname="TenureLeaseLost", class="lost"}`
-	evaluate(t, timeline(emitted, once), yields(alerts, 27), yields(alerts, 29, firstLoss), yields(alerts, 44))
-}
-
 func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	var dashboard struct {
 		Templating struct {
@@ -230,9 +172,9 @@ func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	}
 	expect(t, json.Unmarshal([]byte(read(t, dashboardFile)), &dashboard), nil)
 	emitted := clientSamples(t)
-	input := timeline(emitted, rush)
+	input := timeline(emitted, func(series string, minute int) string { return fmt.Sprint(emitted[series] * float64(minute)) })
 	gauges := commandSamples(t)
-	input = append(input, timeline(gauges, steady)...)
+	input = append(input, timeline(gauges, func(series string, _ int) string { return fmt.Sprint(gauges[series]) })...)
 	maps.Copy(emitted, gauges)
 
 	for _, variable := range dashboard.Templating.List {
@@ -256,15 +198,22 @@ func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	}
 	for title, class := range map[string]string{
 		"Calls refused as busy":        "sale",
-		"Share of calls refused":       "sale",
 		"Calls refused as unavailable": "outage",
-		"Wait, 99th percentile":        "slow_wait",
-		"Hold, 99th percentile":        "slow_hold",
+		"Wait, mean":                   "slow_wait",
+		"Hold, mean":                   "slow_hold",
 		"Lost leases":                  "lost",
 		"Failed renewals":              "outage",
 	} {
 		highest := "group by (class) (topk(1, (" + queries[title] + ") > 0))"
 		cases = append(cases, yields(highest, 29, fmt.Sprintf("{class=%q}", class)))
 	}
+	for title, class := range map[string]string{"Wait, mean": "slow_wait", "Hold, mean": "slow_hold"} {
+		cases = append(cases, yields("group by (class) (round("+queries[title]+") == 70)", 29, fmt.Sprintf("{class=%q}", class)))
+	}
+	// One call was granted and one set refused, although that has acquired its first key.
+	share := strings.ReplaceAll(queries["Share of calls refused"], ".*", "transfer")
+	cases = append(cases, yields("group(round(100 * ("+share+")) == 50)", 29, "{}"))
+	above := `group by (le) ((` + queries["Long holds"] + `) == 1)`
+	cases = append(cases, yields(above, 29, `{le="0.1"}`, `{le="1"}`, `{le="10"}`, `{le="60"}`))
 	evaluate(t, input, cases...)
 }

@@ -13,6 +13,7 @@ pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place)
     let leader = observer.next().unwrap().expect("it has a leader");
     assert_eq!(leader.value, address);
     assert_eq!(leader.fencing_token, first.fencing_token());
+    assert!(at.inspect().has_leader);
 
     let value = "节点 2, 100%p1/2";
     let candidate = at.client().election(&at.key).candidate(value);
@@ -40,4 +41,8 @@ pub(super) fn leaders_follow_each_other_and_an_observer_follows_them(at: &Place)
     assert_eq!(terms.last(), Some(&led.unwrap()));
     assert!(terms.len() == 3 && terms.is_sorted_by(|a, b| a < b), "{terms:?}");
     at.becomes_free();
+    assert!(!at.inspect().has_leader);
+    let _ordinary = operator.acquire().unwrap();
+    at.all_catch_up(&operator);
+    assert!(!at.inspect().has_leader);
 }

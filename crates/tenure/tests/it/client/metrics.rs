@@ -5,10 +5,6 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use metrics::{
-    Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder,
-    SharedString, Unit,
-};
 use tenure::{LockOptions, LossReason, Renewal, blocking::Client};
 use tenure_testkit::{Server, ServerKind, eventually, unique_key};
 
@@ -35,15 +31,6 @@ impl Table {
         let table = self.0.lock().unwrap();
         table.get(name).copied().unwrap_or_default()
     }
-
-    fn metric(&self, key: &Key) -> Arc<Metric> {
-        let labels: Vec<_> =
-            key.labels().map(|label| format!("{}={}", label.key(), label.value())).collect();
-        Arc::new(Metric {
-            name: format!("{} {}", key.name(), labels.join(" ")),
-            table: self.clone(),
-        })
-    }
 }
 
 struct Metric {
@@ -51,47 +38,75 @@ struct Metric {
     table: Table,
 }
 
-impl CounterFn for Metric {
-    fn increment(&self, value: u64) {
-        self.table.add(&self.name, value);
-    }
+/// Makes the table a recorder for one version of the facade.
+macro_rules! recorder {
+    ($module:ident, $facade:ident) => {
+        mod $module {
+            use std::sync::Arc;
 
-    fn absolute(&self, _: u64) {
-        unreachable!("nothing counts so");
-    }
+            use $facade::{
+                Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata,
+                Recorder, SharedString, Unit,
+            };
+
+            use super::{Metric, Table};
+
+            fn metric(table: &Table, key: &Key) -> Arc<Metric> {
+                let labels = key.labels().map(|label| format!("{}={}", label.key(), label.value()));
+                let name = format!("{} {}", key.name(), labels.collect::<Vec<_>>().join(" "));
+                Arc::new(Metric { name, table: table.clone() })
+            }
+
+            impl CounterFn for Metric {
+                fn increment(&self, value: u64) {
+                    self.table.add(&self.name, value);
+                }
+
+                fn absolute(&self, _: u64) {
+                    unreachable!("nothing counts so");
+                }
+            }
+
+            impl HistogramFn for Metric {
+                fn record(&self, seconds: f64) {
+                    assert!((0.0..60.0).contains(&seconds), "{}: {seconds}", self.name);
+                    self.table.add(&self.name, 1);
+                }
+            }
+
+            impl Recorder for Table {
+                fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
+
+                fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
+
+                fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
+
+                fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
+                    Counter::from_arc(metric(self, key))
+                }
+
+                fn register_gauge(&self, _: &Key, _: &Metadata<'_>) -> Gauge {
+                    Gauge::noop()
+                }
+
+                fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
+                    Histogram::from_arc(metric(self, key))
+                }
+            }
+        }
+    };
 }
 
-impl HistogramFn for Metric {
-    fn record(&self, seconds: f64) {
-        assert!((0.0..60.0).contains(&seconds), "{}: {seconds}", self.name);
-        self.table.add(&self.name, 1);
-    }
-}
-
-impl Recorder for Table {
-    fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-
-    fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-
-    fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-
-    fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        Counter::from_arc(self.metric(key))
-    }
-
-    fn register_gauge(&self, _: &Key, _: &Metadata<'_>) -> Gauge {
-        Gauge::noop()
-    }
-
-    fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        Histogram::from_arc(self.metric(key))
-    }
-}
+recorder!(current, metrics);
+recorder!(earlier, metrics_024);
 
 /// Causes everything that is counted, and returns the counts.
 fn count() {
     let table = Table::default();
-    metrics::set_global_recorder(table.clone()).unwrap();
+    match &*program::setting("FACADE") {
+        "0.24" => metrics_024::set_global_recorder(table.clone()).unwrap(),
+        _ => metrics::set_global_recorder(table.clone()).unwrap(),
+    }
     let client = Client::connect(&program::setting("SERVER")).unwrap();
     let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().class("stock"));
 
@@ -140,11 +155,21 @@ const RENEWAL_FAILED: &str = "tenure_renewal_failed_total class=stock";
 
 #[test]
 fn every_metric_is_counted_once_under_its_documented_name() {
+    check_counts("0.25");
+}
+
+#[test]
+fn a_recorder_of_the_earlier_facade_gets_the_same() {
+    check_counts("0.24");
+}
+
+fn check_counts(facade: &str) {
     let [server, new, old] = ServerKind::ALL.map(Server::start);
     servers::open([&old]);
     let several = format!("{},{}", new.url(), servers::quorum([&old]));
     let key = unique_key("counted");
-    let settings = [("SERVER", &*server.url()), ("SERVERS", &several), ("KEY", &key)];
+    let settings =
+        [("SERVER", &*server.url()), ("SERVERS", &several), ("KEY", &key), ("FACADE", facade)];
     let mut program = Program::start("count", &settings);
     assert_eq!(program.receive(), "held");
     server.kill();
@@ -156,6 +181,7 @@ fn every_metric_is_counted_once_under_its_documented_name() {
     let expected = [
         "tenure_acquired_total class=stock: 6",
         "tenure_contended_total class=stock: 1",
+        "tenure_granted_total class=stock: 5",
         "tenure_held_again_total class=stock: 1",
         "tenure_hold_seconds class=stock: 1",
         "tenure_indeterminate_total class=stock: 1",

@@ -1,4 +1,4 @@
-//! `tenure_refused_total` counts each call that ends without its lock, once.
+//! `tenure_refused_total` and `tenure_granted_total` count each call once.
 
 use std::time::Duration;
 
@@ -78,6 +78,20 @@ fn each_kind_of_call_is_refused_once_in_an_outage_however_often_it_tries() {
     let client = connect("memory://");
     testing::refuse(&client, NodeErrorKind::TimedOut);
     assert_each(&refusals_of_each_kind(&client, false), [0, 1]);
+}
+
+#[test]
+fn a_set_is_granted_once_however_many_keys_it_has_acquired() {
+    let client = connect("memory://");
+    let _held = smol::block_on(client.lock("k").acquire()).unwrap();
+    let table = Table::default();
+    let granted = |keys: [&str; 3]| {
+        let set = client.lock_all(keys);
+        metrics::with_local_recorder(&table, || smol::block_on(set.try_acquire()).unwrap());
+        table.of("tenure_granted_total class=sale")
+    };
+    assert_eq!(granted(["a", "b", "k"]), 0);
+    assert_eq!(granted(["x", "y", "z"]), 1);
 }
 
 #[test]

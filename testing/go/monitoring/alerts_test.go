@@ -1,0 +1,195 @@
+package monitoring
+
+// A client causes each incident and each healthy pattern once. promtool then runs the alert rules on
+// those counts, repeated for 45 minutes.
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/tenure"
+)
+
+const alertsFile = root + "examples/monitoring/alerts.yml"
+
+func (s shop) lose(class string) {
+	guard := s.hold(class)
+	s.server.Del(class)
+	expect(s.T, guard.Release(s.Context()), tenure.ErrLost)
+}
+
+const outage = "LOADING Redis is loading the dataset in memory"
+
+func (s shop) failRenewal(class string) {
+	guard := s.hold(class)
+	s.server.SetError(outage)
+	expect(s.T, guard.Extend(s.Context(), time.Minute), tenure.ErrUnavailable)
+	s.server.SetError("")
+	expect(s.T, guard.Release(s.Context()), nil)
+}
+
+func (s shop) failCall(class string) {
+	s.server.SetError(outage)
+	_, err := s.lock(class).TryAcquire(s.Context())
+	expect(s.T, err, tenure.ErrUnavailable)
+	s.server.SetError("")
+}
+
+// refuse needs a holder.
+func (s shop) refuse(class string) {
+	_, err := s.lock(class).TryAcquire(s.Context())
+	expect(s.T, err, tenure.ErrBusy)
+}
+
+// refuseSet needs a holder too. The set acquires another key first.
+func (s shop) refuseSet(class string) {
+	_, err := s.client.LockAll([]string{"a", class}, tenure.Options{Class: class}).TryAcquire(s.Context())
+	expect(s.T, err, tenure.ErrBusy)
+}
+
+// prolong moves the waits or the holds of a class to this length, since no test takes minutes.
+func (all samples) prolong(what, class string, seconds float64) {
+	name := "tenure_" + what + "_seconds"
+	labels := fmt.Sprintf("{class=%q}", class)
+	all[name+"_sum"+labels] = seconds * all[name+"_count"+labels]
+	bucket := regexp.MustCompile("^" + name + `_bucket{class="` + class + `",le="([\d.]+)"`)
+	for series := range all {
+		if match := bucket.FindStringSubmatch(series); match != nil {
+			if bound, _ := strconv.ParseFloat(match[1], 64); bound < seconds {
+				all[series] = 0
+			}
+		}
+	}
+}
+
+// pattern is what happens in one class, from the 15th to the 60th minute.
+type pattern struct {
+	name, class string
+	// isHeld gives the lock a holder that stays.
+	isHeld bool
+	event  func(shop, string)
+	// perHour is how often the event happens.
+	perHour int
+	// wait and hold replace the event's own durations, in seconds.
+	wait, hold float64
+	// isOld leaves out the counter that clients before 0.1.2 lack.
+	isOld  bool
+	alerts []string
+}
+
+func sale(refused int) func(shop, string) {
+	return func(s shop, class string) { s.sell(class, refused) }
+}
+
+const (
+	often = 10_000
+	once  = 2
+)
+
+var patterns = []pattern{
+	{name: "a hung holder, with a call every five minutes", isHeld: true, event: shop.refuse, perHour: 12, alerts: []string{"TenureLockNotGranted"}},
+	{name: "a hung holder at a busy lock", isHeld: true, event: shop.refuse, perHour: often, alerts: []string{"TenureLockNotGranted", "TenureLockOverloaded"}},
+	{name: "a hung holder at a cache", class: "cache", isHeld: true, event: shop.refuse, perHour: often, alerts: []string{"TenureLockNotGranted"}},
+	{name: "all sets refused", isHeld: true, event: shop.refuseSet, perHour: often, alerts: []string{"TenureLockNotGranted", "TenureLockOverloaded"}},
+	{name: "most calls refused", event: sale(3), perHour: often, alerts: []string{"TenureLockOverloaded"}},
+	{name: "most calls of an old client refused", event: sale(3), perHour: often, isOld: true, alerts: []string{"TenureLockOverloaded"}},
+	{name: "one loss", event: shop.lose, perHour: once, alerts: []string{"TenureLeaseLost"}},
+	{name: "failing renewals", event: shop.failRenewal, perHour: 600, alerts: []string{"TenureRenewalsFail"}},
+	{name: "an outage", event: shop.failCall, perHour: often, alerts: []string{"TenureLockNotGranted", "TenureLockUnavailable"}},
+	{name: "an outage, with a call every six minutes", event: shop.failCall, perHour: 10, alerts: []string{"TenureLockNotGranted"}},
+	{name: "frequent long waits", event: sale(0), perHour: often, wait: 20, alerts: []string{"TenureSlowAcquisition"}},
+	{name: "rare long waits", event: sale(0), perHour: 10, wait: 20, alerts: []string{"TenureSlowAcquisition"}},
+	{name: "holds of 70 s", event: sale(0), perHour: 50, hold: 70, alerts: []string{"TenureLongHold"}},
+	{name: "holds of six minutes", event: sale(0), perHour: 10, hold: 360, alerts: []string{"TenureLongHold"}},
+
+	{name: "a busy lock", event: sale(1), perHour: often},
+	{name: "a busy lock of an old client", event: sale(1), perHour: often, isOld: true},
+	{name: "one refusal", isHeld: true, event: shop.refuse, perHour: once},
+	{name: "one failed call", event: shop.failCall, perHour: once},
+	{name: "a cron job on many hosts", event: sale(20), perHour: 60},
+	{name: "the cache recipe", class: "cache", event: sale(200), perHour: 600},
+	{name: "a long job that other hosts ask for", class: "job", isHeld: true, event: shop.refuse, perHour: 600},
+	{name: "the followers of gocron's leader", class: "leader", isHeld: true, event: shop.refuse, perHour: often},
+	{name: "the end of a long term", event: sale(0), perHour: once, wait: 86_400, hold: 86_400},
+	{name: "a rolling restart of leaders", class: "leader", event: sale(0), perHour: 10, wait: 360, hold: 360},
+}
+
+func (p pattern) input(t *testing.T) []object {
+	s := newShop(t)
+	if p.isHeld {
+		s.hold(p.class)
+	}
+	before := parse(t, s.scrape())
+	p.event(s, p.class)
+	after := parse(t, s.scrape())
+	if p.wait > 0 {
+		after.prolong("wait", p.class, p.wait)
+	}
+	if p.hold > 0 {
+		after.prolong("hold", p.class, p.hold)
+	}
+	if p.isOld {
+		maps.DeleteFunc(after, func(series string, _ float64) bool { return strings.HasPrefix(series, "tenure_granted_total") })
+	}
+	return timeline(after, func(series string, minute int) string {
+		events := p.perHour * min(max(minute-15, 0), 45) / 60
+		return fmt.Sprint(before[series] + float64(events)*(after[series]-before[series]))
+	})
+}
+
+const firing = `count by (alertname, class) (ALERTS{alertstate="firing"})`
+
+func TestEachPatternRaisesItsAlertsAndNoOthers(t *testing.T) {
+	everFiring := fmt.Sprintf(`group by (alertname, class) (count_over_time(ALERTS{alertstate="firing"}[%dm]))`, lastMinute)
+	for _, p := range patterns {
+		t.Run(p.name, func(t *testing.T) {
+			if p.class == "" {
+				p.class = "default"
+			}
+			var wanted []string
+			for _, name := range p.alerts {
+				wanted = append(wanted, fmt.Sprintf("{alertname=%q, class=%q}", name, p.class))
+			}
+			evaluate(t, p.input(t), yields(firing, 14), yields(everFiring, lastMinute, wanted...), yields(firing, lastMinute))
+		})
+	}
+}
+
+// Outside Go, a series does not exist before its first event.
+func TestTheFirstLossOfAProcessRaisesTheAlert(t *testing.T) {
+	input := []object{{"series": `tenure_lost_total{class="stock"}`, "values": "_x10 1x20"}}
+	const lost = `{alertname="TenureLeaseLost", class="stock"}`
+	evaluate(t, input, yields(firing, 9), yields(firing, 11, lost), yields(firing, 20))
+}
+
+func TestEachAlertHasAnIncidentAndIsInTheManual(t *testing.T) {
+	emitted := clientSamples(t)
+	for _, rule := range strings.Split(read(t, alertsFile), "- alert: ")[1:] {
+		name, rest, _ := strings.Cut(rule, "\n")
+		checkNames(t, emitted, rest)
+		if !slices.ContainsFunc(patterns, func(p pattern) bool { return slices.Contains(p.alerts, name) }) {
+			t.Errorf("no pattern raises %s", name)
+		}
+		for _, manual := range manuals {
+			if !strings.Contains(read(t, manual), "| `"+name+"` |") {
+				t.Errorf("%s does not list %s", manual, name)
+			}
+		}
+	}
+}
+
+func TestTheRecipesHaveTheClassesThatTheRulesExcuse(t *testing.T) {
+	for _, directory := range []string{"docs/", "docs/zh-CN/"} {
+		for page, setting := range map[string]string{"fencing.md": `class_="cache"`, "go.md": `Class: "leader"`} {
+			if !strings.Contains(read(t, root+directory+page), setting) {
+				t.Errorf("%s%s lacks %s", directory, page, setting)
+			}
+		}
+	}
+}
