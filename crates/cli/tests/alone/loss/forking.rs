@@ -13,9 +13,13 @@ fn processes_that_keep_forking_end_before_a_loss_is_reported() {
     let url = shared().url();
     let key = key();
     let dir = TempDir::new();
-    // Each starts the next one in a new session, and exits.
-    let chain = "trap '' TERM; echo $$ > $D/new; mv $D/new $D/chain; \
-                 exec setsid -f sh $D/next";
+    // Each starts the next one in a new session, and exits. If the test is killed, nobody else would
+    // end the chain.
+    let test = std::process::id();
+    let chain = format!(
+        "kill -0 {test} || exit; trap '' TERM; echo $$ > $D/new; mv $D/new $D/chain; \
+         exec setsid -f sh $D/next"
+    );
     fs::write(dir.path().join("next"), chain).unwrap();
     let script = "setsid -f sh $D/next; echo $TENURE_TOKEN > $D/token; exec sleep 300";
     let run = Tenure::to("run").env("TENURE_SERVERS", &url);
