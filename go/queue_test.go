@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -230,13 +231,36 @@ func TestAFreeLockNeedsNoSubscription(t *testing.T) {
 	})
 }
 
+// A pause of the process can end the first try in the same way.
+func TestAWaiterJoinsOnlyWhenItIsHeardAfterOneSilentSubscription(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.user()
+		var tries atomic.Int32
+		u.set(func(c command) verdict {
+			if c[0] == "subscribe" && tries.Add(1) == 1 {
+				return swallow
+			}
+			return pass
+		})
+		waiter := w.wait(w.Context(), u.lock)
+		time.Sleep(transport.CheckInterval)
+		awaitIdle()
+		w.check(len(w.entries()) == 0, "the waiter has joined, although a release would skip it")
+		time.Sleep(4 * shortPoll)
+		awaitIdle()
+		w.ok(guard.Release(w.Context()))
+		w.granted(waiter, 0)
+	})
+}
+
 func TestAWaiterWhoseSubscriptionFailsJoinsAnyway(t *testing.T) {
 	replies := map[string]struct {
 		reply any
 		takes time.Duration
 	}{
 		"refused": {reply: wire.Refusal("NOPERM this user has no permissions to access one of the channels")},
-		"silent":  {reply: unanswered{}, takes: transport.CheckInterval},
+		"silent":  {reply: unanswered{}, takes: 2*transport.CheckInterval + 4*shortPoll},
 	}
 	for name, c := range replies {
 		t.Run(name, func(t *testing.T) {

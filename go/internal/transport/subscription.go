@@ -18,7 +18,7 @@ type subscription struct {
 	isListening atomic.Bool
 	// end is set while messages arrive.
 	end atomic.Pointer[context.CancelCauseFunc]
-	// hasFailed says that the last try to subscribe has ended without a subscription.
+	// hasFailed says that the last try to subscribe was refused, or the last two got no answer.
 	hasFailed atomic.Bool
 	// wasUsed says that a waiter has joined a queue since the last check.
 	wasUsed atomic.Bool
@@ -26,13 +26,15 @@ type subscription struct {
 	isInDoubt atomic.Bool
 	// pause grows while the server refuses the subscription. Only the listener uses it.
 	pause time.Duration
+	// wasSilent says that the last try to subscribe got no answer. Only the listener uses it.
+	wasSilent bool
 }
 
 // Subscriber gets what arrives on [Config.Channel]. Its methods must not block.
 type Subscriber interface {
 	Deliver(wire.Message)
 	// SubscriptionChanged says that a subscription has begun or ended, so messages may have been missed, or
-	// that the first try to subscribe has failed.
+	// that subscribing has begun to fail.
 	SubscriptionChanged()
 	// IsWaiting reports whether the subscriptions are worth checking.
 	IsWaiting() bool
@@ -72,8 +74,13 @@ func (n *node) listen() {
 	if wasSubscribed || s.pause == 0 {
 		n.transport.Logger.Debug("tenure: waiters poll until they are subscribed again", "error", err)
 	}
-	hadFailed := s.hasFailed.Swap(!wasSubscribed)
-	if wasSubscribed || !hadFailed {
+	// A pause of this process looks like silence too. Waiters that joined now would be skipped, and
+	// overtake each other, so silence counts only the second time.
+	isSilent := !wasSubscribed && errors.Is(err, errSilent)
+	hasFailed := !wasSubscribed && (!isSilent || s.wasSilent)
+	s.wasSilent = isSilent
+	hadFailed := s.hasFailed.Swap(hasFailed)
+	if wasSubscribed || hasFailed && !hadFailed {
 		n.transport.Subscriber.SubscriptionChanged()
 	}
 	if wasSubscribed || !wire.IsPermanent(err) {
@@ -130,8 +137,10 @@ func (n *node) receive(ctx context.Context, end context.CancelCauseFunc) error {
 	return err
 }
 
+var errSilent = errors.New("the subscription is not answered")
+
 func (n *node) watchSubscription(end context.CancelCauseFunc) *watch {
-	abort := func() { end(errors.New("the subscription is not answered")) }
+	abort := func() { end(errSilent) }
 	w := &watch{node: n, isCheck: true, limit: MaxLimit, abort: abort}
 	w.start(CheckInterval)
 	return w
