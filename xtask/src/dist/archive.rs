@@ -19,5 +19,8 @@ pub(super) fn pack(staged: &Path, variant: &str) -> Result<(), CommandFailure> {
         tar.args(["--owner=0", "--group=0"]);
     }
     tar.arg("--file").arg(files::output().join(format!("tenure-{VERSION}-{variant}.tar.gz")));
-    run_quietly(tar.arg("--directory").arg(staged).arg(".")).map(drop)
+    // An entry for the directory itself would change the owner and mode of where it is unpacked.
+    let entries = files::entries(staged)?;
+    tar.arg("--directory").arg(staged).args(entries.iter().map(|entry| files::name_of(entry)));
+    run_quietly(&mut tar).map(drop)
 }
