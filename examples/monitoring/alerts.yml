@@ -10,12 +10,12 @@ groups:
       - alert: TenureLeaseLost
         expr: sum by (class) (tenure_lost_total - tenure_lost_total offset 5m >= 0 or tenure_lost_total) > 0
         annotations:
-          summary: A lease of the class {{ $labels.class }} was lost, so work may have overlapped. The program's log has the key and the reason.
+          summary: A lease of the class {{ $labels.class }} was lost, so work may have overlapped. The program's log has the key and the reason; in Node.js, set onEvent.
       - alert: TenureRenewalsFail
         expr: sum by (class) (rate(tenure_renewal_failed_total[2m])) > 0
         for: 5m
         annotations:
-          summary: Renewals of the class {{ $labels.class }} keep failing, so leases may be lost. The program's log has the key and the cause. Run tenure doctor.
+          summary: Renewals of the class {{ $labels.class }} keep failing, so leases may be lost. The program's log has the key and the cause; in Node.js, set onEvent. Run tenure doctor.
       - alert: TenureLockUnavailable
         expr: |
           sum by (class) (rate(tenure_refused_total{reason="unavailable"}[2m])) > 0
@@ -31,7 +31,7 @@ groups:
             <= sum by (class) (rate(tenure_granted_total[2m]) or rate(tenure_acquired_total[2m]))
         for: 5m
         annotations:
-          summary: Most calls for the class {{ $labels.class }} are refused as busy. In tenure list, look for a key that is overloaded, changing hands, or held for long.
+          summary: Most calls for the class {{ $labels.class }} are refused as busy. The errors of calls that time out name the key. Or run tenure list a few times, and look for a key that is always there.
       # One burst of refusals leaves the window before `for` has passed.
       - alert: TenureLockNotGranted
         expr: |

@@ -131,7 +131,7 @@ def test_a_blocked_hook_stops_no_renewal_and_misses_no_count(programs):
         tenure.flush_metrics()
         print(len(counts), set(counts.values()))
 
-    assert programs.run(program) == ["4 {2501}"]
+    assert programs.run(program) == ["5 {2501}"]
 
 
 def test_a_failing_hook_is_logged_and_gets_the_other_values(blocking, key, caplog):

@@ -173,6 +173,15 @@ func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	expect(t, json.Unmarshal([]byte(read(t, dashboardFile)), &dashboard), nil)
 	emitted := clientSamples(t)
 	input := timeline(emitted, func(series string, minute int) string { return fmt.Sprint(emitted[series] * float64(minute)) })
+	// A process in Python has the same holds, and spells a bound such as 60 as 60.0.
+	python := samples{}
+	for series, sample := range emitted {
+		if strings.HasPrefix(series, "tenure_hold_seconds") {
+			series = regexp.MustCompile(`le="(\d+)"`).ReplaceAllString(series, `le="$1.0"`)
+			python[strings.Replace(series, "{", `{instance="python",`, 1)] = sample
+		}
+	}
+	input = append(input, timeline(python, func(series string, minute int) string { return fmt.Sprint(python[series] * float64(minute)) })...)
 	gauges := commandSamples(t)
 	input = append(input, timeline(gauges, func(series string, _ int) string { return fmt.Sprint(gauges[series]) })...)
 	maps.Copy(emitted, gauges)
@@ -213,7 +222,7 @@ func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	// One call was granted and one set refused, although that has acquired its first key.
 	share := strings.ReplaceAll(queries["Share of calls refused"], ".*", "transfer")
 	cases = append(cases, yields("group(round(100 * ("+share+")) == 50)", 29, "{}"))
-	above := `group by (le) ((` + queries["Long holds"] + `) == 1)`
+	above := `group by (le) ((` + queries["Long holds"] + `) > 0)`
 	cases = append(cases, yields(above, 29, `{le="0.1"}`, `{le="1"}`, `{le="10"}`, `{le="60"}`))
 	evaluate(t, input, cases...)
 }

@@ -69,7 +69,7 @@ impl Counted<'_> {
         let hold = self.longest(Watched::held_for);
         gauges.if_known("tenure_longest_hold_seconds", "Longest hold that still lasts.", hold);
         let wait = waiters.and_then(|_| self.longest(Watched::ordinary_wait));
-        let help = "Longest wait that still lasts, except behind leaders.";
+        let help = "Longest wait that still lasts, except behind leaders and jobs.";
         gauges.if_known("tenure_longest_ordinary_wait_seconds", help, wait);
         let hold = self.longest(Watched::ordinary_hold);
         let help = "Longest hold that still lasts, except those of leaders and jobs.";

@@ -195,17 +195,23 @@ impl Watched {
         Some(self.sample.inspection.held_for()? + self.advance(now))
     }
 
-    /// The hold, unless it is meant to be long: that of a leader, a job's run, or a minimum hold.
+    /// The hold, unless it is meant to be long.
     pub(super) fn ordinary_hold(&self, now: Instant) -> Option<Duration> {
-        let is_meant_to_last = self.sample.inspection.has_leader
-            || self.state == LockState::CoolingDown
-            || self.job().is_some_and(|job| job.outcome == Outcome::Running);
-        self.held_for(now).filter(|_| !is_meant_to_last)
+        if self.has_long_work() || self.state == LockState::CoolingDown {
+            return None;
+        }
+        self.held_for(now)
     }
 
-    /// The longest wait, unless the waiters are the candidates behind a leader.
+    /// The longest wait, unless it is expected to be long.
     pub(super) fn ordinary_wait(&self, now: Instant) -> Option<Duration> {
-        self.longest_wait(now).filter(|_| !self.sample.inspection.has_leader)
+        self.longest_wait(now).filter(|_| !self.has_long_work())
+    }
+
+    /// Whether a leader or a job holds the lock. Jobs that hang have a gauge of their own.
+    fn has_long_work(&self) -> bool {
+        self.sample.inspection.has_leader
+            || self.job().is_some_and(|job| job.outcome == Outcome::Running)
     }
 
     pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {

@@ -48,7 +48,7 @@ pub(super) fn row(name: &[u8], lock: &ListedLock, judgement: &Judgement) -> [Str
         longest_wait(inspection).map(seconds),
         judgement.job.as_ref().and_then(last_run),
         judgement.job.as_ref().and_then(next_run),
-        activity(judgement.activity).map(str::to_owned),
+        activity(judgement.activity, inspection).map(str::to_owned),
     ];
     cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
 }
@@ -97,11 +97,14 @@ fn waiters(count: u64, activity: Activity) -> String {
     if activity.is_overloaded() { format!("{count}+") } else { count.to_string() }
 }
 
-fn activity(activity: Activity) -> Option<&'static str> {
+fn activity(activity: Activity, inspection: &Inspection) -> Option<&'static str> {
     if activity.is_overloaded() {
         return Some("overloaded");
     }
-    activity.is_changing_hands.then_some("changing hands")
+    if activity.is_changing_hands {
+        return Some("changing hands");
+    }
+    inspection.has_leader.then_some("leader")
 }
 
 fn longest_wait(inspection: &Inspection) -> Option<Duration> {

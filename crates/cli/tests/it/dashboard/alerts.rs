@@ -128,6 +128,8 @@ fn a_hung_holder_raises_an_alert_but_a_leader_a_job_and_a_minimum_hold_do_not() 
     job.lines(1);
     let _candidate = start("elect --ttl 5h scheduler");
     eventually(PATIENCE, "the candidate waits", || has_waiter("status --json scheduler"));
+    let _late_host = start("once --every 1w --ttl 5h --wait 5h backup");
+    eventually(PATIENCE, "the late host waits", || has_waiter("status --json backup"));
     tenure("run --min-hold 5h report true").run().code(0);
     server.clock().step_ms(HOUR_MS / 2);
     assert_alerts(&server, &[]);
@@ -136,7 +138,10 @@ fn a_hung_holder_raises_an_alert_but_a_leader_a_job_and_a_minimum_hold_do_not() 
     hung.lines(1);
     server.clock().step_ms(HOUR_MS / 3);
     assert_alerts(&server, &["TenureLockStuck"]);
-    assert_has(&tenure("list").run().stdout, &["HELD", "sync", "20 min"]);
+    let list = tenure("list").run().stdout;
+    let row = |key| list.lines().find(|line| line.starts_with(key)).unwrap();
+    assert_has(row("sync"), &["20 min"]);
+    assert!(row("scheduler").ends_with("leader") && !row("sync").ends_with("leader"), "{list}");
 }
 
 /// Scrapes until the metrics have all these lines.
