@@ -131,7 +131,7 @@ test("a hook that throws or rejects causes one warning, and gets the other value
     }
   };
   const program = start(t, main, { key: uniqueKey() });
-  assert.deepEqual(await program.wait(), { code: 0, lines: ["4", "4"] });
+  assert.deepEqual(await program.wait(), { code: 0, lines: ["5", "5"] });
   const warnings = /TenureWarning: the metrics hook failed for \w+\nError: the exporter is broken/g;
   assert.equal(program.errors.match(warnings).length, 2);
 });

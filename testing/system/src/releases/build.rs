@@ -93,8 +93,10 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
         let [name, version, features] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
         let version = version.trim_start_matches('v');
         let features: Vec<_> = features.split_terminator(',').collect();
+        // A crate may be there in two versions.
+        let key = format!("{name}-{}", version.replace(['.', '+'], "-"));
         manifest += &format!(
-            "[dependencies.{name}]\nversion = {version:?}\n\
+            "[dependencies.{key}]\npackage = {name:?}\nversion = {version:?}\n\
              default-features = false\nfeatures = {features:?}\n"
         );
     }
