@@ -205,7 +205,10 @@ impl Watched {
 
     /// The longest wait, unless it is expected to be long.
     pub(super) fn ordinary_wait(&self, now: Instant) -> Option<Duration> {
-        self.longest_wait(now).filter(|_| !self.has_long_work())
+        if self.has_long_work() {
+            return None;
+        }
+        self.longest_wait(now)
     }
 
     /// Whether a leader or a job holds the lock. Jobs that hang have a gauge of their own.
