@@ -28,7 +28,9 @@ func TestPatientCallersNeverOvertakeEachOtherInAnOverload(t *testing.T) {
 		var jobs ledger
 		together(2, func(i int) {
 			if i == 0 {
-				arrivals(100, warmUp+span, func(int) { crowd.lock.Run(w.deadline(limit), workFor[*Guard](hold)) })
+				// The jobs count as grants of the crowd's client, and an overload lasts only while over two
+				// thirds of its callers miss. At this rate, nine in ten do.
+				arrivals(300, warmUp+span, func(int) { crowd.lock.Run(w.deadline(limit), workFor[*Guard](hold)) })
 				return
 			}
 			time.Sleep(warmUp)
