@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"container/heap"
+	"container/list"
 	"context"
 	"slices"
 	"time"
@@ -19,6 +20,8 @@ type localQueue struct {
 	// users counts the calls that keep the local queue in byLock. Without any, it may stay until expiry.
 	users  int
 	expiry *time.Timer
+	// idleEntry is its place in idle, while it has no users.
+	idleEntry *list.Element
 
 	// Admitted callers have an entry, or are about to get one. They are sorted by rank.
 	admitted []*caller

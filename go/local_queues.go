@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"container/list"
 	"sync"
 	"time"
 
@@ -10,10 +11,16 @@ import (
 // localQueues has the callers of one client.
 type localQueues struct {
 	// mu also guards each local queue, with its callers.
-	mu       sync.Mutex
-	byLock   map[lockID]*localQueue
+	mu     sync.Mutex
+	byLock map[lockID]*localQueue
+	// idle has the local queues that are kept without users, the oldest first.
+	idle     list.List
 	isClosed bool
 }
+
+// maxIdleQueues bounds the memory when callers miss at ever new keys. A lock that is worth its local queue
+// has another caller before so many other locks have had a miss.
+const maxIdleQueues = 4096
 
 // lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
 type lockID struct {
@@ -29,6 +36,7 @@ func (all *localQueues) enter(l *Lock) *localQueue {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	q := all.findOrAdd(l)
+	q.endIdleness()
 	q.users++
 	return q
 }
@@ -87,22 +95,40 @@ func (q *localQueue) dropIfUnused() {
 	if q.users > 0 {
 		return
 	}
-	if q.expiry != nil {
-		q.expiry.Stop()
-	}
 	end := q.overload.remembersUntil()
 	if q.pace.slowUntil.After(end) {
 		end = q.pace.slowUntil
 	}
 	// The usual case needs no clock.
 	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
-		delete(q.byLock, q.lock.id())
+		q.drop()
 		return
 	}
+	q.endIdleness()
 	// Nothing watches the lock any longer.
 	q.latest = observation{}
 	q.grantsInARow = 0
 	q.expiry = time.AfterFunc(time.Until(end), q.expire)
+	q.idleEntry = q.idle.PushBack(q)
+	if q.idle.Len() > maxIdleQueues {
+		q.idle.Front().Value.(*localQueue).drop()
+	}
+}
+
+// drop needs q.mu.
+func (q *localQueue) drop() {
+	q.endIdleness()
+	delete(q.byLock, q.lock.id())
+}
+
+// endIdleness needs q.mu.
+func (q *localQueue) endIdleness() {
+	if q.idleEntry == nil {
+		return
+	}
+	q.expiry.Stop()
+	q.idle.Remove(q.idleEntry)
+	q.idleEntry = nil
 }
 
 func (q *localQueue) expire() {

@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -141,6 +142,26 @@ func TestAnEmptyLocalQueueEndsWithItsMemoryOrWithClose(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMissesAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		w.hold(w.user().lock)
+		u.lock.Acquire(w.cancelledAfter(time.Millisecond))
+		// Its local queue was idle first, but now has a user.
+		w.wait(w.Context(), u.lock)
+
+		for i := range maxIdleQueues + 10 {
+			lock := u.Lock(w.key+":"+strconv.Itoa(i), Options{})
+			u.queues.report(&release{lock: lock, isMiss: true, wait: &endedWait{limit: unlimited}})
+		}
+
+		w.check(u.localQueues() == maxIdleQueues+1, "%d local queues are left", u.localQueues())
+		time.Sleep(longWait)
+		awaitIdle()
+		w.check(u.localQueues() == 1, "%d local queues are left after a minute", u.localQueues())
+	})
 }
 
 func (u user) localQueues() int {

@@ -4,6 +4,7 @@
 
 mod gate;
 mod member;
+mod memories;
 mod observation;
 mod streak;
 mod suspect;
@@ -15,15 +16,20 @@ use std::{
 };
 
 use foldhash::HashMap;
-use tenure_core::{LockKey, Share, Timestamp};
+use tenure_core::{LockKey, Share};
 
-use self::{gate::Gate, streak::Streak, suspect::Suspect};
+use self::{
+    gate::Gate,
+    memories::{Memories, Memory},
+    streak::Streak,
+    suspect::Suspect,
+};
 pub(super) use self::{
     member::{Member, Placement},
     observation::{Join, Observation, Queued},
 };
 use super::{
-    overload::{CROWD, LONG_WAIT, Overload},
+    overload::{CROWD, Overload},
     pace::Pace,
     request::AcquireRequest,
 };
@@ -40,21 +46,7 @@ pub(super) struct LocalQueues {
 #[derive(Debug, Default)]
 struct Registry {
     queues: HashMap<Rc<AcquireRequest>, Weak<LocalQueue>>,
-    /// What ended queues have learnt, so that a client with one caller at a time learns, too.
-    memories: HashMap<Rc<AcquireRequest>, Memory>,
-    next_sweep: Timestamp,
-}
-
-#[derive(Debug)]
-struct Memory {
-    overload: Overload,
-    pace: Pace,
-}
-
-impl Memory {
-    fn is_needed(&self, now: Timestamp) -> bool {
-        now < self.overload.remembers_until().max(self.pace.remembers_until())
-    }
+    memories: Memories<AcquireRequest>,
 }
 
 impl LocalQueues {
@@ -72,7 +64,8 @@ impl LocalQueues {
     ) -> Option<Rc<LocalQueue>> {
         let is_in_rush = others >= CROWD
             && self.last_key.replace(Some(request.key.clone())).as_ref() == Some(&request.key);
-        let is_remembered = self.registry.borrow_mut().remembers(request);
+        let is_remembered =
+            self.registry.borrow_mut().memories.has(request.standing.began, request);
         if is_in_rush || is_remembered || request.standing.rank_of_set.is_some() {
             return Some(self.find_or_add(request));
         }
@@ -90,7 +83,7 @@ impl LocalQueues {
         let mut registry = self.registry.borrow_mut();
         let overload = Overload::new(request.share == Some(Share::READER));
         let unlearnt = Memory { overload, pace: Pace::default() };
-        let Memory { overload, pace } = registry.memories.remove(request).unwrap_or(unlearnt);
+        let Memory { overload, pace } = registry.memories.take(request).unwrap_or(unlearnt);
         let queue = Rc::new(LocalQueue {
             terms: Rc::new(request.clone()),
             registry: Rc::clone(&self.registry),
@@ -101,22 +94,6 @@ impl LocalQueues {
         });
         registry.queues.insert(Rc::clone(&queue.terms), Rc::downgrade(&queue));
         queue
-    }
-}
-
-impl Registry {
-    /// Also forgets what is too old, which needs no timer this way.
-    fn remembers(&mut self, request: &AcquireRequest) -> bool {
-        if self.memories.is_empty() {
-            return false;
-        }
-        let now = request.standing.began;
-        if now >= self.next_sweep {
-            self.memories.retain(|_, memory| memory.is_needed(now));
-            self.memories.shrink_to_fit();
-            self.next_sweep = now + LONG_WAIT;
-        }
-        self.memories.contains_key(request)
     }
 }
 
@@ -135,9 +112,7 @@ impl Drop for LocalQueue {
         let mut registry = self.registry.borrow_mut();
         registry.queues.remove(&self.terms);
         let memory = Memory { overload: self.gate.overload(), pace: *self.pace.get_mut() };
-        if memory.is_needed(clock::now()) {
-            registry.memories.insert(Rc::clone(&self.terms), memory);
-        }
+        registry.memories.keep_if_needed(clock::now(), &self.terms, memory);
     }
 }
 

@@ -107,7 +107,8 @@ pub(super) fn cancel_many_calls() {
     let mut most = before;
     // Each call lives until 200 more have begun, so that the engine sends many of them.
     let mut calls = VecDeque::new();
-    for n in 0..scale(200_000, 2_000_000) {
+    // Enough to exceed the bound, if each key left something behind.
+    for n in 0..scale(600_000, 6_000_000) {
         let lock = client.lock(format!("name-{n}")).ttl(LONG);
         let mut call: Pin<Box<dyn Future<Output = ()>>> = if n % 4 == 0 {
             Box::pin(async move { drop(lock.inspect().await) })

@@ -1,0 +1,123 @@
+//! What ended local queues have learnt, so that a client with one caller at a time learns, too.
+//!
+//! Callers may miss at any number of keys, so only the latest memories are kept. They are forgotten a
+//! generation at a time, which needs neither a timer nor a search for the oldest.
+
+use std::{hash::Hash, mem, rc::Rc};
+
+use foldhash::HashMap;
+use tenure_core::Timestamp;
+
+use crate::engine::{
+    overload::{LONG_WAIT, Overload},
+    pace::Pace,
+};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Memory {
+    pub(super) overload: Overload,
+    pub(super) pace: Pace,
+}
+
+impl Memory {
+    fn is_needed(&self, now: Timestamp) -> bool {
+        now < self.overload.remembers_until().max(self.pace.remembers_until())
+    }
+}
+
+/// Memories by the terms of their queues.
+#[derive(Debug)]
+pub(super) struct Memories<Terms> {
+    young: HashMap<Rc<Terms>, Memory>,
+    old: HashMap<Rc<Terms>, Memory>,
+    /// No old memory is needed after this time.
+    old_end: Timestamp,
+}
+
+impl<Terms> Default for Memories<Terms> {
+    fn default() -> Self {
+        Self { young: HashMap::default(), old: HashMap::default(), old_end: Timestamp::default() }
+    }
+}
+
+impl<Terms: Eq + Hash> Memories<Terms> {
+    pub(super) fn keep_if_needed(&mut self, now: Timestamp, terms: &Rc<Terms>, memory: Memory) {
+        if !memory.is_needed(now) {
+            return;
+        }
+        if self.young.len() >= GENERATION {
+            self.age(now);
+        }
+        self.young.insert(Rc::clone(terms), memory);
+    }
+
+    /// Also forgets what is too old.
+    pub(super) fn has(&mut self, now: Timestamp, terms: &Terms) -> bool {
+        if self.young.is_empty() && self.old.is_empty() {
+            return false;
+        }
+        if now >= self.old_end {
+            self.age(now);
+        }
+        self.young.contains_key(terms) || self.old.contains_key(terms)
+    }
+
+    pub(super) fn take(&mut self, terms: &Terms) -> Option<Memory> {
+        self.young.remove(terms).or_else(|| self.old.remove(terms))
+    }
+
+    fn age(&mut self, now: Timestamp) {
+        self.old = mem::take(&mut self.young);
+        self.old.retain(|_, memory| memory.is_needed(now));
+        self.old.shrink_to_fit();
+        // No memory is needed for longer.
+        self.old_end = now + LONG_WAIT;
+    }
+}
+
+/// Two generations take about 4 MB. A lock that is worth its memory has another caller before so many
+/// other locks have had a miss.
+const GENERATION: usize = 4_096;
+
+#[cfg(test)]
+mod tests {
+    use std::{rc::Rc, time::Duration};
+
+    use tenure_core::Timestamp;
+
+    use super::{GENERATION, LONG_WAIT, Memories, Memory, Overload, Pace};
+
+    fn miss(memories: &mut Memories<usize>, now: Timestamp, key: usize) {
+        let mut memory = Memory { overload: Overload::new(false), pace: Pace::default() };
+        memory.overload.record_miss(now, 0, Duration::ZERO, true);
+        memories.keep_if_needed(now, &Rc::new(key), memory);
+    }
+
+    #[test]
+    fn misses_at_many_keys_leave_only_the_latest_memories() {
+        let now = Timestamp::default();
+        let mut memories = Memories::default();
+
+        for key in 0..5 * GENERATION {
+            miss(&mut memories, now, key);
+            assert!(memories.young.len() + memories.old.len() <= 2 * GENERATION);
+            assert!(memories.has(now, &key.saturating_sub(GENERATION - 1)), "after {key}");
+        }
+    }
+
+    #[test]
+    fn a_memory_lasts_for_as_long_as_it_is_needed() {
+        let at = |seconds| Timestamp::default() + Duration::from_secs(seconds);
+        let span = LONG_WAIT.as_secs();
+        let mut memories = Memories::default();
+
+        for second in 0..4 * span {
+            miss(&mut memories, at(second), usize::try_from(second).unwrap());
+            let oldest = usize::try_from(second.saturating_sub(span - 1)).unwrap();
+            assert!(memories.has(at(second), &oldest), "after {second} s");
+        }
+
+        assert!(!memories.has(at(5 * span), &0));
+        assert!(memories.young.is_empty() && memories.old.is_empty());
+    }
+}
