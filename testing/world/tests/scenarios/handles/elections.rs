@@ -73,6 +73,31 @@ fn a_leader_returns_after_its_server_was_gone() {
     assert_eq!(world.finish(observer.next()).unwrap(), None);
 }
 
+/// Otherwise the alerts would take a long term for a stuck lock.
+#[test]
+fn a_leader_is_known_as_one_after_a_failover_and_after_a_hand_over() {
+    let world = World::new();
+    let cluster = world.cluster(1, 1);
+    let clients = ["alice", "bob", "carol"].map(|name| world.client(name, &cluster.url()));
+    let inspect = || world.finish(clients[2].lock("scheduler").inspect()).unwrap();
+    let alice = Candidate::start(&clients[0], "alice");
+    world.until("alice leads", || alice.works());
+    let bob = Candidate::start(&clients[1], "bob");
+    let primary = cluster.primary_of("scheduler");
+    world.until("bob waits", || primary.waiters("scheduler").len() == 1);
+
+    cluster.fail_over_to(&cluster.replicas_of(&primary).remove(0));
+
+    world.throughout(secs(6), "alice leads on", || alice.works() && !bob.works());
+    assert!(inspect().has_leader);
+    alice.campaign.cancel();
+    world.within(ms(100), "bob leads", || bob.works());
+    assert!(inspect().has_leader);
+    bob.campaign.cancel();
+    let _guard = world.finish(clients[2].lock("scheduler").acquire()).unwrap();
+    assert!(!inspect().has_leader);
+}
+
 #[test]
 fn a_campaign_outlasts_a_server_that_was_never_reached_until_its_wait_is_over() {
     let world = World::new();
