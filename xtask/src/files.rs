@@ -1,6 +1,7 @@
-//! Reads and writes the text files of the repository.
+//! Reads and writes text files.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use crate::command::{CommandFailure, root, run_quietly};
@@ -19,9 +20,14 @@ impl SourceFile {
     }
 
     pub(crate) fn write(&self) -> Result<(), CommandFailure> {
-        let path = root().join(&self.path);
-        fs::write(&path, &self.text).map_err(|error| CommandFailure::at(&path, &error))
+        write(&root().join(&self.path), &self.text)
     }
+}
+
+/// Writes a file, and makes its directory if necessary.
+pub(crate) fn write(file: &Path, text: &str) -> Result<(), CommandFailure> {
+    let made = file.parent().map_or(Ok(()), fs::create_dir_all);
+    made.and_then(|()| fs::write(file, text)).map_err(|error| CommandFailure::at(file, &error))
 }
 
 /// The files that are in the repository, or could be added to it.

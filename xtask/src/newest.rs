@@ -8,7 +8,7 @@ use std::process::Command;
 use crate::command::{CommandFailure, cargo, checking_cargo, root, run, run_quietly};
 use crate::installed::{self, PYTHON_ENVIRONMENT};
 use crate::invocation::Invocation;
-use crate::{go, node, python};
+use crate::{files, go, node, python};
 
 /// Type-checks what is published, without the lock file, and runs the example for Prometheus.
 pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -38,7 +38,7 @@ fn export_metrics(exporter: &str) -> Result<(), CommandFailure> {
     let program = new_directory("newest-exporter")?;
     copy(&[root().join("examples/monitoring/prometheus.rs")], &program)?;
     let manifest = program.join("Cargo.toml");
-    fs::write(&manifest, EXAMPLE).map_err(|error| CommandFailure::at(&manifest, &error))?;
+    files::write(&manifest, EXAMPLE)?;
     let in_program = |args: &[&str]| {
         let mut command = cargo(args);
         command

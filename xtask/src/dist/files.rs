@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::tools::python;
 use crate::command::{CommandFailure, root, run_quietly};
+pub(super) use crate::files::write;
 
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -83,10 +84,6 @@ pub(super) fn copy_files(from: &Path, to: &Path) -> Result<(), CommandFailure> {
 pub(super) fn read(file: &Path) -> Result<String, CommandFailure> {
     let bytes = fs::read(file).map_err(|error| CommandFailure::at(file, &error))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-pub(super) fn write(file: &Path, text: &str) -> Result<(), CommandFailure> {
-    fs::write(file, text).map_err(|error| CommandFailure::at(file, &error))
 }
 
 /// The entries of a directory, sorted by name.

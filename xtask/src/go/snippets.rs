@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::command::{CommandFailure, root};
+use crate::files::write;
 
 /// Returns the module's directory.
 pub(super) fn write_module() -> Result<PathBuf, CommandFailure> {
@@ -52,12 +53,6 @@ fn snippets(page: &Path, text: &str) -> Vec<String> {
         found.push(format!("//line {}:{}\n{code}\n", page.display(), fence + 1));
     }
     found
-}
-
-fn write(path: &Path, text: &str) -> Result<(), CommandFailure> {
-    let at_path = |error| CommandFailure::at(path, &error);
-    fs::create_dir_all(path.parent().unwrap_or(path)).map_err(at_path)?;
-    fs::write(path, text).map_err(at_path)
 }
 
 const WORKSPACE: &str = "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n../../testing/go\n)\n";

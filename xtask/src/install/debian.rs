@@ -6,6 +6,7 @@ use std::process::Command;
 
 use super::{directory, has};
 use crate::command::{CommandFailure, run_quietly};
+use crate::files::write;
 
 /// Installs packages on the host. That needs root or sudo.
 pub(super) fn install(packages: &[&str]) -> Result<(), CommandFailure> {
@@ -77,11 +78,6 @@ fn download(packages: &[&str], dir: &Path) -> Result<(), CommandFailure> {
 fn planned(plan: &str) -> Vec<&str> {
     let steps = plan.lines().filter_map(|line| line.strip_prefix("Inst "));
     steps.filter_map(|step| step.split_whitespace().next()).collect()
-}
-
-fn write(file: &Path, text: &str) -> Result<(), CommandFailure> {
-    let written = fs::create_dir_all(file.parent().unwrap_or(file));
-    written.and_then(|()| fs::write(file, text)).map_err(|error| CommandFailure::at(file, &error))
 }
 
 /// The host's hooks would change the host's own files. Container images turn the cache off, and

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use super::stand_in;
 use crate::command::{CommandFailure, root, run_quietly};
+use crate::files::write;
 use crate::install::InstallOptions;
 use crate::install::conda::{self, CondaPackage};
 use crate::installed::{self, readme};
@@ -107,8 +108,8 @@ impl Place {
     fn new(directory: PathBuf) -> Result<Self, CommandFailure> {
         let place = Self(directory);
         // Without a manifest, a package manager would take that of the workspace.
-        stand_in::write(&place.0.join("package.json"), "{}")?;
-        stand_in::write(&place.application().join("package.json"), "{}")?;
+        write(&place.0.join("package.json"), "{}")?;
+        write(&place.application().join("package.json"), "{}")?;
         Ok(place)
     }
 

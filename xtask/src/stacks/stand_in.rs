@@ -2,11 +2,11 @@
 //!
 //! It has the real manifest of the root, which is all that a package manager reads of a git URL.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::command::{CommandFailure, run_quietly};
+use crate::files::write;
 use crate::installed;
 
 /// Makes the repository in `directory`, and returns it.
@@ -29,10 +29,4 @@ const MANIFEST: &str = concat!(
 /// Fails if the package manager has left out the build, which it may do without an error.
 pub(super) fn check(mut node: Command) -> Result<(), CommandFailure> {
     run_quietly(node.args(["--eval", "assert(require('tenure').isBuilt)"])).map(drop)
-}
-
-/// Writes a file, and makes its directory if necessary.
-pub(super) fn write(file: &Path, text: &str) -> Result<(), CommandFailure> {
-    let made = file.parent().map_or(Ok(()), fs::create_dir_all);
-    made.and_then(|()| fs::write(file, text)).map_err(|error| CommandFailure::at(file, &error))
 }

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use super::report::Report;
 use super::{SUITE, many_at_once};
 use crate::command::{CommandFailure, cargo, root, run_quietly, with_full_size};
+use crate::files;
 use crate::invocation::Invocation;
 
 /// A part of the test programs.
@@ -59,7 +60,7 @@ pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut build = cargo_build(&["--tests", "--examples"]);
     build.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
     let messages = run_quietly(&mut build)?;
-    fs::write(list(), messages).map_err(|error| CommandFailure::at(&list(), &error))
+    files::write(&list(), &messages)
 }
 
 /// Runs the tests of a part. A test fails if the host lacks what it needs.
