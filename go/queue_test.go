@@ -254,6 +254,27 @@ func TestAWaiterJoinsOnlyWhenItIsHeardAfterOneSilentSubscription(t *testing.T) {
 	})
 }
 
+// go-redis would log in again under a mutex, and Close would wait for a silent server.
+func TestABrokenSubscriptionIsNotReplacedByGoRedis(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		u := w.user()
+		waiter := w.wait(w.Context(), u.lock)
+		w.ok(guard.Release(w.Context()))
+		w.ok(w.granted(waiter, 0).Release(w.Context()))
+		connections := len(u.relays())
+
+		u.set(silence)
+		u.cut()
+		awaitIdle()
+
+		w.check(len(u.relays()) == connections, "the client has connected again")
+		began := time.Now()
+		w.ok(u.Close())
+		w.check(time.Since(began) == 0, "Close has taken %v", time.Since(began))
+	})
+}
+
 func TestAWaiterWhoseSubscriptionFailsJoinsAnyway(t *testing.T) {
 	replies := map[string]struct {
 		reply any

@@ -26,6 +26,8 @@ type Link struct {
 	socket atomic.Pointer[net.Conn]
 	stage  atomic.Int32
 	login  loginChoice
+	// isForMessages says that the link has a subscription.
+	isForMessages atomic.Bool
 	// hasServed says that the server has accepted a command after the login.
 	hasServed atomic.Bool
 	// hasFailed says that the login has ended without success.
@@ -49,7 +51,10 @@ func (l *Link) HangUp() {
 }
 
 // Subscribe returns a subscription without channels. Close it before the link, or go-redis logs an error.
-func (l *Link) Subscribe(ctx context.Context) *redis.PubSub { return l.server.Subscribe(ctx) }
+func (l *Link) Subscribe(ctx context.Context) *redis.PubSub {
+	l.isForMessages.Store(true)
+	return l.server.Subscribe(ctx)
+}
 
 // RoundTrip fails unless each command gets a reply, which may be a refusal.
 func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {

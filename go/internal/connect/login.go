@@ -122,6 +122,11 @@ type witness struct{ link *Link }
 
 func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		// go-redis replaces a subscription's connection before it reports the failure, and under a mutex
+		// that Close needs. Other links fail in finishLogin, since go-redis logs their failed dials.
+		if w.link.isForMessages.Load() && w.link.socket.Load() != nil {
+			return nil, ErrReconnected
+		}
 		conn, err := next(ctx, network, address)
 		if err == nil {
 			w.link.socket.Store(&conn)
