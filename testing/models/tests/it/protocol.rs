@@ -142,10 +142,10 @@ fn three_clients() {
 
 #[test]
 fn three_clients_as_far_as_time_permits() {
-    let states = scale(SAMPLE, 5_000_000);
     let faults = Faults { ticks: Some(3), crashes: 1, ..Faults::NONE };
     let config = Config { clients: 3, most_served: 1, faults, ..TWO };
-    some("three, a crash, 3 ticks, one served at a time", config, states);
+    all("three, a crash, 3 ticks, one served at a time", 2_474_000, config);
+    let states = scale(SAMPLE, 5_000_000);
     let faults = Faults { ticks: Some(2), disconnects: 1, ..Faults::NONE };
     some("three, a disconnect, 2 ticks", Config { clients: 3, faults, ..TWO }, states);
 }
