@@ -8,6 +8,7 @@ use std::process::{self, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::command::{CommandFailure, root};
+use crate::files;
 
 /// What has happened so far.
 pub(super) struct Report {
@@ -19,10 +20,8 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn new() -> Result<Self, CommandFailure> {
-        let dir = root().join("target/tmp");
-        let left_out = dir.join(format!("left-out-{}", process::id()));
-        let created = fs::create_dir_all(dir).and_then(|()| fs::write(&left_out, ""));
-        created.map_err(|error| CommandFailure::at(&left_out, &error))?;
+        let left_out = root().join(format!("target/tmp/left-out-{}", process::id()));
+        files::write(&left_out, "")?;
         Ok(Self { phases: Vec::new(), total: Total::default(), left_out })
     }
 
