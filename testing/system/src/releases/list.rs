@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tenure_testkit::{scale, workspace_dir};
 
 /// All releases, the oldest first.
-pub(crate) const RELEASES: [Release; 6] = [
+pub(crate) const RELEASES: [Release; 7] = [
     Release {
         commit: "7f74ce7",
         store_layout: 1,
@@ -51,11 +51,13 @@ pub(crate) const RELEASES: [Release; 6] = [
     Release { commit: "a829bdd8", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "4e649d77", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
     Release { commit: "456d52ee", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
+    Release { commit: "94d47586", store_layout: 2, withdrawn: &[], edits_of_examples: &[] },
 ];
 
-/// These have introduced no stored format, and a later release has replaced them. Each build takes
-/// a minute, so only the soak runs their commands.
-const ONLY_IN_THE_SOAK: [&str; 2] = ["a829bdd8", "4e649d77"];
+/// These are not the first with their wire format or store layout, and the latest release stores
+/// every kind of data that they store. Each build takes a minute, so only `full:compat` runs their
+/// commands and Go clients.
+const ONLY_IN_THE_FULL_RUN: [&str; 4] = ["dde96b7d", "a829bdd8", "4e649d77", "456d52ee"];
 
 /// Today's clients share a store with those of this layout. They migrate an older one.
 const OLDEST_SHARED_STORE_LAYOUT: u32 = 2;
@@ -79,8 +81,8 @@ impl Release {
 
     /// The releases whose commands run beside today's.
     pub(crate) fn checked() -> impl Iterator<Item = &'static Self> {
-        let is_soak = scale(0, 1) == 1;
-        RELEASES.iter().filter(move |it| is_soak || !ONLY_IN_THE_SOAK.contains(&it.commit))
+        let is_full = scale(0, 1) == 1;
+        RELEASES.iter().filter(move |it| is_full || !ONLY_IN_THE_FULL_RUN.contains(&it.commit))
     }
 
     /// Whether this is the release of `commit`, or a later one.
@@ -111,6 +113,11 @@ impl Release {
 
     /// Whether it has Sentinel, clusters of several shards and `?replicas=N`.
     pub(crate) fn has_topologies(&self) -> bool {
+        self.is_at_least("dde96b7d")
+    }
+
+    /// Whether it has `tenure dashboard`.
+    pub(crate) fn has_dashboard(&self) -> bool {
         self.is_at_least("dde96b7d")
     }
 

@@ -28,7 +28,7 @@ pub(super) fn mixed(scene: &Scene<'_>) -> Result<(), Trouble> {
         }
         queue.add_released_command(release)?;
     }
-    let [.., latest] = RELEASED_GO_CLIENTS;
+    let latest = releases::checked_since(FIRST_WITH_GO).last().ok_or("no release has Go")?;
     for client in clients {
         queue.add(start_released_go(scene, latest)?)?;
         queue.add(scene.start_other(*client)?)?;
@@ -55,7 +55,7 @@ pub(super) fn all_languages(scene: &Scene<'_>) -> Result<(), Trouble> {
 
 /// Each released Go client and today's hand the lock to each other.
 pub(super) fn released_go(scene: &Scene<'_>) -> Result<(), Trouble> {
-    for release in RELEASED_GO_CLIENTS {
+    for release in releases::checked_since(FIRST_WITH_GO) {
         let mut queue = Line::behind(scene, start_released_go(scene, release)?)?;
         for _ in 0..2 {
             queue.add(scene.start(LONG_TTL)?)?;
@@ -194,4 +194,5 @@ fn start_released_go(scene: &Scene<'_>, release: &str) -> Result<Program, Troubl
     Program::start_at("released Go", program, &scene.url(), LONG_TTL)
 }
 
-const RELEASED_GO_CLIENTS: [&str; 3] = ["a829bdd8", "4e649d77", "456d52ee"];
+/// The first release that has a Go client.
+const FIRST_WITH_GO: &str = "a829bdd8";

@@ -32,6 +32,21 @@ pub(super) fn metrics_and_events_remain(versions: &Versions) {
     assert!(gone.is_empty(), "the library no longer emits {gone:?}");
 }
 
+/// The same for the gauges of `tenure dashboard`, which users' alerts read.
+pub(super) fn gauges_remain(versions: &Versions) {
+    let old = gauges(&versions.release.source());
+    assert!(old.contains("tenure_dashboard_up"), "{old:?}");
+    let today = gauges(workspace_dir());
+    let gone: Vec<_> = old.difference(&today).collect();
+    assert!(gone.is_empty(), "the dashboard no longer serves {gone:?}");
+}
+
+fn gauges(root: &Path) -> BTreeSet<String> {
+    let path = root.join("crates/cli/src/dashboard/metrics.rs");
+    let source = fs::read_to_string(&path).expect("read the module that writes the gauges");
+    source.split('"').filter(|text| text.starts_with("tenure_")).map(str::to_owned).collect()
+}
+
 fn metrics_and_events(root: &Path) -> BTreeSet<String> {
     let path = root.join("crates/tenure/src/event.rs");
     let source = fs::read_to_string(&path).expect("read the module that emits metrics and events");

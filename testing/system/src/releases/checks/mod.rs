@@ -68,6 +68,7 @@ pub(crate) const CHECKS: &[Check] = &[
     check("command: flags, variables and settings", always, flags::all_are_accepted),
     check("command: exit codes and JSON", always, answers::are_the_same),
     check("command: the documented ACL", acl::is_documented, acl::is_enough),
+    check("command: the dashboard's gauges", Release::has_dashboard, library::gauges_remain),
     check("library: features", always, library::features_remain),
     check("library: metrics and events", always, library::metrics_and_events_remain),
 ];
