@@ -68,6 +68,8 @@
 //!
 //! [`Flaw`] breaks the protocol in many ways, and the tests require that the search finds each. The
 //! server is always the real one: a flaw changes the requests, or how their answers are handled.
+//! A search that finds nothing must have taken each kind of step that its test names. No test
+//! asserts a number of states, which every change to the protocol would outdate.
 #![expect(
     clippy::indexing_slicing,
     clippy::expect_used,

@@ -183,8 +183,7 @@ fn search(rule: Rule) -> Report {
 #[test]
 fn no_schedule_of_repairs_hides_the_hold_of_a_rival() {
     let report = search(Rule::AfterLaterRenewal);
-    assert!(report.found.is_none() && !report.capped, "{report}");
-    assert!(report.states > 1_000, "{report}");
+    report.assert_sound_in_all_states(&["Renew", "Repair", "Deliver", "LoseKey", "RivalHolds"]);
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! The results of searches and walks.
 
-use std::fmt;
+use std::{
+    fmt,
+    mem::{self, Discriminant},
+};
 
 use crate::violation::Violation;
 
@@ -14,12 +17,64 @@ pub struct Report {
     pub depth: usize,
     /// Whether the search stopped at the limit of states.
     pub capped: bool,
+    /// The kinds of step that were taken, such as `Release`.
+    pub kinds_of_step: Vec<String>,
     /// The number of states from which liveness was tested, in three ways each.
     pub tried: usize,
     /// The largest number of ticks until no client was waiting any more.
     pub worst_ticks: u8,
     /// The first broken rule, if any.
     pub found: Option<Counterexample>,
+}
+
+impl Report {
+    /// Requires that no rule is broken, and that each of these kinds of step was taken. A model
+    /// that has lost a kind of step would break no rule either.
+    ///
+    /// # Panics
+    /// If that is not so.
+    #[track_caller]
+    pub fn assert_sound(&self, kinds_of_step: &[&str]) {
+        assert!(self.found.is_none(), "{self}");
+        for kind in kinds_of_step {
+            let is_taken = self.kinds_of_step.iter().any(|taken| taken == kind);
+            assert!(is_taken, "no step {kind} among {:?}: {self}", self.kinds_of_step);
+        }
+    }
+
+    /// The same, and requires that the search has reached all states.
+    ///
+    /// # Panics
+    /// If that is not so.
+    #[track_caller]
+    pub fn assert_sound_in_all_states(&self, kinds_of_step: &[&str]) {
+        self.assert_sound(kinds_of_step);
+        assert!(!self.capped, "the search has not ended: {self}");
+    }
+}
+
+/// One example of each kind of step that was taken.
+pub(crate) struct TakenSteps<Step>(Vec<(Discriminant<Step>, Step)>);
+
+impl<Step: Copy + fmt::Debug> TakenSteps<Step> {
+    pub(crate) fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    pub(crate) fn record(&mut self, step: Step) {
+        let kind = mem::discriminant(&step);
+        if !self.0.iter().any(|(known, _)| *known == kind) {
+            self.0.push((kind, step));
+        }
+    }
+
+    /// The names of the variants.
+    pub(crate) fn kinds(&self) -> Vec<String> {
+        let name = |step: &Step| {
+            format!("{step:?}").chars().take_while(char::is_ascii_alphabetic).collect()
+        };
+        self.0.iter().map(|(_, step)| name(step)).collect()
+    }
 }
 
 /// A broken rule, and the steps that lead to it.
@@ -36,7 +91,7 @@ pub struct Counterexample {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { states, depth, capped, tried, worst_ticks, found } = self;
+        let Self { states, depth, capped, tried, worst_ticks, found, .. } = self;
         let extent = match found {
             Some(_) => "until then",
             None if *capped => "capped",

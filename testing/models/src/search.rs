@@ -9,7 +9,7 @@ use crate::{
     config::Config,
     model::Model,
     print::{Fingerprint, Printer},
-    report::{Counterexample, Report},
+    report::{Counterexample, Report, TakenSteps},
     violation::{Kind, Violation},
     world::World,
 };
@@ -51,9 +51,11 @@ pub(crate) fn search_world<W: World>(
 ) -> Report {
     let seen = HashSet::default();
     let report = Report::default();
-    let mut search = Search { world, limits, print, seen, ways: Vec::new(), report };
+    let taken = TakenSteps::new();
+    let mut search = Search { world, limits, print, seen, ways: Vec::new(), taken, report };
     search.run(world.first());
     search.report.states = search.ways.len();
+    search.report.kinds_of_step = search.taken.kinds();
     search.report
 }
 
@@ -65,6 +67,7 @@ struct Search<'a, W: World, P> {
     /// For each state, the state and the step from which it was first reached; no step for the
     /// first state.
     ways: Vec<(u32, Option<W::Step>)>,
+    taken: TakenSteps<W::Step>,
     report: Report,
 }
 
@@ -104,6 +107,7 @@ impl<W: World, P: FnMut(&W::State) -> Fingerprint> Search<'_, W, P> {
         let mut steps = Vec::new();
         self.world.steps(state, &mut steps);
         for step in steps {
+            self.taken.record(step);
             let mut state = state.clone();
             if let Err(violation) = self.world.take(&mut state, step) {
                 // A belief without a lock is harmless until another client has the lock as well.

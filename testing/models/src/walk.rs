@@ -4,7 +4,7 @@ use crate::{
     config::Config,
     model::Model,
     random::Random,
-    report::{Counterexample, Report},
+    report::{Counterexample, Report, TakenSteps},
     state::QueueState,
     step::QueueStep,
     world::World,
@@ -17,6 +17,7 @@ pub fn walk(config: Config, walks: usize, steps: usize, seed: u64) -> Report {
     let model = Model::new(config);
     let mut random = Random::new(seed);
     let mut report = Report { capped: true, ..Report::default() };
+    let mut taken = TakenSteps::new();
     for _ in 0..walks {
         let mut state = QueueState::new(&config);
         let mut way = Vec::new();
@@ -25,6 +26,7 @@ pub fn walk(config: Config, walks: usize, steps: usize, seed: u64) -> Report {
         for _ in 0..=random.below(steps) {
             let Some(step) = choose(&model, &state, &mut random) else { break };
             way.push(step);
+            taken.record(step);
             outcome = model.take(&mut state, step);
             if outcome.is_err() {
                 break;
@@ -42,6 +44,7 @@ pub fn walk(config: Config, walks: usize, steps: usize, seed: u64) -> Report {
             break;
         }
     }
+    report.kinds_of_step = taken.kinds();
     report
 }
 

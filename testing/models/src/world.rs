@@ -1,13 +1,15 @@
 //! The interface of models that can be searched.
 
+use std::fmt::Debug;
+
 use crate::{report::Report, violation::Violation};
 
 /// A model with states, and steps between them.
 pub(crate) trait World {
     /// A complete state.
     type State: Clone;
-    /// A step.
-    type Step: Copy;
+    /// A step: an enum, whose variants name the kinds of step.
+    type Step: Copy + Debug;
 
     /// The first state.
     fn first(&self) -> Self::State;

@@ -197,8 +197,7 @@ fn search(rule: Rule) -> Report {
 fn waiters_with_two_calendars_run_each_scheduled_time_once() {
     let report = search(Rule::Real);
     println!("{report}");
-    assert!(report.found.is_none() && !report.capped, "{report}");
-    assert!(report.states > 10_000, "{report}");
+    report.assert_sound_in_all_states(&["Call", "GetLock", "Tick"]);
 }
 
 #[test]

@@ -137,8 +137,8 @@ fn search(servers: usize, rule: Rule) -> Report {
 fn a_job_runs_once_while_servers_lose_their_data_one_by_one() {
     for servers in 3..=5 {
         let report = search(servers, Rule::Witnesses);
-        assert!(report.found.is_none() && !report.capped, "{servers}: {report}");
-        assert!(report.states > 50, "{report}");
+        println!("{servers} servers: {report}");
+        report.assert_sound_in_all_states(&["Call", "LoseData"]);
     }
 }
 

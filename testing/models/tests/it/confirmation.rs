@@ -1,7 +1,8 @@
 //! Commits with `?replicas=N`: the rule, simpler ones that fail, and the conditions of its promise.
 
 use tenure_models::{
-    ConfirmationConfig, ConfirmationFlaw, ConfirmationHazard, Kind, Limits, search_confirmation,
+    ConfirmationConfig, ConfirmationFlaw, ConfirmationHazard, Kind, Limits, Report,
+    search_confirmation,
 };
 
 const ALL: Limits =
@@ -13,11 +14,11 @@ const REAL: ConfirmationConfig =
 const ONE_SHARD: ConfirmationConfig = ConfirmationConfig { has_migration: false, ..REAL };
 
 #[track_caller]
-fn assert_safe(config: ConfirmationConfig) -> usize {
+fn assert_safe(config: ConfirmationConfig) -> Report {
     let report = search_confirmation(config, ALL);
     println!("{config:?}: {report}");
     assert!(report.found.is_none(), "{config:?}: {report}");
-    report.states
+    report
 }
 
 #[track_caller]
@@ -30,7 +31,17 @@ fn assert_loses_a_commit(config: ConfirmationConfig) {
 
 #[test]
 fn a_confirmed_commit_survives_a_failover_and_a_migration() {
-    assert!(assert_safe(REAL) > 1_000);
+    assert_safe(REAL).assert_sound_in_all_states(&[
+        "NoteOwner",
+        "Commit",
+        "Touch",
+        "WaitReturns",
+        "Replicate",
+        "Failover",
+        "BeginMigration",
+        "Move",
+        "EndMigration",
+    ]);
 }
 
 #[test]

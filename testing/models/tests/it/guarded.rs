@@ -1,6 +1,8 @@
 //! Guarded reads and commits: the rule, simpler ones that fail, and the conditions of its promises.
 
-use tenure_models::{GuardedConfig, GuardedFlaw, GuardedHazard, Kind, Limits, search_guarded};
+use tenure_models::{
+    GuardedConfig, GuardedFlaw, GuardedHazard, Kind, Limits, Report, search_guarded,
+};
 
 const ALL: Limits =
     Limits { states: usize::MAX, liveness_every: 0, seeking: None, as_they_are: false };
@@ -11,11 +13,11 @@ const REAL: GuardedConfig =
 const ONE_SERVER: GuardedConfig = GuardedConfig { has_failover: false, ..REAL };
 
 #[track_caller]
-fn assert_safe(config: GuardedConfig) -> usize {
+fn assert_safe(config: GuardedConfig) -> Report {
     let report = search_guarded(config, ALL);
     println!("{config:?}: {report}");
     assert!(report.found.is_none(), "{config:?}: {report}");
-    report.states
+    report
 }
 
 #[track_caller]
@@ -27,7 +29,17 @@ fn assert_breaks(config: GuardedConfig, kind: Kind) {
 
 #[test]
 fn guarded_commits_survive_a_failover_and_repeated_requests() {
-    assert!(assert_safe(REAL) > 100_000);
+    assert_safe(REAL).assert_sound_in_all_states(&[
+        "Grant",
+        "LearnOfGrant",
+        "KeyEnds",
+        "Read",
+        "Send",
+        "LastCopyArrives",
+        "StrayArrives",
+        "ReceiptExpires",
+        "Failover",
+    ]);
 }
 
 #[test]

@@ -26,9 +26,8 @@ const PERMITS: HeadsConfig<'_> = HeadsConfig {
 fn shares_pass_a_stopped_waiter_and_no_waiter_that_runs() {
     for config in [READERS, RELEASED, PERMITS] {
         let report = search_heads(config, ALL);
-        println!("{report}");
-        assert!(report.found.is_none(), "{config:?}: {report}");
-        assert!(report.states > 1_000, "{config:?}: {report}");
+        println!("{config:?}: {report}");
+        report.assert_sound_in_all_states(&["Ask", "Stop", "GoOn", "Renew", "Release", "Tick"]);
     }
 }
 

@@ -22,10 +22,10 @@ mod shares;
 mod slower;
 mod walks;
 
-/// Whether this run searches only the first [`SAMPLE`] states of a model that has so many. The
-/// search is breadth-first, so those have the shortest counterexamples. The soak searches all.
-fn takes_a_sample(states: usize) -> bool {
-    states > tenure_testkit::scale(SAMPLE, usize::MAX)
+/// The most states to search of a large model: all in the soak, and otherwise a sample.
+fn all_in_the_soak() -> usize {
+    tenure_testkit::scale(SAMPLE, usize::MAX)
 }
 
+/// The search is breadth-first, so the first states have the shortest counterexamples.
 const SAMPLE: usize = 60_000;

@@ -6,7 +6,7 @@ use tenure_testkit::scale;
 
 use crate::{
     broken_protocols::finds,
-    protocol::{TWO, all, some},
+    protocol::{TWO, all, large, some},
 };
 
 const NUMBERED: Config = Config { hand_over: HandOver::Numbered, ..TWO };
@@ -20,26 +20,26 @@ const fn ticks(ticks: u8) -> Faults {
 
 #[test]
 fn a_numbered_grant_needs_no_confirmation() {
-    all("4 ticks", 56_000, Config { faults: ticks(4), ..NUMBERED });
+    all("4 ticks", Config { faults: ticks(4), ..NUMBERED });
     let faults = Faults { renewals: 1, number_reads: 1, ..ticks(3) };
-    all("apart, a renewal, a number read, 3 ticks", 200_000, Config { faults, ..APART });
+    large("apart, a renewal, a number read, 3 ticks", Config { faults, ..APART });
     let faults = Faults { disconnects: 1, ..ticks(2) };
-    all("a disconnect, 2 ticks", 160_000, Config { faults, ..NUMBERED });
+    large("a disconnect, 2 ticks", Config { faults, ..NUMBERED });
     let faults = Faults { refusals: 1, ..ticks(3) };
-    all("apart, a refused write, 3 ticks", 25_000, Config { faults, ..APART });
+    all("apart, a refused write, 3 ticks", Config { faults, ..APART });
     let faults = Faults { crashes: 1, ..ticks(1) };
-    all("three, a crash, 1 tick", 60_000, Config { clients: 3, faults, ..NUMBERED });
+    all("three, a crash, 1 tick", Config { clients: 3, faults, ..NUMBERED });
 }
 
 #[test]
 fn a_numbered_grant_beside_all_other_requests() {
     let faults = Faults { foreign: 1, deletes: 1, ..ticks(2) };
-    all("a foreign hold, a DEL, 2 ticks", 90_000, Config { faults, ..NUMBERED });
-    all("by force, 2 ticks", 23_000, Config { by_force: true, faults: ticks(2), ..NUMBERED });
+    large("a foreign hold, a DEL, 2 ticks", Config { faults, ..NUMBERED });
+    all("by force, 2 ticks", Config { by_force: true, faults: ticks(2), ..NUMBERED });
     let faults = Faults { renewals: 1, ..ticks(2) };
-    all("a request of a holder, 2 ticks", 25_000, Config { keeps: true, faults, ..NUMBERED });
+    all("a request of a holder, 2 ticks", Config { keeps: true, faults, ..NUMBERED });
     let config = Config { attempts: 2, together: true, pushes_first: false, ..APART };
-    all("apart, two at a time, no time", 90_000, config);
+    large("apart, two at a time, no time", config);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn numbered_grants_as_far_as_time_permits() {
 #[test]
 fn a_numbered_grant_survives_steps_of_the_clock() {
     let faults = Faults { steps_forward: 1, steps_back: 1, ..ticks(2) };
-    all("apart, a step each way, 2 ticks", 69_000, Config { faults, ..APART });
+    large("apart, a step each way, 2 ticks", Config { faults, ..APART });
 }
 
 /// The TTL that a waiter relies on begins with the hand-over, and not with a request of its own.
@@ -71,7 +71,7 @@ fn a_step_after_the_hand_over_breaks_only_numbered_grants() {
     finds(Kind::Belief, 9, Flaw::StepAfterHandOver, config);
     let flaw = Some(Flaw::StepAfterHandOver);
     let config = Config { hand_over: HandOver::Confirmed, flaw, ..config };
-    all("confirmed, a step after the hand-over, 3 ticks", 73_000, config);
+    large("confirmed, a step after the hand-over, 3 ticks", config);
 }
 
 #[test]

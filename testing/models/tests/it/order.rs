@@ -21,24 +21,33 @@ const PATIENCE: OrderConfig = OrderConfig { has_patient_callers: true, ticks: 2,
 fn exclusion_and_fencing_hold_with_any_tickets_and_reports() {
     let report = search_order(DRAWS, ALL);
     println!("{report}");
-    assert!(report.found.is_none(), "{report}");
-    assert!(report.states > 10_000, "{report}");
+    report.assert_sound_in_all_states(&[
+        "Ask",
+        "Release",
+        "CrowdReports",
+        "OtherLibraryTakes",
+        "Tick",
+    ]);
 }
 
 #[test]
 fn patient_callers_keep_their_order_under_any_overload() {
     let report = search_order(PATIENCE, ALL);
     println!("{report}");
-    assert!(report.found.is_none(), "{report}");
-    assert!(report.states > 10_000, "{report}");
+    report.assert_sound_in_all_states(&[
+        "Ask",
+        "Release",
+        "CrowdReports",
+        "OtherLibraryTakes",
+        "Tick",
+    ]);
 }
 
 #[test]
 fn no_waiter_sleeps_beside_a_free_lock_after_the_first_has_left() {
     let report = search_order(ARRIVALS, ALL);
     println!("{report}");
-    assert!(report.found.is_none(), "{report}");
-    assert!(report.states > 1_000, "{report}");
+    report.assert_sound_in_all_states(&["Ask", "Release", "OtherLibraryTakes", "Tick"]);
 }
 
 #[test]

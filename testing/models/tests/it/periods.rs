@@ -11,8 +11,9 @@ fn a_job_begins_once_per_period_and_retry() {
         let config = PeriodsConfig { retries, holds, periods, ..PeriodsConfig::default() };
         let report = search_periods(config, ALL);
         println!("{retries} retries: {report}");
-        assert!(report.found.is_none(), "{report}");
-        assert!(report.states > 10_000, "{report}");
+        report.assert_sound_in_all_states(&[
+            "Read", "Acquire", "Begin", "End", "Die", "Expire", "Tick",
+        ]);
     }
 }
 

@@ -12,8 +12,17 @@ const GO: PooledConfig =
 fn the_first_request_proves_a_grant_on_any_connection() {
     let report = search_pooled(GO, ALL);
     println!("{report}");
-    assert!(report.found.is_none(), "{report}");
-    assert!(report.states > 10_000, "{report}");
+    report.assert_sound_in_all_states(&[
+        "Ask",
+        "RequestArrives",
+        "StrayArrives",
+        "AnswerArrives",
+        "NotificationArrives",
+        "HolderReleases",
+        "RivalTries",
+        "Failover",
+        "Tick",
+    ]);
 }
 
 #[test]

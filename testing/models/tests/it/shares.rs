@@ -37,11 +37,17 @@ const FOUR: SharesConfig<'_> = SharesConfig {
 
 #[test]
 fn shares_break_no_rule_under_lost_replies_and_late_commands() {
-    for config in [READERS, FORCED, DOWNGRADE, MIXED_LIMITS, FOUR] {
+    for (config, own_steps) in [
+        (READERS, &["Die"][..]),
+        (FORCED, &["ForceRelease"]),
+        (DOWNGRADE, &["Downgrade"]),
+        (MIXED_LIMITS, &[]),
+        (FOUR, &[]),
+    ] {
         let report = search_shares(config, ALL);
-        println!("{report}");
-        assert!(report.found.is_none(), "{config:?}: {report}");
-        assert!(report.states > 1_000, "{config:?}: {report}");
+        println!("{config:?}: {report}");
+        report.assert_sound_in_all_states(&["Ask", "Unheard", "GiveUp", "Tick"]);
+        report.assert_sound(own_steps);
     }
 }
 

@@ -1,14 +1,15 @@
 //! Random walks through models that are too large to search.
 
 use tenure_models::{Config, Faults, Flaw, HandOver, walk};
-use tenure_testkit::scale;
+use tenure_testkit::{scale, soak_seed};
+
+use crate::protocol::kinds_of_step;
 
 fn walks(name: &str, config: Config, seed: u64) {
     let walks = scale(10_000, 500_000);
-    let report = walk(config, walks, 120, seed);
+    let report = walk(config, walks, 120, seed + 10 * soak_seed());
     println!("{name}: {walks} walks, {report}");
-    assert!(report.found.is_none(), "{name}: {report}");
-    assert!(report.states > walks * 20, "they lead somewhere: {report}");
+    report.assert_sound(&kinds_of_step(config));
 }
 
 const FAULTS: Faults =

@@ -5,7 +5,8 @@ use tenure_models::{
     ForgettingConfig, ForgettingFault as Fault, ForgettingRule as Rule, Kind, Limits, Report,
     search_forgetting,
 };
-use tenure_testkit::scale;
+
+use crate::all_in_the_soak;
 
 /// These faults in any order, `budget` of them, all at one server.
 fn at_one_server(faults: &[Fault], budget: u8) -> ForgettingConfig {
@@ -41,9 +42,9 @@ fn holds(rule: Rule, config: &ForgettingConfig) {
     assert!(report.found.is_none() && !report.capped, "{report}");
 }
 
-/// The same for a part of the states, and for all of them in a soak.
+/// The same for a part of the states, and for all of them in the soak.
 fn holds_in_part(rule: Rule, config: &ForgettingConfig) {
-    let report = search(rule, config, scale(60_000, usize::MAX));
+    let report = search(rule, config, all_in_the_soak());
     assert!(report.found.is_none(), "{report}");
 }
 

@@ -1,33 +1,35 @@
 //! With the real scheme, no rule is broken in any state.
 
-use tenure_models::{Limits, NumbersConfig, Report, Timing, search_numbers};
+use tenure_models::{Limits, NumbersConfig, Timing, search_numbers};
 use tenure_testkit::scale;
 
-use crate::{SAMPLE, takes_a_sample};
+use crate::{SAMPLE, all_in_the_soak};
 
-/// Searches all states or a sample, and requires that no rule is broken. If there are fewer states
-/// than when this test was written, a kind of step was lost.
-fn all(name: &str, at_least: usize, config: NumbersConfig) {
-    if takes_a_sample(at_least) {
-        return some(name, config, SAMPLE);
-    }
-    let report = search_all(name, config, usize::MAX);
-    assert!(!report.capped, "all of them: {report}");
-    assert!(report.states >= at_least, "at least {at_least} states: {report}");
+/// Searches all states, and requires that no rule is broken.
+fn all(name: &str, config: NumbersConfig) {
+    some(name, config, usize::MAX);
 }
 
-/// Searches as much as time permits.
+/// The same in the soak. An ordinary run searches a sample.
+fn large(name: &str, config: NumbersConfig) {
+    some(name, config, all_in_the_soak());
+}
+
+/// Searches up to this many states.
 fn some(name: &str, config: NumbersConfig, states: usize) {
-    let report = search_all(name, config, states);
-    assert!(!report.capped || report.states >= states, "{report}");
-}
-
-fn search_all(name: &str, config: NumbersConfig, states: usize) -> Report {
     let limits = Limits { states, liveness_every: 0, ..Limits::default() };
     let report = search_numbers(config, limits);
     println!("{name}: {report}");
-    assert!(report.found.is_none(), "{name}: {report}");
-    report
+    report.assert_sound(&["Begin", "Run", "Vote", "GiveUp", "Vanish"]);
+    if config.limits {
+        report.assert_sound(&["NoVote"]);
+    }
+    if config.losses > 0 {
+        report.assert_sound(&["Lose"]);
+    }
+    if config.repairs {
+        report.assert_sound(&["Read", "Repair"]);
+    }
 }
 
 fn honest() -> NumbersConfig {
@@ -42,43 +44,43 @@ fn dishonest() -> NumbersConfig {
 /// same time.
 #[test]
 fn two_attempts_with_honest_clocks() {
-    all("two, honest", 12_900, honest());
-    all("two, honest, time limits", 169_000, NumbersConfig { limits: true, ..honest() });
-    all("two, honest, from three numbers", 38_000, NumbersConfig { last: [0, 1, 2], ..honest() });
+    all("two, honest", honest());
+    large("two, honest, time limits", NumbersConfig { limits: true, ..honest() });
+    all("two, honest, from three numbers", NumbersConfig { last: [0, 1, 2], ..honest() });
     let equal = NumbersConfig { last: [1; 3], limits: true, ..honest() };
-    all("two, honest, from equal numbers, time limits", 25_000, equal);
+    all("two, honest, from equal numbers, time limits", equal);
 }
 
 #[test]
 fn two_attempts_that_propose() {
-    for (proposals, at_least) in [([3, 0, 0], 7_300), ([0, 3, 0], 7_200), ([2, 2, 0], 3_900)] {
+    for proposals in [[3, 0, 0], [0, 3, 0], [2, 2, 0]] {
         let name = format!("two, honest, proposals {proposals:?}");
-        all(&name, at_least, NumbersConfig { proposals, ..honest() });
+        all(&name, NumbersConfig { proposals, ..honest() });
     }
 }
 
 /// Keys may disappear at any time, but numbers stay unique and in order.
 #[test]
 fn two_attempts_with_arbitrary_clocks() {
-    all("two, dishonest", 1_166_000, dishonest());
+    large("two, dishonest", dishonest());
 }
 
 #[test]
 fn two_attempts_and_a_node_that_forgets() {
     let one = NumbersConfig { losses: 1, ..honest() };
-    all("two, honest, a loss", 130_000, one);
-    all("two, honest, a loss, a repair", 391_000, NumbersConfig { repairs: true, ..one });
+    large("two, honest, a loss", one);
+    large("two, honest, a loss, a repair", NumbersConfig { repairs: true, ..one });
 }
 
 /// The counter of one node is damaged, or came from a clock that was far ahead.
 #[test]
 fn two_attempts_and_a_node_whose_numbers_are_far_ahead() {
     let ahead = NumbersConfig { last: [1, 1, 200], ..honest() };
-    all("two, honest, far ahead", 216_000, NumbersConfig { limits: true, ..ahead });
+    large("two, honest, far ahead", NumbersConfig { limits: true, ..ahead });
     let ahead = NumbersConfig { last: [0, 1, 200], proposals: [2, 3, 0], ..honest() };
-    all("two, honest, far ahead, proposals", 21_000, ahead);
+    all("two, honest, far ahead, proposals", ahead);
     // A clock that stepped back leaves a majority far ahead, which continues from there.
-    all("two, honest, two far ahead", 51_000, NumbersConfig { last: [0, 200, 201], ..honest() });
+    all("two, honest, two far ahead", NumbersConfig { last: [0, 200, 201], ..honest() });
 }
 
 #[test]
@@ -92,15 +94,13 @@ fn two_attempts_as_far_as_time_permits() {
     some("two, dishonest, two losses, repairs", two, states);
 }
 
-/// Searches all states with honest time in a soak.
+#[test]
+fn three_attempts_with_honest_clocks() {
+    large("three, honest", NumbersConfig { attempts: 3, ..honest() });
+}
+
 #[test]
 fn three_attempts_as_far_as_time_permits() {
     let states = scale(SAMPLE, 20_000_000);
-    let three = NumbersConfig { attempts: 3, ..honest() };
-    if scale(0, 1) == 0 {
-        some("three, honest", three, states);
-    } else {
-        all("three, honest", 2_282_000, three);
-    }
     some("three, dishonest", NumbersConfig { attempts: 3, ..dishonest() }, states);
 }
