@@ -1,9 +1,9 @@
 //! The list of releases. `docs/contributing/compatibility.md` says how to add one.
 
-use std::fs;
 use std::path::PathBuf;
+use std::{env, fs};
 
-use tenure_testkit::{scale, workspace_dir};
+use tenure_testkit::workspace_dir;
 
 /// All releases, the oldest first.
 pub(crate) const RELEASES: [Release; 7] = [
@@ -81,7 +81,7 @@ impl Release {
 
     /// The releases whose commands run beside today's.
     pub(crate) fn checked() -> impl Iterator<Item = &'static Self> {
-        let is_full = scale(0, 1) == 1;
+        let is_full = env::var_os("TENURE_TEST_ALL_RELEASES").is_some();
         RELEASES.iter().filter(move |it| is_full || !ONLY_IN_THE_FULL_RUN.contains(&it.commit))
     }
 

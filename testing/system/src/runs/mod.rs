@@ -11,6 +11,7 @@ mod failures;
 mod moving_data;
 mod plans;
 mod run;
+mod selection;
 mod shop;
 mod stage;
 mod storms;
@@ -24,44 +25,50 @@ use tenure_testkit::{ServerKind, workspace_dir};
 use self::failures::Failures;
 pub(crate) use self::run::wait_until;
 use self::run::{Plan, Run, secs};
+use self::selection::Selection;
 use crate::history::Violation;
 use crate::holders::Client;
 use crate::{Trouble, cases, releases};
 
-/// Takes `[--soak] [--family NAME] [--seconds N] [WORD…]`, and runs the cases whose names contain
-/// all the words: those of CI, or all with `--soak`. Returns whether they passed.
+/// Takes `[--full] [--all] [--seconds N] [WORD…]`, and runs the cases of that [`Selection`] whose
+/// names contain all the words. Returns whether they passed.
 ///
 /// # Errors
 /// If no case matches, or the program of a client is missing.
 pub fn run(args: &[String]) -> Result<bool, Trouble> {
-    let is_soak = args.iter().any(|arg| arg == "--soak");
-    let mut storm = if is_soak { secs(120) } else { storms::BURST };
-    let mut family = None;
+    let mut selection = Selection::Ci;
+    let mut storm = None;
     let mut words = Vec::new();
-    let mut args = args.iter().filter(|arg| *arg != "--soak");
+    let mut args = args.iter().map(String::as_str);
     while let Some(arg) = args.next() {
-        if arg == "--seconds" {
-            let seconds = args.next().and_then(|seconds| seconds.parse().ok());
-            storm = secs(seconds.ok_or("--seconds needs a number")?);
-        } else if arg == "--family" {
-            family = Some(args.next().ok_or("--family needs a name")?.as_str());
-        } else {
-            words.push(arg.as_str());
+        match arg {
+            "--full" => selection = Selection::Full,
+            "--all" => selection = Selection::All,
+            "--seconds" => {
+                let seconds = args.next().and_then(|seconds| seconds.parse().ok());
+                storm = Some(secs(seconds.ok_or("--seconds needs a number")?));
+            }
+            option if option.starts_with('-') => {
+                return Err(format!("unknown option {option}; use --all or --seconds N").into());
+            }
+            word => words.push(word),
         }
     }
+    let usual_storm = if selection.is_full() { FULL_STORM } else { storms::BURST };
+    let storm = storm.unwrap_or(usual_storm);
     let seed = match env::var("TENURE_SEED") {
         Ok(seed) => seed.parse().map_err(|e| format!("TENURE_SEED={seed}: {e}"))?,
-        Err(_) if is_soak => getrandom::u64().map_err(|e| e.to_string())?,
+        Err(_) if selection.is_full() => getrandom::u64().map_err(|e| e.to_string())?,
         Err(_) => 1,
     };
-    let mut selected = Case::all(plans::of(family), is_soak, seed, storm);
-    let has_shops = family.is_none_or(|family| family == "shop");
-    let mut shops = if has_shops { shop::Case::all(is_soak) } else { Vec::new() };
+    let mut selected = Case::all(selection, seed, storm);
+    let mut shops = shop::Case::all(selection, seed);
     let is_wanted = |name: String| words.iter().all(|word| name.contains(word));
     selected.retain(|case| is_wanted(case.name()));
     shops.retain(|case| is_wanted(case.name()));
     if selected.is_empty() && shops.is_empty() {
-        return Err(format!("no case has {words:?} in its name").into());
+        let advice = "with --all, each plan has a case for every client and version";
+        return Err(format!("no selected case has {words:?} in its name; {advice}").into());
     }
     for client in Client::ALL {
         if selected.iter().any(|case| case.client == client) {
@@ -86,6 +93,8 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     failures.print();
     Ok(have_passed)
 }
+
+const FULL_STORM: Duration = secs(120);
 
 /// How much processor time a plan takes. Plans of different loads never run together: a host
 /// without time to spare would be a fault that no run has planned.
@@ -119,26 +128,27 @@ struct Case {
     plan: Plan,
     client: Client,
     kind: ServerKind,
-    is_soak: bool,
+    is_full: bool,
     seed: u64,
     /// How long random faults go on.
     storm: Duration,
 }
 
 impl Case {
-    fn all(plans: Vec<Plan>, is_soak: bool, seed: u64, storm: Duration) -> Vec<Self> {
+    fn all(selection: Selection, seed: u64, storm: Duration) -> Vec<Self> {
+        let is_full = selection.is_full();
         let mut cases = Vec::new();
-        for mut plan in plans {
-            if !is_soak {
-                // Unlike the soak, CI may share its host.
+        let mut turn = seed;
+        for mut plan in plans::all() {
+            if !is_full {
+                // Unlike the full run, CI may share its host.
                 plan.limits.delay = secs(2);
             }
-            let clients = if is_soak { plan.clients } else { plan.in_ci };
-            let versions = if is_soak { plan.kinds.len() } else { 1 };
-            for &client in clients {
-                for &kind in plan.kinds.iter().take(versions) {
-                    cases.push(Self { plan: plan.clone(), client, kind, is_soak, seed, storm });
+            for client in selection.clients(&plan) {
+                for kind in selection.kinds(plan.kinds, turn) {
+                    cases.push(Self { plan: plan.clone(), client, kind, is_full, seed, storm });
                 }
+                turn = turn.wrapping_add(1);
             }
         }
         cases
@@ -155,7 +165,7 @@ impl Case {
         fs::create_dir_all(&directory)?;
         let path = directory.join(name.replace("::", "-") + ".jsonl");
         let history = Run::record(self, &path);
-        if self.is_soak {
+        if self.is_full {
             println!("{name}: {}", history.figures());
         }
         let verdict = judge(history.check(&self.plan.rules));
@@ -176,15 +186,42 @@ fn judge(mut violations: Vec<Violation>) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::time::Duration;
 
-    use super::{Case, plans};
+    use super::{Case, Selection, shop};
     use crate::history::Rule;
+
+    fn names(selection: Selection, seed: u64) -> Vec<String> {
+        let mut names =
+            Vec::from_iter(Case::all(selection, seed, Duration::ZERO).iter().map(Case::name));
+        names.extend(shop::Case::all(selection, seed).iter().map(shop::Case::name));
+        names
+    }
+
+    #[test]
+    fn the_full_run_has_a_plan_once_for_each_engine_unless_it_names_its_servers() {
+        let names = names(Selection::Full, 7);
+        let count = |part: &str| names.iter().filter(|name| name.contains(part)).count();
+        assert_eq!(count("rust::cluster::failover_series::"), 1);
+        assert_eq!(count("go::cluster::failover_series::"), 1);
+        assert_eq!(count("::cluster::failover_series::"), 2);
+        assert_eq!(count("shop::cluster::guarded::"), 1);
+        assert_eq!(count("go::server::full_memory::"), 3);
+    }
+
+    #[test]
+    fn three_seeds_in_a_row_give_each_engine_every_plan_with_every_server() {
+        let rotated: BTreeSet<_> = (7..10).flat_map(|seed| names(Selection::Full, seed)).collect();
+        let mut all = BTreeSet::from_iter(names(Selection::All, 7));
+        all.retain(|name| ["rust::", "go::", "shop::"].iter().any(|start| name.starts_with(start)));
+        assert_eq!(rotated, all);
+    }
 
     /// A request times out after a quarter of the TTL.
     #[test]
     fn no_case_of_ci_blames_a_client_for_a_delay_that_it_grants_the_host() {
-        for case in Case::all(plans::of(None), false, 1, Duration::ZERO) {
+        for case in Case::all(Selection::Ci, 1, Duration::ZERO) {
             let limits = case.plan.limits;
             if case.plan.rules.contains(&Rule::NoFailedCall) {
                 assert!(limits.ttl / 4 >= limits.delay, "{}", case.name());

@@ -26,17 +26,8 @@ use crate::holders::Workload::{
     Pooled, Shares, Tries, TwoKeys, Varied,
 };
 
-/// The plans of this family, or all.
-pub(super) fn of(family: Option<&str>) -> Vec<Plan> {
-    let families = [
-        ("storms", storms()),
-        ("overloads", overloads()),
-        ("failovers", failovers()),
-        ("addresses", new_addresses()),
-        ("administration", administration()),
-    ];
-    let wanted = families.into_iter().filter(|(name, _)| family.is_none_or(|it| it == *name));
-    wanted.flat_map(|(_, plans)| plans).collect()
+pub(super) fn all() -> Vec<Plan> {
+    [storms(), overloads(), failovers(), new_addresses(), administration()].concat()
 }
 
 fn storms() -> Vec<Plan> {

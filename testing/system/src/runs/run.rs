@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tenure_testkit::ServerKind::{self, Redis70, Redis88, Valkey91};
+use tenure_testkit::ServerKind::{self, Valkey91};
 use tenure_testkit::{Deployment, Process, Proxy, Server};
 
 use super::Case;
@@ -35,8 +35,8 @@ pub(super) struct Plan {
     pub(super) waits_for_replicas: bool,
     /// Every second holder is the Go client of this release.
     pub(super) release: Option<&'static str>,
-    /// The versions of the server. CI uses the first.
-    pub(super) kinds: &'static [ServerKind],
+    /// The versions of the server, if the plan depends on them. CI uses the first.
+    pub(super) kinds: Option<&'static [ServerKind]>,
     pub(super) clients: &'static [Client],
     pub(super) in_ci: &'static [Client],
 }
@@ -61,7 +61,7 @@ impl Plan {
             calm: limits.recovery + secs(2),
             waits_for_replicas: false,
             release: None,
-            kinds: &[Valkey91, Redis88, Redis70],
+            kinds: None,
             clients: &Client::ALL,
             in_ci: &[],
         };
@@ -100,7 +100,7 @@ impl Plan {
     }
 
     pub(super) fn kinds(self, kinds: &'static [ServerKind]) -> Self {
-        Self { kinds, ..self }
+        Self { kinds: Some(kinds), ..self }
     }
 
     pub(super) fn clients(self, clients: &'static [Client]) -> Self {

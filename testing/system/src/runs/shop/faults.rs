@@ -15,7 +15,7 @@ use crate::runs::stage::info;
 
 /// Stops each seller in each way, and loses a reply of each.
 pub(super) fn disturb_sellers(shop: &Shop<'_>) {
-    let rounds = if shop.case.is_soak { 3 } else { 1 };
+    let rounds = if shop.case.is_full { 3 } else { 1 };
     for seller in (0..rounds).flat_map(|_| &shop.sellers) {
         for at in [Reading, Writing] {
             stop(shop, seller, at);
@@ -28,8 +28,8 @@ pub(super) fn disturb_sellers(shop: &Shop<'_>) {
     }
 }
 
-/// Replaces the primary while a seller has read but not written: in the soak in each way for each
-/// seller. CI does so once, or with `?replicas=N` once for each implementation of that rule.
+/// Replaces the primary while a seller has read but not written: at full length, in each way for
+/// each seller. CI does so once, or with `?replicas=N` once for each implementation of that rule.
 pub(super) fn disturb_servers(shop: &Shop<'_>) {
     let faults: &[fn(&Shop<'_>, &Seller)] = match shop.case.setting {
         Setting::Redis | Setting::Sql(_) => &[],
@@ -39,7 +39,7 @@ pub(super) fn disturb_servers(shop: &Shop<'_>) {
     };
     let mut all: Vec<_> =
         shop.sellers.iter().flat_map(|seller| faults.iter().map(move |it| (it, seller))).collect();
-    if !shop.case.is_soak {
+    if !shop.case.is_full {
         all.dedup_by_key(|(_, seller)| seller.language);
         let has_go = shop.case.writes == Writes::Replicated;
         all.retain(|(_, it)| {

@@ -9,7 +9,7 @@ mod tap;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use tenure_testkit::ServerKind::{self, Redis70, Redis88, Valkey91};
+use tenure_testkit::ServerKind::{self, Valkey91};
 use tenure_testkit::{SqlKind, SqlServer};
 
 use self::books::{Audit, Books};
@@ -17,6 +17,7 @@ use self::seller::{Language, Seller};
 use self::tap::Tap;
 use super::Load;
 use super::failures::Failures;
+use super::selection::Selection;
 use super::stage::{Site, Stage, port_of};
 use crate::holders::TAG;
 use crate::{Trouble, cases};
@@ -83,6 +84,11 @@ impl Setting {
         }
     }
 
+    /// Where the stock is in SQL, the lock's server meets no fault, so one version is enough.
+    fn kinds(self) -> Option<&'static [ServerKind]> {
+        if matches!(self, Self::Sql(_)) { Some(&[Valkey91]) } else { None }
+    }
+
     fn loses_writes(self) -> bool {
         matches!(self, Self::SentinelFailovers | Self::ClusterFailovers)
     }
@@ -103,25 +109,22 @@ pub(super) struct Case {
     setting: Setting,
     writes: Writes,
     kind: ServerKind,
-    is_soak: bool,
+    is_full: bool,
 }
 
 impl Case {
-    pub(super) fn all(is_soak: bool) -> Vec<Self> {
-        let kinds: &[_] = if is_soak { &[Valkey91, Redis88, Redis70] } else { &[Valkey91] };
+    pub(super) fn all(selection: Selection, seed: u64) -> Vec<Self> {
+        let is_full = selection.is_full();
         let mut cases = Vec::new();
-        for &kind in kinds {
-            for setting in Setting::ALL {
-                if matches!(setting, Setting::Sql(_)) && kind != Valkey91 {
-                    continue;
-                }
-                let mut add = |writes| cases.push(Self { setting, writes, kind, is_soak });
+        for (offset, setting) in (0..).zip(Setting::ALL) {
+            for kind in selection.kinds(setting.kinds(), seed.wrapping_add(offset)) {
+                let mut add = |writes| cases.push(Self { setting, writes, kind, is_full });
                 // In CI, one control for each kind of data is enough.
-                if is_soak || setting.stage() == Stage::Server {
+                if is_full || setting.stage() == Stage::Server {
                     add(Writes::LockAlone);
                 }
                 add(Writes::Guarded);
-                if setting.loses_writes() || is_soak && setting.stage() == Stage::Cluster {
+                if setting.loses_writes() || is_full && setting.stage() == Stage::Cluster {
                     add(Writes::Replicated);
                 }
             }
@@ -138,7 +141,7 @@ impl Case {
         if matches!(self.setting, Setting::Sql(_)) {
             languages.retain(|language| *language != Language::Rust);
             // Its build takes minutes, and Python's seller gets its statements from the same code.
-            if self.is_soak {
+            if self.is_full {
                 languages.push(Language::RustWithSqlx);
             }
         }
