@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{LazyLock, OnceLock};
 
-use crate::Suite;
-
 /// A server program of one version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ServerKind {
@@ -39,13 +37,6 @@ impl ServerKind {
             }
         });
         *ANY
-    }
-
-    /// The versions for a test that loops over them: only [`any`](Self::any) in [`Suite::Basic`],
-    /// and otherwise all.
-    #[must_use]
-    pub fn tested() -> Vec<Self> {
-        if Suite::current() == Suite::Basic { vec![Self::any()] } else { Self::ALL.into() }
     }
 
     fn closest_to(program: &Path) -> Self {

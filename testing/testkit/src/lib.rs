@@ -24,7 +24,7 @@
 //!   mounts, or a different clock.
 //! - [`lint`]: the rules by which some managed services check scripts.
 //! - [`fuzz()`]: calls a parser with its seeds, and with mutations of them.
-//! - [`needs`]: names what a test needs besides [`ServerKind::any`], or leaves the test out.
+//! - [`scale`], [`soak_seed`]: the size and the seed of a test, which differ in the soak.
 //! - [`eventually`]: the only way to wait for a condition.
 //!
 //! On Windows the testkit starts nothing: it only waits, and inspects servers that run on Linux.
@@ -56,6 +56,8 @@ mod disk;
 mod fake;
 #[cfg(unix)]
 mod fuzz;
+#[cfg(unix)]
+mod host;
 mod kind;
 #[cfg(unix)]
 mod kvrocks;
@@ -63,7 +65,6 @@ mod kvrocks;
 mod linter;
 #[cfg(unix)]
 mod monitor;
-mod need;
 #[cfg(unix)]
 mod pgbouncer;
 #[cfg(unix)]
@@ -91,11 +92,11 @@ mod service;
 mod session;
 #[cfg(unix)]
 mod shim;
+mod soak;
 #[cfg(unix)]
 mod spawner;
 #[cfg(unix)]
 mod sql;
-mod suite;
 #[cfg(unix)]
 mod temp;
 pub mod times;
@@ -136,7 +137,6 @@ pub use kvrocks::Kvrocks;
 pub use linter::lint;
 #[cfg(unix)]
 pub use monitor::Monitor;
-pub use need::{Need, needs, postgres_dir};
 #[cfg(unix)]
 pub use pgbouncer::PgBouncer;
 #[cfg(unix)]
@@ -160,9 +160,9 @@ pub use rustix::process::Signal;
 pub use server::{Builder, Frozen, Server};
 #[cfg(unix)]
 pub use service::{Emulation, Service};
+pub use soak::{is_soak, scale, soak_seed};
 #[cfg(unix)]
 pub use sql::{SqlKind, SqlServer};
-pub use suite::Suite;
 #[cfg(unix)]
 pub use temp::TempDir;
 #[cfg(all(unix, feature = "tls"))]
@@ -174,4 +174,4 @@ pub use topology::{Cluster, ClusterBuilder, Migration, SentinelBuilder, Sentinel
 #[cfg(unix)]
 pub use twemproxy::Twemproxy;
 pub use value::Value;
-pub use wait::{PATIENCE, eventually, raised_at_the_end, scale, unique_key};
+pub use wait::{PATIENCE, eventually, raised_at_the_end, unique_key};

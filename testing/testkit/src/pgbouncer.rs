@@ -4,11 +4,11 @@ use std::fs;
 use std::os::unix::fs::chown;
 use std::process::Child;
 
-use crate::need::{find_program, is_root};
+use crate::host::{find_program, is_root};
 use crate::server::{PORTS_TO_TRY, free_port};
 use crate::spawner::{NOBODY, OUTPUT, Program, spawn};
 use crate::wait::poll;
-use crate::{Need, PATIENCE, SqlServer, TempDir};
+use crate::{PATIENCE, SqlServer, TempDir};
 
 /// A pool that lends a connection for each transaction. Dropping it ends the process.
 #[derive(Debug)]
@@ -22,11 +22,10 @@ impl PgBouncer {
     /// Starts a pool for all databases of the server.
     ///
     /// # Panics
-    /// If the program is missing (see [`Need::PgBouncer`]), or does not start.
+    /// If the program is missing, or does not start.
     #[must_use]
     pub fn before(server: &SqlServer) -> Self {
-        let binary = find_program("pgbouncer");
-        let binary = binary.unwrap_or_else(|| panic!("install {}", Need::PgBouncer));
+        let binary = find_program("pgbouncer").expect("install Debian's pgbouncer");
         let dir = TempDir::new();
         if is_root() {
             chown(dir.path(), Some(NOBODY), Some(NOBODY)).expect("give a directory away");

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
 
-use crate::need::is_root;
+use crate::host::is_root;
 
 /// The program to run.
 #[derive(Clone, Debug)]

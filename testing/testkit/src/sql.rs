@@ -8,11 +8,11 @@ use std::process::{Child, Command};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::need::{find_program, is_root, mysql_server};
+use crate::host::{find_program, is_root, mysql_server, postgres_dir};
 use crate::server::{PORTS_TO_TRY, free_port};
 use crate::spawner::{NOBODY, OUTPUT, Program, spawn};
 use crate::wait::poll;
-use crate::{Need, PATIENCE, TempDir, postgres_dir};
+use crate::{PATIENCE, TempDir};
 
 /// A SQL database system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,13 +26,11 @@ pub enum SqlKind {
 }
 
 impl SqlKind {
-    /// What a test passes to [`needs`](crate::needs) before it starts such a server.
-    #[must_use]
-    pub fn need(self) -> Need {
+    fn package(self) -> &'static str {
         match self {
-            Self::Postgres => Need::Postgres,
-            Self::MariaDb => Need::MariaDb,
-            Self::MySql => Need::MySql,
+            Self::Postgres => "Debian's postgresql",
+            Self::MariaDb => "Debian's mariadb-server",
+            Self::MySql => "conda-forge's mysql-server, with `cargo xtask build:stacks --install`",
         }
     }
 
@@ -42,7 +40,7 @@ impl SqlKind {
             Self::MySql if name == "mysqld" => mysql_server(),
             Self::MariaDb | Self::MySql => find_program(name),
         };
-        found.unwrap_or_else(|| panic!("{name} is missing; install {}", self.need()))
+        found.unwrap_or_else(|| panic!("{name} is missing; install {}", self.package()))
     }
 
     /// The program that creates the data directory.
@@ -140,7 +138,7 @@ impl SqlServer {
     /// Starts a server, which takes a few seconds.
     ///
     /// # Panics
-    /// If the programs are missing (see [`SqlKind::need`]), or the server does not start.
+    /// If the programs are missing, or the server does not start.
     #[must_use]
     pub fn start(kind: SqlKind) -> Self {
         let dir = TempDir::new();

@@ -6,7 +6,7 @@ use std::process::{self, Child};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use crate::need::find_program;
+use crate::host::find_program;
 use crate::spawner::{Program, spawn};
 use crate::{Server, ServerEndpoint, TempDir, eventually};
 

@@ -1,6 +1,5 @@
-//! Helpers for waiting, for test sizes, and for unique keys.
+//! Helpers for waiting, and for unique keys.
 
-use std::env;
 use std::process;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
@@ -42,12 +41,6 @@ pub fn raised_at_the_end(flag: &AtomicBool) -> impl Drop + use<'_> {
         }
     }
     AtTheEnd(flag)
-}
-
-/// The size of a test: `ci`, or `soak` if the environment variable `TENURE_TIER` is `soak`.
-#[must_use]
-pub fn scale(ci: usize, soak: usize) -> usize {
-    if env::var_os("TENURE_TIER").is_some_and(|tier| tier == "soak") { soak } else { ci }
 }
 
 /// A key that no other call uses, in any process.

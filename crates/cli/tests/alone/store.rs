@@ -7,17 +7,15 @@ use std::{
     time::Duration,
 };
 
-use tenure_testkit::{Need, TempDir, Tenure, eventually, needs, raised_at_the_end, scale};
+use tenure_testkit::{TempDir, Tenure, eventually, raised_at_the_end, scale};
 
 use crate::alone;
 
 /// All processes want the processor at once. A process that is preempted inside its transaction
 /// delays all others.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn all_endless_waiters_on_a_busy_host_are_served() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let _alone = alone();
     let dir = TempDir::new();
     let url = format!("file://{}/locks.db", dir.path().display());

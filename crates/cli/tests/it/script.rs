@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command};
 
 use tenure_testkit::cli::{PATIENCE, key, shared};
-use tenure_testkit::{Need, TempDir, Tenure, eventually, needs};
+use tenure_testkit::{TempDir, Tenure, eventually};
 
 use crate::TENURE;
 
@@ -44,10 +44,8 @@ fn status_lists_waiters_in_order() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn the_example_script_runs_under_the_lock_and_releases_it() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples/nightly.sh");
     let dir = TempDir::new();
     let store = format!("file://{}", dir.path().join("locks.db").display());

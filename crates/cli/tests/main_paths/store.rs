@@ -1,15 +1,13 @@
 //! The embedded store.
 
 use tenure_testkit::cli::at;
-use tenure_testkit::{Need, TempDir, Tenure, needs};
+use tenure_testkit::{TempDir, Tenure};
 
 use crate::TENURE;
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_store_is_created_at_its_first_use_and_shared_by_processes() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let dir = TempDir::new();
     let store = format!("file://{}", dir.path().join("locks.db").display());
     let ran = at(&store, "run --label me k").sh("$T status k && $T run -n k true").run();
@@ -21,10 +19,8 @@ fn a_store_is_created_at_its_first_use_and_shared_by_processes() {
 /// The work continued without the lock, and the releasing program had the token. With a store, the
 /// tool notices only when it releases the lock itself.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_command_that_releases_its_own_lock_is_reported() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let dir = TempDir::new();
     let store = format!("file://{}", dir.path().join("locks.db").display());
     let script = format!("{TENURE} release --server {store} $TENURE_KEY");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tenure_core::{
     MARKER_KEY, MarkerCheck, MarkerFound, MarkerMode, Op, ReplicaHistory, Reply, ServerIdentity,
 };
-use tenure_testkit::{Need, Server, eventually, needs};
+use tenure_testkit::{Server, ServerKind, eventually};
 
 use crate::node::Node;
 
@@ -25,10 +25,7 @@ const MUTANTS: [(&str, &str, &str); 9] = [
 
 #[test]
 fn the_script_matches_the_rule_after_each_past_and_broken_scripts_do_not() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let primary = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let mut node = Node::start(kind);
         let mut survivors = MUTANTS.to_vec();

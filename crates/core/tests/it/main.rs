@@ -1,5 +1,7 @@
 //! The scripts on real servers behave like the model in plain Rust.
 
+// The tests set the servers' clocks with a library that only Linux can preload.
+#![cfg(target_os = "linux")]
 #![expect(
     clippy::indexing_slicing,
     clippy::unwrap_used,

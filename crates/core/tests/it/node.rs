@@ -5,7 +5,7 @@ use std::fmt;
 
 use tenure_core::script::{self, Answer, Batch, Call, MemberReply, Script};
 use tenure_core::{LockKey, NodeTime, Op, Reply, ServerIdentity, wire};
-use tenure_testkit::{Need, Raw, Server, ServerKind, Value, needs};
+use tenure_testkit::{Raw, Server, ServerKind, Value};
 
 use crate::steps::Part;
 
@@ -48,11 +48,6 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// The kinds of server to test. Where no server can get a clock, the test is left out.
-    pub(crate) fn kinds() -> Vec<ServerKind> {
-        if needs(Need::ClockShim) { ServerKind::tested() } else { Vec::new() }
-    }
-
     /// A server with the original scripts.
     pub(crate) fn start(kind: ServerKind) -> Self {
         Self::start_with(kind, &[])

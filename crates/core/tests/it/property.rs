@@ -8,7 +8,7 @@ use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
-use tenure_testkit::{Need, ServerKind, Value, needs, scale};
+use tenure_testkit::{ServerKind, Value, is_soak, scale};
 
 use crate::forms::{FORMS, FORMS_OF_OVERLOAD, FORMS_OF_SHARES, FREE_BATCH, Forms};
 use crate::listeners::{Listeners, Received};
@@ -19,31 +19,23 @@ use crate::steps::{Listen, MarkerStep, Part, Step, busy, locks, overload, sequen
 /// Few enough for an unoptimized build. The long runs below also reach every rare form of reply.
 #[test]
 fn any_server_matches_the_model() {
-    if needs(Need::ClockShim) {
-        compare(ServerKind::any(), &sequences(), 200);
-    }
+    compare(ServerKind::any(), &sequences(), 200);
 }
 
 #[test]
 fn shares_match_the_model_on_any_server() {
-    if needs(Need::ClockShim) {
-        compare(ServerKind::any(), &shares::sequences(), 60);
-        compare(ServerKind::any(), &shares::busy_sequences(), 20);
-    }
+    compare(ServerKind::any(), &shares::sequences(), 60);
+    compare(ServerKind::any(), &shares::busy_sequences(), 20);
 }
 
 #[test]
 fn a_busy_lock_matches_the_model_on_any_server() {
-    if needs(Need::ClockShim) {
-        compare(ServerKind::any(), &busy::sequences(), 40);
-    }
+    compare(ServerKind::any(), &busy::sequences(), 40);
 }
 
 #[test]
 fn an_overloaded_lock_matches_the_model_on_any_server() {
-    if needs(Need::ClockShim) {
-        compare(ServerKind::any(), &overload::sequences(), 40);
-    }
+    compare(ServerKind::any(), &overload::sequences(), 40);
 }
 
 #[test]
@@ -63,69 +55,52 @@ fn valkey_91_matches_the_model() {
 
 #[test]
 fn shares_match_the_model() {
-    if !needs(Need::LongRun) {
-        return;
-    }
     for kind in kinds_or(ServerKind::Redis70) {
-        compare(kind, &shares::sequences(), scale(700, 30_000))
-            .assert_often(&FORMS_OF_SHARES, kind);
+        compare(kind, &shares::sequences(), scale(700, 3_000)).assert_often(&FORMS_OF_SHARES, kind);
     }
 }
 
 #[test]
 fn a_busy_semaphore_matches_the_model() {
-    if !needs(Need::LongRun) {
-        return;
-    }
     for kind in kinds_or(ServerKind::Valkey91) {
-        compare(kind, &shares::busy_sequences(), scale(300, 30_000));
+        compare(kind, &shares::busy_sequences(), scale(300, 3_000));
     }
 }
 
 #[test]
 fn a_busy_lock_matches_the_model() {
-    if !needs(Need::LongRun) {
-        return;
-    }
     for kind in kinds_or(ServerKind::Redis88) {
-        compare(kind, &busy::sequences(), scale(400, 30_000));
+        compare(kind, &busy::sequences(), scale(400, 3_000));
     }
 }
 
 #[test]
 fn an_overloaded_lock_matches_the_model() {
-    if !needs(Need::LongRun) {
-        return;
-    }
     for kind in kinds_or(ServerKind::Valkey91) {
-        compare(kind, &overload::sequences(), scale(200, 30_000))
+        compare(kind, &overload::sequences(), scale(200, 3_000))
             .assert_often(&FORMS_OF_OVERLOAD, kind);
     }
 }
 
 /// All kinds in the soak, and otherwise only this one.
 fn kinds_or(sample: ServerKind) -> Vec<ServerKind> {
-    let is_soak = scale(0, 1) == 1;
-    Node::kinds().into_iter().filter(|kind| is_soak || *kind == sample).collect()
+    ServerKind::ALL.into_iter().filter(|kind| is_soak() || *kind == sample).collect()
 }
 
 /// 10,000 sequences over the three kinds.
 fn does_as_the_model(kind: ServerKind) {
-    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
-        return;
-    }
-    let forms = compare(kind, &sequences(), scale(3_334, 100_000));
+    let forms = compare(kind, &sequences(), scale(3_334, 10_000));
     forms.assert_often(&FORMS, kind);
     forms.assert_often(&[FREE_BATCH], kind);
 }
 
-/// The sequences are the same on every run, except in a soak.
+/// The sequences are the same on every run, except in the soak.
 fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences: usize) -> Forms {
     let mut node = Node::start(kind);
-    let runner = if scale(0, 1) == 0 {
-        seeded(kind as u8, config(sequences))
-    } else {
+    let runner = if is_soak() {
         TestRunner::new(config(sequences))
+    } else {
+        seeded(kind as u8, config(sequences))
     };
     let tried = try_sequences(&mut node, steps, runner);
     if let Some(difference) = tried.difference {

@@ -5,7 +5,7 @@ use jiff::{
     tz::{Offset, TimeZone},
 };
 use proptest::{prelude::*, sample::select, test_runner::RngSeed};
-use tenure_testkit::{Need, needs, scale};
+use tenure_testkit::{scale, soak_seed};
 
 use super::*;
 
@@ -298,7 +298,7 @@ fn starts_of_a_daemon(fields: &[Field; 5], zone: &TimeZone, from: i64, to: i64) 
 fn seeded(quick: usize, soak: usize) -> ProptestConfig {
     ProptestConfig {
         cases: scale(quick, soak).try_into().unwrap(),
-        rng_seed: RngSeed::Fixed(0x5eed),
+        rng_seed: RngSeed::Fixed(0x5eed + soak_seed()),
         failure_persistence: None,
         ..ProptestConfig::default()
     }
@@ -386,15 +386,13 @@ proptest! {
     #![proptest_config(seeded(24, 500))]
 
     #[test]
+    #[ignore = "needs systemd-analyze"]
     fn systemd_schedules_the_same_times_on_ordinary_days(
         mut fields in fields(),
         zone in select(&ZONES[..]),
         after in 1_767_225_600..2_100_000_000_i64,
     ) {
         const COUNT: usize = 12;
-        if !needs(Need::Systemd) {
-            return Ok(());
-        }
         // No clock changes after 4:00, so every day is ordinary from then on.
         fields[1].values = fields[1].values.iter().map(|hour| 4 + hour % 20).collect();
         fields[1].text = list(&fields[1]);

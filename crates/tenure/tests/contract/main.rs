@@ -10,6 +10,9 @@
 //! on request. The promises about time are in `testing/world/tests/scenarios/contract`.
 //!
 //! Blocking calls park on the same futures, so only the table in memory and one server get them.
+//!
+//! A place that needs more than one server of any version is ignored unless
+//! `cargo xtask rust:library` runs it.
 
 #![expect(
     clippy::expect_used,
@@ -32,6 +35,7 @@ mod guarded;
 mod handover;
 mod keys;
 mod labels;
+mod last_handle;
 mod list;
 mod loss;
 mod members;
@@ -55,23 +59,33 @@ mod windows;
 
 use tenure_testkit::times::{LIMIT, LONG, ms, secs};
 
-/// One test per case, in one place.
+/// One test per case, in one place. The brackets may have a reason to ignore them.
 macro_rules! cases {
-    (($store:expr, $way:expr) $($(#[$when:meta])? $group:ident: $($case:ident),+;)+) => {
+    (
+        ($store:expr, $way:expr, $ignore:tt)
+        $($(#[$when:meta])? $group:ident: $($case:ident),+;)+
+    ) => {
         $($(#[$when])? mod $group {
-            $(#[test]
-            fn $case() {
-                if $store.is_available() {
-                    crate::$group::$case(&crate::place::Place::new($store, $way));
-                }
-            })+
+            $(case!($group::$case, $store, $way, $ignore);)+
         })+
     };
 }
 
-/// The contract in one place. The compiler reports a missing case as dead code.
+macro_rules! case {
+    ($group:ident::$case:ident, $store:expr, $way:expr, [$($ignore:meta)?]) => {
+        #[test]
+        $(#[$ignore])?
+        fn $case() {
+            crate::$group::$case(&crate::place::Place::new($store, $way));
+        }
+    };
+}
+
+/// The contract in each place. The compiler reports a missing case as dead code.
 macro_rules! contract {
-    ($($(#[$when:meta])? $module:ident: $store:ident $(($of:expr))?, $way:ident;)+) => {
+    ($(
+        $(#[$when:meta])? $module:ident: $store:ident $(($of:expr))?, $way:ident $(, $ignore:meta)?;
+    )+) => {
         /// The store of each place.
         #[cfg(unix)]
         #[expect(unused_qualifications, reason = "the modules below need the full paths")]
@@ -81,10 +95,7 @@ macro_rules! contract {
 
         $($(#[$when])? mod $module {
             cases! {
-                (
-                    crate::place::Store::$store $(($of))?,
-                    crate::subject::Way::$way
-                )
+                (crate::place::Store::$store $(($of))?, crate::subject::Way::$way, [$($ignore)?])
                 acquire:
                     a_free_lock_is_acquired_and_a_released_one_again,
                     a_busy_lock_is_a_result_and_not_an_error,
@@ -165,7 +176,6 @@ macro_rules! contract {
                     a_downgrade_lets_readers_in_and_keeps_writers_out;
                 release:
                     a_dropped_guard_releases,
-                    a_guard_that_outlives_its_client_releases_when_it_is_dropped,
                     a_minimum_hold_outlasts_the_release,
                     a_second_release_by_token_is_neither_a_loss_nor_contention,
                     a_release_after_a_takeover_names_the_new_holder_and_leaves_it_alone;
@@ -193,6 +203,15 @@ macro_rules! contract {
                     a_setting_at_its_bound_is_accepted,
                     settings_of_one_lock_do_not_affect_another;
             }
+            cases! {
+                (
+                    crate::place::Store::$store $(($of))?,
+                    crate::subject::Way::$way,
+                    [ignore = "needs a host that never pauses"]
+                )
+                last_handle:
+                    a_guard_that_outlives_its_client_releases_when_it_is_dropped;
+            }
         })+
     };
 }
@@ -200,27 +219,36 @@ macro_rules! contract {
 contract! {
     memory_async: Memory, Async;
     memory_blocking: Memory, Blocking;
-    #[cfg(all(feature = "sqlite", unix))] file: File, Async;
-    redis_7_0: Server(tenure_testkit::ServerKind::Redis70), Async;
-    redis_8_8: Server(tenure_testkit::ServerKind::Redis88), Async;
-    valkey_9_1: Server(tenure_testkit::ServerKind::Valkey91), Async;
+    #[cfg(all(feature = "sqlite", unix))] file: File, Async,
+        cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux");
+    server_async: Server(tenure_testkit::ServerKind::any()), Async;
     server_blocking: Server(tenure_testkit::ServerKind::any()), Blocking;
-    old_protocol: Refusing(tenure_testkit::Restriction::OldProtocol), Async;
-    resp2_answers: Refusing(tenure_testkit::Restriction::AnswersInResp2), Async;
-    no_channels: Refusing(tenure_testkit::Restriction::NoChannels), Async;
-    checked_scripts: Refusing(tenure_testkit::Restriction::ChecksScripts), Async;
-    twemproxy: Twemproxy, Async;
-    sharded_proxy: Sharded, Async;
-    cluster: Cluster, Async;
-    shards_by_node: Shards(crate::place::Form::Node), Async;
-    shards_by_seeds: Shards(crate::place::Form::Seeds), Async;
-    acknowledged_shards: Shards(crate::place::Form::Acknowledged), Async;
-    sentinel: Sentinel(0), Async;
-    acknowledged_sentinel: Sentinel(2), Async;
-    three_nodes: Quorum(3), Async;
-    five_nodes: Quorum(5), Async;
-    #[cfg(feature = "tls")] tls: Tls(1), Async;
-    #[cfg(feature = "tls")] tls_three_nodes: Tls(3), Async;
+    redis_7_0: Server(tenure_testkit::ServerKind::Redis70), Async, ignore = "needs Redis 7.0";
+    redis_8_8: Server(tenure_testkit::ServerKind::Redis88), Async, ignore = "needs Redis 8.8";
+    valkey_9_1: Server(tenure_testkit::ServerKind::Valkey91), Async, ignore = "needs Valkey 9.1";
+    old_protocol: Refusing(tenure_testkit::Restriction::OldProtocol), Async,
+        ignore = "needs each server version";
+    resp2_answers: Refusing(tenure_testkit::Restriction::AnswersInResp2), Async,
+        ignore = "needs each server version";
+    no_channels: Refusing(tenure_testkit::Restriction::NoChannels), Async,
+        ignore = "needs each server version";
+    checked_scripts: Refusing(tenure_testkit::Restriction::ChecksScripts), Async,
+        ignore = "needs each server version";
+    twemproxy: Twemproxy, Async, ignore = "needs twemproxy";
+    sharded_proxy: Sharded, Async, ignore = "needs twemproxy";
+    cluster: Cluster, Async, ignore = "needs each server version";
+    shards_by_node: Shards(crate::place::Form::Node), Async,
+        ignore = "needs each server version";
+    shards_by_seeds: Shards(crate::place::Form::Seeds), Async,
+        ignore = "needs each server version";
+    acknowledged_shards: Shards(crate::place::Form::Acknowledged), Async,
+        ignore = "needs each server version";
+    sentinel: Sentinel(0), Async, ignore = "needs each server version";
+    acknowledged_sentinel: Sentinel(2), Async, ignore = "needs each server version";
+    three_nodes: Quorum(3), Async, ignore = "needs each server version";
+    five_nodes: Quorum(5), Async, ignore = "needs each server version";
+    #[cfg(feature = "tls")] tls: Tls(1), Async, ignore = "needs each server version";
+    #[cfg(feature = "tls")] tls_three_nodes: Tls(3), Async, ignore = "needs each server version";
 }
 
 /// The cases that the handles decide before they send anything, so one store is enough.
@@ -228,7 +256,7 @@ macro_rules! input {
     ($($module:ident: $way:ident;)+) => {
         $(mod $module {
             cases! {
-                (crate::place::Store::Memory, crate::subject::Way::$way)
+                (crate::place::Store::Memory, crate::subject::Way::$way, [])
                 extend:
                     an_invalid_ttl_is_refused_before_anything_is_sent;
                 labels:

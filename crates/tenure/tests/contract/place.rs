@@ -8,7 +8,7 @@ use std::{
 };
 
 use tenure::{AcquireError, ConfigError, Inspection, Level, NodeErrorKind, NodeReport};
-use tenure_testkit::{Need, Restriction, Server, ServerKind, eventually, needs, unique_key};
+use tenure_testkit::{Restriction, Server, ServerKind, eventually, unique_key};
 
 use super::{
     stage::{self, Stage},
@@ -40,29 +40,6 @@ pub(crate) enum Store {
     /// One, two or three of these servers, over TLS.
     #[cfg(feature = "tls")]
     Tls(usize),
-}
-
-impl Store {
-    /// Whether this run of the tests has the store. If not, the case counts as left out.
-    pub(crate) fn is_available(self) -> bool {
-        match self {
-            Self::Memory => true,
-            #[cfg(all(feature = "sqlite", unix))]
-            Self::File => needs(Need::EmbeddedStore),
-            Self::Server(kind) => needs(Need::Server(kind)),
-            Self::Twemproxy | Self::Sharded => needs(Need::Twemproxy) && has_all_servers(),
-            // Replicas have at most a second to acknowledge a grant, whatever its settings are.
-            Self::Shards(Form::Acknowledged) | Self::Sentinel(1..) => {
-                has_all_servers() && needs(Need::PromptHost)
-            }
-            _ => has_all_servers(),
-        }
-    }
-}
-
-/// The larger setups are built from servers of all versions.
-fn has_all_servers() -> bool {
-    needs(Need::SeveralServers) && ServerKind::ALL.into_iter().all(|kind| needs(Need::Server(kind)))
 }
 
 /// The address of a cluster.

@@ -3,31 +3,12 @@
 use std::time::Duration;
 
 use tenure::{AcquireError, Loss, LossReason, ReleaseError, Token};
-use tenure_testkit::{Need, needs};
 
-use super::{
-    place::Place,
-    subject::{Client, patient},
-};
+use super::{place::Place, subject::patient};
 use crate::{LIMIT, LONG, secs};
 
 pub(super) fn a_dropped_guard_releases(at: &Place) {
     drop(at.client().lock(&at.key).acquire().unwrap());
-    at.becomes_free();
-}
-
-/// The end of the last handle waits until the release is written, but only for 250 ms of real time.
-pub(super) fn a_guard_that_outlives_its_client_releases_when_it_is_dropped(at: &Place) {
-    if !needs(Need::PromptHost) {
-        return;
-    }
-    let witness = at.client().lock(&at.key);
-    let client = Client::connect(at.way, &at.address());
-    let guard = client.lock(&at.key).acquire().unwrap();
-    at.all_catch_up(&client.lock(&at.key));
-    drop(client);
-    assert!(witness.inspect().unwrap().held.is_some());
-    drop(guard);
     at.becomes_free();
 }
 

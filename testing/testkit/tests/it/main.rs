@@ -10,6 +10,7 @@ mod clock;
 mod fake;
 mod process;
 mod proxy;
+mod refusing_proxy;
 mod server;
 mod sql;
 mod topology;

@@ -1,11 +1,8 @@
 //! SQL servers start and answer.
 
-use tenure_testkit::{SqlKind, SqlServer, needs};
+use tenure_testkit::{SqlKind, SqlServer};
 
 fn answers_on_its_port(kind: SqlKind) {
-    if !needs(kind.need()) {
-        return;
-    }
     let server = SqlServer::start(kind);
     server.query("CREATE TABLE stock (item VARCHAR(9), amount INT)");
     server.query("INSERT INTO stock VALUES ('茶 tea', 7), ('rice', NULL)");
@@ -20,11 +17,13 @@ fn answers_on_its_port(kind: SqlKind) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn postgres_answers_on_its_port() {
     answers_on_its_port(SqlKind::Postgres);
 }
 
 #[test]
+#[ignore = "needs MariaDB"]
 fn mariadb_answers_on_its_port() {
     answers_on_its_port(SqlKind::MariaDb);
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use tenure_core::Share;
-use tenure_testkit::{Suite, scale};
+use tenure_testkit::{scale, soak_seed};
 
 use super::{
     Run, crossings, crowds, minority, operated,
@@ -12,10 +12,10 @@ use super::{
 };
 use crate::random::Draw;
 
-/// This many seeds in the soak. The other suites are not optimized, and take a sample.
+/// This many new seeds in each pass of the soak. An ordinary run takes a sample of the first.
 fn seeds(count: u64) -> Range<u64> {
-    let one_in = if Suite::current() == Suite::Basic { 50 } else { scale(12, 1) };
-    0..count.div_ceil(one_in as u64)
+    let first = soak_seed() * count;
+    first..first + count.div_ceil(scale(12, 1) as u64)
 }
 
 /// Runs a plan. If it breaks a rule, fails with the story of the smallest such plan.

@@ -1,6 +1,6 @@
 //! A cluster: its map, its redirections, and a slot that moves.
 
-use tenure_testkit::{Cluster, Need, ServerKind, needs};
+use tenure_testkit::{Cluster, ServerKind};
 use tenure_world::World;
 
 use crate::{frame::Frame, twins::Twins};
@@ -34,10 +34,7 @@ fn shape(map: &mut Frame) {
 
 #[test]
 fn the_nodes_of_a_cluster_answer_alike_throughout_a_migration() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let world = World::new();
         let real = Cluster::builder(kind).replicas(0).start();
         let simulated = world.cluster(3, 0);
@@ -96,9 +93,6 @@ fn the_nodes_of_a_cluster_answer_alike_throughout_a_migration() {
 
 #[test]
 fn a_demoted_primary_answers_alike() {
-    if !needs(Need::SeveralServers) || !needs(Need::Server(ServerKind::Redis70)) {
-        return;
-    }
     let world = World::new();
     let real = Cluster::start(ServerKind::Redis70);
     let simulated = world.cluster(3, 1);

@@ -7,9 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_testkit::{
-    Need, Server, ServerEndpoint, ServerKind, TempDir, Twemproxy, eventually, needs,
-};
+use tenure_testkit::{Server, ServerEndpoint, ServerKind, TempDir, Twemproxy, eventually};
 use tenure_world::{Proxy, ProxyKind, World};
 
 use crate::{LIMIT, twins::Twins};
@@ -62,10 +60,8 @@ impl Drop for Proxies<'_> {
 }
 
 #[test]
+#[ignore = "needs twemproxy"]
 fn twemproxy_passes_and_refuses_the_same_commands() {
-    if !needs(Need::Twemproxy) {
-        return;
-    }
     let world = World::new();
     let real = Server::start(ServerKind::any());
     let proxies = Proxies::start(&world, &real, &world.server(), "hash: md5");
@@ -96,10 +92,8 @@ fn twemproxy_passes_and_refuses_the_same_commands() {
 }
 
 #[test]
+#[ignore = "needs twemproxy"]
 fn twemproxy_demands_a_password_alike() {
-    if !needs(Need::Twemproxy) {
-        return;
-    }
     let world = World::new();
     let real = Server::builder(ServerKind::any()).password("secret").start();
     let proxies = Proxies::start(&world, &real, &world.server(), "redis_auth: secret");
@@ -113,10 +107,8 @@ fn twemproxy_demands_a_password_alike() {
 }
 
 #[test]
+#[ignore = "needs twemproxy"]
 fn twemproxy_gives_up_on_a_frozen_or_dead_server_alike() {
-    if !needs(Need::Twemproxy) {
-        return;
-    }
     let world = World::new();
     let real = Server::start(ServerKind::any());
     let simulated = world.server();

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use tenure_testkit::{Need, SentinelGroup, Server, ServerKind, eventually, needs};
+use tenure_testkit::{SentinelGroup, Server, ServerKind, eventually};
 use tenure_world::World;
 
 use crate::{
@@ -13,10 +13,7 @@ use crate::{
 
 #[test]
 fn wait_counts_and_blocks_alike() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let world = World::new();
         let real = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let port = real.port().unwrap().to_string();
@@ -61,10 +58,7 @@ fn wait_counts_and_blocks_alike() {
 
 #[test]
 fn a_demoted_primary_keeps_its_connections_alike() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let world = World::new();
         let real = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let port = real.port().unwrap().to_string();
@@ -104,10 +98,7 @@ fn without_address(reply: &mut Frame) {
 
 #[test]
 fn a_sentinel_answers_and_announces_a_switch_alike() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let world = World::new();
         let real = SentinelGroup::builder(kind).replicas(1).start();
         let simulated = world.sentinel_group(1);

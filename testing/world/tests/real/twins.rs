@@ -39,7 +39,7 @@ impl<'a> Servers<'a> {
 
 /// Runs a test with a new server of each version.
 pub(crate) fn with_each_kind(test: impl Fn(&Servers<'_>)) {
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let world = World::new();
         let real = tenure_testkit::Server::start(kind);
         test(&Servers { world: &world, real, simulated: world.server() });

@@ -7,7 +7,7 @@ use std::{env, path::Path, process::Command};
 
 use serde_json::{Value, json};
 use tenure_testkit::cli::dashboard::{Dashboard, acquire, release};
-use tenure_testkit::{Cluster, Need, Server, ServerKind, Tenure, needs};
+use tenure_testkit::{Cluster, Server, ServerKind, Tenure};
 
 use self::driver::{Browser, CONTROL, DOWN, ENTER, ESCAPE};
 use crate::{TENURE, alone};
@@ -16,10 +16,8 @@ const KEYS: &str = "#locks td[data-column=key]";
 const HOLDERS: &str = "#locks td[data-column=holder]";
 
 #[test]
+#[ignore = "needs Chromium and ChromeDriver"]
 fn the_page_shows_the_locks_as_they_change_and_nothing_old_when_the_server_is_gone() {
-    if !needs(Need::Browser) {
-        return;
-    }
     let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let token = acquire(&server, "invoice", "web-2", "10m");
@@ -122,12 +120,10 @@ fn read_the_findings_in_both_languages(browser: &Browser) {
 }
 
 #[test]
+#[ignore = "needs Chromium and ChromeDriver"]
 fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
     const MARKUP: &str = "<img src=x onerror=alert(1)>";
     const LABEL: &str = "</td><script>alert(2)</script>";
-    if !needs(Need::Browser) {
-        return;
-    }
     let _alone = alone();
     let server = Server::start(ServerKind::Redis70);
     let prefix = "it's:";
@@ -166,13 +162,11 @@ fn markup_stays_text_and_copied_commands_name_exactly_their_key() {
 }
 
 #[test]
+#[ignore = "needs Chromium and ChromeDriver"]
 fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
     // The hash tags put the three jobs on three shards.
     const FAILED: &str = "{a}:backup:postgres:eu-west:nightly:full-with-verification";
     const OUTCOMES: &str = "#locks td[data-column=job]";
-    if !needs(Need::Browser) {
-        return;
-    }
     let _alone = alone();
     let cluster = Cluster::builder(ServerKind::Redis70).replicas(0);
     let cluster = cluster.args(["--cluster-require-full-coverage", "no"]).start();
@@ -215,13 +209,11 @@ fn a_phone_shows_the_deployment_its_jobs_and_what_a_dead_shard_leaves() {
 
 #[cfg(feature = "cron")]
 #[test]
+#[ignore = "needs Chromium and ChromeDriver"]
 fn a_job_that_stops_running_is_marked_and_found_by_its_filter() {
     const DAY_MS: i64 = 86_400_000;
     /// 2027-03-01T07:30Z.
     const SCHEDULED_MS: i64 = 1_803_886_200_000;
-    if !needs(Need::Browser) {
-        return;
-    }
     let _alone = alone();
     let clock = tenure_testkit::Clock::new();
     clock.step_ms(SCHEDULED_MS - clock.now_us() / 1_000);

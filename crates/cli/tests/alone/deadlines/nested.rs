@@ -4,7 +4,7 @@ use std::{fs, thread};
 
 use rustix::process::Signal;
 use tenure_testkit::cli::{is_free, is_running, key, lose, pid_in, shared, start_setups};
-use tenure_testkit::{Need, TempDir, Tenure, Value, needs};
+use tenure_testkit::{TempDir, Tenure, Value};
 
 use crate::{TENURE, beside_others};
 
@@ -15,10 +15,8 @@ const INNERMOST: &str = "trap 'echo TERM >> $D/signals' TERM; echo $$ > $D/pid.n
 /// A command that ignores SIGTERM below one, two and three tools. The inner tools run in sessions
 /// of their own, or not.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn inner_runs_end_their_commands_and_release_before_the_outer_lease_ends() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let _host = beside_others();
     let (urls, _deployments) = start_setups();
     let cases = [
@@ -65,10 +63,8 @@ fn lose_the_outer_lock(servers: &str, depth: usize, way: &str) {
 
 /// It has no command yet, and must not leave an entry in the queue.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn an_inner_run_stops_waiting_when_the_outer_lock_is_lost() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let _host = beside_others();
     let outer = key();
     let inner = key();
@@ -90,10 +86,8 @@ fn an_inner_run_stops_waiting_when_the_outer_lock_is_lost() {
 /// Each tool forwards a signal that only the outermost one got, and gives the command all the time
 /// that it needs.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_signal_passes_through_inner_runs_once_and_sets_no_deadline() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let _host = beside_others();
     let outer = key();
     let inner = key();

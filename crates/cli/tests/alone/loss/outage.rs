@@ -3,17 +3,13 @@
 use std::{fs, thread};
 
 use tenure_testkit::cli::{PATIENCE, is_running, key, pid_in};
-use tenure_testkit::{
-    Need, Proxy, Server, ServerKind, TempDir, Tenure, Value, eventually, needs, scale,
-};
+use tenure_testkit::{Proxy, Server, ServerKind, TempDir, Tenure, Value, eventually, scale};
 
 use crate::alone;
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn the_whole_group_has_ended_before_the_key_expires() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let _alone = alone();
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     thread::scope(|threads| {

@@ -4,7 +4,7 @@ use std::thread;
 
 use rustix::process::{Signal, kill_process_group};
 use tenure_testkit::cli::{CTRL_Z, PATIENCE, Shell, at, is_running, key, pid_in, shared, value};
-use tenure_testkit::{Need, TempDir, Tenure, eventually, needs, scale};
+use tenure_testkit::{TempDir, Tenure, eventually, scale};
 
 use crate::{alone, beside_others};
 
@@ -48,10 +48,8 @@ fn stopped_past_its_lease() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn work_that_was_stopped_past_its_lease_never_continues() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let _host = beside_others();
     let mut shell = Shell::start();
     let key = key();

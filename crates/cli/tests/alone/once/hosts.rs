@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use tenure_testkit::cli::{key, opened};
-use tenure_testkit::{Clock, Need, Ran, Server, ServerKind, TempDir, Tenure, needs, scale};
+use tenure_testkit::{Clock, Ran, Server, ServerKind, TempDir, Tenure, scale};
 
 use crate::alone;
 
@@ -86,10 +86,8 @@ fn ten_hosts_run_a_job_once_per_period_with_three_servers() {
 
 /// The store has no clock but those of its clients.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn ten_processes_run_a_job_once_per_period_with_the_store() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let _alone = alone();
     let hosts = Hosts::new();
     runs_once_in_each_hour(&hosts, &hosts.store(), &hosts.clocks);

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tenure_testkit::cli::quorum;
-use tenure_testkit::{Server, ServerKind, Tenure, scale};
+use tenure_testkit::{Server, ServerKind, Tenure, is_soak, scale};
 
 use super::hosts::Hosts;
 use crate::alone;
@@ -68,7 +68,7 @@ fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str
     }
     assert!(!runs.is_empty(), "{calls:?}");
     // A busy host may make no call in a whole period, so only the soak demands a run in each.
-    if scale(0, 1) == 1 {
+    if is_soak() {
         let in_turn = |first| (first..).zip(&runs).all(|(period, run)| run.contains(&period));
         assert!(
             runs.len() >= 12 && runs[0].clone().any(in_turn),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, process::Command};
 
 use serde_json::{Value, json};
 use tenure_testkit::cli::{PATIENCE, assert_has, at};
-use tenure_testkit::{Clock, Need, Server, ServerKind, TempDir, eventually, needs};
+use tenure_testkit::{Clock, Server, ServerKind, TempDir, eventually};
 
 use super::Dashboard;
 
@@ -73,10 +73,8 @@ fn run_promtool(tests: &[Value]) {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn each_documented_alert_fires_and_resolves() {
-    if !needs(Need::Promtool) {
-        return;
-    }
     for line in rules().into_iter().flat_map(str::lines) {
         if let Some((_, alert)) = line.split_once("alert: ") {
             assert!(CASES.iter().any(|case| case.0 == alert), "{alert} has no test");
@@ -114,10 +112,8 @@ fn assert_alerts(server: &Server, expected: &[&str]) {
 const FIRING: &str = "count by (alertname) (ALERTS{alertstate=\"firing\"})";
 
 #[test]
+#[ignore = "needs promtool"]
 fn a_hung_holder_raises_an_alert_but_a_leader_a_job_and_a_minimum_hold_do_not() {
-    if !needs(Need::Promtool) {
-        return;
-    }
     let server = Server::builder(ServerKind::Redis70).clock(Clock::new()).start();
     let tenure = |line| at(&server.url(), line);
     let start = |line| tenure(line).sh("echo; exec sleep 600").start();

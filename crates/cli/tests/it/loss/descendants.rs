@@ -6,7 +6,7 @@ use rustix::process::Pid;
 use tenure_testkit::cli::{
     PATIENCE, in_a_session, is_running, key, lose, pid_in, shared, start_session,
 };
-use tenure_testkit::{Need, TempDir, Tenure, needs};
+use tenure_testkit::{TempDir, Tenure};
 
 use crate::TENURE;
 
@@ -26,10 +26,8 @@ const WAYS: [(&str, &str); 5] = [
 ];
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn processes_outside_the_group_end_before_a_loss_is_reported() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let servers = &shared().url();
     let key = key();
     let dir = TempDir::new();
@@ -50,10 +48,8 @@ fn processes_outside_the_group_end_before_a_loss_is_reported() {
 
 /// The tool did not start these processes: it inherited them.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn children_inherited_by_the_tool_get_no_signal() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let servers = &shared().url();
@@ -73,10 +69,8 @@ fn children_inherited_by_the_tool_get_no_signal() {
 
 /// Without a loss they continue, as they would under a shell.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn background_processes_of_the_command_survive_without_a_loss() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     fs::write(dir.path().join("stubborn"), STUBBORN).unwrap();
@@ -93,10 +87,8 @@ fn background_processes_of_the_command_survive_without_a_loss() {
 
 /// Every process gets SIGTERM once, so that it can clean up.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn each_descendant_of_the_command_is_signalled_once() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let polite = "trap 'echo TERM >> $1; exit 0' TERM; echo $$ > $1.new; mv $1.new $1; \

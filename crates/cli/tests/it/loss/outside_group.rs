@@ -1,6 +1,7 @@
 //! A command that moves itself into another process group, and one with other credentials.
 
 use std::{
+    ffi::OsStr,
     fs,
     os::unix::fs::PermissionsExt as _,
     process::{Command, Stdio},
@@ -10,7 +11,7 @@ use rustix::process::{Pid, Signal, getpgrp, setpgid};
 use tenure_testkit::cli::{
     copy_program, in_a_session, is_free, is_running, key, pid_in, shared, start_session,
 };
-use tenure_testkit::{Need, Server, ServerKind, TempDir, Tenure, needs};
+use tenure_testkit::{Server, ServerKind, TempDir, Tenure};
 
 use crate::TENURE;
 
@@ -18,11 +19,8 @@ use crate::TENURE;
 const LEAVE: &str = "TENURE_TEST_LEAVES_ITS_GROUP";
 
 /// The command: it joins the process group of a child, and reports that.
-#[test]
-#[ignore = "no test, but the command that the tests beside it run"] // tidy: allow
-fn leave() {
+fn leave(ready: &OsStr) {
     use std::os::unix::process::CommandExt as _;
-    let ready = std::env::var_os(LEAVE).expect("only the tests beside it start it");
     let mut child = Command::new("sleep");
     // The child outlives the command, and must not delay readers of the command's output.
     let child = child.arg("300").stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
@@ -30,19 +28,22 @@ fn leave() {
     let group = Pid::from_child(&child);
     setpgid(None, Some(group)).unwrap();
     assert_eq!(getpgrp(), group);
-    fs::write(&ready, std::process::id().to_string()).unwrap();
+    fs::write(ready, std::process::id().to_string()).unwrap();
     child.wait().unwrap();
 }
 
 fn leaver(ready: &std::path::Path, words: &[&str]) -> Tenure {
     let run = Tenure::to("run").server(shared()).env(LEAVE, ready.to_str().unwrap());
     let program = std::env::current_exe().unwrap().display().to_string();
-    let only_leave = ["--ignored", "--exact", "loss::outside_group::leave", "--test-threads=1"];
-    run.args(words).args([&program]).args(only_leave)
+    let test = "loss::outside_group::a_command_that_left_its_group_gets_signals";
+    run.args(words).args([&program]).args(["--exact", test, "--test-threads=1"])
 }
 
 #[test]
 fn a_command_that_left_its_group_gets_signals() {
+    if let Some(ready) = std::env::var_os(LEAVE) {
+        return leave(&ready);
+    }
     let key = key();
     let dir = TempDir::new();
     let ready = dir.path().join("ready");
@@ -71,10 +72,8 @@ fn a_command_that_left_its_group_is_killed_when_the_lock_is_lost() {
 /// Takes the place of `sudo`: a program that changes all of its credentials to root's. Only root
 /// can create one: the user namespace of any other user has a single user id.
 #[test]
+#[ignore = "needs root"]
 fn a_command_that_cannot_be_signalled_is_named_at_once() {
-    if !needs(Need::Root) {
-        return;
-    }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();
     let file = |name: &str| dir.path().join(name);

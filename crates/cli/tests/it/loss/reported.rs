@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::Signal;
 use tenure_testkit::cli::{PATIENCE, is_free, is_running, key, pid_in, shared};
-use tenure_testkit::{Need, Process, TempDir, Tenure, eventually, needs};
+use tenure_testkit::{Process, TempDir, Tenure, eventually};
 
 use crate::TENURE;
 
@@ -114,10 +114,8 @@ fn kill_after_must_fit_into_the_ttl() {
 
 /// A clock that stops during a suspend would let the command outlive its lease.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn kill_after_counts_suspended_time() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let ready = dir.path().join("ready");

@@ -5,8 +5,7 @@ use std::{fs, process::Command, time::Duration};
 use serde_json::{Value, json};
 use tenure_testkit::cli::{assert_has, opened};
 use tenure_testkit::{
-    Clock, Cluster, Deployment, Need, Ran, Server, ServerKind, Setup, TempDir, Tenure, needs,
-    with_mounts,
+    Clock, Cluster, Deployment, Ran, Server, ServerKind, Setup, TempDir, Tenure, with_mounts,
 };
 
 use crate::TENURE;
@@ -236,10 +235,8 @@ fn the_zone_comes_from_the_first_source_that_names_one() {
 
 /// In a container, `/etc/localtime` is a link to UTC, so a mount replaces the rules of that zone.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_zone_that_is_mounted_over_that_of_a_container_is_recorded_as_what_it_is() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let server = server_at("2027-06-01T12:00Z");
     for (zone, recorded) in [("Asia/Shanghai", "+08"), (NEW_YORK, NEW_YORK)] {
         let mut container = with_mounts(

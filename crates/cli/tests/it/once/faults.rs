@@ -3,7 +3,7 @@
 use std::fs;
 
 use tenure_testkit::cli::{controlled_script, everywhere, expire, key, pid_in, quorum};
-use tenure_testkit::{Need, Ran, Server, TempDir, Tenure, needs};
+use tenure_testkit::{Ran, Server, TempDir, Tenure};
 
 fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
     let once = Tenure::to("once").env("TENURE_SERVERS", servers).args(["--period", "monday"]);
@@ -12,10 +12,8 @@ fn once(servers: &str, key: &str, options: &[&str], script: &str) -> Ran {
 
 /// The tool is killed, so no record says how the job ended.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_job_whose_host_dies_runs_again_only_with_retry() {
-    if !needs(Need::Linux) {
-        return;
-    }
     for servers in everywhere() {
         let key = key();
         let options = ["--ttl", "10m"];

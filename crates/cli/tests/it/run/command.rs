@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, process::Command};
 
 use tenure_testkit::cli::{PATIENCE, controlled_script, is_running, key, pid_in, shared};
-use tenure_testkit::{Need, TempDir, Tenure, eventually, needs};
+use tenure_testkit::{TempDir, Tenure, eventually};
 
 use crate::TENURE;
 
@@ -68,10 +68,8 @@ fn output_is_not_buffered() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn the_option_local_uses_the_store_of_this_host() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let key = key();
     let inner = format!("{TENURE} status --local {key} && {TENURE} run --local -n {key} true");
     let ran = Tenure::to("run").args(["--local", "--label", "me", &key]).sh(&inner).run();

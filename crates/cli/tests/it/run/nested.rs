@@ -4,15 +4,13 @@ use std::fs;
 
 use rustix::process::Signal;
 use tenure_testkit::cli::{PATIENCE, at, controlled_script, is_free, key, shared};
-use tenure_testkit::{Need, Server, ServerKind, TempDir, Tenure, eventually, needs};
+use tenure_testkit::{Server, ServerKind, TempDir, Tenure, eventually};
 
 use crate::TENURE;
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn inside_the_command_the_lock_is_busy_and_stays_held() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let script = "$T run -n $TENURE_KEY echo ran; echo $?; $T leader $TENURE_KEY";
     let ran = at(&shared().url(), "run --label outer").args([&key]).sh(script).run();
@@ -23,10 +21,8 @@ fn inside_the_command_the_lock_is_busy_and_stays_held() {
 /// The outer command ends only when the server knows that the inner tool has gone. The scenario
 /// `a_nested_wait_that_is_cancelled_leaves_no_lock` has a release that comes earlier.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let (_, done, wait) = controlled_script(&dir);
@@ -46,10 +42,8 @@ fn waiting_for_ones_own_lock_is_reported_and_can_be_cancelled() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let one = key();
     let two = key();
     let url = shared().url();
@@ -62,10 +56,8 @@ fn a_wait_for_the_lock_of_an_outer_but_one_run_is_reported() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn the_same_key_on_another_server_is_another_lock() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let other = Server::start(ServerKind::Redis70);
     let held = Tenure::to("acquire").server(&other).args(["--ttl", "60", "--label", "somebody"]);

@@ -3,16 +3,14 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
 use tenure_testkit::cli::{copy_program, in_a_session, is_free, key, start_setups};
-use tenure_testkit::{Need, Server, ServerKind, TempDir, needs, with_mounts};
+use tenure_testkit::{Server, ServerKind, TempDir, with_mounts};
 
 use crate::TENURE;
 
 /// Runs the tool with each limit of descriptors, from too few to enough.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let (urls, _deployments) = start_setups();
     for servers in &urls {
         let mut codes = Vec::new();
@@ -45,10 +43,8 @@ fn a_shortage_of_descriptors_is_reported_and_leaves_no_lock() {
 
 /// Runs the tool with each limit of threads and processes, from too few to enough.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_shortage_of_threads_is_reported_and_leaves_no_lock() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let server = Server::builder(ServerKind::Redis70).tcp().start();
     let dir = TempDir::new();
     let tool = dir.path().join("tenure");

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use tenure_testkit::{Need, TempDir, Tenure, needs};
+use tenure_testkit::{TempDir, Tenure};
 
 use crate::TENURE;
 
@@ -30,10 +30,8 @@ fn set_mode(path: &Path, mode: u32) {
 }
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_store_on_a_full_disk_exits_69_and_is_not_busy() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let at = dir.path().display();
     let script = format!(
@@ -57,10 +55,8 @@ fn a_store_on_a_full_disk_exits_69_and_is_not_busy() {
 /// Runs in a mount namespace where the user has another home directory. The place of the store
 /// depends on nothing else.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn an_unusable_local_store_exits_69() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let home = dir.path().display();
     let run = format!("{TENURE} run --local -n k echo ran; echo $?");
@@ -102,10 +98,8 @@ fn at_home(dir: &TempDir, script: &str) -> (String, String) {
 
 /// The umask has no effect, even if it masks everything.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn the_local_store_is_accessible_to_this_user_only() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     for umask in ["777", "000", "077", "277"] {
         let dir = TempDir::new();
         let modes =
@@ -128,10 +122,8 @@ fn the_local_store_is_accessible_to_this_user_only() {
 
 /// With two stores, two processes would hold the same lock.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn no_other_variable_and_no_shortage_leads_to_another_local_store() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let at = dir.path().display();
     // The name is in Latin-1.
@@ -150,10 +142,8 @@ fn no_other_variable_and_no_shortage_leads_to_another_local_store() {
 
 /// The place of the store would depend on the working directory.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_relative_home_exits_69_and_creates_nothing() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let at = dir.path().display();
     // The user's account has no home directory, so the variable decides.
@@ -171,10 +161,8 @@ fn a_relative_home_exits_69_and_creates_nothing() {
 
 /// Its journal would be at the other path.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_store_that_is_a_mount_point_exits_69() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let at = dir.path().display();
     let script = format!(
@@ -190,10 +178,8 @@ fn a_store_that_is_a_mount_point_exits_69() {
 
 /// User 4242 is another user. Only root can change the owner of a file.
 #[test]
+#[ignore = "needs root"]
 fn a_store_of_another_user_exits_69_and_names_file_and_user() {
-    if !needs(Need::Root) {
-        return;
-    }
     let dir = TempDir::new();
     let file = dir.path().join("locks.db");
     fs::write(&file, "").unwrap();
@@ -210,10 +196,8 @@ fn a_store_of_another_user_exits_69_and_names_file_and_user() {
 
 /// No server is down, and there is no address.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_mistyped_path_exits_69_and_is_shown_as_a_path() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let dir = TempDir::new();
     let missing = dir.path().join("mising");
     let message = format!("{}: No such file or directory", missing.display());
@@ -222,10 +206,8 @@ fn a_mistyped_path_exits_69_and_is_shown_as_a_path() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_file_that_is_no_store_exits_69_and_stays_unchanged() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let dir = TempDir::new();
     let file = dir.path().join("notes");
     let text = "not a store, but longer than a header has to be: ".repeat(40);

@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::{Pid, Signal};
 use tenure_testkit::cli::{PATIENCE, handed_on, is_free, is_running, key, pid_in, shared, ttl_ms};
-use tenure_testkit::{Need, TempDir, Tenure, eventually, needs, scale};
+use tenure_testkit::{TempDir, Tenure, eventually, scale};
 
 #[test]
 fn every_signal_is_forwarded_and_the_lock_released_after_the_command() {
@@ -49,10 +49,8 @@ fn a_forwarded_signal_reaches_the_children_of_the_command() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn killing_the_tool_kills_the_command_and_the_lock_ends_with_its_ttl() {
-    if !needs(Need::Linux) {
-        return;
-    }
     for _ in 0..scale(20, 100) {
         let key = key();
         let dir = TempDir::new();
@@ -71,10 +69,8 @@ fn killing_the_tool_kills_the_command_and_the_lock_ends_with_its_ttl() {
 
 /// Otherwise nothing but SIGKILL would end the tool.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn after_the_command_a_signal_reaches_the_processes_that_are_waited_for() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let left = dir.path().join("left");

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use rustix::process::Signal;
+use tenure_testkit::TempDir;
 use tenure_testkit::cli::{is_free, key, pid_in, shared, start_session};
-use tenure_testkit::{Need, TempDir, needs};
 
 use crate::TENURE;
 
@@ -24,10 +24,8 @@ fn signals(options: &[&str], tool: bool) -> String {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn the_command_inherits_ignored_and_blocked_signals() {
-    if !needs(Need::Linux) {
-        return;
-    }
     for options in [
         &[][..],
         &["--ignore-signal=PIPE"],

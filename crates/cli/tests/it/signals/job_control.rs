@@ -8,7 +8,7 @@ use std::{fs, process::Command};
 use rustix::fs::{Mode, OFlags, open};
 use rustix::process::{Pid, Signal, kill_process};
 use tenure_testkit::cli::{CTRL_C, CTRL_Z, PATIENCE, Shell, at, is_running, key, pid_in, shared};
-use tenure_testkit::{Need, eventually, needs};
+use tenure_testkit::eventually;
 
 use self::Step::{Answer, Background, CtrlC, CtrlZ, Foreground, Kill, Stops, TenureOnly, Wake};
 
@@ -85,10 +85,8 @@ const SCRIPTS: [(&str, &str); 5] = [
 ];
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn at_a_terminal_work_runs_only_under_its_lock_as_with_flock() {
-    if !needs(Need::Linux) {
-        return;
-    }
     for (line, steps) in SITUATIONS {
         for locker in [Locker::Flock, Locker::Tenure] {
             eprintln!("{locker:?}: {line}: {steps:?}");

@@ -2,7 +2,6 @@
 //! session are outside, so they have no process id there.
 
 use tenure_testkit::cli::{CTRL_C, CTRL_Z, Shell, is_free, key, shared};
-use tenure_testkit::{Need, needs};
 
 /// Starts the following command in such a namespace.
 const INSIDE: &str = "unshare --user --map-root-user --pid --fork --kill-child --mount-proc";
@@ -10,10 +9,8 @@ const INSIDE: &str = "unshare --user --map-root-user --pid --fork --kill-child -
 const READER: &str = "echo started; read x; echo \"read $x\"\n";
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_command_reads_a_terminal_that_belongs_to_an_outer_job() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("reader", READER);
@@ -37,10 +34,8 @@ fn a_command_reads_a_terminal_that_belongs_to_an_outer_job() {
 }
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn ctrl_c_reaches_the_command_once() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     shell.script(
@@ -58,10 +53,8 @@ fn ctrl_c_reaches_the_command_once() {
 
 /// The inner shell gives the job a group of its own, and the terminal.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_job_of_an_inner_shell_reads_the_terminal() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("reader", READER);
@@ -75,10 +68,8 @@ fn a_job_of_an_inner_shell_reads_the_terminal() {
 
 /// The kernel discards signals that the first process of a namespace does not handle.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn ctrl_c_ends_a_prompt_of_process_1() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let mut shell = Shell::start();
     shell.types(&format!("{INSIDE} $T steal --ttl 9 {}; echo code $?\n", key()));
     shell.shows("type yes:");

@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tenure_testkit::cli::{
     PATIENCE, in_a_session, key, lose, pid_in, shared, start_session, start_setups,
 };
-use tenure_testkit::{Need, Process, TempDir, Tenure, eventually, needs};
+use tenure_testkit::{Process, TempDir, Tenure, eventually};
 
 use crate::TENURE;
 
@@ -19,10 +19,8 @@ fn in_a_container() -> Command {
 }
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn as_pid_1_the_tool_reaps_orphans_and_exits_normally() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let dir = TempDir::new();
     let (urls, _deployments) = start_setups();
     for servers in &urls {
@@ -38,10 +36,8 @@ fn as_pid_1_the_tool_reaps_orphans_and_exits_normally() {
 }
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let servers = &shared().url();
@@ -71,10 +67,8 @@ fn as_pid_1_the_tool_reaps_orphans_while_it_waits_for_the_lock() {
 
 /// A `/proc` of another namespace shows unrelated processes under the tool's process ids.
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let key = key();
     let dir = TempDir::new();
     let servers = &shared().url();
@@ -93,10 +87,8 @@ fn with_the_proc_of_another_pid_namespace_no_other_process_is_signalled() {
 }
 
 #[test]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn as_pid_1_every_wait_ends_by_a_signal() {
-    if !needs(Need::Namespaces) {
-        return;
-    }
     let key = key();
     shared().cmd(&["SET", &key, "theirs"]);
     for arguments in [&["wait"][..], &["acquire", "--ttl", "9"], &["run"]] {

@@ -4,7 +4,7 @@ use rustix::process::{Signal, kill_process};
 use tenure_testkit::cli::{
     CTRL_C, CTRL_Z, PATIENCE, Shell, is_free, key, pid_in, shared, until_held,
 };
-use tenure_testkit::{Need, Server, ServerKind, Tenure, eventually, needs};
+use tenure_testkit::{Server, ServerKind, Tenure, eventually};
 
 /// Reports its start, and what it reads.
 const READER: &str = "echo started; read x; echo \"read $x\"\n";
@@ -152,10 +152,8 @@ fn ctrl_c_ends_the_loop_and_the_script_around_the_command_as_well() {
 
 /// As a deploy tool does, the command catches the signal, and exits with a code of its own.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn ctrl_c_ends_the_script_around_a_command_that_catches_it() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     // The tool may still be starting its witness, which is its only other child.
@@ -190,10 +188,8 @@ fn a_sigint_from_another_process_ends_no_script() {
 
 /// `timeout -s INT` signals the whole group, as the terminal does.
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_sigint_to_the_commands_group_ends_no_script() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     let await_witness = "until cat /proc/*/stat 2>&- | grep -q \"(exe) S $PPID \"; do :; done";
@@ -348,10 +344,8 @@ fn a_command_for_losses_reads_the_terminal_and_ctrl_c_ends_it() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn ctrl_c_ends_the_processes_that_the_command_has_left() {
-    if !needs(Need::Linux) {
-        return;
-    }
     let mut shell = Shell::start();
     let key = key();
     shell.script("leave", "setsid -f sh -c 'echo $$ > left; exec sleep 300'\necho star''ted\n");

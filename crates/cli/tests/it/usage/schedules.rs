@@ -10,7 +10,7 @@ use std::{
 use rustix::process::Pid;
 use tenure_testkit::cli::{PATIENCE, in_a_session, is_running};
 use tenure_testkit::{
-    Need, Process, Server, ServerKind, TempDir, Tenure, eventually, needs, scale, with_mounts,
+    Process, Server, ServerKind, TempDir, Tenure, eventually, scale, with_mounts,
 };
 
 use crate::TENURE;
@@ -173,11 +173,8 @@ fn each_line_of_the_crontab_runs_and_is_silent_when_it_is_skipped() {
 /// minute, and with a job in another zone than the host's.
 /// Nobody else sees its files. What it mails is written to a file.
 #[test]
+#[ignore = "needs Linux, cron and root"]
 fn cron_runs_the_crontab_and_sends_no_mail() {
-    // cron sets the groups of its jobs.
-    if !needs(Need::Cron) || !needs(Need::Root) || !needs(Need::Namespaces) {
-        return;
-    }
     let host = Host::new();
     host.install("sendmail", &format!("cat >> {}", host.path("mail")));
     fs::copy(CRON, host.path("cron")).unwrap();
@@ -242,10 +239,8 @@ fn cron_runs_the_crontab_and_sends_no_mail() {
 const CRON: &str = "/usr/sbin/cron";
 
 #[test]
+#[ignore = "needs systemd-analyze"]
 fn systemd_accepts_the_units() {
-    if !needs(Need::Systemd) {
-        return;
-    }
     let host = Host::new();
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);

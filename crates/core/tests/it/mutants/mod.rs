@@ -20,7 +20,7 @@ use std::{cell::RefCell, sync::Mutex, thread};
 
 use proptest::strategy::Strategy;
 use tenure_core::script;
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use crate::node::Node;
 use crate::property::{Pair, config, seeded};
@@ -59,9 +59,6 @@ fn assert_caught(
     mutants: impl Iterator<Item = &'static Mutant> + Send,
     strategy: &impl Strategy<Value = Vec<Step>>,
 ) {
-    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
-        return;
-    }
     let sequences = generate(strategy);
     let untried = Mutex::new(mutants);
     let next = || untried.lock().unwrap().next();

@@ -14,7 +14,7 @@ fn ask(node: &mut Node, ops: &[Op]) -> Vec<MemberReply> {
 
 #[test]
 fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         node.cmd(&["HSET", "hash", "a", "b"]);
         // Only a value of another type needs this command.
@@ -32,7 +32,7 @@ fn an_error_at_one_lock_is_the_answer_of_that_lock_alone() {
 
 #[test]
 fn a_replica_reports_no_lock_of_a_batch_as_free() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         // Nothing listens at port 0.
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "0"]).error().is_none());
@@ -60,7 +60,7 @@ fn cycle(node: &mut Node) -> String {
 
 #[test]
 fn a_user_without_mget_is_never_refused() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         assert!(node.cmd(&["ACL", "SETUSER", "default", "-mget"]).is_ok());
         assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
@@ -70,7 +70,7 @@ fn a_user_without_mget_is_never_refused() {
 
 #[test]
 fn a_batch_does_without_renamed_commands() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start_with(kind, &["--rename-command", "MGET", "other-mget"]);
         assert!(cycle(&mut node).contains("_set:calls=6,"), "{kind}");
     }
@@ -79,7 +79,7 @@ fn a_batch_does_without_renamed_commands() {
 #[test]
 fn a_batch_calls_no_optional_command_where_scripts_cannot_check_permissions() {
     const AS_BEFORE_REDIS_7: &str = "local redis = {call = redis.call, pcall = redis.pcall}\n";
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         node.load(|script| format!("{AS_BEFORE_REDIS_7}{}", script.text));
         let statistics = cycle(&mut node);
@@ -89,7 +89,7 @@ fn a_batch_calls_no_optional_command_where_scripts_cannot_check_permissions() {
 
 #[test]
 fn a_server_without_memory_grants_no_lock_of_a_batch() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
         let ops = NAMES.map(|name| at(name, acquire(1_000)));
@@ -102,7 +102,7 @@ fn a_server_without_memory_grants_no_lock_of_a_batch() {
 
 #[test]
 fn the_releases_of_a_quorum_look_for_waiters_once() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         ask(&mut node, &NAMES.map(|name| at(name, acquire(1_000))));
         let mut ops = NAMES.map(|name| at(name, release()));
@@ -127,7 +127,7 @@ fn a_damaged_fence_key_fails_its_own_lock_and_broken_scripts_overlook_it() {
         (hash, FenceFault::Type, "return strings == count", "return true"),
         (word, FenceFault::Value, "last_numbers[i]", "last_numbers[1]"),
     ];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for (damage, fault, sound, broken) in cases {
             let mut replies = |replacement: &str| {

@@ -1,7 +1,7 @@
 //! Servers that are nearly Redis, emulated by a wrapper around the commands of each script.
 
 use tenure_core::{Op, ReadRecord, RecordName, Reply};
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use super::{acquire, inspect, lock, release, renew};
 use crate::node::Node;
@@ -22,9 +22,6 @@ redis.error_reply = real.error_reply
 
 #[test]
 fn nil_for_a_missing_key_and_a_clock_in_numbers_change_no_reply() {
-    if !needs(Need::ClockShim) {
-        return;
-    }
     let read_record = Op::ReadRecord(ReadRecord { key: lock(), name: RecordName::last() });
     let ops = [read_record, inspect(), renew(900), acquire(900), renew(900), release(), release()];
     let replies = |prefix: &str| -> Vec<Reply> {

@@ -66,7 +66,7 @@ fn numbers_reach_the_maximum_and_never_overflow() {
 
 #[test]
 fn a_number_outlives_its_lease() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let day = u64::try_from(DAY).unwrap();
         assert_eq!(node.ask(&acquire(1_000)), Ok(granted(NOW)), "{kind}");
@@ -85,7 +85,7 @@ fn a_number_outlives_its_lease() {
 
 #[test]
 fn numbers_grow_whatever_keys_are_lost() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut last = number(0);
         let mut next = |node: &mut Node, what: &str| {

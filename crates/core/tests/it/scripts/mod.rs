@@ -22,6 +22,7 @@ use tenure_core::{
     FencingToken, ForceRelease, Held, Holder, HolderLabel, Inspect, LockKey, Next, Op,
     OtherLibraries, Policy, Release, Released, RenewRequest, Reply, Retention, Token, Ttl, TtlLeft,
 };
+use tenure_testkit::ServerKind;
 
 use crate::node::{Node, START_US, Seen};
 use crate::steps::{Scored, Write};
@@ -32,7 +33,7 @@ struct Case(&'static str, [Seen; 2], Op, Reply, [Seen; 2]);
 
 /// Checks the rows on every kind of server.
 fn check(cases: &[Case]) {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for Case(name, before, op, reply, after) in cases {
             node.reset();

@@ -37,7 +37,7 @@ fn release_of_lease() -> Op {
 
 #[test]
 fn every_subscriber_is_notified_of_a_release() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = [listener(&node), listener(&node)];
         for (name, before, op, expected) in [
@@ -60,7 +60,7 @@ fn every_subscriber_is_notified_of_a_release() {
 
 #[test]
 fn a_user_without_publish_can_still_release() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listener = listener(&node);
         for rule in ["-publish", "-pubsub", "resetchannels"] {

@@ -3,7 +3,7 @@
 use std::thread;
 
 use tenure_core::script::{self, Batch, Call};
-use tenure_testkit::{Cluster, Need, Raw, Server, ServerKind, Value, eventually, needs};
+use tenure_testkit::{Cluster, Raw, Server, ServerKind, Value, eventually};
 
 use super::*;
 use crate::node::read_batch;
@@ -95,9 +95,6 @@ fn locks_granted_during_an_atomic_migration_reach_its_target() {
 
 #[test]
 fn an_older_replica_has_the_grants_and_renewals_that_it_acknowledges() {
-    if !needs(Need::Server(ServerKind::Redis70)) {
-        return;
-    }
     with_each_newer_kind(|kind| {
         // As in a rolling upgrade, the older server begins as the primary. It could not load the
         // newer one's snapshot.
@@ -129,15 +126,10 @@ fn an_older_replica_has_the_grants_and_renewals_that_it_acknowledges() {
 }
 
 fn with_each_newer_kind(test: impl Fn(ServerKind) + Sync) {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
     let test = &test;
     thread::scope(|scope| {
         for kind in [ServerKind::Redis88, ServerKind::Valkey91] {
-            if needs(Need::Server(kind)) {
-                scope.spawn(move || test(kind));
-            }
+            scope.spawn(move || test(kind));
         }
     });
 }

@@ -219,7 +219,7 @@ fn a_number_far_ahead_is_neither_confirmed_nor_stored_by_a_release() {
 
 #[test]
 fn the_clock_is_reported_exactly() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for wall_us in [NOW, NOW + 1, 1_760_000_000_000_001, (1 << 53) + 1] {
             node.set_clock(wall_us);
@@ -232,7 +232,7 @@ fn the_clock_is_reported_exactly() {
 /// trip.
 #[test]
 fn a_confirmation_or_a_release_makes_the_nodes_agree() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut nodes = [Node::start(kind), Node::start(kind)];
         put(&mut nodes[0], &[nothing(), fence(NOW + 3, 5_000)]);
         put(&mut nodes[1], &[nothing(), fence(NOW + 8, 5_000)]);

@@ -4,7 +4,7 @@ use tenure_core::{
     FenceFault, JobRecord, NodeTime, ReadRecord, RecordName, Recorded, RecordedCalendar,
     StoredRecord, Table, WriteRecord, wire,
 };
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use super::*;
 
@@ -98,7 +98,7 @@ fn difference(node: &mut Node) -> Option<String> {
 
 #[test]
 fn records_are_written_by_the_holder_alone() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         assert_eq!(difference(&mut Node::start(kind)), None, "{kind}");
     }
     let mut table = Table::default();
@@ -110,9 +110,6 @@ fn records_are_written_by_the_holder_alone() {
 
 #[test]
 fn every_broken_record_script_is_caught() {
-    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
-        return;
-    }
     let mut node = Node::start(ServerKind::Valkey91);
     for (script, sound, broken) in [
         ("write_record", "if value == token then", "if value then"),

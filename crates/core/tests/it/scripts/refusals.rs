@@ -10,7 +10,7 @@ use super::*;
 /// A key without an expiry would be held forever, so the script checks the TTL itself.
 #[test]
 fn an_invalid_ttl_is_refused_by_the_script() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let before = [token(&ours(), 500), fence(7, 500)];
         let invalid = ["0", "-1", "", "x", "nan", "-inf", "0x0", "1s", "1e3", "1.5", "inf"];
@@ -55,7 +55,7 @@ fn an_invalid_ttl_is_refused_by_the_script() {
 
 #[test]
 fn a_server_out_of_memory_grants_nothing_and_still_renews() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&ours(), 500), fence(7, 500)]);
         assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());
@@ -81,7 +81,7 @@ fn a_server_out_of_memory_grants_nothing_and_still_renews() {
 
 #[test]
 fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         let free = [nothing(), nothing()];
@@ -129,7 +129,7 @@ fn a_user_without_a_command_gets_an_error_and_leaves_nothing() {
 /// Permission for the lock's key alone is not enough, and one forbidden key refuses a whole batch.
 #[test]
 fn a_user_without_a_key_gets_an_error_before_anything_runs() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         put(&mut node, &held);
@@ -154,7 +154,7 @@ fn a_user_without_a_key_gets_an_error_before_anything_runs() {
 /// With `min-replicas-to-write`, an isolated primary refuses every write.
 #[test]
 fn a_primary_without_its_replicas_grants_nothing() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let held = [token(&ours(), 500), fence(7, 500)];
         for (before, op) in [
@@ -181,7 +181,7 @@ fn a_primary_without_its_replicas_grants_nothing() {
 /// Otherwise a replica could report a lock as free that was not replicated yet.
 #[test]
 fn a_replica_answers_nothing_that_may_be_stale() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         // No server listens there. The replica keeps its data, and waits.
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());
@@ -205,7 +205,7 @@ fn a_replica_answers_nothing_that_may_be_stale() {
 fn only_a_primary_tells_the_last_number_for_a_proof() {
     let mut read = ["EVAL", FENCE_READER.text, "2"].map(|word| word.as_bytes().to_vec()).to_vec();
     read.extend([lock().as_bytes().to_vec(), wire::fence_key(&lock())]);
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&ours(), 500), fence(NOW, 500)]);
         assert_eq!(node.cmd(&read).text(), Some(NOW.to_string().as_str()), "{kind}");
@@ -219,7 +219,7 @@ fn only_a_primary_tells_the_last_number_for_a_proof() {
 /// so that the script writes nothing, and the server refuses nothing.
 #[test]
 fn a_demoted_primary_confirms_no_lease() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&ours(), 1_000), fence(7, 90_000_000)]);
         assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());

@@ -61,7 +61,7 @@ fn each_lease_of_a_full_batch_is_renewed_by_its_own_ttl() {
         retention: (i % 2 == 0).then_some(Retention::DAY),
     });
     let batch = Op::Renew(renewals.collect());
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut expected = Vec::new();
         // The caller holds every third lock, another client holds every third, and every third is

@@ -26,7 +26,7 @@ fn every_reply_begins_with_the_number_of_its_request() {
         renew(1_000),
         resume(1_000),
     ];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         // Lua stores numbers as doubles, so a number above 2^53 would change.
         for request in [0, 1, (1 << 53) + 1, u64::MAX - 1, u64::MAX] {
@@ -68,7 +68,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
         &every_byte,
     ];
     let labels = ["", "host/1", "\u{5907}\u{4efd} 100%\r\n", &"\u{fe}".repeat(32)];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for (i, key) in (0_u128..).zip(keys) {
             let key = LockKey::new(key).unwrap();
@@ -113,7 +113,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
 /// value.
 #[test]
 fn a_grant_is_one_set_with_a_ttl() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let monitor = node.server.monitor();
         assert_eq!(node.ask(&acquire(1_000)), Ok(granted(NOW)), "{kind}");

@@ -9,7 +9,7 @@ use std::{
 
 use proptest::{prelude::*, sample::select, test_runner::RngSeed};
 use tenure_core::{FencingToken, HolderLabel, JobRecord, JobState, LockKey, RecordName};
-use tenure_testkit::scale;
+use tenure_testkit::{scale, soak_seed};
 
 use super::call::Call;
 use crate::{Calendar, Period, engine::RecordRead, lock::period::unix_us};
@@ -73,7 +73,7 @@ fn times_after(schedule: &Calendar, after: SystemTime) -> impl Iterator<Item = S
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: scale(32, 2000).try_into().unwrap(),
-        rng_seed: RngSeed::Fixed(0x5eed),
+        rng_seed: RngSeed::Fixed(0x5eed + soak_seed()),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -14,10 +14,8 @@ use crate::{
 /// Checks each address before the Windows side gets it, so a failure there is one of Windows. With
 /// `TENURE_TEST_HOST`, then prints the offer and keeps the servers until its input ends.
 #[test]
+#[ignore = "needs each server version"]
 fn every_place_with_servers_is_offered_on_ports() {
-    if !crate::stores().into_iter().all(Store::is_available) {
-        return;
-    }
     let mut offer = Offer::default();
     for store in crate::stores() {
         offer.add(store);

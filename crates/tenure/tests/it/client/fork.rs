@@ -22,10 +22,8 @@ fn a_forked_child_holds_nothing_and_releases_nothing() {
 /// In its own PID namespace, a child may have the process id of its parent.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "needs Linux, and root or user namespaces"]
 fn a_forked_child_with_the_pid_of_its_parent_holds_nothing_either() {
-    if !tenure_testkit::needs(tenure_testkit::Need::Namespaces) {
-        return;
-    }
     let key = unique_key("fork-namespace");
     let settings = [("SERVER", any().url()), ("KEY", key.clone()), ("NAMESPACE", "new".into())];
     let settings: Vec<_> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();

@@ -8,7 +8,7 @@ use tenure::{
     fence::Leases,
     job::{Once, Period},
 };
-use tenure_testkit::{Need, Proxy, Server, ServerKind, needs, unique_key};
+use tenure_testkit::{Proxy, Server, ServerKind, unique_key};
 
 use super::assert_fails;
 use crate::{
@@ -259,9 +259,6 @@ fn a_commit_has_at_most_ten_thousand_commands() {
 
 #[test]
 fn a_commit_succeeds_only_once_the_replica_has_it() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
     let primary = private().tcp().args(["--repl-diskless-sync-delay", "0"]).start();
     let replica = private().tcp().start();
     replica.cmd(&["REPLICAOF", "127.0.0.1", &primary.port().unwrap().to_string()]);

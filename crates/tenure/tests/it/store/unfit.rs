@@ -7,7 +7,6 @@ use std::{
 };
 
 use tenure::{Loss, LossReason, NodeErrorKind, ReleaseError, blocking::Lock};
-use tenure_testkit::{Need, needs};
 
 use super::{Store, connect, indeterminate};
 
@@ -133,7 +132,7 @@ fn a_link_to_a_file_is_refused_and_the_file_left_alone() {
 
 /// A link of the user or of root, such as /var/run, is trusted.
 #[test]
-fn a_directory_behind_a_link_is_used_unless_another_user_owns_the_link() {
+fn a_directory_behind_a_link_is_used() {
     let store = Store::new();
     let real = store.directory.path().join("real");
     let link = store.directory.path().join("link");
@@ -144,10 +143,15 @@ fn a_directory_behind_a_link_is_used_unless_another_user_owns_the_link() {
     let direct = connect(&real.join("locks.db")).lock("k");
     assert!(direct.try_acquire().unwrap().is_none(), "it is one store");
     guard.release().unwrap();
-    // Only root can give a link to another user.
-    if !needs(Need::Root) {
-        return;
-    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_link_of_another_user_is_refused() {
+    let store = Store::new();
+    let link = store.directory.path().join("link");
+    fs::create_dir(store.directory.path().join("real")).unwrap();
+    symlink("real", &link).unwrap();
     lchown(&link, Some(4242), None).unwrap();
     let words = [link.to_str().unwrap(), "symbolic link of another user (uid 4242)"];
     let lock = connect(&link.join("locks.db")).lock("k");
@@ -268,25 +272,25 @@ fn another_user_s_journal_is_refused() {
     }
 }
 
-/// Its owner may replace the store's file. Only root can change the owner of a directory. For other
-/// users, this part checks that root's directories are accepted.
 #[test]
+fn a_directory_of_root_is_accepted() {
+    assert_eq!(fs::metadata("/tmp").unwrap().uid(), 0);
+    let name = tenure_testkit::unique_key("tenure-test-store");
+    let file = Path::new("/tmp").join(name).with_extension("db");
+    let taken = connect(&file).lock("k").try_acquire().map(|guard| guard.is_some());
+    // These directories are outside the test's own directory.
+    drop((fs::remove_file(&file), fs::remove_file(file.with_extension("db-journal"))));
+    for directory in ["db-waiters", "db-synced"] {
+        drop(fs::remove_dir_all(file.with_extension(directory)));
+    }
+    assert!(taken.unwrap(), "nobody holds it");
+}
+
+/// Its owner may replace the store's file.
+#[test]
+#[ignore = "needs root"]
 fn another_user_s_directory_is_refused_and_left_alone() {
     let store = Store::new();
-    // Only root can give a directory to another user.
-    if !needs(Need::Root) {
-        assert_eq!(fs::metadata("/tmp").unwrap().uid(), 0);
-        let name = tenure_testkit::unique_key("tenure-test-store");
-        let file = Path::new("/tmp").join(name).with_extension("db");
-        let taken = connect(&file).lock("k").try_acquire().map(|guard| guard.is_some());
-        // These directories are outside the test's own directory.
-        drop((fs::remove_file(&file), fs::remove_file(file.with_extension("db-journal"))));
-        for directory in ["db-waiters", "db-synced"] {
-            drop(fs::remove_dir_all(file.with_extension(directory)));
-        }
-        assert!(taken.unwrap(), "nobody holds it");
-        return;
-    }
     let directory = store.directory.path();
     chown(directory, Some(4242), None).unwrap();
     let words = [directory.to_str().unwrap(), "uid 4242"];

@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use tenure_testkit::{Need, TempDir, eventually, needs, scale};
+use tenure_testkit::{TempDir, eventually, scale};
 
 use crate::{
     LIMIT, LONG,
@@ -15,10 +15,8 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn waiters_of_many_processes_at_the_store_are_served_in_order() {
-    if !needs(Need::EmbeddedStore) {
-        return;
-    }
     let directory = TempDir::new();
     let store = format!("file://{}/locks.db", directory.path().display());
     let log = directory.path().join("log").display().to_string();

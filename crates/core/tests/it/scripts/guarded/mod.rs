@@ -7,7 +7,7 @@ mod topology;
 
 use tenure_core::script::GUARDED;
 use tenure_core::{LockKey, Op, Token, wire};
-use tenure_testkit::{Raw, Value};
+use tenure_testkit::{Raw, ServerKind, Value};
 
 use super::{NOW, acquire, granted, lock, ours};
 use crate::node::{Command, Node, START_US};
@@ -84,7 +84,7 @@ impl Guarded {
 
 /// Runs a test on every kind of server, after [`hold`].
 fn while_held(test: impl Fn(&mut Node)) {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         hold(&mut node);
         test(&mut node);

@@ -196,7 +196,7 @@ fn a_read_needs_no_permission_for_set() {
 
 #[test]
 fn a_command_that_the_server_lacks_is_found_before_the_first_write() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start_with(kind, &["--rename-command", "UNLINK", "HIDDEN"]);
         hold(&mut node);
         let commit = Guarded::commit(&["DECR stock", "UNLINK cart"]);

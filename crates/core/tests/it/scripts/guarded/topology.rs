@@ -1,6 +1,6 @@
 //! The script on a cluster node, and on a primary with a replica.
 
-use tenure_testkit::{Need, PATIENCE, Server, ServerKind, eventually, needs};
+use tenure_testkit::{PATIENCE, Server, ServerKind, eventually};
 
 use super::*;
 
@@ -12,10 +12,7 @@ fn put_grant(server: &Server, lock: &LockKey) {
 
 #[test]
 fn a_cluster_node_runs_calls_only_within_the_slot_of_the_lock() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let server = Server::builder(kind).cluster().start();
         for (name, data) in [("{stock:7}:lock", "stock:7"), ("order:7", "{order:7}:stock")] {
             let lock = LockKey::new(name).unwrap();
@@ -37,10 +34,7 @@ fn a_cluster_node_runs_calls_only_within_the_slot_of_the_lock() {
 
 #[test]
 fn a_replica_receives_the_writes_with_their_receipt_and_commits_nothing_itself() {
-    if !needs(Need::SeveralServers) {
-        return;
-    }
-    for kind in ServerKind::tested() {
+    for kind in ServerKind::ALL {
         let primary = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let port = primary.port().unwrap().to_string();
         let replica = Server::builder(kind).args(["--replicaof", "127.0.0.1", &port]).tcp().start();

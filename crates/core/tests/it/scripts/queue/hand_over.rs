@@ -140,7 +140,7 @@ fn a_lock_that_is_free_or_released_by_force_is_handed_over_too() {
 
 #[test]
 fn a_thousand_dead_waiters_are_skipped_in_small_steps() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         let crowd = (0..1_000).map(|i| (i, format!("{i:032x}@ tenure:gone 1000").into_bytes()));

@@ -72,7 +72,7 @@ fn inspect_reports_what_prevents_a_grant() {
 #[test]
 fn an_inspection_says_whether_it_is_verified() {
     let stale = Op::Inspect(Inspect { key: lock(), allow_stale: true });
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for before in [token(&theirs(), 500), nothing()] {
             let reads = |node: &mut Node, from: Source| {
@@ -98,7 +98,7 @@ fn an_inspection_says_whether_it_is_verified() {
 
 #[test]
 fn inspect_lists_the_first_hundred_and_counts_all() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let crowd: Vec<_> = (0..150).map(|i| (i, format!("{i} a 1").into_bytes())).collect();
         put(&mut node, &[nothing(), nothing(), queue(&crowd, 9)]);
@@ -115,7 +115,7 @@ fn inspect_lists_the_first_hundred_and_counts_all() {
 /// Scores that no client of ours writes: the script still replies, and the queue still works.
 #[test]
 fn odd_scores_are_read_as_tickets() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mine = entry(live(0)).member(&ours());
         for (score, ticket) in [("-5", 0), ("-inf", 0), ("1.5", 2), ("inf", NOW)] {

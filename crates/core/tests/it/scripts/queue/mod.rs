@@ -27,7 +27,7 @@ struct Case(&'static str, [Seen; 3], Op, Reply, [Seen; 3], Vec<Notification>);
 
 /// Checks the rows on every kind of server.
 fn check(cases: &[Case]) {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         for Case(name, before, op, reply, after, notifications) in cases {

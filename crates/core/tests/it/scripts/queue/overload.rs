@@ -294,7 +294,7 @@ fn a_client_may_place_its_caller_before_now() {
 fn a_head_start_is_not_shown_as_waiting_time() {
     let waiting = [waits(ahead(9_000), &carol(), live(1)), waits(NOW - 7, &dave(), live(2))];
     let overload = [ends(SECOND, OVERLOADED), draws(0)];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         for (marks, of_first) in [(&overload[..], None), (&[], Some(9_000_456))] {

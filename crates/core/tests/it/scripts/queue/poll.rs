@@ -69,7 +69,7 @@ fn a_broken_lock_affects_no_other_lock_of_a_poll() {
     let someone = |i: u64| wire::token(u128::from(i), &HolderLabel::new("alice/1").unwrap());
     let poll = |i| Poll { key: name(i), token: someone(i), entry: entry(live(0)) };
     let op = Op::Poll((0..128).map(poll).collect());
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut expected = Vec::new();
         for i in 0..128 {
@@ -125,7 +125,7 @@ fn the_same_waiter_may_be_polled_twice() {
 /// The acquisition that follows reports what is missing in the poll.
 #[test]
 fn a_poll_tells_a_user_without_a_command_to_acquire() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for command in ["getrange", "zrank", "pttl", "pexpire"] {
             node.reset();
@@ -143,7 +143,7 @@ fn a_poll_tells_a_user_without_a_command_to_acquire() {
 #[test]
 fn a_replica_answers_no_poll() {
     let mine = [waits(5, &ours(), live(0))];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let held = [token(&theirs(), 500), fence(7, 50), queue(&mine, 60)];
         let free = [nothing(), fence(7, 50), queue(&mine, 60)];
@@ -161,7 +161,7 @@ fn a_replica_answers_no_poll() {
 #[test]
 fn a_server_out_of_memory_keeps_queues_alive() {
     let mine = [waits(5, &ours(), live(0))];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         put(&mut node, &[token(&theirs(), 500), fence(7, 50), queue(&mine, 60)]);
         assert!(node.cmd(&["CONFIG", "SET", "maxmemory", "1"]).is_ok());

@@ -66,7 +66,7 @@ fn a_process_that_lets_a_permit_expire_loses_all_its_places() {
         [0, 1, 2, 3, 4, 5, 6].map(|nth| caller(nth, Share::new(1, 2)));
     let [_, watch, second, next, third] = &waiters;
     let suspecting = asking(watch, Place { suspect: Some(live(STOPPED)), ..over(RUNNING) });
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         for holder in [&lasting, &leaving] {
@@ -93,7 +93,7 @@ fn a_process_whose_writer_does_not_answer_loses_all_its_places() {
     let reader = |nth| caller(nth, Some(Share::READER));
     let waiters = [caller(1, None), reader(2), caller(3, None), reader(4)];
     let [first, hindered, second, next] = &waiters;
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         assert!(is_shared(&node.ask(&asking(&reader(0), over(RUNNING)))), "{kind}");

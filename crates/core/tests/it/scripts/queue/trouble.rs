@@ -1,7 +1,7 @@
 //! A queue on a server that is full, that forbids a command, or with other data at the queue's key.
 
 use tenure_core::{CoolDown, FenceFault, Released, RenewRequest, RenewalAnswer, Share};
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use super::*;
 
@@ -13,7 +13,7 @@ fn before() -> [Seen; 3] {
 
 #[test]
 fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         put(&mut node, &before());
@@ -56,7 +56,7 @@ fn a_server_out_of_memory_renews_shares_and_hands_them_over() {
         }
         op
     };
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         assert!(matches!(node.ask(&of_share(acquire(500))), Ok(Reply::Shared { .. })), "{kind}");
@@ -76,9 +76,6 @@ fn a_server_out_of_memory_renews_shares_and_hands_them_over() {
 
 #[test]
 fn other_data_at_the_queues_key_does_not_prevent_a_cool_down() {
-    if !needs(Need::ClockShim) {
-        return;
-    }
     let mut node = Node::start(ServerKind::any());
     put(&mut node, &[token(&ours(), 500), fence(7, 5_000)]);
     node.cmd(&[b"RPUSH".to_vec(), wire::queue_key(&lock()), b"x".to_vec()]);
@@ -95,7 +92,7 @@ fn a_user_without_a_queue_command_can_still_release() {
     let [_, number, waiting] = before();
     let given_up = |number: &Seen, queue| (Next::Nobody, [nothing(), number.clone(), queue]);
     let [lock_, number_] = served(&carol());
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         for (rule, (next, after)) in [
@@ -141,7 +138,7 @@ fn a_holder_that_has_waited_releases_in_spite_of_refusals() {
     let untold = (Next::Nobody, [nothing(), number, nothing()]);
     let unheard = (Next::Nobody, [nothing(), fence(NOW - 1, 5_000), nothing()]);
     let deny = |rule| vec!["ACL", "SETUSER", "poor", rule];
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let _listeners = Listeners::start(&node.server);
         for (trouble, (next, after)) in [
@@ -172,7 +169,7 @@ fn a_holder_that_has_waited_releases_in_spite_of_refusals() {
 /// A waiter relies on the message that it has the lock.
 #[test]
 fn a_waiter_is_not_notified_of_a_grant_that_the_server_refuses() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         put(&mut node, &before());
@@ -199,7 +196,7 @@ fn a_release_fails_where_its_tombstone_is_refused() {
         misses: None,
     };
     let [lock_, number, waiting] = before();
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         for holder in [nothing(), token(&theirs(), 500)] {
             node.reset();

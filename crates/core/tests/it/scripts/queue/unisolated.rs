@@ -3,7 +3,7 @@
 
 use tenure_core::Share;
 use tenure_core::script::{Batch, Call};
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use super::*;
 use crate::node::read_batch;
@@ -28,9 +28,6 @@ redis.error_reply = real.error_reply
 
 #[test]
 fn a_rival_that_takes_a_free_lock_in_the_middle_of_a_script_keeps_it() {
-    if !needs(Need::ClockShim) {
-        return;
-    }
     let mut node = Node::start(ServerKind::any());
     node.load(|script| format!("{WRAPPER}{}", script.text));
     let mut listeners = Listeners::start(&node.server);

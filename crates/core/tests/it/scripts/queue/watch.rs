@@ -1,7 +1,7 @@
 //! The search for a successor watch in long queues: below each of its limits, at it, and above it.
 
 use tenure_core::{NodeTime, Stored, StoredValue, Table};
-use tenure_testkit::{Need, ServerKind, needs};
+use tenure_testkit::ServerKind;
 
 use super::*;
 
@@ -85,7 +85,7 @@ fn first_difference(node: &mut Node, listeners: &mut Listeners) -> Option<usize>
 
 #[test]
 fn the_scripts_find_a_successor_watch_within_their_limits_or_at_the_end() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         assert_eq!(first_difference(&mut node, &mut listeners), None, "{kind}");
@@ -95,7 +95,7 @@ fn the_scripts_find_a_successor_watch_within_their_limits_or_at_the_end() {
 /// The documented permissions of earlier releases lack that command.
 #[test]
 fn a_user_without_zrangebyscore_finds_the_same_successor_watches() {
-    for kind in Node::kinds() {
+    for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
         let mut listeners = Listeners::start(&node.server);
         let user =
@@ -132,9 +132,6 @@ fn the_model_finds_the_same_successor_watches() {
 
 #[test]
 fn every_broken_limit_is_caught() {
-    if !needs(Need::LongRun) || !needs(Need::ClockShim) {
-        return;
-    }
     let mut node = Node::start(ServerKind::Valkey91);
     let mut listeners = Listeners::start(&node.server);
     for (sound, broken) in [

@@ -3,7 +3,7 @@
 use std::{any::Any, cell::Cell, collections::BTreeSet, pin::Pin, time::Duration};
 
 use tenure::{Lock, LockGuard, LockOptions, Token};
-use tenure_testkit::scale;
+use tenure_testkit::{is_soak, scale};
 use tenure_world::{Client, Gated, Route, Server, Setup, Task, World, drop_at, sleep};
 
 use crate::{LONG, ms, secs};
@@ -151,8 +151,7 @@ pub(super) fn at_one_server(prepare: impl Fn(&Stage) -> Call) {
 
 /// All trials of all calls take over a minute, so only the soak has every combination.
 fn run_all(setup: Setup, prepare: &dyn Fn(&Stage) -> Call) {
-    let is_soak = scale(0, 1) == 1;
-    let is_thorough = is_soak || setup == Setup::Server;
+    let is_thorough = is_soak() || setup == Setup::Server;
     for is_contended in [false, true] {
         let run =
             |lost_reply, moment| Trial { setup, is_contended, lost_reply, moment }.run(prepare);
