@@ -18,7 +18,7 @@ env:
   CARGO_INCREMENTAL: 0
   CARGO_PROFILE_DEV_DEBUG: "false"
 jobs:
-  # Together, the jobs are `cargo xtask ci --full`, which would take too long for one job.
+  # A job for each deep suite, so that they run at the same time.
   plan:
     runs-on: ubuntu-latest
     outputs:
@@ -29,9 +29,12 @@ jobs:
         env:
           # A called workflow sees the event of its caller, which is the push of a tag.
           IS_FULL: ${{ github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+          # These can fail without any change to tenure, so a release does not wait for them.
+          IS_WEEKLY: ${{ github.event_name == 'schedule' }}
         run: |
           deep=
           if "$IS_FULL"; then deep=$(cargo xtask ci --list full); fi
+          if "$IS_WEEKLY"; then deep=$(echo "$deep"; cargo xtask ci --list newest; echo soak); fi
           echo "jobs=$(jq -cn --arg deep "$deep" '[""] + ($deep | split("\n"))')" >>"$GITHUB_OUTPUT"
 
   linux:
@@ -43,7 +46,7 @@ jobs:
         # The empty name is the ordinary run.
         suite: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ matrix.suite && 360 || 90 }}
+    timeout-minutes: ${{ matrix.suite == 'soak' && 240 || 90 }}
     container:
       # The tests expect the packages of Debian 12, and some need namespaces and mounts.
       image: rust:1-bookworm
@@ -67,7 +70,10 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: apt-get update && apt-get install --yes python3-dev python3-venv
-      - run: .ci/run ${{ matrix.suite }}
+      - if: matrix.suite != 'soak'
+        run: .ci/run ${{ matrix.suite }}
+      - if: matrix.suite == 'soak'
+        run: cargo xtask soak --minutes 180
 
   macos:
     runs-on: macos-latest

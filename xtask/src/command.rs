@@ -54,12 +54,6 @@ pub(crate) fn checking_cargo(args: &[&str]) -> Command {
 
 pub(crate) const SETTINGS_OF_CHECKS: &str = ".cargo/checks.toml";
 
-/// Makes tests run at their full size, which the testkit calls the soak.
-pub(crate) fn with_full_size(mut tests: Command) -> Command {
-    tests.env("TENURE_TIER", "soak");
-    tests
-}
-
 /// Says what a check that passes has left out. The summary of CI repeats the line.
 pub(crate) fn not_checked(what: &str) {
     println!("{NOT_CHECKED} {what}");

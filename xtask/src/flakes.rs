@@ -11,7 +11,7 @@ use std::{env, hint, thread};
 
 use crate::command::{self, CommandFailure, cargo};
 use crate::install::{self, InstallOptions, servers};
-use crate::test::{basic, many_at_once, report};
+use crate::test::{basic, many_at_once};
 
 /// Runs the tests in rounds. Every other round ignores the signals that `nohup` and scripts ignore.
 /// Failed tests are printed with their round, and never repeated.
@@ -25,7 +25,9 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     } else {
         install::all(options)?;
         command::run(with_timing().arg("--no-run"))?;
-        with_timing()
+        let mut tests = with_timing();
+        tests.args(["--", "--include-ignored"]);
+        tests
     };
     let is_over = AtomicBool::new(false);
     let failed = thread::scope(|scope| {
@@ -96,8 +98,6 @@ fn round(number: usize, command: &Command, has_stops: bool) -> Result<usize, Com
     let output = File::create(&log).map_err(at_log)?;
     let mut tests = in_shell(command, ignores_signals);
     tests.stdout(output.try_clone().map_err(at_log)?).stderr(output);
-    // Notices of tests that are left out would break the lines that report failures.
-    tests.env(report::LEFT_OUT, "/dev/null");
     let Ended { has_succeeded, stops } = run_once(&mut tests, has_stops)?;
     let text = String::from_utf8_lossy(&fs::read(&log).map_err(at_log)?).into_owned();
     let failed: Vec<_> = text.lines().filter(|line| is_failure(line)).collect();
@@ -160,7 +160,7 @@ fn in_shell(command: &Command, ignores_signals: bool) -> Command {
 
 /// Whether a line of the output reports a failed test.
 fn is_failure(line: &str) -> bool {
-    line.starts_with("test ") && line.ends_with("... FAILED") || line.ends_with("--- FAILED")
+    line.starts_with("test ") && line.ends_with("... FAILED")
 }
 
 #[cfg(test)]
@@ -170,7 +170,6 @@ mod tests {
     #[test]
     fn a_failed_test_is_recognised() {
         assert!(is_failure("test quorum::outage::it_holds ... FAILED"));
-        assert!(is_failure("quorum::outage::it_holds --- FAILED"));
         assert!(!is_failure("test result: FAILED. 3 passed; 1 failed; 0 ignored"));
         assert!(!is_failure("test quorum::outage::it_holds ... ok"));
     }

@@ -23,13 +23,16 @@ mod node;
 mod page;
 mod programs;
 mod python;
+mod quick;
 mod release;
 mod server;
+mod soak;
 mod stacks;
 mod system;
 mod test;
 mod tidy;
 mod version;
+mod watchdog;
 
 use std::env;
 use std::process::ExitCode;
@@ -40,7 +43,9 @@ fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
     let (task, rest) = args.split_first().map_or(("", args.as_slice()), |(t, r)| (t.as_str(), r));
     let outcome = match task {
+        "quick" => quick::run(rest),
         "ci" => ci::run(rest),
+        "soak" => soak::run(rest),
         "compat" if rest.first().is_some_and(|verb| verb == "freeze") => programs::freeze(rest),
         "write-scripts" => programs::system_tool(rest, &["go", "write-scripts"]),
         "fuzz" => fuzz::run(rest),
@@ -74,17 +79,22 @@ fn main() -> ExitCode {
 const USAGE: &str = "\
 usage: cargo xtask TASK
 
+  quick [-- ARGS]                run fmt, tidy, clippy, the unit tests and the scenarios, without
+                                 servers or installs; ARGS are for the tests, such as a filter
   test [-- ARGS]                 run the basic tests with one server, from PATH or fetched into
                                  target/; ARGS are for the tests, such as a filter
   ci [--install] [SUITE...]      run all suites that a change must pass, or these, side by side
   ci --since COMMIT              only those that the changes since a commit can affect
   ci --full                      also the deep suites, whose names begin with `full:`
   ci --list                      print the names of the suites instead, also with these options
+  soak [--install] [--minutes N] [--seed N] [JOB...]
+                                 run the random tests and the large searches, or only these jobs,
+                                 for at most N minutes (default: 60)
   SUITE [--no-build] [--install] [-- ARGS]
                                  run one suite, such as clients, faults or python:test, after the
                                  builds that it needs; ARGS are for its tests
   GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, go, install,
-                                 node, python or rust
+                                 newest, node, python or rust
   compat freeze COMMIT           write the program that uses the new public items of a release
   write-scripts                  write the assembled Lua scripts into go/scripts
   fuzz [--seconds N] [--guided] [TARGET]

@@ -3,7 +3,7 @@
 use std::env;
 use std::process::Command;
 
-use crate::command::{CommandFailure, root, run, with_full_size};
+use crate::command::{CommandFailure, root, run};
 use crate::installed;
 use crate::invocation::Invocation;
 use crate::test::built;
@@ -25,8 +25,9 @@ pub(crate) fn compat(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
 
 /// `compat:command` and `clients`, with the releases that the ordinary run leaves out.
 pub(crate) fn all_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    let checks = run(&mut with_full_size(command(&["releases"])));
-    let scenarios = run(&mut with_full_size(command(&["scenarios", "released"])));
+    const ALL_RELEASES: &str = "TENURE_TEST_ALL_RELEASES";
+    let checks = run(command(&["releases"]).env(ALL_RELEASES, "1"));
+    let scenarios = run(command(&["scenarios", "released"]).env(ALL_RELEASES, "1"));
     checks.and(scenarios)
 }
 
@@ -40,14 +41,14 @@ pub(crate) fn migration(invocation: Invocation<'_>) -> Result<(), CommandFailure
     run(command(&["migration"]).args(invocation.args))
 }
 
-/// Takes `[--soak] [--seconds N] [WORD…]`.
+/// Takes `[--seconds N] [WORD…]`.
 pub(crate) fn faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(command(&["faults"]).args(invocation.args))
 }
 
-/// Runs all cases of one family of plans. Takes `[--seconds N] [WORD…]`.
-pub(crate) fn all_faults(family: &str, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(command(&["faults", "--soak", "--family", family]).args(invocation.args))
+/// Runs each plan at its full length. Takes `[--all] [--seconds N] [WORD…]`.
+pub(crate) fn all_faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    run(command(&["faults", "--full"]).args(invocation.args))
 }
 
 /// A command that starts servers of every setup, and runs `tests` with their addresses in its

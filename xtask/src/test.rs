@@ -4,13 +4,11 @@ pub(crate) mod basic;
 pub(crate) mod built;
 pub(crate) mod portable;
 pub(crate) mod report;
+mod results;
 pub(crate) mod windows;
 
 use std::process::Command;
 use std::{env, thread};
-
-/// The variable that tells the testkit which command runs the tests.
-const SUITE: &str = "TENURE_TEST_SUITE";
 
 /// Runs more tests at once than there are processors, unless the caller has set a number. Most
 /// tests wait for a server, a TTL or a time limit.

@@ -1,5 +1,6 @@
 //! `cargo xtask ci` runs the suites of [`table`] side by side, and `cargo xtask SUITE` runs one.
 
+mod budget;
 mod runner;
 mod schedule;
 mod selection;
@@ -31,7 +32,13 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
         suites.iter().for_each(|suite| println!("{}", suite.name));
         return Ok(());
     }
-    runner::run(&selection::with_needs(&suites), request.options)
+    let suites = selection::with_needs(&suites);
+    let minutes = budget::sum(&suites).as_secs().div_ceil(60);
+    println!(
+        "{} suites, for which two cores need about {minutes} min in a fresh clone",
+        suites.len()
+    );
+    runner::run(&suites, request.options)
 }
 
 /// Whether a suite or a group has this name.

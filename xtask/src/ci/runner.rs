@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::mpsc;
 use std::time::Instant;
 use std::{env, thread};
@@ -13,6 +13,7 @@ use super::suite::{Load, Suite};
 use super::summary;
 use crate::command::{CommandFailure, root};
 use crate::install::InstallOptions;
+use crate::watchdog;
 
 /// Runs the suites, prints the log of each when it ends, and then the summary.
 pub(super) fn run(suites: &[&Suite], options: InstallOptions) -> Result<(), CommandFailure> {
@@ -66,27 +67,18 @@ fn command(xtask: &Path, suite: &Suite, options: InstallOptions) -> Command {
         Load::Builds => "10",
         Load::Busy => "19",
     };
-    let mut command = Command::new("sh");
-    command
-        .args(["-c", WATCHDOG, "sh", "nice", "-n", niceness])
-        .arg(xtask)
-        .args([suite.name, "--no-build"]);
+    let mut command = Command::new("nice");
+    command.args(["-n", niceness]).arg(xtask).args([suite.name, "--no-build"]);
     if options.install {
         command.arg("--install");
     }
-    #[cfg(unix)]
-    std::os::unix::process::CommandExt::process_group(&mut command, 0);
-    command
+    watchdog::around(&command)
 }
-
-/// Runs its arguments, and ends their process group when its input ends. This program holds that
-/// pipe, so no suite outlives it, whichever signal it gets.
-const WATCHDOG: &str = r#"exec 3<&0 </dev/null; (read -r _ <&3; kill 0) & exec "$@" 3<&-"#;
 
 fn run_logged(name: &str, mut command: Command) -> Progress {
     let began = Instant::now();
     let status = File::create(log(name)).and_then(|log| {
-        command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
+        command.stdout(log.try_clone()?).stderr(log);
         let mut suite = command.spawn()?;
         // `wait` would close it first.
         let _watchdog = suite.stdin.take();

@@ -21,6 +21,16 @@ pub(super) enum Progress {
     Skipped(&'static str),
 }
 
+impl Progress {
+    /// How long the suite ran, if it has ended.
+    pub(super) fn time(self) -> Option<Duration> {
+        match self {
+            Self::Passed(time) | Self::Failed(time) => Some(time),
+            Self::Pending | Self::Running | Self::Skipped(_) => None,
+        }
+    }
+}
+
 impl<'a> Schedule<'a> {
     pub(super) fn new(suites: &[&'a Suite], processors: usize) -> Self {
         let rows = suites.iter().map(|suite| (*suite, Progress::Pending)).collect();
@@ -110,7 +120,7 @@ pub(super) mod tests {
     const FAILED: Progress = Progress::Failed(Duration::ZERO);
 
     pub(in crate::ci) fn suite(name: &'static str, load: Load) -> Suite {
-        Suite { name, needs: &[], reads: &[], load, run: |_| Ok(()) }
+        Suite { name, seconds: 0, needs: &[], reads: &[], load, run: |_| Ok(()) }
     }
 
     fn started(schedule: &mut Schedule<'_>) -> Vec<&'static str> {

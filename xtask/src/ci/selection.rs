@@ -9,14 +9,16 @@ use crate::command::{CommandFailure, root, run_quietly};
 
 /// The suites of the ordinary run, and with `is_full` also the deep ones.
 pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
-    let wanted = |suite: &&Suite| !suite.is_preparation() && (is_full || !suite.is_deep());
+    let wanted = |suite: &&Suite| {
+        !suite.is_preparation() && !suite.is_scheduled() && (is_full || !suite.is_deep())
+    };
     SUITES.iter().filter(wanted).collect()
 }
 
 /// The suites and groups with these names.
 pub(super) fn named(names: &[&str]) -> Result<Vec<&'static Suite>, CommandFailure> {
     if let Some(name) = names.iter().find(|name| !is_known(name)) {
-        let advice = "`cargo xtask ci --full --list` has their names";
+        let advice = "xtask/src/ci/table.rs has their names";
         return Err(CommandFailure::new(format!("there is no suite {name:?}; {advice}")));
     }
     Ok(SUITES.iter().filter(|suite| names.iter().any(|name| suite.answers_to(name))).collect())
@@ -136,6 +138,12 @@ mod tests {
         for path in ["Cargo.lock", "xtask/src/main.rs", ".ci/run", "crates/new/src/lib.rs"] {
             assert_eq!(affected_by(path).len(), all(false).len(), "{path}");
         }
+    }
+
+    #[test]
+    fn a_release_does_not_wait_for_other_peoples_newest_packages() {
+        assert!(!named(&["newest"]).unwrap().is_empty());
+        assert!(!with_needs(&all(true)).iter().any(|suite| suite.answers_to("newest")));
     }
 
     #[test]

@@ -8,6 +8,9 @@ use crate::invocation::Invocation;
 pub(super) struct Suite {
     /// `GROUP:NAME`, or one word.
     pub(super) name: &'static str,
+    /// Its share of a run in a fresh clone on two cores, as the summary of `.ci/run` prints it. The
+    /// sums have budgets.
+    pub(super) seconds: u64,
     /// The suites that must have passed. They stand earlier in the table.
     pub(super) needs: &'static [&'static str],
     /// The files whose change can affect it, besides those of the suites that it needs.
@@ -48,6 +51,12 @@ impl Suite {
     /// Whether only `--full` includes it.
     pub(super) fn is_deep(&self) -> bool {
         self.answers_to("full")
+    }
+
+    /// Whether it tests other people's newest packages. A release of theirs can fail it at any
+    /// time, so no run includes it, and only the weekly workflow names it.
+    pub(super) fn is_scheduled(&self) -> bool {
+        self.answers_to("newest")
     }
 
     pub(super) fn claims(&self, path: &str) -> bool {

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::schedule::Progress;
-use super::suite::Suite;
+use super::suite::{Load, Suite};
 use crate::command::NOT_CHECKED;
+use crate::watchdog::processor_time;
 
 /// An excerpt of each failed suite's log, and then a line for each suite.
 pub(super) fn of(
@@ -16,9 +17,10 @@ pub(super) fn of(
     let mut table = vec!["=== suites".to_owned()];
     let mut passed = 0;
     let mut failed = 0;
-    for (suite, result) in rows {
+    for ((suite, result), share) in rows.iter().zip(shares(rows, total, &log_of)) {
         let name = suite.name;
-        table.push(format!("{name:<20}{}", verdict(*result)));
+        let share = share.map(|share| format!(", share{:>6.0} s", share.as_secs_f64()));
+        table.push(format!("{name:<20}{}{}", verdict(*result), share.unwrap_or_default()));
         if let Progress::Failed(_) = result {
             failed += 1;
             excerpts.push(format!("=== from the log of {name}"));
@@ -35,6 +37,39 @@ pub(super) fn of(
     table.push(format!("{:<26}{:>6} s", "in total", total.as_secs()));
     table.push(format!("suites: {passed} passed, {failed} failed, {skipped} skipped"));
     [excerpts, table].concat().join("\n")
+}
+
+/// Divides the time of a run among the suites that have ended, for the table of suites.
+///
+/// Suites overlap, and slow each other down, so their own times add up to several runs. One that
+/// runs alone has its own time. The others divide the rest by the processor time that they used.
+fn shares(
+    rows: &[(&Suite, Progress)],
+    total: Duration,
+    log_of: impl Fn(&str) -> String,
+) -> Vec<Option<Duration>> {
+    let mut rest = total;
+    let mut all_used = Duration::ZERO;
+    for (suite, result) in rows {
+        let Some(time) = result.time() else { continue };
+        if suite.load == Load::Alone {
+            rest = rest.saturating_sub(time);
+        } else {
+            all_used += processor_time(&log_of(suite.name));
+        }
+    }
+    let share = |(suite, result): &(&Suite, Progress)| {
+        let time = result.time()?;
+        if suite.load == Load::Alone {
+            return Some(time);
+        }
+        let used = processor_time(&log_of(suite.name));
+        if used.is_zero() {
+            return Some(used);
+        }
+        Some(rest.mul_f64(used.div_duration_f64(all_used)))
+    };
+    rows.iter().map(share).collect()
 }
 
 pub(super) fn verdict(result: Progress) -> String {
@@ -69,7 +104,7 @@ const COLUMNS: usize = 400;
 mod tests {
     use std::time::Duration;
 
-    use super::{LINES, excerpt, of};
+    use super::{LINES, excerpt, of, shares};
     use crate::ci::schedule::Progress;
     use crate::ci::schedule::tests::suite;
     use crate::ci::suite::Load;
@@ -85,7 +120,7 @@ mod tests {
             (&d, Progress::Failed(minute)),
         ];
         let log_of = |name: &str| match name {
-            "b" => "fine\nNOT CHECKED: advisories".to_owned(),
+            "b" => "fine\nNOT CHECKED: advisories\n0m9s 0m1s".to_owned(),
             _ => format!("{name} is broken"),
         };
         let lines = [
@@ -94,15 +129,25 @@ mod tests {
             "=== from the log of d",
             "d is broken",
             "=== suites",
-            "a                   FAILED    60 s",
-            "b                   passed   120 s",
+            "a                   FAILED    60 s, share     0 s",
+            "b                   passed   120 s, share   180 s",
             "    NOT CHECKED: advisories",
             "c                   SKIPPED, since it needs a",
-            "d                   FAILED    60 s",
+            "d                   FAILED    60 s, share     0 s",
             "in total                     180 s",
             "suites: 1 passed, 2 failed, 1 skipped",
         ];
         assert_eq!(of(&rows, 3 * minute, log_of).lines().collect::<Vec<_>>(), lines);
+    }
+
+    #[test]
+    fn the_shares_add_up_to_the_run() {
+        let [a, b, c] = [("a", Load::Busy), ("b", Load::Waits), ("c", Load::Alone)]
+            .map(|(name, load)| suite(name, load));
+        let secs = Duration::from_secs;
+        let rows = [&a, &b, &c].map(|suite| (suite, Progress::Passed(secs(40))));
+        let log_of = |name: &str| if name == "a" { "1m0s 0m30s" } else { "0m30s 0m0s" }.to_owned();
+        assert_eq!(shares(&rows, secs(100), log_of), [45, 15, 40].map(|time| Some(secs(time))));
     }
 
     #[test]

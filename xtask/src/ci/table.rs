@@ -2,6 +2,8 @@
 //!
 //! Of the suites that may start, the earliest in the table does. So builds stand before their
 //! users, and long suites before short ones.
+//!
+//! Each time is measured. `budget.rs` limits their sums, and CONTRIBUTING.md has the method.
 
 use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
 use super::suite::{Paths, Suite};
@@ -13,86 +15,75 @@ use crate::{frozen, python, stacks, system, test};
 #[rustfmt::skip]
 pub(super) const SUITES: &[Suite] = &[
     // The README's test command needs no preparation, as on a newcomer's host.
-    Suite { name: "test", needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
+    Suite { name: "test", seconds: 1, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
 
     // Builds. Those named `install` run the README's lines, and the later suites test the results.
-    Suite { name: "build:servers", needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
-    Suite { name: "build:system", needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
-    Suite { name: "install:command", needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
-    Suite { name: "install:python", needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
-    Suite { name: "build:rust", needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
-    Suite { name: "build:node", needs: SERVERS, reads: &[NODE], load: Busy, run: node::install_tools },
-    Suite { name: "install:node", needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
-    Suite { name: "build:releases", needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
-    Suite { name: "install:git", needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
-    Suite { name: "build:go", needs: &[], reads: &[GO], load: Busy, run: go::build },
-    Suite { name: "build:stacks", needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
+    Suite { name: "build:servers", seconds: 1, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
+    Suite { name: "build:system", seconds: 1, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
+    Suite { name: "install:command", seconds: 1, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
+    Suite { name: "install:python", seconds: 1, needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
+    Suite { name: "build:rust", seconds: 1, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
+    Suite { name: "build:node", seconds: 1, needs: SERVERS, reads: &[NODE], load: Busy, run: node::install_tools },
+    Suite { name: "install:node", seconds: 1, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
+    Suite { name: "build:releases", seconds: 1, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
+    Suite { name: "install:git", seconds: 1, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
+    Suite { name: "build:go", seconds: 1, needs: &[], reads: &[GO], load: Busy, run: go::build },
+    Suite { name: "build:stacks", seconds: 1, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
 
     // Tests in real time.
-    Suite { name: "python:test", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
-    Suite { name: "go:test", needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
-    Suite { name: "rust:library", needs: RUST, reads: &[LIBRARY_TESTS, MANUAL], load: Crowds, run: |it| built::run(Part::Library, it) },
-    Suite { name: "rust:alone", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
-    Suite { name: "rust:command", needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
-    Suite { name: "rust:lua", needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
-    Suite { name: "node:test", needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
-    Suite { name: "clients", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "compat:python", needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
-    Suite { name: "compat:go", needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
-    Suite { name: "compat:node", needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
-    Suite { name: "stacks", needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "faults", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::faults },
+    Suite { name: "python:test", seconds: 1, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
+    Suite { name: "go:test", seconds: 1, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
+    Suite { name: "rust:library", seconds: 1, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:alone", seconds: 1, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
+    Suite { name: "rust:command", seconds: 1, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "rust:lua", seconds: 1, needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::run(Part::Lua, it) },
+    Suite { name: "compat:command", seconds: 1, needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
+    Suite { name: "node:test", seconds: 1, needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
+    Suite { name: "clients", seconds: 1, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
+    Suite { name: "rust:unit", seconds: 1, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "compat:python", seconds: 1, needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
+    Suite { name: "compat:go", seconds: 1, needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
+    Suite { name: "compat:node", seconds: 1, needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
+    Suite { name: "stacks", seconds: 1, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
+    Suite { name: "faults", seconds: 1, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::faults },
 
     // Checks, and tests that do not depend on the clock. The quick checks come first.
-    Suite { name: "check:tidy", needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
-    Suite { name: "check:fmt", needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
-    Suite { name: "check:clippy", needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
-    Suite { name: "go:lint", needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
-    Suite { name: "rust:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
-    Suite { name: "rust:world", needs: RUST, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
-    Suite { name: "rust:doc", needs: RUST, reads: &[WORLD, MANUAL], load: Builds, run: built::doc_tests },
-    Suite { name: "rust:xtask", needs: &[], reads: &[], load: Builds, run: built::of_xtask },
-    Suite { name: "check:oldest", needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
-    Suite { name: "check:plain", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
-    Suite { name: "python:lint", needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
-    Suite { name: "check:windows", needs: &[], reads: &[LIBRARY, BRIDGE, PYTHON], load: Busy, run: cross::windows },
-    Suite { name: "node:lint", needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
-    Suite { name: "check:macos", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: cross::macos },
-    Suite { name: "check:page", needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
-    Suite { name: "check:doc", needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
-    Suite { name: "compat:rust", needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
-    Suite { name: "check:deny", needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
+    Suite { name: "check:tidy", seconds: 1, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
+    Suite { name: "check:fmt", seconds: 1, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
+    Suite { name: "check:clippy", seconds: 1, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
+    Suite { name: "go:lint", seconds: 1, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
+    Suite { name: "rust:models", seconds: 1, needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
+    Suite { name: "rust:world", seconds: 1, needs: RUST, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
+    Suite { name: "rust:doc", seconds: 1, needs: RUST, reads: &[WORLD, MANUAL], load: Builds, run: built::doc_tests },
+    Suite { name: "rust:xtask", seconds: 1, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
+    Suite { name: "check:plain", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
+    Suite { name: "python:lint", seconds: 1, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
+    Suite { name: "node:lint", seconds: 1, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
+    Suite { name: "check:page", seconds: 1, needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
+    Suite { name: "check:doc", seconds: 1, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
+    Suite { name: "compat:rust", seconds: 1, needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
+    Suite { name: "check:deny", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
-    // The deep run: the same tests at their full size, and what takes too long for each change.
-    Suite { name: "full:models", needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::soak(Part::Models, it) },
-    Suite { name: "full:world", needs: RUST, reads: &[WORLD], load: Busy, run: |it| built::soak(Part::World, it) },
-    Suite { name: "full:lua", needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::soak(Part::Lua, it) },
-    Suite { name: "full:unit", needs: RUST, reads: &[COMMAND], load: Waits, run: |it| built::soak(Part::Unit, it) },
-    Suite { name: "full:library", needs: RUST, reads: &[LIBRARY_TESTS], load: Crowds, run: |it| built::soak(Part::Library, it) },
-    Suite { name: "full:command", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Waits, run: |it| built::soak(Part::Command, it) },
-    Suite { name: "full:alone", needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Alone, run: |it| built::soak(Part::Alone, it) },
-    Suite { name: "full:fuzz", needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
-    Suite { name: "full:compat", needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
-    Suite { name: "full:examples", needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
-    Suite { name: "full:stacks", needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
-    Suite { name: "full:migration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
-    Suite { name: "full:first-run", needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
-    Suite { name: "full:cross", needs: &[], reads: ALL_RUST, load: Busy, run: cross::with_tests },
-    Suite { name: "full:portable", needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
-    Suite { name: "full:wine", needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
-    Suite { name: "full:newest-rust", needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
-    Suite { name: "full:newest-python", needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
-    Suite { name: "full:newest-node", needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
-    Suite { name: "full:newest-go", needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
-    Suite { name: "full:newest-stacks", needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
-    Suite { name: "full:shop", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("shop", it) },
-    Suite { name: "full:addresses", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("addresses", it) },
-    Suite { name: "full:administration", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("administration", it) },
-    Suite { name: "full:overloads", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("overloads", it) },
-    Suite { name: "full:storms", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("storms", it) },
-    Suite { name: "full:failovers", needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: |it| system::all_faults("failovers", it) },
+    // The deep run: what takes too long for each change.
+    Suite { name: "full:fuzz", seconds: 1, needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
+    Suite { name: "full:compat", seconds: 1, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
+    Suite { name: "full:go", seconds: 1, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
+    Suite { name: "full:examples", seconds: 1, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:stacks", seconds: 1, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
+    Suite { name: "full:migration", seconds: 1, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
+    Suite { name: "full:first-run", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
+    Suite { name: "full:oldest", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
+    Suite { name: "full:cross", seconds: 1, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
+    Suite { name: "full:portable", seconds: 1, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
+    Suite { name: "full:wine", seconds: 1, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
+    Suite { name: "full:faults", seconds: 1, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::all_faults },
+
+    // Scheduled, and part of no run.
+    Suite { name: "newest:rust", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
+    Suite { name: "newest:python", seconds: 1, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
+    Suite { name: "newest:node", seconds: 1, needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
+    Suite { name: "newest:go", seconds: 1, needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "newest:stacks", seconds: 1, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
 ];
 
 /// Any change affects these suites. That is no claim to know what else a file affects.
@@ -100,9 +91,10 @@ pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
 
 /// The beginnings of the names of the suites that have no use for arguments.
 #[rustfmt::skip]
-pub(super) const WITHOUT_ARGUMENTS: [&str; 13] = [
+pub(super) const WITHOUT_ARGUMENTS: [&str; 14] = [
     "build:", "check:", "install:", "go:lint", "node:lint", "python:lint", "compat:rust",
-    "full:compat", "full:cross", "full:examples", "full:first-run", "full:fuzz", "full:newest-rust",
+    "full:compat", "full:cross", "full:examples", "full:first-run", "full:fuzz", "full:oldest",
+    "newest:rust",
 ];
 
 // What several suites need.

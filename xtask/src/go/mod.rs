@@ -16,7 +16,7 @@ pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
     install::go()?;
     let compile = ["list", "-export", "-test"];
     run_quietly(&mut with_race_detector(&compile))?;
-    run_quietly(tool("go", &root().join(USER)).args(compile).args(WITH_THE_CLIENT))?;
+    run_quietly(tool("go", &root().join(USER)).args(compile).arg("./..."))?;
     let drivers = ["list", "-export", "./ours", "./seller"];
     run_quietly(tool("go", &root().join(DRIVERS)).args(drivers)).map(drop)
 }
@@ -39,15 +39,24 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("go", &snippets).args(["vet", "./..."]))?;
     run(tool("go", &snippets).args(["test", "-vet=off", "./..."]))?;
     let mut tests = with_race_detector(&TEST);
-    let with_oldest_go_redis = run(&mut system::with_servers(&[], tests.args(invocation.args)));
-    let as_user = test_as_user(invocation.args);
-    with_oldest_go_redis.and(as_user)
+    let of_client = run(&mut system::with_servers(&[], tests.args(invocation.args)));
+    let with_other_libraries = test_in_user(&["./..."], invocation.args);
+    of_client.and(with_other_libraries)
+}
+
+/// Repeats the client's own tests with a recent go-redis, in place of the oldest.
+pub(crate) fn test_with_recent_go_redis(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    test_in_user(&[CLIENT], invocation.args)
 }
 
 /// Runs the client's tests, and those with other libraries, in the module [`USER`].
 pub(crate) fn test_as_user(args: &[String]) -> Result<(), CommandFailure> {
+    test_in_user(&WITH_THE_CLIENT, args)
+}
+
+fn test_in_user(packages: &[&str], args: &[String]) -> Result<(), CommandFailure> {
     let mut go = tool("go", &root().join(USER));
-    run(&mut system::with_servers(&[], go.args(TEST).args(WITH_THE_CLIENT).args(args)))
+    run(&mut system::with_servers(&[], go.args(TEST).args(packages).args(args)))
 }
 
 /// A command for the packages of both published modules.
@@ -62,7 +71,9 @@ fn with_race_detector(verb: &[&str]) -> Command {
 /// The linters include vet. `go test` would repeat it on all dependencies.
 const TEST: [&str; 3] = ["test", "-count=1", "-vet=off"];
 
-const WITH_THE_CLIENT: [&str; 2] = ["./...", "example.com/tenure/..."];
+const CLIENT: &str = "example.com/tenure/...";
+
+const WITH_THE_CLIENT: [&str; 2] = ["./...", CLIENT];
 
 /// gofmt lists the files that it would change, and succeeds even so.
 fn check_format() -> Result<(), CommandFailure> {

@@ -3,15 +3,15 @@
 use std::path::Path;
 use std::process::Command;
 
+use super::many_at_once;
 use super::report::Report;
-use super::{SUITE, many_at_once};
 use crate::command::{self, CommandFailure, cargo, without_tls};
 use crate::install::{self, servers};
 use crate::invocation::Invocation;
 
 /// The arguments are for the test programs. The server is fetched with or without `--install`.
 pub(crate) fn run(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut report = Report::new()?;
+    let mut report = Report::default();
     let server = report.phase("server", servers::one)?;
     report.phase("compiling", compile)?;
     report.tests("tests", command(&server).args(invocation.args))?;
@@ -26,9 +26,9 @@ pub(crate) fn compile() -> Result<(), CommandFailure> {
 /// The command that runs the tests. Further arguments go to the test programs.
 pub(crate) fn command(server: &Path) -> Command {
     let mut tests = many_at_once(cargo_test());
-    tests.args(["--no-fail-fast", "--", "--format=terse"]);
+    tests.args(["--no-fail-fast", "--"]);
     tests.args(CROWDS.iter().flat_map(|module| ["--skip", module]));
-    tests.env(SUITE, "basic").env(servers::ONE_SERVER, server);
+    tests.env(servers::ONE_SERVER, server);
     tests
 }
 
@@ -68,7 +68,7 @@ const CROWDS: [&str; 8] = [
 
 const LEFT_OUT: &str = "\
 These were the library's contract and the command's main paths on a real server, and the scenarios
-on virtual time, except the largest crowds.
+on virtual time. The largest crowds are filtered out, since they are slow without optimization.
 `cargo xtask ci --install` runs all other tests too. It needs Debian 12 and root.";
 
 #[cfg(test)]

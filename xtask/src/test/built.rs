@@ -7,9 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::many_at_once;
 use super::report::Report;
-use super::{SUITE, many_at_once};
-use crate::command::{CommandFailure, cargo, root, run_quietly, with_full_size};
+use crate::command::{CommandFailure, cargo, root, run_quietly};
 use crate::files;
 use crate::invocation::Invocation;
 
@@ -63,14 +63,19 @@ pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
     files::write(&list(), &messages)
 }
 
-/// Runs the tests of a part. A test fails if the host lacks what it needs.
+/// Runs all tests of a part, including those that need more than a newcomer's host has.
 pub(crate) fn run(part: Part, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run_all(programs(part)?, invocation)
+    let mut programs = programs(|source| Part::of(source) == part)?;
+    for program in &mut programs {
+        program.arg("--include-ignored");
+    }
+    run_all(programs, invocation)
 }
 
-/// The same at their full size.
-pub(crate) fn soak(part: Part, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run_all(programs(part)?.into_iter().map(with_full_size).collect(), invocation)
+/// The command that starts the test program whose first file this is.
+pub(crate) fn program(source: &str) -> Result<Command, CommandFailure> {
+    let program = programs(|first_file| first_file == Path::new(source))?.pop();
+    program.ok_or_else(|| CommandFailure::new(format!("cargo has built no tests of {source}")))
 }
 
 pub(crate) fn doc_tests(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -84,25 +89,25 @@ pub(crate) fn of_xtask(invocation: Invocation<'_>) -> Result<(), CommandFailure>
     run_all(vec![cargo(&["test", "--package", "xtask", "--"])], invocation)
 }
 
-/// The commands that start the test programs of a part.
-fn programs(part: Part) -> Result<Vec<Command>, CommandFailure> {
+/// The commands that start test programs, which are selected by their first file.
+fn programs(is_wanted: impl Fn(&Path) -> bool) -> Result<Vec<Command>, CommandFailure> {
     let messages = fs::read_to_string(list());
     let messages = messages.map_err(|error| CommandFailure::at(&list(), &error))?;
     let mut programs: Vec<_> = messages.lines().filter_map(TestProgram::read).collect();
-    programs.retain(|program| Part::of(program.source) == part);
+    programs.retain(|program| is_wanted(program.source));
     programs.sort_by_key(|program| program.source);
     Ok(programs.iter().map(TestProgram::command).collect())
 }
 
 fn run_all(programs: Vec<Command>, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut report = Report::new()?;
+    let mut report = Report::default();
     for program in programs {
         let mut program = many_at_once(program);
         let name = Path::new(program.get_program()).file_name().unwrap_or_default();
         let name = name.display().to_string();
-        report.tests(&name, program.env(SUITE, "all").args(invocation.args))?;
+        report.tests(&name, program.args(invocation.args))?;
     }
-    report.finish("")
+    report.finish_without_ignored()
 }
 
 #[derive(Debug, PartialEq, Eq)]

@@ -29,7 +29,8 @@ pub(crate) fn run(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let outcome = with_servers(&linux, |offer| {
         // Not `many_at_once`: one process of Wine serves all sockets, and would delay the replies.
         let mut suite = wine::command(&windows);
-        command::run(suite.env("TENURE_TEST_OFFER", offer).args(invocation.args))
+        suite.env("TENURE_TEST_OFFER", offer).arg("--include-ignored");
+        command::run(suite.args(invocation.args))
     });
     println!("{}\n", left_out.join("\n"));
     println!(
@@ -77,7 +78,7 @@ fn with_servers(
 ) -> Result<(), CommandFailure> {
     let failed = |error: io::Error| CommandFailure::new(format!("{}: {error}", program.display()));
     let mut host = Command::new(program);
-    host.args(["--nocapture", "windows::host::"]).env("TENURE_TEST_HOST", "1");
+    host.args(["--ignored", "--nocapture", "windows::host::"]).env("TENURE_TEST_HOST", "1");
     let mut host = host.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;
     let offer = host.stdout.as_mut().and_then(|output| {
         let mut lines = BufReader::new(output).lines().map_while(Result::ok);

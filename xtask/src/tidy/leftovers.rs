@@ -2,7 +2,8 @@
 
 use super::{Finding, SourceFile};
 
-/// Notes to oneself, and disabled tests. Clippy finds stubs and debugging aids.
+/// Notes to oneself, and tests that are ignored without a reason. Clippy finds stubs and debugging
+/// aids.
 pub(super) fn left_over(source: &SourceFile) -> Vec<Finding> {
     let found = source.lines().flat_map(|(line, text)| {
         LEFTOVERS.iter().filter(|left| text.contains(**left)).map(move |left| (line, left))
@@ -11,7 +12,7 @@ pub(super) fn left_over(source: &SourceFile) -> Vec<Finding> {
 }
 
 /// Each in two parts, so that this file has no findings.
-const LEFTOVERS: [&str; 3] = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("#[", "ignore")];
+const LEFTOVERS: [&str; 3] = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("#[", "ignore]")];
 
 #[cfg(test)]
 mod tests {
