@@ -188,4 +188,4 @@ pub(super) const GROUP: &str = SentinelGroup::NAME;
 const PEER_LOGIN: &str = "--user peer on nopass +@all ~* &* --masteruser peer --masterauth any";
 const SYNC_AT_ONCE: [&str; 2] = ["--repl-diskless-sync-delay", "0"];
 /// After how long a silent primary counts as failed: short, but more than a busy host delays it.
-const DETECTION: Duration = Duration::from_secs(2);
+pub(super) const DETECTION: Duration = Duration::from_secs(2);

@@ -11,7 +11,7 @@ use super::tap::Tap;
 use super::{Setting, Shop, Writes};
 use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
 use crate::runs::run::wait_until;
-use crate::runs::stage::info;
+use crate::runs::stage::{DETECTION, info};
 
 /// Stops each seller in each way, and loses a reply of each.
 pub(super) fn disturb_sellers(shop: &Shop<'_>) {
@@ -125,6 +125,12 @@ fn crash(shop: &Shop<'_>, seller: &Seller) {
     failover.promoted();
     restart(shop.site, failover.old);
     failover.wait_for_replicas();
+    if shop.site.servers.cluster().is_some() {
+        // For two node timeouts, a node of Redis keeps the votes of its election, and no command
+        // shows or clears them. In another failover it would win with them at once, at their old
+        // epoch, which the cluster never accepts.
+        sleep(DETECTION * 2);
+    }
 }
 
 /// A primary calls a replica online before that has loaded its snapshot. Promoting such a replica
