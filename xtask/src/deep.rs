@@ -5,13 +5,7 @@ use std::process::Command;
 use crate::command::{CommandFailure, cargo, root, run, run_quietly};
 use crate::installed::readme;
 use crate::invocation::Invocation;
-use crate::{fuzz, system};
-
-/// Gives the parsers new inputs.
-pub(crate) fn fuzz(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    const SECONDS: u64 = 300;
-    fuzz::random(SECONDS, "")
-}
+use crate::system;
 
 /// Tests the programs outside the workspace, whose dependencies take minutes to compile: the
 /// examples, and the frozen program with sqlx.

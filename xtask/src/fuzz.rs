@@ -31,7 +31,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
 
 /// Gives the targets random mutations of their seeds, `seconds` in total. Needs no other build
 /// than the tests do.
-pub(crate) fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
+fn random(seconds: u64, target: &str) -> Result<(), CommandFailure> {
     let tests = || cargo(&["test", "--workspace", "--all-features", "--tests", "--quiet"]);
     let names = list(tests(), target)?;
     let milliseconds = share(seconds.saturating_mul(1_000), &names);

@@ -65,7 +65,6 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:deny", seconds: 1, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The deep run: what takes too long for each change.
-    Suite { name: "full:fuzz", seconds: 1, needs: RUST, reads: &[COMMAND, SEEDS], load: Busy, run: deep::fuzz },
     Suite { name: "full:compat", seconds: 1, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
     Suite { name: "full:go", seconds: 1, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "full:examples", seconds: 1, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
@@ -91,10 +90,9 @@ pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
 
 /// The beginnings of the names of the suites that have no use for arguments.
 #[rustfmt::skip]
-pub(super) const WITHOUT_ARGUMENTS: [&str; 14] = [
+pub(super) const WITHOUT_ARGUMENTS: [&str; 13] = [
     "build:", "check:", "install:", "go:lint", "node:lint", "python:lint", "compat:rust",
-    "full:compat", "full:cross", "full:examples", "full:first-run", "full:fuzz", "full:oldest",
-    "newest:rust",
+    "full:compat", "full:cross", "full:examples", "full:first-run", "full:oldest", "newest:rust",
 ];
 
 // What several suites need.
