@@ -73,7 +73,9 @@ jobs:
       - if: matrix.suite != 'soak'
         run: .ci/run ${{ matrix.suite }}
       - if: matrix.suite == 'soak'
-        run: cargo xtask soak --minutes 180 && cargo xtask fuzz --seconds 300
+        run: cargo xtask soak --minutes 180
+      - if: matrix.suite == 'soak' && !cancelled()
+        run: cargo xtask fuzz --seconds 300
 
   macos:
     runs-on: macos-latest

@@ -8,7 +8,8 @@ pub(crate) fn tidy(_: Invocation<'_>) -> Result<(), CommandFailure> {
 }
 
 pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(&mut cargo(&["fmt", "--all", "--", "--check"]))
+    let check = run(&mut cargo(&["fmt", "--all", "--", "--check"]));
+    check.map_err(|failure| failure.within("`cargo fmt --all` corrects the format"))
 }
 
 pub(crate) fn clippy(_: Invocation<'_>) -> Result<(), CommandFailure> {

@@ -93,8 +93,8 @@ usage: cargo xtask TASK
   SUITE [--no-build] [--install] [-- ARGS]
                                  run one suite, such as clients, faults or python:test, after the
                                  builds that it needs; ARGS are for its tests
-  GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, go, install,
-                                 newest, node, python or rust
+  GROUP [--no-build] [--install] run the suites of a group in turn: check, compat, full, go,
+                                 install, newest, node, python or rust
   compat freeze COMMIT           write the program that uses the new public items of a release
   write-scripts                  write the assembled Lua scripts into go/scripts
   fuzz [--seconds N] [--guided] [TARGET]

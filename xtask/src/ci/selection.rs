@@ -18,7 +18,7 @@ pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
 /// The suites and groups with these names.
 pub(super) fn named(names: &[&str]) -> Result<Vec<&'static Suite>, CommandFailure> {
     if let Some(name) = names.iter().find(|name| !is_known(name)) {
-        let advice = "xtask/src/ci/table.rs has their names";
+        let advice = "`cargo xtask ci --full --list` has all names except those of `newest`";
         return Err(CommandFailure::new(format!("there is no suite {name:?}; {advice}")));
     }
     Ok(SUITES.iter().filter(|suite| names.iter().any(|name| suite.answers_to(name))).collect())

@@ -8,7 +8,7 @@ use crate::invocation::Invocation;
 pub(super) struct Suite {
     /// `GROUP:NAME`, or one word.
     pub(super) name: &'static str,
-    /// Its share of a run in a fresh clone on two cores, as the summary of `.ci/run` prints it. The
+    /// Its cost in a fresh clone on two cores, as the summary of `.ci/run` prints it. The
     /// sums have budgets.
     pub(super) seconds: u64,
     /// The suites that must have passed. They stand earlier in the table.

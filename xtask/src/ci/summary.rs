@@ -17,10 +17,10 @@ pub(super) fn of(
     let mut table = vec!["=== suites".to_owned()];
     let mut passed = 0;
     let mut failed = 0;
-    for ((suite, result), share) in rows.iter().zip(shares(rows, total, &log_of)) {
+    for ((suite, result), cost) in rows.iter().zip(costs(rows, total, &log_of)) {
         let name = suite.name;
-        let share = share.map(|share| format!(", share{:>6.0} s", share.as_secs_f64()));
-        table.push(format!("{name:<20}{}{}", verdict(*result), share.unwrap_or_default()));
+        let cost = cost.map(|cost| format!(", cost{:>6.0} s", cost.as_secs_f64()));
+        table.push(format!("{name:<20}{}{}", verdict(*result), cost.unwrap_or_default()));
         if let Progress::Failed(_) = result {
             failed += 1;
             excerpts.push(format!("=== from the log of {name}"));
@@ -43,7 +43,7 @@ pub(super) fn of(
 ///
 /// Suites overlap, and slow each other down, so their own times add up to several runs. One that
 /// runs alone has its own time. The others divide the rest by the processor time that they used.
-fn shares(
+fn costs(
     rows: &[(&Suite, Progress)],
     total: Duration,
     log_of: impl Fn(&str) -> String,
@@ -58,7 +58,7 @@ fn shares(
             all_used += processor_time(&log_of(suite.name));
         }
     }
-    let share = |(suite, result): &(&Suite, Progress)| {
+    let cost = |(suite, result): &(&Suite, Progress)| {
         let time = result.time()?;
         if suite.load == Load::Alone {
             return Some(time);
@@ -69,7 +69,7 @@ fn shares(
         }
         Some(rest.mul_f64(used.div_duration_f64(all_used)))
     };
-    rows.iter().map(share).collect()
+    rows.iter().map(cost).collect()
 }
 
 pub(super) fn verdict(result: Progress) -> String {
@@ -104,7 +104,7 @@ const COLUMNS: usize = 400;
 mod tests {
     use std::time::Duration;
 
-    use super::{LINES, excerpt, of, shares};
+    use super::{LINES, costs, excerpt, of};
     use crate::ci::schedule::Progress;
     use crate::ci::schedule::tests::suite;
     use crate::ci::suite::Load;
@@ -129,11 +129,11 @@ mod tests {
             "=== from the log of d",
             "d is broken",
             "=== suites",
-            "a                   FAILED    60 s, share     0 s",
-            "b                   passed   120 s, share   180 s",
+            "a                   FAILED    60 s, cost     0 s",
+            "b                   passed   120 s, cost   180 s",
             "    NOT CHECKED: advisories",
             "c                   SKIPPED, since it needs a",
-            "d                   FAILED    60 s, share     0 s",
+            "d                   FAILED    60 s, cost     0 s",
             "in total                     180 s",
             "suites: 1 passed, 2 failed, 1 skipped",
         ];
@@ -141,13 +141,13 @@ mod tests {
     }
 
     #[test]
-    fn the_shares_add_up_to_the_run() {
+    fn the_costs_add_up_to_the_run() {
         let [a, b, c] = [("a", Load::Busy), ("b", Load::Waits), ("c", Load::Alone)]
             .map(|(name, load)| suite(name, load));
         let secs = Duration::from_secs;
         let rows = [&a, &b, &c].map(|suite| (suite, Progress::Passed(secs(40))));
         let log_of = |name: &str| if name == "a" { "1m0s 0m30s" } else { "0m30s 0m0s" }.to_owned();
-        assert_eq!(shares(&rows, secs(100), log_of), [45, 15, 40].map(|time| Some(secs(time))));
+        assert_eq!(costs(&rows, secs(100), log_of), [45, 15, 40].map(|time| Some(secs(time))));
     }
 
     #[test]

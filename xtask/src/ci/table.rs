@@ -3,7 +3,7 @@
 //! Of the suites that may start, the earliest in the table does. So builds stand before their
 //! users, and long suites before short ones.
 //!
-//! Each time is measured. `budget.rs` limits their sums, and CONTRIBUTING.md has the method.
+//! `budget.rs` limits the sums of the seconds, and CONTRIBUTING.md has the method.
 
 use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
 use super::suite::{Paths, Suite};

@@ -8,7 +8,7 @@ use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 use tenure_core::script::{Batch, Call};
 use tenure_core::{LockKey, MARKER_KEY, Notification, Op, ServerIdentity};
-use tenure_testkit::{ServerKind, Value, is_soak, scale};
+use tenure_testkit::{ServerKind, Value, is_soak, scale, soak_seed};
 
 use crate::forms::{FORMS, FORMS_OF_OVERLOAD, FORMS_OF_SHARES, FREE_BATCH, Forms};
 use crate::listeners::{Listeners, Received};
@@ -94,14 +94,9 @@ fn does_as_the_model(kind: ServerKind) {
     forms.assert_often(&[FREE_BATCH], kind);
 }
 
-/// The sequences are the same on every run, except in the soak.
 fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences: usize) -> Forms {
     let mut node = Node::start(kind);
-    let runner = if is_soak() {
-        TestRunner::new(config(sequences))
-    } else {
-        seeded(kind as u8, config(sequences))
-    };
+    let runner = seeded(kind as u8, config(sequences));
     let tried = try_sequences(&mut node, steps, runner);
     if let Some(difference) = tried.difference {
         panic!("{kind}: {difference}");
@@ -127,9 +122,13 @@ pub(crate) fn config(sequences: usize) -> Config {
     Config { cases, failure_persistence: None, max_shrink_iters: 3_000, ..Config::default() }
 }
 
-/// The same sequences on every run.
+/// The same sequences on every run, and new ones in each pass of the soak.
 pub(crate) fn seeded(seed: u8, config: Config) -> TestRunner {
-    TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]))
+    let mut bytes = [seed; 32];
+    for (byte, of_soak) in bytes.iter_mut().zip(soak_seed().to_le_bytes()) {
+        *byte ^= of_soak;
+    }
+    TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &bytes))
 }
 
 /// Tries random sequences until there is a difference.
