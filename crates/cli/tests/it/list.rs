@@ -144,6 +144,7 @@ fn a_list_needs_a_majority_and_is_unknown_without_one() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_mistyped_store_is_not_created_and_not_called_free() {
     let dir = tenure_testkit::TempDir::new();
     let path = dir.path().join("lcoks.db").display().to_string();

@@ -46,9 +46,11 @@ pub fn opened<'a>(servers: impl IntoIterator<Item = &'a Server>) {
     }
 }
 
-/// A store whose file exists, which `status` and `list` would not create.
+/// A store whose file exists, which `status` and `list` would not create. Only Linux has the
+/// store, so another server takes its place on other systems.
 fn store() -> Deployment {
-    let store = Deployment::start(Setup::Store);
+    let is_linux = cfg!(all(target_os = "linux", not(tenure_portable)));
+    let store = Deployment::start(if is_linux { Setup::Store } else { Setup::Server });
     at(&store.url(), "ping").run().code(0);
     store
 }

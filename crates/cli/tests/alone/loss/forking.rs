@@ -8,6 +8,7 @@ use tenure_testkit::{TempDir, Tenure, eventually};
 use crate::alone;
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn processes_that_keep_forking_end_before_a_loss_is_reported() {
     let _alone = alone();
     let url = shared().url();

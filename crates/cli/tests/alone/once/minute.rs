@@ -84,6 +84,7 @@ fn runs_once_in_each_period(what: &str, hosts: &Hosts, servers: &str, date: &str
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn ten_hosts_run_a_job_once_per_period_for_a_minute() {
     let _alone = alone();
     let nodes = quorum(3);

@@ -96,6 +96,7 @@ fn a_lock_with_many_short_holds_is_not_called_free() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn a_retired_job_is_shown_as_retired_until_it_runs_again() {
     let server = Server::builder(ServerKind::Redis70).clock(Clock::new()).start();
     let dir = TempDir::new();

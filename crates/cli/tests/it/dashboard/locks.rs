@@ -98,6 +98,7 @@ fn metrics_count_locks_jobs_and_findings_but_name_no_key() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn it_shows_the_readers_of_a_store_and_their_end() {
     let dir = TempDir::new();
     let store = format!("file://{}", dir.path().join("locks.db").display());

@@ -115,6 +115,7 @@ fn each_scheduled_time_of_a_year_runs_once_with_a_cluster() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn each_scheduled_time_of_a_year_runs_once_with_the_store() {
     let clock = clock_at(NEW_YEAR);
     let directory = TempDir::new();

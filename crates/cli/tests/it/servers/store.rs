@@ -178,7 +178,7 @@ fn a_store_that_is_a_mount_point_exits_69() {
 
 /// User 4242 is another user. Only root can change the owner of a file.
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs Linux and root"]
 fn a_store_of_another_user_exits_69_and_names_file_and_user() {
     let dir = TempDir::new();
     let file = dir.path().join("locks.db");

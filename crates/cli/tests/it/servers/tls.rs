@@ -25,6 +25,7 @@ fn a_lock_is_held_over_tls_and_a_wrong_scheme_is_explained() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn certificates_from_pipes_serve_the_tool_and_its_command() {
     let authority = Authority::new();
     let certificate = authority.sign(&["127.0.0.1"]);

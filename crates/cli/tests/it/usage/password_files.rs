@@ -137,6 +137,7 @@ fn an_empty_or_endless_pipe_is_refused() {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn one_pipe_serves_a_quorum_its_reconnects_and_the_command() {
     let servers = [(); 3].map(|()| with_password("s3cret"));
     let urls = servers.each_ref().map(Server::url).join(",");
