@@ -37,6 +37,7 @@ fn outlives_its_runner(servers: &str) {
 }
 
 #[test]
+#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn of_ten_that_wait_one_takes_over_from_a_killed_runner_and_all_succeed_after_it() {
     thread::scope(|scope| {
         for servers in everywhere() {
