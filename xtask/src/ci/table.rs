@@ -65,15 +65,15 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "check:deny", seconds: 2, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
     // The deep run: what takes too long for each change.
-    Suite { name: "full:compat", seconds: 202, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
-    Suite { name: "full:go", seconds: 120, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
+    Suite { name: "full:compat", seconds: 563, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
+    Suite { name: "full:go", seconds: 126, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "full:examples", seconds: 217, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
     Suite { name: "full:stacks", seconds: 1080, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
     Suite { name: "full:migration", seconds: 300, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:first-run", seconds: 104, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
     Suite { name: "full:oldest", seconds: 145, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
     Suite { name: "full:cross", seconds: 185, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
-    Suite { name: "full:portable", seconds: 700, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
+    Suite { name: "full:portable", seconds: 600, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
     Suite { name: "full:wine", seconds: 600, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
     Suite { name: "full:faults", seconds: 1530, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::all_faults },
 
