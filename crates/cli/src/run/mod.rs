@@ -324,6 +324,8 @@ fn supervise(
     command.args(&wanted.args);
     environment::name_locks(&mut command, wanted, grants);
     environment::pass_leases(&mut command, &leases, timing.ttl, &deadline);
+    // A thread writes the tool's messages, which must precede the command's output.
+    flush();
     let child = Child::start(command, terminal)?;
     let supervisor = Supervisor::new(child, &leases, terminal, &deadline, timing.kill_after);
     let ended = supervisor.until_ended(events, wanted.waits_for_group, outer);
