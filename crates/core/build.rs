@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, env, error::Error, fmt::Write, fs, path::Path};
 
 /// The main file of each script in `src/script`.
-const SCRIPTS: [&str; 20] = [
+const SCRIPTS: [&str; 19] = [
     "acquire",
     "acquire_batch",
     "confirm",
@@ -20,7 +20,6 @@ const SCRIPTS: [&str; 20] = [
     "inspect",
     "poll",
     "clock",
-    "read_fence",
     "read_record",
     "write_record",
     "touch_receipt",

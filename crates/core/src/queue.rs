@@ -59,6 +59,12 @@ impl Channel {
         Self::named("?")
     }
 
+    /// Whether a successor watch that names this channel has a client to suspect.
+    #[must_use]
+    pub fn is_of_client(&self) -> bool {
+        !matches!(self.as_bytes(), b"-" | b"?")
+    }
+
     /// A connection's channel, by its name, which is printable and has no space.
     #[must_use]
     pub fn named(name: &str) -> Self {
@@ -126,7 +132,8 @@ impl Ticket {
 pub struct Entry {
     /// The channel on which the waiter is notified.
     pub channel: Channel,
-    /// The short TTL of the provisional grant, until the waiter renews or confirms it.
+    /// The TTL that a hand-over gives the key: the lock's own if the waiter may rely on the
+    /// notification, and a short one if it confirms the grant anyway.
     pub grant_ttl: Ttl,
 }
 
@@ -182,24 +189,24 @@ impl Place {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a waiter must know every message")]
 pub enum Notification {
-    /// The token has a provisional grant. See [`GrantProof`](crate::GrantProof) for whether it may
+    /// The lock was handed to the token. See [`GrantProof`](crate::GrantProof) for whether it may
     /// rely on that.
     Grant {
         /// The waiter's channel.
         to: Channel,
         /// The waiter's token.
         token: Arc<str>,
-        /// The number of the grant.
-        number: FencingToken,
+        /// The number of the grant. Without one, the waiter must confirm the grant.
+        number: Option<FencingToken>,
     },
-    /// Another waiter has a provisional grant. Poll when it ends, and name that waiter's channel as
-    /// suspect.
+    /// The lock was handed to another waiter. Poll when that grant ends, and name that waiter's
+    /// channel as suspect.
     SuccessorWatch {
         /// The waiter's channel.
         to: Channel,
         /// The waiter's token.
         token: Arc<str>,
-        /// The TTL of the provisional grant, in milliseconds.
+        /// The TTL of the grant, in milliseconds.
         grant_ttl_ms: u64,
         /// The channel that the lock was granted to.
         granted: Channel,
@@ -224,7 +231,8 @@ impl Notification {
     #[must_use]
     pub fn text(&self) -> String {
         match self {
-            Self::Grant { token, number, .. } => format!("g {token} {number}"),
+            Self::Grant { token, number: Some(number), .. } => format!("g {token} {number}"),
+            Self::Grant { token, number: None, .. } => format!("g {token}"),
             Self::SuccessorWatch { token, grant_ttl_ms, granted, .. } => {
                 format!("w {token} {grant_ttl_ms} {granted}")
             }
@@ -240,7 +248,10 @@ impl Notification {
         let notification = match (words.next()?, words.next()) {
             ("f", None) => Self::Free { to },
             ("g", Some(token)) => {
-                let number = FencingToken::parse(words.next()?.as_bytes())?;
+                let number = match words.next() {
+                    Some(digits) => Some(FencingToken::parse(digits.as_bytes())?),
+                    None => None,
+                };
                 Self::Grant { to, token: token.into(), number }
             }
             ("w", Some(token)) => Self::SuccessorWatch {
@@ -253,14 +264,11 @@ impl Notification {
         };
         words.next().is_none().then_some(notification)
     }
-
-    /// The token in a grant of wire format 1, which has no number; `None` for any other message.
-    /// Its waiter must confirm the grant.
-    #[must_use]
-    pub fn read_unnumbered_grant(text: &str) -> Option<&str> {
-        text.strip_prefix("g ").filter(|token| !token.contains(' '))
-    }
 }
+
+/// How long a waiter has to show that it runs: by confirming a provisional grant, or by answering
+/// a question. It is enough for ten round trips to another continent.
+pub const PROVISIONAL_TTL: Duration = Duration::from_secs(1);
 
 /// Scores from here on are tombstones (this number plus milliseconds), and smaller ones are
 /// tickets. It is exact in a double, and above every ticket for the next two centuries.
@@ -327,8 +335,10 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         let to = Channel::new(7);
-        let number = FencingToken::new(7).unwrap();
-        let grant = Notification::Grant { to: to.clone(), token: "ab@h/1".into(), number };
+        let grant_with =
+            |number| Notification::Grant { to: to.clone(), token: "ab@h/1".into(), number };
+        let grant = grant_with(FencingToken::new(7));
+        let unnumbered = grant_with(None);
         let successor_watch = Notification::SuccessorWatch {
             to: to.clone(),
             token: "ab@".into(),
@@ -337,9 +347,10 @@ mod tests {
         };
         let free = Notification::Free { to: to.clone() };
         assert_eq!(grant.text(), "g ab@h/1 7");
+        assert_eq!(unnumbered.text(), "g ab@h/1");
         assert_eq!(successor_watch.text(), "w ab@ 1000 tenure:0000000000000009");
         assert_eq!(free.text(), "f");
-        for notification in [grant, successor_watch, free] {
+        for notification in [grant, unnumbered, successor_watch, free] {
             assert_eq!(Notification::read(&to, &notification.text()), Some(notification));
         }
         for text in [
@@ -347,7 +358,7 @@ mod tests {
             "g",
             "f x",
             "x ab@",
-            "g ab@",
+            "g ab@ ",
             "g ab@ 0",
             "g ab@ x",
             "g ab@ 7 8",
@@ -355,14 +366,6 @@ mod tests {
             "w ab@ 1",
         ] {
             assert_eq!(Notification::read(&to, text), None, "{text}");
-        }
-    }
-
-    #[test]
-    fn only_a_grant_without_a_number_is_read_as_one() {
-        assert_eq!(Notification::read_unnumbered_grant("g ab@h/1"), Some("ab@h/1"));
-        for text in ["g ab@h/1 7", "w ab@ 1 -", "f", "g"] {
-            assert_eq!(Notification::read_unnumbered_grant(text), None, "{text}");
         }
     }
 

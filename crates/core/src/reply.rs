@@ -192,7 +192,7 @@ pub enum Release {
 pub enum Next {
     /// There was no waiter.
     Nobody,
-    /// The next waiter got a provisional grant.
+    /// The lock was handed to the next waiter.
     Waiter,
     /// The lock stays free for a moment, since it is the turn of other libraries. The next waiter
     /// will poll after that.

@@ -134,9 +134,8 @@ impl LockGuard {
     /// It never reaches beyond [`LockOptions::max_hold`](crate::LockOptions::max_hold), not even after
     /// an extension.
     ///
-    /// A renewed lease that was waited for may begin with less than a second, until its first
-    /// renewal about 25 ms later. [`LockOptions::min_validity`](crate::LockOptions::min_validity)
-    /// prevents that.
+    /// A renewed lease that was waited for may begin with only two thirds of its validity, as it has
+    /// before each renewal. [`LockOptions::min_validity`](crate::LockOptions::min_validity) prevents that.
     ///
     /// ```
     /// # smol::block_on(async {

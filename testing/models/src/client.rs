@@ -140,12 +140,8 @@ impl Model {
             Content::Cancelled if waits => {
                 return Err(Violation::new(Kind::Row, "a waiter is refused as released".into()));
             }
-            Content::Number(proof) if waits => {
-                attempt.proof = Some(received(&self.config, proof));
-            }
             Content::Granted { .. }
             | Content::Queued { .. }
-            | Content::Number(_)
             | Content::More
             | Content::Cancelled
             | Content::Kept => {}

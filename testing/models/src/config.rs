@@ -87,8 +87,6 @@ pub struct Faults {
     pub renewals: u8,
     /// A client sends a second request before the first is answered. Only for [`Flaw::Resend`].
     pub resends: u8,
-    /// A waiter asks for the lock's last number, for [`HandOver::Numbered`]. Not a fault either.
-    pub number_reads: u8,
     /// The server refuses to set the lock's key for the next waiter, for example because the user
     /// may not write there.
     pub refusals: u8,
@@ -108,7 +106,6 @@ impl Faults {
         foreign: 0,
         renewals: 0,
         resends: 0,
-        number_reads: 0,
         refusals: 0,
         steps_forward: 0,
         steps_back: 0,
@@ -141,9 +138,6 @@ pub enum Flaw {
     ServerTime,
     /// The number of a grant is not compared with the last one that the waiter knows.
     AnyNumber,
-    /// A waiter reads the last number from a replica, which has received no grant since the waiter
-    /// got its proof.
-    NumberFromReplica,
     /// A waiter believes a numbered grant while its own acquisition is unanswered.
     BelieveWhileAsking,
     /// The server notifies the waiter before it sets the lock's key.

@@ -2,7 +2,7 @@
 //!
 //! Everything in transit arrives, timers fire when due, connections are reopened, and holders
 //! release at once. Time passes only when nothing else can happen. To the server, a crashed client
-//! still looks alive, so each of its entries costs a provisional grant.
+//! still looks alive, so each of its entries costs a grant.
 
 use crate::{
     attempt::Phase,

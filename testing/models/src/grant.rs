@@ -14,7 +14,7 @@ use crate::{
     time::{GRANT_TTL, LEASE, Left, OLDEST, TICK, validity},
 };
 
-/// The TTL of a provisional grant. A proof that is a tick old must leave something of it.
+/// The TTL that a hand-over gives the key: the full one, unless the waiter confirms the grant.
 pub(crate) const fn grant_ttl(config: &Config) -> Left {
     match config.hand_over {
         HandOver::Confirmed => GRANT_TTL,
@@ -98,9 +98,7 @@ fn each(state: &mut QueueState, mut visit: impl FnMut(&mut Proof)) {
         let proofs = client.attempts.iter_mut().filter_map(|attempt| attempt.proof.as_mut());
         proofs.for_each(&mut visit);
         for message in &mut client.inbox {
-            if let Content::Queued { proof: Some(proof), .. } | Content::Number(proof) =
-                &mut message.content
-            {
+            if let Content::Queued { proof: Some(proof), .. } = &mut message.content {
                 visit(proof);
             }
         }

@@ -348,9 +348,9 @@ fn release(token: Token) -> Op {
     }
 }
 
-/// A provisional grant, and the time for an answer, end before the next tick.
+/// Each entry asks for a long TTL, which must not lengthen the time for an answer.
 fn entry(who: usize) -> Entry {
-    Entry { channel: Channel::named(&format!("c{who}:2")), grant_ttl: ttl(TICK_MS / 2) }
+    Entry { channel: Channel::named(&format!("c{who}:2")), grant_ttl: ttl(HOUR_MS) }
 }
 
 const fn time(tick: u64) -> NodeTime {

@@ -2,7 +2,7 @@
 //! connections and one server, in every possible order of events. Three further models have several
 //! nodes: [`search_numbers`] covers fencing numbers, [`search_forgetting`] servers that forget
 //! locks, and [`search_periods`] jobs that run once per period. [`search_shares`] covers
-//! readers and permits, [`search_pooled`] the hand-over to a client with several connections,
+//! readers and permits, [`search_pooled`] the TTL of a hand-over, and a client with several connections,
 //! [`search_order`] head starts and waiters that leave,
 //! [`search_guarded`] guarded reads and commits, [`search_confirmation`] their replication, and
 //! `repair.rs` the keys that a holder restores on a quorum. Migrations and failovers of locks are in
@@ -42,7 +42,7 @@
 //! # How the number of states is limited
 //!
 //! * Times are stored as the remaining time, so it does not matter when something happens. A lease
-//!   lasts two ticks, a renewed one three, and a provisional grant one (two if it is numbered). A
+//!   lasts two ticks, a renewed one three, and a grant that the waiter confirms one. A
 //!   message does not age further once it is too old to matter.
 //! * Tickets and numbers are stored as ranks, since only their order matters (`rank.rs`).
 //! * Clients are interchangeable, so states that differ only in their order are the same
@@ -122,7 +122,7 @@ pub use guarded::{GuardedConfig, GuardedFlaw, GuardedHazard, search_guarded};
 pub use heads::{HeadsConfig, HeadsFlaw, search_heads};
 pub use order::{OrderConfig, OrderFlaw, search_order};
 pub use periods::{PeriodsConfig, PeriodsFlaw, search_periods};
-pub use pooled::{PooledConfig, PooledRule, search_pooled};
+pub use pooled::{GrantRule, PooledConfig, PooledRule, search_pooled};
 pub use quorum::{NumbersConfig, NumbersFlaw, Timing, search_numbers};
 pub use report::{Counterexample, Report};
 pub use search::{Limits, search};

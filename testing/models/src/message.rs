@@ -21,21 +21,11 @@ pub(crate) struct PendingRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ask {
-    Acquire {
-        ticket: Option<Rank>,
-        previous: Option<u8>,
-        suspect: Option<Line>,
-    },
+    Acquire { ticket: Option<Rank>, previous: Option<u8>, suspect: Option<Line> },
     Renew,
-    /// Asks for the lock's last number.
-    Number,
     Force(Force),
     Keep(Keep),
-    Release {
-        asked: u8,
-        leave_tombstone: bool,
-        waited: bool,
-    },
+    Release { asked: u8, leave_tombstone: bool, waited: bool },
 }
 
 /// Replies and notifications may arrive on two connections. Returns the first message from the one
@@ -67,8 +57,6 @@ pub(crate) enum Content {
         position: u8,
         proof: Option<Proof>,
     },
-    /// The answer to [`Ask::Number`].
-    Number(Proof),
     More,
     Cancelled,
     Renewed {

@@ -7,7 +7,7 @@ use crate::{
     fair::longest_wait,
     grant::{age, grant_ttl, step_back, step_forward},
     ids::Line,
-    message::{Ask, Content, Delivery, PendingRequest, overtaking},
+    message::{Content, Delivery, PendingRequest, overtaking},
     names::Names,
     report::Report,
     state::QueueState,
@@ -98,10 +98,6 @@ impl World for Model {
                 }
             }
             QueueStep::Poll(who) => self.acquire(state, who),
-            QueueStep::ReadNumber(who) => {
-                state.faults.number_reads -= 1;
-                Self::send(state, who, Ask::Number);
-            }
             QueueStep::Resend(who) => {
                 state.faults.resends -= 1;
                 self.acquire(state, who);

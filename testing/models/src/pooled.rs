@@ -4,13 +4,16 @@
 //! # What can happen
 //!
 //! A holder releases the lock, or lets it expire. A waiter asks, stops waiting for the answer, and
-//! asks again. A rival tries once. Each request, reply and notification arrives at any time, or
-//! never. A failover copies the primary, which goes on alone, so all its later writes are lost.
+//! asks again. Its first request may backdate its entry, and a released client may serve that
+//! whatever its age. A rival tries once. Each request, reply and notification arrives at any time, or never.
+//! A failover copies the primary, which goes on alone, so all its later writes are lost.
 //! From then on, each request and the subscription may reach either server.
 //!
 //! # What must hold
 //!
 //! * A lease ends no later than its key at the server that granted it ([`Kind::Belief`]).
+//! * Its key lasts for the lock's full TTL from the request that the lease rests on
+//!   ([`Kind::ShortKey`]).
 //! * So two clients believe at once only while each has its key at a server of its own, which no
 //!   client can prevent ([`Kind::TwoBelieve`]).
 //!
@@ -36,6 +39,8 @@ use crate::{
 pub struct PooledConfig {
     /// Which answer gives a proof.
     pub rule: PooledRule,
+    /// Which TTL a hand-over has.
+    pub grants: GrantRule,
     /// How often the waiter may ask.
     pub requests: u8,
     /// Whether a replica may become a second primary.
@@ -56,6 +61,19 @@ pub enum PooledRule {
     FromArrival,
 }
 
+/// The TTL of a hand-over on whose notification the waiter relies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "all rules that there are")]
+pub enum GrantRule {
+    /// The entry asks for the full TTL. An outdated one gets a second, and no number.
+    FullTtl,
+    /// The entry asks for a second, and the waiter plans to renew the key.
+    Provisional,
+    /// As the first, but an outdated entry gets a number too, since its waiter's proof should be as
+    /// old.
+    AlwaysNumbered,
+}
+
 /// Searches all states breadth first, so a violation is found with the fewest steps.
 #[must_use]
 pub fn search_pooled(config: PooledConfig, limits: Limits) -> Report {
@@ -67,8 +85,11 @@ pub fn search_pooled(config: PooledConfig, limits: Limits) -> Report {
             let ends = stored.ends_ms.filter(|ends| *ends < EPOCH_MS + END_MS + 2 * LEASE_MS);
             match &stored.value {
                 StoredValue::Bytes(bytes) => Some((bytes.as_slice(), ends)),
-                // With one waiter, its ticket has no effect.
-                _ => Some((b"queue".as_slice(), ends)),
+                // With one waiter, only the age of its ticket has an effect.
+                StoredValue::Sorted(members) => {
+                    Some((b"queue".as_slice(), members.first().map(|(score, _)| score / 1_000)))
+                }
+                StoredValue::OtherType(_) => None,
             }
         });
         print_fields(&(keys.collect::<Vec<_>>(), state.now_ms, &state.waiter, state.leases))
@@ -79,8 +100,9 @@ struct PooledModel {
     config: PooledConfig,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct PooledState {
+    grants: GrantRule,
     servers: Vec<Row>,
     now_ms: u64,
     waiter: Waiter,
@@ -92,6 +114,8 @@ struct PooledState {
 struct Waiter {
     requests: u8,
     answers: u8,
+    /// It has waited in its client, or has drawn a head start.
+    is_backdated: bool,
     /// When the request was sent whose answer is due, and that answer once it is on its way.
     pending: Option<(u64, Option<Answer>)>,
     /// Requests on their way whose answers nobody will read.
@@ -111,17 +135,20 @@ enum Answer {
 #[derive(Clone, Copy, Debug, Hash)]
 struct Lease {
     server: usize,
+    sent_ms: u64,
     ends: Timestamp,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum PooledStep {
+    Backdate,
     Ask,
     RequestArrives { server: usize },
     StrayArrives { server: usize },
     AnswerArrives,
     NotificationArrives { server: usize, number: FencingToken },
     HolderReleases { server: usize, is_subscribed: bool },
+    OldScriptReleases { server: usize },
     RivalTries { server: usize, is_subscribed: bool },
     Failover,
     Tick,
@@ -132,13 +159,22 @@ impl World for PooledModel {
     type Step = PooledStep;
 
     fn first(&self) -> PooledState {
-        let mut state = PooledState { servers: vec![Row::default()], ..PooledState::default() };
-        state.apply(0, false, &acquire(HOLDER));
+        let mut state = PooledState {
+            grants: self.config.grants,
+            servers: vec![Row::default()],
+            now_ms: 0,
+            waiter: Waiter::default(),
+            leases: [None; 2],
+        };
+        state.apply(0, false, &state.acquire(HOLDER));
         state
     }
 
     fn steps(&self, state: &PooledState, steps: &mut Vec<PooledStep>) {
         let waiter = &state.waiter;
+        if waiter.requests == 0 && !waiter.is_backdated {
+            steps.push(PooledStep::Backdate);
+        }
         if state.leases[WAITER].is_none() && waiter.requests < self.config.requests {
             steps.push(PooledStep::Ask);
         }
@@ -154,6 +190,9 @@ impl World for PooledModel {
             }
             if waiter.strays > 0 {
                 steps.push(PooledStep::StrayArrives { server });
+            }
+            if state.key_end(server, HOLDER).is_some() {
+                steps.push(PooledStep::OldScriptReleases { server });
             }
             for is_subscribed in [false, true] {
                 if state.key_end(server, HOLDER).is_some() {
@@ -174,6 +213,7 @@ impl World for PooledModel {
 
     fn take(&self, state: &mut PooledState, step: PooledStep) -> Result<(), Violation> {
         match step {
+            PooledStep::Backdate => state.waiter.is_backdated = true,
             PooledStep::Ask => {
                 let waiter = &mut state.waiter;
                 waiter.strays += u8::from(matches!(waiter.pending, Some((_, None))));
@@ -182,7 +222,7 @@ impl World for PooledModel {
                 waiter.proof = None;
             }
             PooledStep::RequestArrives { server } => {
-                let answer = match state.apply(server, true, &acquire(WAITER)) {
+                let answer = match state.apply(server, true, &state.acquire(WAITER)) {
                     Reply::Granted(_) => Answer::Granted { server },
                     Reply::Queued { last_number, .. } => Answer::Queued { last_number },
                     other => unreachable!("{other:?} for a waiter"),
@@ -191,15 +231,20 @@ impl World for PooledModel {
             }
             PooledStep::StrayArrives { server } => {
                 state.waiter.strays -= 1;
-                state.apply(server, true, &acquire(WAITER));
+                state.apply(server, true, &state.acquire(WAITER));
             }
             PooledStep::AnswerArrives => self.read_answer(state),
             PooledStep::NotificationArrives { server, number } => state.rely_on(server, number),
             PooledStep::HolderReleases { server, is_subscribed } => {
                 state.apply(server, is_subscribed, &release(HOLDER));
             }
+            PooledStep::OldScriptReleases { server } => {
+                state.ignore_ages(server);
+                state.apply(server, true, &release(HOLDER));
+            }
             PooledStep::RivalTries { server, is_subscribed } => {
-                if let Reply::Granted(_) = state.apply(server, is_subscribed, &acquire(RIVAL)) {
+                if let Reply::Granted(_) = state.apply(server, is_subscribed, &state.acquire(RIVAL))
+                {
                     state.leases[RIVAL] = Some(lease(server, state.now_ms, LEASE_MS));
                 }
             }
@@ -246,20 +291,53 @@ impl PooledState {
         let at = node_time(self.now_ms);
         let (reply, notifications) = self.servers[server].apply(at, &|_| is_subscribed, op);
         for notification in notifications {
-            if let Notification::Grant { number, .. } = notification {
-                self.waiter.notifications.push((server, number));
+            let Notification::Grant { mut number, .. } = notification else { continue };
+            if self.grants == GrantRule::AlwaysNumbered {
+                number = self.last_number(server);
             }
+            // Without a number, the waiter asks again, as it may at any time.
+            self.waiter.notifications.extend(number.map(|number| (server, number)));
         }
         self.waiter.notifications.sort_unstable();
         reply
     }
 
+    fn last_number(&self, server: usize) -> Option<FencingToken> {
+        let StoredValue::Bytes(digits) = &self.servers[server].fence.as_ref()?.value else {
+            return None;
+        };
+        FencingToken::new(str::from_utf8(digits).ok()?.parse().ok()?)
+    }
+
+    /// The scripts of earlier releases treat each entry like a new one.
+    fn ignore_ages(&mut self, server: usize) {
+        let now_us = node_time(self.now_ms).wall_us;
+        let queue = self.servers[server].queue.as_mut().map(|stored| &mut stored.value);
+        if let Some(StoredValue::Sorted(members)) = queue {
+            *members = members.iter().map(|(_, member)| (now_us, member.clone())).collect();
+        }
+    }
+
+    fn grant_ms(&self) -> u64 {
+        if self.grants == GrantRule::Provisional { PROVISIONAL_MS } else { LEASE_MS }
+    }
+
+    fn acquire(&self, who: usize) -> Op {
+        let place = (who == WAITER).then(|| {
+            let entry = Entry { channel: Channel::named("c:2"), grant_ttl: ttl(self.grant_ms()) };
+            let lead = self.waiter.is_backdated.then(|| Duration::from_millis(2 * LEASE_MS));
+            Place { entry, ticket: None, lead, previous: None, suspect: None }
+        });
+        let ttl = ttl(LEASE_MS);
+        Op::Acquire { key: key(), token: token(who), policy: policy(), ttl, proposal: None, place }
+    }
+
     fn rely_on(&mut self, server: usize, number: FencingToken) {
         let Some((sent, last_number)) = self.waiter.proof else { return };
         let proof = GrantProof::new(timestamp(sent), last_number);
-        if proof.covers(timestamp(self.now_ms), number, ttl(GRANT_MS)) {
+        if proof.covers(timestamp(self.now_ms), number, ttl(self.grant_ms())) {
             self.waiter.proof = None;
-            self.leases[WAITER] = Some(lease(server, sent, GRANT_MS));
+            self.leases[WAITER] = Some(lease(server, sent, self.grant_ms()));
         }
     }
 
@@ -283,18 +361,13 @@ impl PooledState {
                 let words = format!("the lease of client {who} outlasts its key");
                 return Err(Violation::new(Kind::Belief, words));
             }
+            if key_end < Some(timestamp(lease.sent_ms + LEASE_MS)) {
+                let words = format!("client {who} works under a key that lacks the lock's TTL");
+                return Err(Violation::new(Kind::ShortKey, words));
+            }
         }
         Ok(())
     }
-}
-
-fn acquire(who: usize) -> Op {
-    let place = (who == WAITER).then(|| {
-        let entry = Entry { channel: Channel::named("c:2"), grant_ttl: ttl(GRANT_MS) };
-        Place { entry, ticket: None, lead: None, previous: None, suspect: None }
-    });
-    let ttl = ttl(LEASE_MS);
-    Op::Acquire { key: key(), token: token(who), policy: policy(), ttl, proposal: None, place }
 }
 
 fn release(who: usize) -> Op {
@@ -311,7 +384,7 @@ fn release(who: usize) -> Op {
 }
 
 fn lease(server: usize, from_ms: u64, ttl_ms: u64) -> Lease {
-    Lease { server, ends: timestamp(from_ms) + ttl(ttl_ms).validity() }
+    Lease { server, sent_ms: from_ms, ends: timestamp(from_ms) + ttl(ttl_ms).validity() }
 }
 
 fn token(who: usize) -> Token {
@@ -344,7 +417,7 @@ const HOLDER: usize = 2;
 
 /// A proof still counts after one tick. A provisional grant is gone after three, a lease after four.
 const TICK_MS: u64 = 400;
-const GRANT_MS: u64 = 1_000;
+const PROVISIONAL_MS: u64 = 1_000;
 const LEASE_MS: u64 = 1_400;
 const END_MS: u64 = 4 * TICK_MS;
 

@@ -109,14 +109,13 @@ impl FingerprintWriter<'_> {
             foreign,
             renewals,
             resends,
-            number_reads,
             refusals,
             steps_forward,
             steps_back,
         } = *faults;
         let ticks = ticks.unwrap_or(NONE);
         self.bytes.extend([ticks, disconnects, crashes, deletes, foreign, renewals, resends]);
-        self.bytes.extend([number_reads, refusals, steps_forward, steps_back]);
+        self.bytes.extend([refusals, steps_forward, steps_back]);
         self.option(*highest, |to, (number, who)| {
             to.rank(number);
             to.who(who);
@@ -204,7 +203,6 @@ impl FingerprintWriter<'_> {
             Ask::Keep(Keep::Resume) => self.bytes.push(5),
             Ask::Keep(Keep::Confirm) => self.bytes.push(6),
             Ask::Keep(Keep::Repair) => self.bytes.push(7),
-            Ask::Number => self.bytes.push(8),
             Ask::Release { asked, leave_tombstone, waited } => {
                 self.bytes.extend([2, asked]);
                 self.flags(&[leave_tombstone, waited]);
@@ -235,10 +233,6 @@ impl FingerprintWriter<'_> {
                     to.rank(number);
                     to.bytes.push(server_age.unwrap_or(NONE));
                 });
-            }
-            Content::Number(proof) => {
-                self.bytes.push(10);
-                self.proof(proof);
             }
             Content::Kept => self.bytes.push(9),
             Content::SuccessorWatch { granted } => {

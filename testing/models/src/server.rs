@@ -1,8 +1,8 @@
 //! The server: executes requests with the real row.
 
 use tenure_core::{
-    Channel, Confirm, FencingToken, ForceRelease, Inspect, Next, Notification, Op, OtherLibraries,
-    Place, Policy, Release, Released, RenewRequest, RenewalAnswer, Reply,
+    Channel, Confirm, FencingToken, ForceRelease, Next, Notification, Op, OtherLibraries, Place,
+    Policy, Release, Released, RenewRequest, RenewalAnswer, Reply,
 };
 
 use crate::{
@@ -72,11 +72,7 @@ impl Model {
             attempt.joined = attempt.joined.or(joined);
         }
 
-        let mut proof = self.proof(state, age);
-        if matches!(ask, Ask::Number) && self.config.flaw == Some(Flaw::NumberFromReplica) {
-            let number = state.attempt_mut(caller).proof.and_then(|earlier| earlier.number);
-            proof = proof.map(|proof| Proof { number, ..proof });
-        }
+        let proof = self.proof(state, age);
         let content = content(ask, reply, age, proof)?;
         let reply = Delivery { who: caller, content };
         let client = state.client(caller.client);
@@ -150,7 +146,6 @@ impl Model {
                 let proposal = Some(self.names.least_number());
                 Op::Acquire { key, token, policy, ttl: self.names.ttl, proposal, place: None }
             }
-            Ask::Number => Op::Inspect(Inspect { key, allow_stale: false }),
             Ask::Release { asked, leave_tombstone, waited: _ } => {
                 let epochs = (0..8).filter(|epoch| asked & (1 << epoch) != 0);
                 let entries = epochs.map(|epoch| self.names.entry(line(epoch))).collect();
@@ -230,7 +225,7 @@ impl Model {
     fn push(&self, state: &mut QueueState, wake: &Notification, caller: Who) {
         let (token, content) = match wake {
             Notification::Grant { token, number, .. } => {
-                (token, Content::Grant(self.numbered(*number)))
+                (token, Content::Grant(number.and_then(|number| self.numbered(number))))
             }
             Notification::SuccessorWatch { token, granted, .. } => {
                 (token, Content::SuccessorWatch { granted: line(granted) })
@@ -285,9 +280,6 @@ impl Model {
 fn content(ask: Ask, reply: Reply, age: u8, proof: Option<Proof>) -> Result<Content, Violation> {
     if matches!(ask, Ask::Keep(_)) {
         return Ok(Content::Kept);
-    }
-    if let (Ask::Number, Some(proof)) = (ask, proof) {
-        return Ok(Content::Number(proof));
     }
     Ok(match reply {
         Reply::Granted(number) => Content::Granted { number: rank(number.get()), age },

@@ -11,7 +11,7 @@ use crate::{
     ids::{Line, Who},
     message::{Ask, Content, Delivery, PendingRequest},
     others::{Others, TurnOfOthers},
-    proof::{NumberedGrant, Proof},
+    proof::NumberedGrant,
     rank::{self, Rank},
     time::Left,
 };
@@ -179,7 +179,6 @@ impl QueueState {
                         proof.number.iter_mut().for_each(&mut *visit);
                     }
                     Content::Granted { number, .. }
-                    | Content::Number(Proof { number: Some(number), .. })
                     | Content::Grant(Some(NumberedGrant { number, .. }))
                         if !tickets =>
                     {

@@ -30,8 +30,6 @@ pub(crate) enum QueueStep {
     Overtake(u8),
     /// A waiter polls because its timer has fired.
     Poll(Who),
-    /// A waiter asks for the lock's last number.
-    ReadNumber(Who),
     Resend(Who),
     Cancel(Who),
     Release(Who),
@@ -142,9 +140,6 @@ fn own_steps(config: &Config, state: &QueueState, who: Who, steps: &mut Vec<Queu
         Phase::Waiting => {
             if client.connected && !attempt.asking && attempt.due == Some(0) {
                 steps.push(QueueStep::Poll(who));
-            }
-            if client.connected && !attempt.asking && faults.number_reads > 0 {
-                steps.push(QueueStep::ReadNumber(who));
             }
             let resends = config.flaw == Some(Flaw::Resend) && faults.resends > 0;
             if resends && client.connected && attempt.asking {

@@ -47,7 +47,6 @@ fn step_in_words(state: &QueueState, step: QueueStep) -> String {
             message.map_or_else(String::new, ToString::to_string)
         }
         QueueStep::Poll(who) => format!("{who} looks"),
-        QueueStep::ReadNumber(who) => format!("{who} asks for the last number"),
         QueueStep::Resend(who) => format!("{who} asks again, unanswered"),
         QueueStep::Cancel(who) => format!("{who} gives up"),
         QueueStep::Release(who) => format!("{who} releases"),
@@ -77,7 +76,6 @@ impl fmt::Display for PendingRequest {
                 suspect.map_or(Ok(()), |suspect| write!(f, ", suspects {suspect}"))?;
             }
             Ask::Renew => write!(f, "Renew({who}")?,
-            Ask::Number => write!(f, "Number({who}")?,
             Ask::Force(Force::Steal) => write!(f, "Steal({who}")?,
             Ask::Force(Force::Release) => write!(f, "ForceRelease({who}")?,
             Ask::Keep(keep) => write!(f, "{keep:?}({who}")?,
@@ -105,7 +103,6 @@ impl fmt::Display for Delivery {
                 write!(f, "Queued at {position}, ticket {ticket}, held for {left} ms")?;
                 proof.map_or(Ok(()), |proof| write!(f, ", {proof}"))
             }
-            Content::Number(proof) => write!(f, "{proof}"),
             Content::More => f.write_str("More"),
             Content::Cancelled => f.write_str("Cancelled"),
             Content::Renewed { age } => write!(f, "Renewed, asked {age} ticks ago"),

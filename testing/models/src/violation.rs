@@ -33,6 +33,8 @@ impl fmt::Display for Violation {
 pub enum Kind {
     /// If a client believes in its lease, the server has its lock for at least as long.
     Belief,
+    /// No work begins under a key that is shorter than the lock's TTL.
+    ShortKey,
     /// At most one client believes that it holds the lock.
     TwoBelieve,
     /// The permits of the clients that believe in their shares exceed none of their limits.

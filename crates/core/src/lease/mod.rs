@@ -28,9 +28,6 @@ pub struct LeaseState {
     granted: Timestamp,
     /// The end of validity: counted from before the last successful request, less the drift.
     deadline: Timestamp,
-    /// The TTL that ends then. Shorter than that of the settings until the first renewal of a
-    /// provisional grant.
-    ttl: Ttl,
     /// When to renew. If the caller renews: when only a pause can still explain an expiry.
     renew_at: Timestamp,
     in_flight: bool,
@@ -49,7 +46,6 @@ impl LeaseState {
             settings,
             granted: sent,
             deadline: sent + validity,
-            ttl: settings.ttl,
             renew_at: if settings.renewed { sent + validity / 3 } else { Timestamp::MAX },
             in_flight: false,
             failing: false,
@@ -57,27 +53,14 @@ impl LeaseState {
         }
     }
 
-    /// Creates the state of a lease that relies on a provisional grant with the TTL `grant_ttl`,
-    /// whose validity ends at `deadline`. Most locks are released before the first renewal.
+    /// Creates the state of a lease that was handed over after a request that was queued at `sent`.
+    /// Its validity counts from then, and its maximum hold from `now`.
     #[must_use]
-    pub fn provisional(
-        now: Timestamp,
-        deadline: Timestamp,
-        grant_ttl: Ttl,
-        settings: LeaseSettings,
-    ) -> Self {
-        let latest = deadline.before(grant_ttl.validity() / 3 * 2).max(now);
-        let renew_at = latest.min(now + FIRST_RENEWAL);
-        Self { deadline, ttl: grant_ttl, renew_at, ..Self::new(now, settings) }
+    pub fn handed_over(now: Timestamp, sent: Timestamp, settings: LeaseSettings) -> Self {
+        Self { granted: now, ..Self::new(sent, settings) }
     }
 
-    /// Whether the key has not had its own TTL yet.
-    #[must_use]
-    pub fn is_provisional(&self) -> bool {
-        self.ttl < self.settings.ttl
-    }
-
-    /// When the request that was granted was queued, or when a provisional grant arrived.
+    /// When the request that was granted was queued, or when the hand-over arrived.
     #[must_use]
     pub const fn granted(&self) -> Timestamp {
         self.granted
@@ -171,7 +154,6 @@ impl LeaseState {
         }
         self.failing = false;
         self.deadline = self.deadline.max(sent + ttl.validity());
-        self.ttl = self.ttl.max(ttl.min(self.settings.ttl));
         self.renew_at = self.renewal_after(sent);
     }
 
@@ -181,7 +163,7 @@ impl LeaseState {
     pub fn handle_unknown(&mut self, now: Timestamp, random: u64) {
         self.in_flight = false;
         let left = self.lost_at().since(now);
-        let pause = (self.ttl.validity() / 12).min(left / 2).max(Duration::from_millis(1));
+        let pause = (self.settings.ttl.validity() / 12).min(left / 2).max(Duration::from_millis(1));
         self.renew_at = now + jittered(pause, random);
         self.handle_time(now);
         self.failing = true;
@@ -210,7 +192,7 @@ impl LeaseState {
     pub fn excuse(&self) -> Timestamp {
         let was_extended = self.deadline > self.granted + self.settings.ttl.validity();
         if (self.settings.renewed || was_extended) && !self.failing {
-            self.lost_at().before(self.ttl.validity() / 3)
+            self.lost_at().before(self.settings.ttl.validity() / 3)
         } else {
             Timestamp::default()
         }
@@ -263,12 +245,9 @@ impl LeaseState {
         if self.deadline == Timestamp::MAX {
             return Timestamp::MAX;
         }
-        self.deadline.before(loss_margin(self.ttl))
+        self.deadline.before(loss_margin(self.settings.ttl))
     }
 }
-
-/// When to renew a provisional lease for the first time. Shorter holds need no renewal.
-const FIRST_RENEWAL: Duration = Duration::from_millis(25);
 
 #[cfg(test)]
 mod tests;

@@ -267,32 +267,11 @@ fn a_lease_lost_during_a_pause_is_held_again_with_a_proof() {
 }
 
 #[test]
-fn a_provisional_lease_is_renewed_soon_and_lost_with_its_short_ttl() {
-    let short = Ttl::new(ms(1_000)).unwrap();
-    // An hour: the margin before the end is longer than the short TTL.
-    let new = |now, end| LeaseState::provisional(at(now), at(end), short, settings(3_600_000));
-    let lease = new(100, 988);
-    assert!(lease.is_provisional());
-    assert_eq!((lease.granted(), lease.deadline()), (at(100), at(988)));
-    assert_eq!(lease.poll_timeout(), at(125));
-    // After a third of the validity, it is due at once.
-    assert_eq!(new(400, 988).poll_timeout(), at(400));
-
-    let mut unanswered = lease.clone();
-    assert!(unanswered.poll_renewal(at(125), Duration::ZERO));
-    unanswered.handle_time(at(937));
-    assert_eq!(unanswered.lost(), None);
-    unanswered.handle_time(at(938));
-    assert_eq!(unanswered.lost(), Some(&LossReason::Expired));
-
-    let mut extended = lease.clone();
-    extended.handle_extended(at(120), at(110), Ttl::new(ms(2_000)).unwrap());
-    assert!(extended.is_provisional());
-    assert_eq!((extended.lost(), extended.poll_timeout()), (None, at(0)));
-
-    let mut renewed = lease;
-    assert!(renewed.poll_renewal(at(125), Duration::ZERO));
-    renewed.handle_renewed(at(130), at(125));
-    assert!(!renewed.is_provisional());
-    assert_eq!(renewed.deadline(), at(125) + settings(3_600_000).ttl.validity());
+fn a_hand_over_is_valid_from_the_request_and_held_from_its_arrival() {
+    let settings = LeaseSettings { max_hold: Some(ms(5_000)), ..settings(10_000) };
+    let lease = LeaseState::handed_over(at(3_000), at(100), settings);
+    let direct = LeaseState::new(at(100), settings);
+    assert_eq!(lease.deadline(), direct.deadline());
+    assert_eq!(lease.poll_timeout(), direct.poll_timeout());
+    assert_eq!(lease.hold_until(), at(8_000));
 }

@@ -3,7 +3,7 @@
 
 use super::{
     NodeTime, Row,
-    queue::{Outbox, Parsed, parse, question_mark},
+    queue::{Outbox, Parsed, parse, provisional_ms, question_mark},
 };
 use crate::{Channel, Token, Ttl, queue::TOMBSTONES};
 
@@ -43,7 +43,7 @@ impl Row {
         true
     }
 
-    /// Tells the first waiter to ask again, at most once in the TTL of its provisional grant.
+    /// Tells the first waiter to ask again, at most once in the time that it has to answer.
     pub(super) fn question(
         &mut self,
         at: NodeTime,
@@ -53,9 +53,10 @@ impl Row {
         let Parsed { token, channel, grant_ttl } = parse(entry)?;
         let score = self.score(entry)?;
         let time_at = |score| self.time_to_answer(at, &question_mark(entry, score), grant_ttl);
-        // More than the TTL remains only if the clock has stepped back.
+        let allowed_ms = provisional_ms(grant_ttl);
+        // More remains only if the clock has stepped back.
         if let Some(left_ms) = time_at(score).or_else(|| time_at(score + 1))
-            && (1..=grant_ttl.as_millis()).contains(&left_ms)
+            && (1..=allowed_ms).contains(&left_ms)
         {
             return Some(Question { left_ms, is_new: false });
         }
@@ -73,12 +74,12 @@ impl Row {
         self.add(placed, entry.to_vec());
         self.add(TOMBSTONES + at.wall_us / 1_000, question_mark(entry, raised));
         outbox.remind(token, channel, AT_ONCE_MS);
-        Some(Question { left_ms: grant_ttl.as_millis(), is_new: true })
+        Some(Question { left_ms: allowed_ms, is_new: true })
     }
 
     /// The milliseconds until the answer to the question with this mark is due; 0 from then on.
     fn time_to_answer(&self, at: NodeTime, mark: &[u8], grant_ttl: Ttl) -> Option<u64> {
-        let due = self.score(mark)?.saturating_add(grant_ttl.as_millis());
+        let due = self.score(mark)?.saturating_add(provisional_ms(grant_ttl));
         Some(due.saturating_sub(TOMBSTONES + at.wall_us / 1_000))
     }
 }

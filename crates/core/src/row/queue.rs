@@ -1,6 +1,6 @@
 //! The queue of one lock, in plain Rust.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
@@ -8,8 +8,8 @@ use crate::{
     Released, Reply, Ticket, Token, Ttl, Waiter,
     overload::MISSES,
     queue::{
-        FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, QUEUE_EXTRA_MS, TOMBSTONE_MS,
-        TOMBSTONES,
+        FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, PROVISIONAL_TTL, QUEUE_EXTRA_MS,
+        TOMBSTONE_MS, TOMBSTONES,
     },
 };
 
@@ -112,6 +112,18 @@ pub(super) fn parse(member: &[u8]) -> Option<Parsed<'_>> {
     }
     let grant_ttl = Ttl::from_millis(grant_ttl.parse().ok()?)?;
     Some(Parsed { token, channel: Channel::named(channel), grant_ttl })
+}
+
+/// The TTL of an entry in milliseconds, but at most [`PROVISIONAL_TTL`].
+pub(super) fn provisional_ms(grant_ttl: Ttl) -> u64 {
+    u64::try_from(grant_ttl.get().min(PROVISIONAL_TTL).as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Whether an entry with this score is too old for the TTL that it asks for. `lib/entries.lua` has
+/// the reason.
+fn is_outdated(at: NodeTime, score: u64, grant_ttl: Ttl) -> bool {
+    let age = Duration::from_micros(at.wall_us.saturating_sub(score));
+    grant_ttl.get() > PROVISIONAL_TTL && age > grant_ttl.get()
 }
 
 impl Row {
@@ -267,16 +279,15 @@ impl Row {
                 self.keep_queue(at, 0);
                 return Served::Nobody;
             };
-            let grant = Notification::Grant { to: channel.clone(), token: token.into(), number };
-            if outbox.notify(grant) {
-                self.set(
-                    at,
-                    token.as_bytes(),
-                    grant_ttl.as_millis(),
-                    outbox.policy.retention,
-                    number,
-                );
-                self.watch_hand_over(me, own, &channel, grant_ttl.as_millis(), outbox);
+            let (ttl_ms, announced) = if is_outdated(at, score, grant_ttl) {
+                (provisional_ms(grant_ttl), None)
+            } else {
+                (grant_ttl.as_millis(), Some(number))
+            };
+            let to = channel.clone();
+            if outbox.notify(Notification::Grant { to, token: token.into(), number: announced }) {
+                self.set(at, token.as_bytes(), ttl_ms, outbox.policy.retention, number);
+                self.watch_hand_over(me, own, &channel, ttl_ms, outbox);
                 self.plan_first_turn(at, outbox.policy.other_libraries);
                 return Served::Waiter;
             }
@@ -284,7 +295,7 @@ impl Row {
         Served::More
     }
 
-    /// Removes the waiters of a connection that has let a provisional grant expire or has not
+    /// Removes the waiters of a connection that has let a grant expire or has not
     /// answered a question, wherever they stand. Each is told to ask again: if the process runs,
     /// their tickets bring them back.
     pub(super) fn remove_suspect(
@@ -293,11 +304,8 @@ impl Row {
         me: Option<&Token>,
         outbox: &mut Outbox<'_>,
     ) {
+        let Some(suspect) = suspect.filter(|it| it.is_of_client()) else { return };
         let no_suspect = Channel::no_suspect();
-        let Some(suspect) = suspect.filter(|it| **it != Channel::nobody() && **it != no_suspect)
-        else {
-            return;
-        };
         let members: Vec<_> = self.members().iter().take(FAR_WATCH_CANDIDATES).cloned().collect();
         for member in &members {
             if let Some(Parsed { token, channel, .. }) = parse(&member.1)

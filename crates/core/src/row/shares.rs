@@ -309,7 +309,7 @@ impl Row {
             }
             self.enter(at, token, grant_ttl.as_millis());
             let to = channel.clone();
-            outbox.notify(Notification::Grant { to, token: token.into(), number: NO_NUMBER });
+            outbox.notify(Notification::Grant { to, token: token.into(), number: Some(NO_NUMBER) });
             granted = Some((channel, grant_ttl));
         }
         if let Some((channel, grant_ttl)) = &granted {

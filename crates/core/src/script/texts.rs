@@ -30,10 +30,6 @@ impl Script {
     }
 }
 
-/// The script that reads a lock's last fencing token at its primary, for a
-/// [`GrantProof`](crate::GrantProof). Its keys are the lock and its fence key, and it has no arguments.
-pub static FENCE_READER: &Script = &READ_FENCE;
-
 include!(concat!(env!("OUT_DIR"), "/scripts.rs"));
 
 #[cfg(test)]

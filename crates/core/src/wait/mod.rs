@@ -72,7 +72,7 @@ pub struct Waiting {
     was_refused: bool,
     ticket: Option<Ticket>,
     suspect: Option<Channel>,
-    /// When the first provisional grant of the suspect has ended.
+    /// When the first grant of the suspect has ended.
     suspect_due: Timestamp,
     jitter: JitterWindow,
     /// How often in a row the first waiter found the lock in the hands of another library. Wraps
@@ -128,10 +128,16 @@ impl Waiting {
         self.suspect.as_ref()
     }
 
-    /// Whether the suspect's first provisional grant has ended by this time.
+    /// Whether the suspect's first grant has ended by this time.
     #[must_use]
     pub fn is_suspect_due(&self, now: Timestamp) -> bool {
         now >= self.suspect_due
+    }
+
+    /// The latest end of a pause: that of the suspect's first grant, if there is a suspect.
+    #[must_use]
+    pub fn latest_try(&self) -> Timestamp {
+        if self.suspect.is_some() { self.suspect_due + AFTER_END } else { Timestamp::MAX }
     }
 
     /// Ends the suspicion, and returns the channel. A suspect counts for one try, and for the
@@ -264,8 +270,9 @@ impl Waiting {
         if is_soon { next } else { now + self.jitter.part(random) }
     }
 
-    /// The lock was provisionally granted to another waiter, and this one is the successor watch.
-    /// Returns when to poll whether that waiter holds it.
+    /// The lock was handed to another waiter, and this one is the successor watch. Returns when to
+    /// poll. Behind a grant with a full TTL, that is before its end: the waiter is next by now, and
+    /// must notice a lost message or a deleted key.
     #[must_use]
     pub fn handle_successor_watch(
         &mut self,
@@ -274,11 +281,15 @@ impl Waiting {
         granted: Channel,
     ) -> Option<Timestamp> {
         let end = now + Duration::from_millis(grant_ttl_ms);
+        if !granted.is_of_client() {
+            self.suspect = None;
+            return self.clip(now, end + AFTER_END);
+        }
         if self.suspect.as_ref() != Some(&granted) {
             self.suspect_due = end;
         }
         self.suspect = Some(granted);
-        self.clip(now, end + AFTER_END)
+        self.clip(now, end.min(now + HEAD_POLL) + AFTER_END)
     }
 
     /// The state of the lock is unknown. Returns when to try again, or `None` to give up.

@@ -165,3 +165,14 @@ fn a_successor_watch_polls_after_the_grant_and_names_the_suspect_once() {
     assert_eq!(waiting.take_suspect(), None);
     assert_eq!(waiting.handle_successor_watch(at(4_500), 1_000, Channel::new(1)), Some(at(5_000)));
 }
+
+#[test]
+fn behind_a_full_ttl_a_successor_watch_polls_after_a_second_and_at_the_end() {
+    let mut waiting = Waiting::new(at(0), Wait::Forever);
+    assert_eq!(waiting.handle_successor_watch(at(10), 10_000, Channel::new(9)), Some(at(1_012)));
+    assert!(!waiting.is_suspect_due(at(1_012)));
+    assert_eq!(waiting.latest_try(), at(10_012));
+    // A minimum hold has no suspect, and nothing happens before its end.
+    assert_eq!(waiting.handle_successor_watch(at(20), 5_000, Channel::nobody()), Some(at(5_022)));
+    assert_eq!(waiting.latest_try(), Timestamp::MAX);
+}

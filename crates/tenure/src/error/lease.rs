@@ -24,8 +24,6 @@ pub struct Loss {
     pub reason: LossReason,
     /// The errors of the last renewal, if the lease expired because renewals failed.
     pub failure: Option<Box<RenewalFailure>>,
-    /// Whether the short TTL of a hand-over has run out.
-    was_provisional: bool,
     /// Whether a guarded call reports this loss instead of writing.
     is_refusal: bool,
 }
@@ -33,11 +31,7 @@ pub struct Loss {
 impl Loss {
     pub(crate) fn new(key: &LockKey, reason: LossReason, failure: Option<RenewalFailure>) -> Self {
         let failure = if reason == LossReason::Expired { failure.map(Box::new) } else { None };
-        Self { key: key.clone(), reason, failure, was_provisional: false, is_refusal: false }
-    }
-
-    pub(crate) fn provisional(self, was_provisional: bool) -> Self {
-        Self { was_provisional, ..self }
+        Self { key: key.clone(), reason, failure, is_refusal: false }
     }
 
     pub(crate) fn refusing(self) -> Self {
@@ -61,19 +55,10 @@ impl Loss {
             _ if self.failure.as_ref().is_some_and(|failure| failure.is_refusal()) => {
                 "renewals must be permitted for as long as a lock is held"
             }
-            LossReason::Expired | LossReason::Paused { .. } if self.was_provisional => {
-                "it was just handed over, and its key had a short TTL until the first renewal; \
-                 with min_validity, a lease begins with its full TTL"
-            }
             LossReason::Expired if self.failure.is_some() => "a longer TTL survives longer outages",
             LossReason::Expired => "a longer TTL leaves more time to renew it",
             LossReason::Paused { .. } => "a longer TTL survives longer pauses",
             LossReason::MaxHold => "raise max_hold, if the work needs longer",
-            // So ends a release that a paused server has delayed.
-            LossReason::Gone | LossReason::Taken { .. } if self.was_provisional => {
-                "another client may have worked at the same time: let the resource check fencing \
-                 tokens; the key still had the short TTL of a hand-over, which min_validity prevents"
-            }
             LossReason::Gone | LossReason::Taken { .. } => {
                 "another client may have worked at the same time: let the resource check fencing \
                  tokens"

@@ -61,7 +61,13 @@ async fn send(call: &RedisCall, mut connection: impl Connection) -> Result<Value
     loop {
         let mut command = Cmd::new();
         command.arg(call.request());
-        let error = match connection.query(&command).await {
+        // A blocking connection has answered at the first poll, so only its own timeout applies.
+        let answer = tokio::select! {
+            biased;
+            answer = connection.query(&command) => answer,
+            error = call.time_out() => return Err(error),
+        };
+        let error = match answer {
             Ok(reply) => return Ok(reply),
             Err(error) => error,
         };

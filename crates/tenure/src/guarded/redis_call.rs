@@ -221,6 +221,50 @@ impl RedisCall {
         Err(unavailable(&self.lock, reason))
     }
 
+    /// Resolves once the request has had no answer for the shortest TTL of the leases, but at least
+    /// 5 s. Give the request up then: its connection may be dead, while the lock is still renewed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it only waits.
+    pub async fn time_out(&self) -> GuardError {
+        for span in self.time_limits() {
+            let until = clock::now() + span;
+            for lease in self.leases.all() {
+                if lease.engine().ask(|reply| Command::Sleep { until, reply }).await.is_some() {
+                    break;
+                }
+            }
+            if clock::now() < until {
+                // The clients are closed, so the call keeps no lock from others.
+                return std::future::pending().await;
+            }
+        }
+        self.timed_out()
+    }
+
+    /// The two waits of [`RedisCall::time_out`], for a host with timers of its own. The second
+    /// begins when the caller runs again, so an executor that was blocked can still read the answer.
+    #[must_use]
+    pub fn time_limits(&self) -> [Duration; 2] {
+        [self.time_limit().saturating_sub(LAST_WAIT), LAST_WAIT]
+    }
+
+    /// The error after those waits.
+    #[must_use]
+    pub fn timed_out(&self) -> GuardError {
+        self.unknown(&format!(
+            "the Redis client got no answer within {:?}, so its connection may be dead, as after a \
+             failover",
+            self.time_limit()
+        ))
+    }
+
+    fn time_limit(&self) -> Duration {
+        let shortest = self.leases.all().iter().map(|lease| lease.cell().ttl().get()).min();
+        shortest.unwrap_or_default().max(MIN_TIME_LIMIT)
+    }
+
     pub(super) fn unknown(&self, error: &str) -> GuardError {
         let error = Shown::new(error).at_most(2 * Shown::MAX);
         let reason = match self.receipt {
@@ -312,6 +356,10 @@ fn word(value: impl ToString) -> Vec<u8> {
 
 /// The server does nothing else during a commit, not even the renewal of its lease.
 const MAX_COMMANDS: usize = 10_000;
+
+/// A Redis client may need seconds to reconnect, however short the TTL is.
+const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
+const LAST_WAIT: Duration = Duration::from_secs(1);
 
 /// As long as the lock's own requests wait for a migration. Most take milliseconds.
 const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);

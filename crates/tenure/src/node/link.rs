@@ -10,7 +10,7 @@ use std::{
 
 use tenure_core::LockKey;
 
-use super::{QueueWaiter, ReleaseListener, ServerInstance, Watch, Watched};
+use super::{ReleaseListener, ServerInstance, Watch, Watched};
 use crate::{error::NodeError, report::Level};
 
 /// What a link offers, once it was tried.
@@ -63,10 +63,6 @@ pub(crate) trait Link: fmt::Debug {
     fn notifies_waiters(&self) -> bool {
         true
     }
-
-    /// Updates the waiter's proof in the background. Does nothing if the link does not support
-    /// that; the waiter then confirms its grant.
-    fn update_proof(&self, _key: &LockKey, _waiter: &Rc<QueueWaiter>) {}
 
     /// Notifies the listener of each release of its lock, until it unsubscribes. Does nothing if
     /// the link does not support that.

@@ -39,7 +39,7 @@ struct Subscriber {
 }
 
 impl Subscriber {
-    /// If the client has just ended, its waiter is skipped after the provisional grant, as on a
+    /// If the client has just ended, its waiter is skipped after its grant, as on a
     /// server.
     fn notify(&self, notification: Notification) {
         if let Some(work) = &self.work {

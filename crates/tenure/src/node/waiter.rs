@@ -9,8 +9,7 @@ use std::{
 
 use foldhash::HashMap;
 use tenure_core::{
-    Channel, Entry, FencingToken, GrantProof, Notification, Op, Place, Ticket, Timestamp, Token,
-    Ttl,
+    Channel, Entry, FencingToken, GrantProof, Notification, Op, Place, Ticket, Token, Ttl,
 };
 use tokio::sync::Notify;
 
@@ -21,9 +20,9 @@ use super::{queue_entries::QueueEntries, release_listener::ReleaseListeners};
 pub(crate) enum WaiterEvent {
     /// Try at once: the waiter may have missed a message.
     Acquire,
-    /// The waiter has a provisional grant with this number.
+    /// The lock was handed to the waiter, with this number.
     Granted(FencingToken),
-    /// Another waiter got a provisional grant, and this one becomes the successor watch.
+    /// The lock was handed to another waiter, and this one becomes the successor watch.
     SuccessorWatch { grant_ttl_ms: u64, granted: Channel },
 }
 
@@ -46,14 +45,14 @@ pub(crate) struct QueueWaiter {
     /// A connection ended before it answered a request with this token, so the request may still be
     /// executed.
     ambiguous: Cell<bool>,
-    /// What the latest reply proves about a provisional grant. `None` during an attempt.
+    /// What the latest reply proves about a hand-over. `None` during an attempt.
     pub(crate) proof: Cell<Option<GrantProof>>,
     event: RefCell<Option<WaiterEvent>>,
     changed: Notify,
 }
 
 impl QueueWaiter {
-    /// Creates a waiter whose provisional grants have this TTL.
+    /// Creates a waiter that asks hand-overs for this TTL.
     pub(crate) fn new(token: Token, grant_ttl: Ttl) -> Rc<Self> {
         Rc::new(Self {
             token,
@@ -126,7 +125,7 @@ impl QueueWaiter {
         if self.ambiguous.get() || has_queued { self.residue() } else { Residue::default() }
     }
 
-    /// The TTL of its provisional grants.
+    /// The TTL that its entry asks for.
     pub(crate) fn grant_ttl(&self) -> Ttl {
         self.grant_ttl
     }
@@ -138,14 +137,6 @@ impl QueueWaiter {
 
     pub(crate) fn set_ambiguous(&self) {
         self.ambiguous.set(true);
-    }
-
-    /// Updates the proof with the value of the fence key. If a grant has arrived first, only the
-    /// earlier proof can cover it.
-    fn update_proof(&self, sent: Timestamp, value: &[u8]) {
-        if !matches!(*self.event.borrow(), Some(WaiterEvent::Granted(_))) {
-            self.proof.update(|proof| Some(proof?.updated(sent, value)));
-        }
     }
 
     /// Waits for an event.
@@ -237,18 +228,15 @@ impl Waiters {
         }
     }
 
-    /// Updates the proof of the waiter with this token by the value of the fence key.
-    pub(super) fn update_proof(&self, token: &Token, sent: Timestamp, value: &[u8]) {
-        if let Some(waiter) = self.get(token.as_str()) {
-            waiter.update_proof(sent, value);
-        }
-    }
-
     /// Delivers a message. If the waiter is gone, its release removes the grant.
     pub(super) fn deliver(&self, wake: Notification) {
         let channel = wake.to().clone();
         let (token, event) = match wake {
-            Notification::Grant { token, number, .. } => (token, WaiterEvent::Granted(number)),
+            Notification::Grant { token, number, .. } => {
+                // No proof covers the first number, so the waiter confirms a grant without one.
+                let number = number.or(FencingToken::new(1));
+                (token, number.map_or(WaiterEvent::Acquire, WaiterEvent::Granted))
+            }
             Notification::SuccessorWatch { token, grant_ttl_ms, granted, .. } => {
                 (token, WaiterEvent::SuccessorWatch { grant_ttl_ms, granted })
             }

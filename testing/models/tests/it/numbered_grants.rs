@@ -21,8 +21,8 @@ const fn ticks(ticks: u8) -> Faults {
 #[test]
 fn a_numbered_grant_needs_no_confirmation() {
     all("4 ticks", Config { faults: ticks(4), ..NUMBERED });
-    let faults = Faults { renewals: 1, number_reads: 1, ..ticks(3) };
-    large("apart, a renewal, a number read, 3 ticks", Config { faults, ..APART });
+    let faults = Faults { renewals: 1, ..ticks(3) };
+    large("apart, a renewal, 3 ticks", Config { faults, ..APART });
     let faults = Faults { disconnects: 1, ..ticks(2) };
     large("a disconnect, 2 ticks", Config { faults, ..NUMBERED });
     let faults = Faults { refusals: 1, ..ticks(3) };
@@ -105,14 +105,6 @@ fn simpler_rules_let_two_clients_believe() {
     ] {
         finds(Kind::TwoBelieve, steps, flaw, config);
     }
-}
-
-/// The stale reply overtakes the notification.
-#[test]
-fn a_number_from_a_replica_proves_nothing() {
-    let faults = Faults { number_reads: 1, ..ticks(4) };
-    finds(Kind::Belief, 12, Flaw::NumberFromReplica, Config { faults, ..APART });
-    finds(Kind::TwoBelieve, 20, Flaw::NumberFromReplica, Config { faults, ..APART });
 }
 
 /// The acquisition joins the queue after the TTL, and the release does not expect an entry there.

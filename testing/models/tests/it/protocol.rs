@@ -26,7 +26,7 @@ pub(super) fn some(name: &str, config: Config, states: usize) {
 /// The steps that this model must take.
 pub(super) fn kinds_of_step(config: Config) -> Vec<&'static str> {
     let faults = config.faults;
-    let optional: [(bool, &[&str]); 13] = [
+    let optional: [(bool, &[&str]); 12] = [
         (config.cancels, &["Cancel"]),
         (config.by_force, &["Force"]),
         (config.keeps, &["Keep"]),
@@ -37,7 +37,6 @@ pub(super) fn kinds_of_step(config: Config) -> Vec<&'static str> {
         (faults.deletes > 0, &["Delete"]),
         (faults.foreign > 0, &["ForeignHold", "ForeignRelease"]),
         (faults.refusals > 0, &["Refuse"]),
-        (faults.number_reads > 0, &["ReadNumber"]),
         (faults.steps_forward > 0, &["StepForward"]),
         (faults.steps_back > 0, &["StepBack"]),
     ];

@@ -45,15 +45,8 @@ fn four_clients() {
 
 #[test]
 fn numbered_grants() {
-    let faults = Faults {
-        number_reads: 2,
-        refusals: 1,
-        steps_forward: 1,
-        steps_back: 1,
-        deletes: 1,
-        foreign: 1,
-        ..FAULTS
-    };
+    let faults =
+        Faults { refusals: 1, steps_forward: 1, steps_back: 1, deletes: 1, foreign: 1, ..FAULTS };
     let hand_over = HandOver::Numbered;
     let config = Config { hand_over, pushes_apart: true, together: true, faults, ..three() };
     walks("numbered, two at a time", config, 8);

@@ -284,8 +284,8 @@ impl Plan {
     }
 
     /// A process with a crowd of waiters is stopped or killed before the holder is done, at
-    /// [`FREE_MS`]. One more waiter must be served within 2 s of that after a stop, and within
-    /// `after_kill_ms` after a kill.
+    /// [`FREE_MS`]. One more waiter must be served within one grant and a second of that after a
+    /// stop, and within `after_kill_ms` after a kill.
     pub(super) fn stopped_crowd(
         seed: u64,
         draw: &mut Draw,
@@ -300,7 +300,9 @@ impl Plan {
             true => PlannedFaultKind::Crash { client: 1 },
             false => PlannedFaultKind::Pause { client: 1, ms: 8_000 },
         };
-        let allowed_ms = if is_killed { after_kill_ms } else { 2_000 };
+        // A share confirms its grant, and so asks only for a second.
+        let grant_ms = if waiter.share.is_some() { 1_000 } else { waiter.ttl_ms };
+        let allowed_ms = if is_killed { after_kill_ms } else { grant_ms + 1_000 };
         let due_ms = Some(FREE_MS + allowed_ms);
         let last = PlannedHold { pause_ms: draw.between_ms(80, 500), due_ms, ..waiter };
         let clients = vec![

@@ -3,8 +3,9 @@ require 'lib/messages'
 
 local FORMAT_1_CHANNEL = 23 -- the length of a channel that may belong to a client of wire format 1
 
--- Returns whether the waiter received the message.
+-- Returns whether the waiter received the message. Without a number, it must confirm the grant.
 local function announce_grant(token, channel, number)
+  if not number then return publish(channel, 'g ' .. token) end
   if not publish(channel, 'g ' .. token .. ' ' .. number) then return false end
   if #channel == FORMAT_1_CHANNEL then publish(channel, 'g ' .. token) end
   return true

@@ -2,10 +2,18 @@
 require 'lib/queue'
 require 'lib/time'
 
--- The token, the channel and the TTL of a provisional grant; nothing for any other member.
+local PROVISIONAL_TTL = 1000 -- how long (ms) a waiter has to show that it runs
+
+-- The token, the channel and the TTL that a hand-over gives the key; nothing for any other member.
 local function parse_entry(member)
   local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
   if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
+end
+
+-- Whether an entry is older than the TTL that it asks for. It then gets a provisional grant, which its
+-- waiter must confirm. Otherwise each process of a dead host would block the lock for a whole TTL.
+local function is_outdated(grant_ttl, age_us)
+  return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000
 end
 
 -- Restores a popped member. Popping the last one deleted the queue, and with it its TTL.

@@ -1,8 +1,8 @@
 -- Finding out whether the first waiter runs, while it does not fit and a share behind it does.
 --
--- A group may hold the lock forever, so no provisional grant would expose a stopped waiter. It is
+-- A group may hold the lock forever, so no hand-over would expose a stopped waiter. It is
 -- told to ask again instead, and a mark in the queue records when. It is skipped if it has not done
--- so after the TTL of its provisional grant.
+-- so after a second, or after the TTL in its entry if that is less.
 --
 -- The mark names the waiter's score, which is raised by one. Any acquisition restores the ticket, so
 -- a client of an earlier release answers too, though it knows no marks.
@@ -21,10 +21,15 @@ local function score_of(member)
   return tonumber(redis.call('ZSCORE', KEYS[QUEUE], member))
 end
 
+-- How long (ms) the waiter of an entry with this TTL has to answer.
+local function time_allowed(grant_ttl)
+  return math.min(tonumber(grant_ttl), PROVISIONAL_TTL)
+end
+
 -- The time until the answer to the question with this mark is due, or nil without the mark.
-local function time_to_answer(mark, grant_ttl)
+local function time_to_answer(mark, allowed)
   local asked = score_of(mark)
-  return asked and asked - TOMBSTONES + grant_ttl - wall_ms()
+  return asked and asked - TOMBSTONES + allowed - wall_ms()
 end
 
 -- Removes the first waiter if its answer is overdue, and all other waiters of its connection.
@@ -32,7 +37,7 @@ end
 local function skip_if_silent(entry, me)
   local _, channel, grant_ttl = parse_entry(entry)
   local mark = question_mark(entry, score_of(entry))
-  local left = time_to_answer(mark, grant_ttl)
+  local left = time_to_answer(mark, time_allowed(grant_ttl))
   if not left or left > 0 then return false end
   remove_suspect(channel, me)
   -- This comes last, since it may empty the queue.
@@ -40,15 +45,16 @@ local function skip_if_silent(entry, me)
   return true
 end
 
--- Tells the first waiter to ask again, at most once in the TTL of its provisional grant. Returns the
+-- Tells the first waiter to ask again, at most once in the time that it has to answer. Returns the
 -- time until the next step, and whether this is a new question.
 local function question(entry)
   local token, channel, grant_ttl = parse_entry(entry)
   local score = score_of(entry)
-  local pending = time_to_answer(question_mark(entry, score), grant_ttl)
-    or time_to_answer(question_mark(entry, score + 1), grant_ttl)
-  -- More than the TTL remains only if the clock has stepped back.
-  if pending and pending > 0 and pending <= tonumber(grant_ttl) then return digits(pending), false end
+  local allowed = time_allowed(grant_ttl)
+  local pending = time_to_answer(question_mark(entry, score), allowed)
+    or time_to_answer(question_mark(entry, score + 1), allowed)
+  -- More remains only if the clock has stepped back.
+  if pending and pending > 0 and pending <= allowed then return digits(pending), false end
 
   local raised = score + 1
   local placed = raised
@@ -63,5 +69,5 @@ local function question(entry)
   redis.call('ZREMRANGEBYSCORE', KEYS[QUEUE], digits(TOMBSTONES), digits(now - TOMBSTONE_MS))
   redis.call('ZADD', KEYS[QUEUE], digits(placed), entry, digits(now), question_mark(entry, raised))
   notify_watch(token, channel, NO_SUSPECT, '1')
-  return grant_ttl, true
+  return digits(allowed), true
 end

@@ -1,5 +1,5 @@
--- The waiters of a connection that has let a provisional grant expire, or has not answered a
--- question: see lib/watch and lib/question.
+-- The waiters of a connection that has let a grant expire, or has not answered a question: see
+-- lib/watch and lib/question.
 require 'lib/watch'
 
 -- Removes them all, wherever they stand, so that a stopped process delays the queue only once. Each is

@@ -90,6 +90,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "waiter, 'PX', 1000",
     ),
     Mutant(
+        "a usual hand-over serves an outdated entry",
+        HAND,
+        "is_outdated(grant_ttl, now - ticket)",
+        "false",
+    ),
+    Mutant(
         "the first waiter is not told",
         HAND,
         "not announce_grant(waiter, channel, now)",

@@ -139,13 +139,10 @@ fn every_mutant_breaks_each_of_its_scripts_at_one_place() {
 
 #[test]
 fn every_script_has_mutants() {
-    // The sequences contain no records or receipts, whose tests have their own mutants, and no reads
-    // for a proof. A script without messages has the code of the one with them.
-    let is_elsewhere = |name: &str| {
-        name.ends_with("_record")
-            || ["touch_receipt", "read_fence"].contains(&name)
-            || name.contains("mute ")
-    };
+    // The sequences contain no records or receipts, whose tests have their own mutants. A script
+    // without messages has the code of the one with them.
+    let is_elsewhere =
+        |name: &str| name.ends_with("_record") || name == "touch_receipt" || name.contains("mute ");
     for script in script::ALL.iter().filter(|script| !is_elsewhere(script.name)) {
         assert!(mutants().any(|mutant| mutant.1.contains(&script.name)), "{}", script.name);
     }

@@ -184,6 +184,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "grant(token, grant_ttl, retention",
         "grant(channel, grant_ttl, retention",
     ),
+    // Outdated entries.
+    Mutant("an outdated entry gets its TTL", HANDING, "if is_short then", "if false then"),
+    Mutant("a short grant has a number", HANDING, "not is_short and number", "number"),
+    Mutant("a young entry is outdated", HANDING, "and age_us > grant_ttl * 1000", ""),
+    Mutant("a short entry is outdated", HANDING, "tonumber(grant_ttl) > PROVISIONAL_TTL and", ""),
     // The successor watch. The table of long queues has the mutants of its limits.
     Mutant(
         "no successor watch",

@@ -2,8 +2,7 @@
 
 use tenure_core::Confirm;
 use tenure_core::RenewalAnswer;
-use tenure_core::script::{Call, FENCE_READER};
-use tenure_core::wire;
+use tenure_core::script::Call;
 
 use super::*;
 
@@ -198,20 +197,6 @@ fn a_replica_answers_nothing_that_may_be_stale() {
             let words = node.ask(&op).unwrap_err();
             assert!(words.contains("READONLY"), "{kind}: {op:?}: {words}");
         }
-    }
-}
-
-#[test]
-fn only_a_primary_tells_the_last_number_for_a_proof() {
-    let mut read = ["EVAL", FENCE_READER.text, "2"].map(|word| word.as_bytes().to_vec()).to_vec();
-    read.extend([lock().as_bytes().to_vec(), wire::fence_key(&lock())]);
-    for kind in ServerKind::ALL {
-        let mut node = Node::start(kind);
-        put(&mut node, &[token(&ours(), 500), fence(NOW, 500)]);
-        assert_eq!(node.cmd(&read).text(), Some(NOW.to_string().as_str()), "{kind}");
-        assert!(node.cmd(&["REPLICAOF", "127.0.0.1", "1"]).is_ok());
-        let reply = node.cmd(&read);
-        assert!(reply.error().is_some_and(|it| it.contains("READONLY")), "{kind}: {reply:?}");
     }
 }
 

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{FencingToken, LockKey, LossReason, Timestamp, Token};
+use tenure_core::{FencingToken, LockKey, LossReason, Timestamp, Token, Ttl};
 use tokio::sync::Notify;
 
 use super::group::LeaseGroup;
@@ -39,6 +39,7 @@ pub(crate) struct LeaseCell {
     fencing_token: FencingToken,
     /// The slots of a share.
     slots: Box<[u32]>,
+    ttl: Ttl,
     status: Arc<EngineStatus>,
     /// The end of validity, in nanoseconds of the lease clock; [`RAN_OUT`] once the expiry was
     /// reported.
@@ -51,8 +52,6 @@ pub(crate) struct LeaseCell {
     paused: AtomicU64,
     /// How often an expiry was reported.
     ran_out: AtomicU64,
-    /// Whether the key still has the short TTL of a hand-over.
-    is_provisional: AtomicBool,
     /// Whether the work under the lease was cancelled, which makes the hold a miss.
     is_work_cancelled: AtomicBool,
     /// With which its caller has won the lock, if that caller had to wait.
@@ -84,6 +83,7 @@ impl LeaseCell {
         token: Token,
         fencing_token: FencingToken,
         slots: Box<[u32]>,
+        ttl: Ttl,
         status: Arc<EngineStatus>,
     ) -> Self {
         Self {
@@ -91,13 +91,13 @@ impl LeaseCell {
             token,
             fencing_token,
             slots,
+            ttl,
             status,
             deadline: AtomicU64::new(RAN_OUT),
             hold_until: AtomicU64::new(Timestamp::MAX.as_nanos()),
             excuse: AtomicU64::new(0),
             paused: AtomicU64::new(0),
             ran_out: AtomicU64::new(0),
-            is_provisional: AtomicBool::new(false),
             is_work_cancelled: AtomicBool::new(false),
             rank: OnceLock::new(),
             min_hold_end: AtomicU64::new(0),
@@ -122,12 +122,12 @@ impl LeaseCell {
 
     /// The error for a loss of this lease with this reason.
     pub(crate) fn lost_by(&self, reason: LossReason) -> Loss {
-        let loss = Loss::new(&self.key, reason, self.renewal_failure());
-        loss.provisional(self.is_provisional.load(Ordering::Acquire) && self.left().is_zero())
+        Loss::new(&self.key, reason, self.renewal_failure())
     }
 
-    pub(in crate::engine) fn set_provisional(&self, is_provisional: bool) {
-        self.is_provisional.store(is_provisional, Ordering::Release);
+    /// The TTL of the lock's settings.
+    pub(crate) const fn ttl(&self) -> Ttl {
+        self.ttl
     }
 
     pub(crate) fn record_cancelled_work(&self) {
@@ -357,7 +357,8 @@ mod tests {
         let key = LockKey::new(b"k").unwrap();
         let token = wire::token(7, &label());
         let fencing_token = FencingToken::new(7).unwrap();
-        let cell = LeaseCell::new(key, token, fencing_token, Box::default(), status);
+        let ttl = Ttl::new(Duration::from_secs(3_600)).unwrap();
+        let cell = LeaseCell::new(key, token, fencing_token, Box::default(), ttl, status);
         cell.set_deadline(in_an_hour(), Timestamp::default());
         cell
     }

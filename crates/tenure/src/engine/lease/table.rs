@@ -56,6 +56,8 @@ pub(in crate::engine) struct Grant {
     pub(in crate::engine) fencing_token: FencingToken,
     /// The slots of a share.
     pub(in crate::engine) slots: Box<[u32]>,
+    /// The holder relies on the notification of a hand-over.
+    pub(in crate::engine) is_unconfirmed: bool,
 }
 
 /// Why a TTL is raised.
@@ -140,19 +142,18 @@ impl<D: LeaseDetails> Leases<D> {
         details: D,
     ) -> Leased {
         let AcquireRequest { key, settings, class, policy, .. } = request;
-        let Grant { lease, token, fencing_token, slots } = grant;
+        let Grant { lease, token, fencing_token, slots, is_unconfirmed } = grant;
         let id = LeaseId(self.next_id.get());
         self.next_id.set(id.0 + 1);
-        let cell =
-            LeaseCell::new(key.clone(), token, fencing_token, slots, Arc::clone(&self.status));
+        let status = Arc::clone(&self.status);
+        let cell = LeaseCell::new(key.clone(), token, fencing_token, slots, settings.ttl, status);
         let cell = Arc::new(cell);
         cell.set_hold_until(lease.hold_until());
         cell.set_deadline(lease.deadline(), lease.excuse());
-        cell.set_provisional(lease.is_provisional());
         let due = lease.poll_timeout();
-        // The life of the fence key depends on the TTL, which a provisional grant does not have.
+        // A hand-over gives the fence key the retention of the client that has released the lock.
         let fence_key_kept =
-            if lease.is_provisional() { Duration::ZERO } else { renew_fence_key_every(*policy) };
+            if is_unconfirmed { Duration::ZERO } else { renew_fence_key_every(*policy) };
         let entry = LeaseEntry {
             cell: Arc::clone(&cell),
             class: class.clone(),
@@ -206,7 +207,6 @@ impl<D: LeaseDetails> Leases<D> {
                 if was_lost {
                     event::held_again(entry.cell.key(), &entry.class);
                 }
-                entry.cell.set_provisional(entry.lease.is_provisional());
                 entry.cell.set_hold_until(entry.lease.hold_until());
                 entry.cell.set_deadline(entry.lease.deadline(), entry.lease.excuse());
             }

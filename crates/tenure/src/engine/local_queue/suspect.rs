@@ -1,5 +1,5 @@
 //! The successor watch of a local queue. Under overload, the caller that is told to watch a
-//! provisional grant leaves before that ends. If nobody named the suspect, each entry of a stopped
+//! hand-over leaves before that ends. If nobody named the suspect, each entry of a stopped
 //! client would cost a grant.
 
 use std::{
@@ -15,7 +15,7 @@ use crate::clock::{self, Timers};
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Suspect {
-    /// The connection whose provisional grant one of the callers watches, and when that has ended.
+    /// The connection whose grant one of the callers watches, and when that has ended.
     watched: RefCell<Option<(Channel, Timestamp)>>,
     /// A task waits for that time.
     has_stand_in: Cell<bool>,
@@ -23,8 +23,7 @@ pub(in crate::engine) struct Suspect {
 
 impl Suspect {
     pub(in crate::engine) fn record(&self, granted: &Channel, grant_ttl: Duration) {
-        // That message only tells a waiter to ask again.
-        if granted.as_bytes() == b"?" {
+        if !granted.is_of_client() {
             return;
         }
         let due = clock::now() + grant_ttl + AFTER_GRANT;

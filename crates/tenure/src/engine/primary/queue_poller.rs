@@ -17,7 +17,9 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Channel, FencingToken, Held, LockKey, Poll, PollAnswer, Timestamp, Waiting};
+use tenure_core::{
+    Channel, FencingToken, Held, LockKey, PROVISIONAL_TTL, Poll, PollAnswer, Timestamp, Waiting,
+};
 
 use crate::{
     clock::{self, Timers},
@@ -89,7 +91,8 @@ impl Parked {
         // If the reply is late, this process may have been stopped, and the waiter skipped. The
         // request is repeated only once, since the node may be overloaded instead.
         let now = clock::now();
-        self.repeats = !self.repeats && now.since(self.asked) > self.waiter.grant_ttl().get() / 2;
+        let time_to_answer = self.waiter.grant_ttl().get().min(PROVISIONAL_TTL);
+        self.repeats = !self.repeats && now.since(self.asked) > time_to_answer / 2;
         // The waiter has left by the later time, so only a stop of this process causes a poll.
         let next = if next < self.deadline { next } else { self.deadline + 2 * MAX_AHEAD };
         self.due = if self.repeats { now } else { next };
@@ -159,7 +162,7 @@ impl QueuePoller {
     }
 
     /// Sleeps until it is time to try again, or until the waiter is notified. Returns the fencing
-    /// token of a provisional grant, if that is what it was notified of.
+    /// token of a hand-over, if that is what it was notified of.
     ///
     /// With `parking`, the poller polls for the waiter from `next` on. The waiter itself makes the
     /// last attempt, exactly at its deadline.
@@ -186,6 +189,7 @@ impl QueuePoller {
             self.register(parked)
         });
         let mut until = if registration.is_some() { deadline } else { next };
+        until = until.min(waiting.latest_try());
         let mut turn_of_others = None;
         loop {
             let event = tokio::select! {
@@ -209,13 +213,15 @@ impl QueuePoller {
                         queue.suspect.record(&granted, Duration::from_millis(grant_ttl_ms));
                     }
                     let now = clock::now();
-                    if waiter.proof.get().is_some_and(|it| it.is_stale(now, waiter.grant_ttl())) {
-                        self.link(key).update_proof(key, waiter);
+                    let is_share = waiter.token().share().is_some();
+                    if !is_share {
+                        // The lock has moved on, so only the latest grant can expire unused.
+                        drop(waiting.take_suspect());
                     }
                     until =
                         waiting.handle_successor_watch(now, grant_ttl_ms, granted).unwrap_or(now);
                     // Several shares can be provisional at once, and each may end unconfirmed.
-                    if waiter.token().share().is_some() {
+                    if is_share {
                         until = until.min(own_poll);
                     }
                 }

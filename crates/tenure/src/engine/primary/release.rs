@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Duration};
 
-use tenure_core::{HolderLabel, Next, Release, RenewRequest, Share, Timestamp, wire};
+use tenure_core::{HolderLabel, Next, Release, Share, Timestamp, wire};
 
 use super::PrimaryProtocol;
 use crate::{
@@ -15,14 +15,10 @@ use crate::{
         limits::MAX_LIMIT,
         ops::{self, Recipient as _, Released},
         protocol::{Answering, Releasing},
-        release::{
-            MIN_PAUSE, PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, may_pass,
-            release_of,
-        },
+        release::{PendingRelease, ReleaseInProgress, ReleaseOutcome, ReleaseReply, release_of},
         request::AcquireRequest,
     },
     error::{NodeError, NodeErrors},
-    event::{self, Class},
     node::{LATEST_ARRIVAL, Node},
     platform::random,
 };
@@ -67,20 +63,10 @@ impl Releasing for PrimaryProtocol {
         });
     }
 
-    /// If the key still has the short TTL of a provisional grant, it gets that of the lease.
-    /// Closing the client waits for that as for a release.
     fn detach(self: &Rc<Self>, lease: LeaseId) {
-        let Some(entry) = self.leases.remove(lease) else { return };
-        if entry.lease.is_provisional() && entry.lease.lost().is_none() {
-            let renewal = RenewRequest {
-                key: entry.cell.key().clone(),
-                token: entry.cell.token().clone(),
-                ttl: entry.lease.ttl(),
-                retention: Some(entry.policy.retention),
-            };
-            self.renew_detached(renewal, entry.class.clone(), entry.lease.deadline());
+        if let Some(entry) = self.leases.remove(lease) {
+            entry.settle();
         }
-        entry.settle();
     }
 
     fn move_hold_end(&self, lease: LeaseId, end: Timestamp) {
@@ -238,26 +224,6 @@ impl PrimaryProtocol {
             && answer.next == Next::More
             && clock::now() < end
         {}
-    }
-
-    /// Repeats the last renewal of a detached lease until it is answered, or until `deadline`.
-    fn renew_detached(self: &Rc<Self>, renewal: RenewRequest, class: Class, deadline: Timestamp) {
-        let in_progress = self.context.releases.begin();
-        let retrying = self.context.releases.begin_retrying();
-        let mut answer = self.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
-        let primary = Rc::clone(self);
-        self.context.calls.spawn(async move {
-            while let Err(error) = answer.await {
-                event::renewal_failed(&renewal.key, &class, &error);
-                if !may_pass(&error) || clock::now() >= deadline {
-                    break;
-                }
-                primary.context.timers.sleep_until(clock::now() + MIN_PAUSE).await;
-                answer = primary.node.ask(ops::RenewOne(renewal.clone()), MAX_LIMIT);
-            }
-            drop(in_progress);
-            drop(retrying);
-        });
     }
 }
 

@@ -185,7 +185,8 @@ impl Acquisition for QuorumAcquisition<'_> {
         let AcquireRequest { settings, repair, max_ttl, .. } = *self.request;
         let lease = LeaseState::new(self.sent, settings);
         let token = self.token.clone();
-        let grant = Grant { lease, token, fencing_token, slots: Box::default() };
+        let grant =
+            Grant { lease, token, fencing_token, slots: Box::default(), is_unconfirmed: false };
         let placement = Placement::new(std::mem::take(&mut self.holds), clock::now());
         let voters = &self.protocol.voters;
         let details = QuorumLease {

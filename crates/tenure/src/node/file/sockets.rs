@@ -111,7 +111,7 @@ pub(super) struct Probe<'a> {
 
 impl Probe<'_> {
     /// Whether the client of this channel is alive. A stopped client counts as alive, and delays
-    /// the others by one provisional grant.
+    /// the others by one grant.
     pub(super) fn is_there(&self, channel: &Channel) -> bool {
         let (Some(name), Some(open)) = (name_of(channel), self.open()) else { return false };
         if open.is_dead(name) {

@@ -24,8 +24,8 @@ use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
     node::{
-        self, Backlog, KeySpace, PendingKeySpace, PendingLevel, QueueWaiter, Reach,
-        ReleaseListener, ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
+        self, Backlog, KeySpace, PendingKeySpace, PendingLevel, Reach, ReleaseListener,
+        ServerInstance, Watch, Watched, waiter::Waiters, watch::Watches,
     },
     report::Level,
     runtime::task,
@@ -204,9 +204,6 @@ impl LinkHandle {
             Notice::Listeners(channel, count) => {
                 self.waiters.listeners.record_count(&channel, count);
             }
-            Notice::Fence { waiter, sent, value } => {
-                self.waiters.update_proof(&waiter, sent, &value);
-            }
             Notice::SweepDue => self.command(LinkCommand::KeepChannels(self.waiters.channels())),
             Notice::KeyRead(key, value) => self.watches.seen(&key, value.as_deref()),
             // Our own renewals change the key, too. So the link reads it again, which also continues
@@ -259,12 +256,6 @@ impl LinkHandle {
 }
 
 impl node::Link for LinkHandle {
-    fn update_proof(&self, key: &LockKey, waiter: &Rc<QueueWaiter>) {
-        // The waiter has made its last request at another link if the lock has just moved.
-        self.waiters.add(waiter);
-        self.command(LinkCommand::ReadFence(key.clone(), waiter.token().clone()));
-    }
-
     fn eviction_policy(&self) -> Option<String> {
         self.read(|link| link.facts().eviction_policy())
     }

@@ -1,7 +1,7 @@
 //! Closes the engine's sockets in a forked child.
 //!
 //! A waiter counts as alive while its connection is open. If a child kept a copy, the waiters of a
-//! killed parent would each block the queue for the TTL of a provisional grant. Only some systems
+//! killed parent would each block the queue for the TTL of a hand-over. Only some systems
 //! have the flag `FD_CLOFORK`, so a handler of the C library's `fork` does the same.
 
 use std::{

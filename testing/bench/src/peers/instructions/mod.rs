@@ -206,8 +206,8 @@ fn holds(programs: &mut [Program], load: Load, time: Duration) -> Result<f64, Tr
 }
 
 /// Callgrind slows a process some fifty times. With the default, there would be renewals and time
-/// limits that the same load never meets otherwise.
-const TTL: Duration = Duration::from_secs(60);
+/// limits that the same load never meets otherwise. With a longer TTL, waiters would confirm each grant.
+const TTL: Duration = Duration::from_secs(30);
 
 /// The target for the client's instructions per lock.
 const MOST_OF_CLIENT: f64 = 27_000.0;

@@ -26,9 +26,6 @@ fn a_detached_lease_keeps_its_ttl_after_its_client_is_closed() {
         let alice = world.client("alice", at.url());
         let bob = world.client("bob", at.url()).lock("k");
         let guard = handed_over(world, at, &alice, alice.lock("k").ttl(secs(30)));
-        if at.setup() == Setup::Server {
-            assert!(guard.valid_for() < Some(secs(1)), "the grant is provisional");
-        }
         let number = guard.fencing_token();
         let granted = world.now();
 

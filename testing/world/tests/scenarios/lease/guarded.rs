@@ -257,3 +257,21 @@ fn the_errors_of_a_script_are_known_behind_garnets_prefix() {
     let late = world.finish(call.failed("ERR NOTHELD this server does not have the grant"));
     assert!(matches!(late, Err(GuardError::Refused(_))), "{late:?}");
 }
+
+#[test]
+fn a_call_without_an_answer_ends_after_the_ttl_but_no_sooner_than_five_seconds() {
+    for (ttl, limit) in [(secs(1), secs(5)), (secs(10), secs(10))] {
+        let world = World::new();
+        let server = shop(&world);
+        let guard = hold(&world, &world.client("alice", &server.url()).lock("k").ttl(ttl));
+        let call = setting_stock(&world, &guard.lease(), 9);
+        let began = world.now();
+
+        let error = world.finish(call.time_out());
+
+        assert_eq!((world.now() - began).as_millis(), limit.as_millis());
+        assert!(matches!(error, GuardError::Unavailable { .. }), "{error:?}");
+        assert!(error.to_string().contains("may have been applied"), "{error}");
+        assert_eq!(loss_of(&guard), None);
+    }
+}

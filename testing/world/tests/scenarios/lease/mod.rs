@@ -12,6 +12,7 @@ mod lost_releases;
 mod lost_replies;
 mod outages;
 mod ownership;
+mod plain_lock;
 mod releases;
 mod renewals;
 mod revalidation;

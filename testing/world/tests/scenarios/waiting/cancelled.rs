@@ -66,7 +66,8 @@ impl Case {
             route.gate_replies(self.reply, self.fate);
         }
         // A waiter that needs some validity confirms its grant, and that reply may be lost, too.
-        let waiting = wait(&bob, lock(&bob).min_validity(LONG / 2).wait(Wait::Within(LONG)));
+        let waiting =
+            wait(&bob, lock(&bob).ttl(LONG).min_validity(LONG / 2).wait(Wait::Within(LONG)));
         world.advance(AT_ONCE);
         assert_eq!(server.waiters("k").len(), 1);
         assert_eq!(route.gate_was_met(), self.reply < HAS_THE_LOCK);

@@ -1,5 +1,5 @@
-//! Dead waiters that are still in the queue: together they delay others by at most one provisional
-//! grant, however many they are.
+//! Dead waiters that are still in the queue: together they delay others by at most one grant,
+//! however many they are.
 
 use tenure::{AcquireError, NodeErrorKind};
 use tenure_world::{Instead, Value, World};
@@ -40,7 +40,7 @@ fn a_stopped_process_costs_one_provisional_grant_however_many_its_waiters() {
     let server = world.server();
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
     let guard = hold(&world, &alice);
-    let mut line = Line::at(&world, &server);
+    let mut line = Line::confirming(&world, &server);
     (0..10).for_each(|_| line.join(&bob));
     line.join(&carol);
 
@@ -60,7 +60,7 @@ fn a_stopped_process_costs_one_provisional_grant_although_its_waiters_alternate_
     let server = world.server();
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
     let guard = hold(&world, &alice);
-    let mut line = Line::at(&world, &server);
+    let mut line = Line::confirming(&world, &server);
     [&bob, &carol].into_iter().cycle().take(12).for_each(|client| line.join(client));
 
     bob.stop();
@@ -79,7 +79,7 @@ fn a_head_behind_a_dead_network_costs_one_provisional_grant() {
     let server = world.server();
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
     let guard = hold(&world, &alice);
-    let mut line = Line::at(&world, &server);
+    let mut line = Line::confirming(&world, &server);
     line.join(&bob);
     line.join(&carol);
 

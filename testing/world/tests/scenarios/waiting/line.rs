@@ -23,13 +23,16 @@ pub(super) const MAX_PAUSE: Duration = ms(375);
 /// How long the queue leaves the lock free for other libraries.
 pub(super) const TURN: Duration = ms(300);
 
-/// The lock, with a TTL that ends in no story.
+/// The longest TTL with which a waiter relies on the notification of a hand-over.
+pub(super) const TTL: Duration = secs(30);
+
 pub(super) fn lock(client: &Client) -> Lock {
-    client.lock("k").ttl(LONG)
+    client.lock("k").ttl(TTL)
 }
 
+/// Holds the lock with a TTL that ends in no story.
 pub(super) fn hold(world: &World, client: &Client) -> LockGuard {
-    world.finish(lock(client).acquire()).unwrap()
+    world.finish(lock(client).ttl(LONG).acquire()).unwrap()
 }
 
 /// Begins to wait for a lock without a limit.
@@ -63,11 +66,17 @@ pub(super) struct Line<'a> {
     served: Rc<RefCell<Vec<Served>>>,
     /// How many of the served [`Line::next_within`] has returned.
     seen: usize,
+    ttl: Duration,
 }
 
 impl<'a> Line<'a> {
     pub(super) fn at(world: &'a World, server: &'a Server) -> Self {
-        Self { world, server, waiters: Vec::new(), served: Rc::default(), seen: 0 }
+        Self { world, server, waiters: Vec::new(), served: Rc::default(), seen: 0, ttl: TTL }
+    }
+
+    /// Waiters that confirm their grants, because of their TTL, and so ask for provisional ones.
+    pub(super) fn confirming(world: &'a World, server: &'a Server) -> Self {
+        Self { ttl: LONG, ..Self::at(world, server) }
     }
 
     /// Adds a waiter, and returns when it is behind all others and has had time to learn that.
@@ -84,7 +93,7 @@ impl<'a> Line<'a> {
     pub(super) fn ask(&mut self, client: &Client) {
         let who = self.waiters.len();
         let served = Rc::clone(&self.served);
-        let lock = lock(client);
+        let lock = lock(client).ttl(self.ttl);
         self.waiters.push(client.start(async move {
             let guard = lock.acquire().await.unwrap();
             served.borrow_mut().push(Served { who, fencing_token: guard.fencing_token().get() });

@@ -32,11 +32,11 @@ fn a_stopped_process_costs_one_provisional_grant_however_long_its_queue() {
         let [alice, bob, carol] =
             ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
         let guard = hold(&world, &alice);
-        Line::at(&world, &server).join(&bob);
+        Line::confirming(&world, &server).join(&bob);
         bob.stop();
         let of_bob = channels(&server).remove(0);
         add_entries(&world, &server, &of_bob, before - 1);
-        let mut line = Line::at(&world, &server);
+        let mut line = Line::confirming(&world, &server);
         line.ask(&carol);
         world.advance(AT_ONCE);
         add_entries(&world, &server, &of_bob, behind);

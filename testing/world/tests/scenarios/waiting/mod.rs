@@ -4,6 +4,7 @@ mod batches;
 mod blocked_shares;
 mod cancelled;
 mod dead;
+mod dead_hosts;
 mod deleted;
 mod foreign;
 mod granted;

@@ -86,7 +86,7 @@ fn a_waiter_whose_confirmation_is_lost_holds_the_lock_once() {
         let [alice, bob] = ["alice", "bob"].map(|it| world.client(it, &server.url()));
         let guard = hold(&world, &alice);
         // A waiter that needs some validity confirms its grant.
-        let waiting = wait(&bob, lock(&bob).min_validity(LONG / 2));
+        let waiting = wait(&bob, lock(&bob).ttl(LONG).min_validity(LONG / 2));
         world.advance(AT_ONCE);
 
         // He is notified of his turn, and the next reply is lost.

@@ -103,7 +103,7 @@ fn a_release_wakes_one_waiter_however_many_there_are() {
     assert_eq!(server.scripts() - before, 1 + 50, "only the releases");
 }
 
-/// A waiter that joined long ago reads the last fencing token while its predecessor holds the lock.
+/// A request covers a grant for a third of the TTL.
 #[test]
 fn a_long_wait_needs_no_confirmation() {
     let world = World::new();
@@ -118,7 +118,6 @@ fn a_long_wait_needs_no_confirmation() {
             guard.release().await.unwrap();
         });
     }
-    // After this time, the requests with which they joined cover no grant.
     world.advance(secs(2));
     assert_eq!(server.waiters("k").len(), 10);
     server.take_received();
@@ -127,7 +126,7 @@ fn a_long_wait_needs_no_confirmation() {
     world.within(ms(50 + 1) * 10, "all are served", || nothing_is_left(&server));
 
     let confirmations = server.take_received().iter().filter(|it| it.runs("acquire")).count();
-    assert_eq!(confirmations, 1, "nobody announces the turn of the first waiter");
+    assert_eq!(confirmations, 0);
 }
 
 /// A waiter that joined a moment ago relies on the message that it has the lock.

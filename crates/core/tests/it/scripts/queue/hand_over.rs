@@ -75,16 +75,24 @@ fn a_release_hands_the_lock_to_the_first_live_waiter() {
 }
 
 #[test]
-fn each_waiter_sets_the_length_of_its_provisional_grant() {
-    let patient = Entry { channel: live(1), grant_ttl: ttl(5_000) };
-    check(&[Case(
-        "5 s",
-        held_by_alice(&[(5, patient.member(&carol()))]),
-        release(),
-        handed_over(Release::Released(alice())),
-        [token(&carol(), 5_000), fence(NOW, DAY + 5_000), nothing()],
-        vec![grant(1, &carol())],
-    )]);
+fn each_waiter_sets_the_length_of_its_grant_until_its_entry_is_outdated() {
+    let entry = Entry { channel: live(1), grant_ttl: ttl(5_000) };
+    let unnumbered =
+        Notification::Grant { to: live(1), token: carol().as_str().into(), number: None };
+    let cases = [
+        ("as old as its TTL", 5_000_000, 5_000, grant(1, &carol())),
+        ("older", 5_000_001, 1_000, unnumbered),
+    ];
+    check(&cases.map(|(name, age_us, ttl_ms, message)| {
+        Case(
+            name,
+            held_by_alice(&[(NOW - age_us, entry.member(&carol()))]),
+            release(),
+            handed_over(Release::Released(alice())),
+            [token(&carol(), ttl_ms), fence(NOW, DAY + ttl_ms), nothing()],
+            vec![message],
+        )
+    }));
 }
 
 #[test]

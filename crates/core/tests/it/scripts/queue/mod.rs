@@ -131,7 +131,7 @@ fn grant(connection: usize, token: &Token) -> Notification {
 }
 
 fn numbered_grant(connection: usize, token: &Token, number: FencingToken) -> Notification {
-    Notification::Grant { to: live(connection), token: token.as_str().into(), number }
+    Notification::Grant { to: live(connection), token: token.as_str().into(), number: Some(number) }
 }
 
 fn successor_watch(connection: usize, token: &Token, granted: usize) -> Notification {

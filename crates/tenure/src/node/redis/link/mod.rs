@@ -35,7 +35,6 @@ use std::{
 use bytes::BytesMut;
 use tenure_core::{
     Channel, Entry, LockKey, Notification, Reply, Timestamp, Token,
-    script::Answer,
     topology::{Redirection, Slot},
 };
 
@@ -54,7 +53,6 @@ use self::{
 };
 pub(super) use self::{facts::LIFETIME, replication::needs_acknowledgement};
 use super::{
-    fault,
     handshake::{Mode, Opening},
     request::{LinkId, Request},
     resp::Incoming,
@@ -77,8 +75,6 @@ pub(super) enum LinkCommand {
     Track(LockKey),
     /// Find out whether the server really reports changes, by a key beside this lock.
     TestTracking(LockKey),
-    /// Read the last fencing token of a lock, for the waiter with this lock token.
-    ReadFence(LockKey, Token),
     /// Subscribe to the releases of a lock, also on all later connections.
     Subscribe(Channel),
     Unsubscribe(Channel),
@@ -130,8 +126,6 @@ pub(super) enum Notice {
     Released(Box<[u8]>),
     /// So many connections listen to the releases on this channel, including this one.
     Listeners(Channel, u64),
-    /// The answer to [`LinkCommand::ReadFence`], which was sent at this time.
-    Fence { waiter: Token, sent: Timestamp, value: Vec<u8> },
     /// The link asks for [`LinkCommand::KeepChannels`].
     SweepDue,
     /// The beginning of a tracked key's value; `None` if the key does not exist.
@@ -191,7 +185,6 @@ impl Link {
                     session.tracking.request_test(&lock);
                 }
             }
-            LinkCommand::ReadFence(key, waiter) => state.fences_to_read.push((key, waiter)),
             LinkCommand::Subscribe(channel) => state.lock_channels.set(channel, true),
             LinkCommand::Unsubscribe(channel) => state.lock_channels.set(channel, false),
             LinkCommand::KeepChannels(in_use) => {
@@ -325,8 +318,6 @@ struct LinkState {
     /// Requests that were not written to any connection yet.
     queue: VecDeque<Request>,
     events: VecDeque<LinkEvent>,
-    /// Locks whose last fencing token must be read, each with the token of its waiter.
-    fences_to_read: Vec<(LockKey, Token)>,
     lock_channels: LockChannels,
     /// Set if features must be tried, with a key that the user may access.
     #[expect(clippy::option_option, reason = "a probe may do without a key")]
@@ -351,7 +342,6 @@ impl LinkState {
             purpose,
             queue: VecDeque::new(),
             events: VecDeque::new(),
-            fences_to_read: Vec::new(),
             lock_channels: LockChannels::default(),
             probe: None,
             accepts_replica: false,
@@ -439,8 +429,6 @@ enum Expected {
     },
     /// Ops that share the script with this request id.
     Batch { requests: Vec<Request>, id: u64, sent: Timestamp },
-    /// A read of a lock's last fencing token, for the waiter with this lock token.
-    Fence { waiter: Token, sent: Timestamp },
     /// The question whether the server is still a primary.
     Role,
     /// A command that only shows how long an answer takes.
@@ -681,22 +669,8 @@ impl<'a> OpenLink<'a> {
         self.update_subscriptions();
         self.request_sweep();
         if is_greeted {
-            self.read_fences();
             self.probe();
             self.measure_backlog();
-        }
-    }
-
-    /// Reads the last fencing tokens for waiters whose proof is stale. Without RESP3 they confirm
-    /// their grants instead, since messages then come over another connection.
-    fn read_fences(&mut self) {
-        let wanted = mem::take(&mut self.link.fences_to_read);
-        if !self.session.greeting.has_resp3() {
-            return;
-        }
-        for (key, waiter) in wanted {
-            self.session.scripts.write_fence_read(&key, &self.link.facts, &mut self.session.out);
-            self.session.in_flight.push(Expected::Fence { waiter, sent: self.now });
         }
     }
 
@@ -770,17 +744,6 @@ impl<'a> OpenLink<'a> {
             }
             Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
             Expected::Tracking(command) => return self.handle_tracking(command, incoming),
-            Expected::Fence { waiter, sent } => match incoming {
-                Incoming::Error(words) if fault::is_noscript(&words) => {
-                    self.session.scripts.forget();
-                }
-                // Kvrocks answers with nil if the key does not exist.
-                Incoming::Error(_) | Incoming::Reply(Answer::Other) => {}
-                Incoming::Reply(Answer::Bytes(value)) => {
-                    self.link.notify(Notice::Fence { waiter, sent, value });
-                }
-                _ => return Err(self.protocol_error(NO_VALUE)),
-            },
             Expected::Role => {
                 self.check_test_message();
                 self.handle_role(&incoming);

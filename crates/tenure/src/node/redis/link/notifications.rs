@@ -397,9 +397,6 @@ impl OpenLink<'_> {
         match message {
             ChannelMessage::Own if is_verified => self.confirm_notifications(),
             ChannelMessage::Notification(message) => self.link.notify(Notice::Notified(message)),
-            ChannelMessage::UnnumberedGrant(token) => {
-                self.link.notify(Notice::WakeWaiter(token.into()));
-            }
             ChannelMessage::Own | ChannelMessage::Subscribed | ChannelMessage::Noise => {}
         }
     }
@@ -689,8 +686,6 @@ pub(super) enum ChannelMessage {
     Own,
     /// A notification for a waiter.
     Notification(Notification),
-    /// A grant to this token by a client of wire format 1, which sends no number.
-    UnnumberedGrant(String),
     /// An irrelevant message.
     Noise,
 }
@@ -785,9 +780,6 @@ impl PubSubChannel {
             }
             Some("message" | "smessage") => {
                 let text = text(2).unwrap_or_default();
-                if let Some(token) = Notification::read_unnumbered_grant(text) {
-                    return ChannelMessage::UnnumberedGrant(token.to_owned());
-                }
                 let wake = Notification::read(&self.channel, text);
                 wake.map_or(ChannelMessage::Noise, ChannelMessage::Notification)
             }
@@ -981,7 +973,7 @@ mod tests {
         let wake = ChannelMessage::Notification(Notification::Grant {
             to: pubsub.channel().clone(),
             token: "a@".into(),
-            number: tenure_core::FencingToken::MAX,
+            number: Some(tenure_core::FencingToken::MAX),
         });
         let text = format!("g a@ {}", tenure_core::FencingToken::MAX);
         assert_eq!(pubsub.receive(now(), &fields(&["message", own, &text])), wake);

@@ -7,7 +7,6 @@ use tenure_core::{
     ForceRelease, LockKey, Op, Release, Released, Reply,
     script::{self, Call, Script},
     topology::Redirection,
-    wire,
 };
 
 use super::{
@@ -40,18 +39,6 @@ impl Scripts {
         let (form, head) = self.head(script, facts);
         resp::encode_call(out, head, call);
         form
-    }
-
-    /// Writes the script that reads the last fencing token of a lock.
-    pub(super) fn write_fence_read(
-        &mut self,
-        key: &LockKey,
-        facts: &ServerFacts,
-        out: &mut BytesMut,
-    ) {
-        let (_, head) = self.head(script::FENCE_READER, facts);
-        let [command, script] = head.map(str::as_bytes);
-        resp::encode(out, &[command, script, b"2", key.as_bytes(), &wire::fence_key(key)]);
     }
 
     /// Names a script by its SHA-1, but as text the first time. Otherwise a server without the

@@ -12,7 +12,7 @@ use tenure::{AcquireError, FencingToken, Lease, LockOptions, error::RunError};
 use tenure_testkit::Rng;
 use tenure_world::{Server, Speed, now, sleep, timeout};
 
-use super::group::{Group, Limit, TTL, Tally, Wants};
+use super::group::{Group, Limit, Tally, Wants};
 
 /// What the callers and the scenario share.
 #[derive(Default)]
@@ -136,7 +136,7 @@ impl Caller {
     }
 
     async fn run(&self, client: &tenure::Client, options: LockOptions) -> Result<(), RunError<()>> {
-        let mut options = options.ttl(TTL).other_libraries(self.group.others);
+        let mut options = options.ttl(self.group.ttl).other_libraries(self.group.others);
         let began = now();
         if self.group.is_fresh {
             options = options.label(format!("call{}.{}", self.number, began.as_micros()));

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
-use tenure::{Once, Period};
+use tenure::{Lock, Once, Period};
 use tenure_world::{Client, Setup, Task, World, sleep};
 
 use super::{
@@ -70,8 +70,8 @@ fn work_goes_on_after_a_slot_migration() {
     assert_productive(&market);
 }
 
-/// Its entries stay in the queue, and no other caller waits long enough to see a provisional grant
-/// end. Still, the first such grant exposes the process.
+/// Its entries stay in the queue, and no other caller waits long enough to see a grant end.
+/// Still, the first such grant exposes the process.
 #[test]
 fn work_goes_on_beside_a_stopped_process_and_after_its_return() {
     let world = World::new();
@@ -79,6 +79,10 @@ fn work_goes_on_beside_a_stopped_process_and_after_its_return() {
     let (market, large) = overloaded(&world, &server.url());
     let entries = || server.waiters("k").iter().filter(|it| it.ends_with("@client0.0")).count();
     let holder = || server.holders("k").into_iter().find(|it| it.ends_with("@client0.0"));
+    // Under overload, only patient callers have an entry each. They need a local queue of their own.
+    let patient = large[0].lock("k").ttl(TTL).max_hold(secs(60));
+    let wait_once = |lock: Lock| large[0].start(async move { drop(lock.acquire().await) });
+    let _waits = [(); 6].map(|()| wait_once(patient.clone()));
     world.until("it waits with several entries", || entries() >= 6 && holder().is_none());
 
     large[0].stop();

@@ -55,7 +55,8 @@ fn single_callers_across_a_network_keep_the_lock_busy() {
     let limit = Limit::OnWait(ms(300));
     let far =
         Group { clients: 40, callers_each: 1, limit, work: ms(5), round_trip: ms(20), ..LARGE };
-    keeps_up_with_polling(&[far], 90);
+    // The default. A head start beyond the TTL outdates an entry, whose grant must then be confirmed.
+    keeps_up_with_polling(&[Group { ttl: secs(10), ..far }], 90);
 }
 
 #[test]

@@ -70,6 +70,7 @@ pub(super) struct Group {
     pub(super) others: OtherLibraries,
     /// In addition to the 200 µs of every route.
     pub(super) round_trip: Duration,
+    pub(super) ttl: Duration,
 }
 
 /// Makes 80 calls a second, and the lock serves 33.
@@ -84,6 +85,7 @@ pub(super) const LARGE: Group = Group {
     is_fresh: false,
     others: OtherLibraries::Unknown,
     round_trip: Duration::ZERO,
+    ttl: TTL,
 };
 
 /// None of these clients has enough callers to notice an overload by itself.

@@ -93,7 +93,8 @@ fn no_call_times_out_from_a_few_waits_after_a_stall() {
 #[test]
 fn no_call_times_out_from_a_few_waits_after_a_crowd() {
     serves_everybody(0, |world, _, market| {
-        market.add(Group {
+        // A client without a handle would not send its last release.
+        let _clients = market.add(Group {
             clients: 2,
             callers_each: 50,
             limit: Limit::OnWait(ms(400)),

@@ -48,14 +48,14 @@ fn keeps_up(group: Group, script: Duration) {
     market.add(group);
 
     world.advance(secs(1));
-    let healthy = market.measure(secs(1)).remove(0).finished;
+    let healthy = market.measure(secs(3)).remove(0).finished;
 
     let slow = slow_down(&world, &market, script);
     assert!(slow.finished > polled / 2, "{polled} holds by polling, and {slow:?}");
 
     market.set_speed(Speed::INSTANT);
     world.advance(secs(5));
-    let Tally { finished, errors, .. } = market.measure(secs(1)).remove(0);
+    let Tally { finished, errors, .. } = market.measure(secs(3)).remove(0);
     assert!(
         10 * finished >= 9 * healthy && errors == 0,
         "{finished} of {healthy} holds, and {errors} errors"
