@@ -10,8 +10,8 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Guard is a held lock. Its lease is renewed in the background until it is released or lost, even if
-// nothing refers to the guard any longer. Goroutines may share it.
+// Guard is a held lock. Unless [Options].ManualRenewal is set, its lease is renewed in the background
+// until it is released or lost, even if nothing refers to the guard any longer. Goroutines may share it.
 type Guard struct {
 	lock         *Lock
 	release      *release
@@ -35,12 +35,10 @@ type Guard struct {
 	cancels []context.CancelCauseFunc
 	// The lease is lost at the earlier of these.
 	trustedUntil, holdEnd instant
-	// renewAt is never while a renewal is under way.
+	// renewAt is never while a renewal is under way, and for a fixed lease.
 	renewAt instant
 	// fenceDue is from when on a renewal also extends the key of the last fencing token.
 	fenceDue instant
-	// keyTTL is short from a hand-over until the first renewal. It sets the pace of retries.
-	keyTTL time.Duration
 	// longestTTL is the longest that the server was asked for.
 	longestTTL time.Duration
 	// failure is why the last renewal has failed, if it has.
@@ -62,16 +60,17 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		acquired:     lock.meter.now(),
 		values:       context.WithoutCancel(ctx),
 		released:     make(chan struct{}),
-		trustedUntil: sent.add(trusted(granted.keyTTL)),
-		keyTTL:       granted.keyTTL,
+		trustedUntil: sent.add(trusted(options.TTL)),
 		holdEnd:      never,
 		renewAt:      nextRenewal(sent, options.TTL),
 		fenceDue:     sent.add(fenceInterval),
 		longestTTL:   options.TTL,
 	}
-	if g.keyTTL < options.TTL {
-		// Soon, since an outage before this renewal ends the lease. The wait may have used up a part of it.
-		g.renewAt = min(now().add(firstRenewal), sent.add(trusted(g.keyTTL)/3))
+	if options.ManualRenewal {
+		g.renewAt = never
+	}
+	if granted.isUnconfirmed {
+		// The hand-over has set the retention of the client that released the lock.
 		g.fenceDue = sent
 	}
 	g.beginHolds(options)
@@ -220,9 +219,8 @@ func (g *Guard) checkClock() error {
 	switch time := now(); {
 	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
 		g.lose(errors.New("it was held for MaxHold"))
-	case time >= g.trustedUntil && g.keyTTL < g.lock.options.TTL:
-		g.lose(errors.New("the short lease of a hand-over expired before its first renewal succeeded; " +
-			"Options.ConfirmHandOver prevents that"))
+	case time >= g.trustedUntil && g.lock.options.ManualRenewal:
+		g.lose(errors.New("the work outlasted its fixed lease; use a longer TTL, or call Extend in time"))
 	case time >= g.trustedUntil && g.failure != nil:
 		g.lose(fmt.Errorf("the lease expired before a renewal succeeded: %v", g.failure))
 	case time >= g.trustedUntil:

@@ -56,7 +56,7 @@ func (l leases) read(ctx context.Context, rdb redis.UniversalClient, command []a
 	if err := l.admit(ctx, reading, rdb, call); err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	value, err := sendGuarded(ctx, rdb, call)
+	value, err := l.send(ctx, rdb, call)
 	if err != nil && err != redis.Nil {
 		err = l.explain(ctx, reading, err)
 	}
@@ -84,7 +84,7 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}
 	receiptEnd := now().add(wire.ReceiptTTL)
-	outcome, err := sendGuarded(ctx, rdb, call)
+	outcome, err := l.send(ctx, rdb, call)
 	if until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry by the Redis client may have applied it twice", wire.ReceiptTTL))
@@ -100,6 +100,24 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 		return l.explain(ctx, committing, err)
 	}
 	return nil
+}
+
+// send gives up after the shortest TTL, since the lock is still renewed while the connection of the data may
+// be dead. Unless go-redis has ContextTimeoutEnabled, only its ReadTimeout interrupts a request.
+func (l leases) send(ctx context.Context, rdb redis.UniversalClient, call *wire.GuardedCall) (any, error) {
+	limit := maxSpan
+	for _, guard := range l {
+		limit = min(limit, max(guard.lock.options.TTL, minDataLimit))
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	value, err := sendGuarded(limited, rdb, call)
+	// The error of this deadline must not pass for that of the caller's context.
+	if errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil && ctx.Err() == nil {
+		cause := fmt.Errorf("the Redis client got no answer within %v, so its connection may be dead", limit)
+		return nil, &transport.Failure{Outcome: transport.OutcomeOf(err), Cause: cause}
+	}
+	return value, err
 }
 
 // sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
@@ -256,4 +274,8 @@ const (
 	committing = "committing under"
 )
 
-const migrationPause = 50 * time.Millisecond
+const (
+	migrationPause = 50 * time.Millisecond
+	// minDataLimit: a Redis client may need seconds to reconnect, however short the TTL is.
+	minDataLimit = 5 * time.Second
+)

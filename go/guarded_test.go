@@ -191,6 +191,25 @@ func TestACommitWithoutAnyReplyIsUnknown(t *testing.T) {
 	})
 }
 
+func TestACallWithoutAnAnswerEndsAfterTheTTL(t *testing.T) {
+	for leaseTTL, limit := range map[time.Duration]time.Duration{4 * time.Second: minDataLimit, ttl: ttl} {
+		onOneServer(t, func(w *world) {
+			options := w.options
+			options.ReadTimeout = time.Hour
+			options.ContextTimeoutEnabled = true
+			s := w.shopWith(options)
+			guard := w.hold(w.userWith(w.options, Options{TTL: leaseTTL}).lock)
+			s.set(each(wire.GuardedScript, silence))
+			began := time.Now()
+			err := s.sell(w.Context(), guard)
+			w.fails(err, ErrUnavailable)
+			w.mentions(err, "no answer within")
+			w.check(time.Since(began) == limit, "the call has ended after %v", time.Since(began))
+			w.ok(guard.Err())
+		})
+	}
+}
+
 func TestACommitThatOutlastsItsReceiptIsUnknown(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		s, guard := w.shop(), w.hold(w.user().lock)

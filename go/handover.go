@@ -9,8 +9,7 @@ import "time"
 // failover a message of the old primary could meet an answer of the new one. The model in
 // testing/models/src/pooled.rs checks this rule, and refutes the wider ones.
 type grantProof struct {
-	sent      instant
-	roundTrip time.Duration
+	sent instant
 	// lastNumber is zero if nothing is proven.
 	lastNumber int64
 }
@@ -18,22 +17,37 @@ type grantProof struct {
 // provenGrant returns the announced hand-over, or nil if a request must confirm it.
 func (a *acquisition) provenGrant() *grant {
 	proof := a.proof
-	keyTTL := a.lock.provisionalTTL()
 	isProven := a.requests == 1 && proof.lastNumber > 0 && a.announced > proof.lastNumber
-	canRenew := now() < proof.sent.add(trusted(keyTTL)/2) && proof.roundTrip < keyTTL/10
-	if !isProven || !canRenew || a.lock.mustConfirm() {
+	// A handed-over lease must outlast the same pause as any other.
+	isRenewalDue := now() >= proof.sent.add(trusted(a.lock.options.TTL)/3)
+	if !isProven || isRenewalDue || a.lock.mustConfirm() {
 		return nil
 	}
-	return &grant{release: a.release(), fencingToken: a.announced, sent: proof.sent, keyTTL: keyTTL}
+	return &grant{release: a.release(), fencingToken: a.announced, sent: proof.sent, isUnconfirmed: true}
 }
 
 // mustConfirm: a share gets its fencing token only by a request, and replicas acknowledge only requests.
-// MinHold and a short MaxHold rely on a key with the full TTL.
+// A fixed lease needs all its time.
 func (l *Lock) mustConfirm() bool {
 	options := l.options
-	needsFullTTL := options.MinHold > 0 || options.MaxHold > 0 && options.MaxHold <= l.provisionalTTL()
-	return options.ConfirmHandOver || l.isShare() || l.client.replicas > 0 || needsFullTTL
+	if options.ConfirmHandOver || options.ManualRenewal || options.TTL > maxUnconfirmedTTL {
+		return true
+	}
+	return l.isShare() || l.client.replicas > 0
 }
 
-// provisionalTTL is that of the key after a hand-over.
-func (l *Lock) provisionalTTL() time.Duration { return min(l.options.TTL, grantTTL) }
+// grantTTL is what the lock's waiters ask of a hand-over.
+func (l *Lock) grantTTL() time.Duration {
+	if l.mustConfirm() {
+		return min(l.options.TTL, provisionalTTL)
+	}
+	return l.options.TTL
+}
+
+const (
+	// provisionalTTL is how long a waiter has to confirm a hand-over, and so how long a stopped one
+	// blocks the queue.
+	provisionalTTL = time.Second
+	// maxUnconfirmedTTL limits how long a stopped waiter blocks the queue with its full TTL.
+	maxUnconfirmedTTL = 30 * time.Second
+)

@@ -16,7 +16,7 @@ import (
 // Options are the settings of a lock. The zero value has the defaults.
 type Options struct {
 	// TTL is how long others wait if the holder crashes: 10 s by default, and from 100 ms to ten
-	// years. It does not limit the hold, since the lease is renewed.
+	// years. It does not limit the hold, unless ManualRenewal is set.
 	TTL time.Duration
 	// MinHold keeps the lock for this long after it was acquired, even if it is released earlier.
 	// So a host whose clock is late by less than this does not run a short job again.
@@ -26,9 +26,8 @@ type Options struct {
 	MaxHold time.Duration
 	// Label is what others see as the holder, in at most 64 bytes. The default is host/pid.
 	Label string
-	// ConfirmHandOver lets a waiter ask the server once more before it gets the lock, so that every
-	// lease begins with its full TTL. That costs a round trip. Without it, an outage that begins just
-	// after a hand-over ends the lease within a second.
+	// ConfirmHandOver lets a waiter ask the server once more before it gets the lock, which costs a round
+	// trip. In return, a process that freezes while it waits blocks the lock for a second, not for a TTL.
 	ConfirmHandOver bool
 	// OtherLibraries says that clients of another library, such as redsync, poll for this lock. A busy
 	// queue then leaves the lock free for them after 100 ms, and at least every 2 s, which costs
@@ -37,6 +36,9 @@ type Options struct {
 	// Class is the label under which [Metrics] count this lock, "default" by default. Name a kind of lock,
 	// such as "stock", and never its key: each class stays in memory and adds time series.
 	Class string
+	// ManualRenewal makes a fixed lease, as of a plain SET NX PX: it ends after the TTL, unless
+	// [Guard.Extend] prolongs it.
+	ManualRenewal bool
 }
 
 // Lock is a key with its settings. It holds nothing, so goroutines may share it; each acquisition

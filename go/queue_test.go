@@ -28,9 +28,7 @@ func TestWaitersGetTheLockInArrivalOrderWithoutPolling(t *testing.T) {
 				w.ok(guard.Release(w.Context()))
 				next := w.granted(waiter, 0)
 				w.check(next.FencingToken() > guard.FencingToken(), "the fencing token has not grown")
-				time.Sleep(firstRenewal)
-				awaitIdle()
-				w.check(w.admin.PTTL(w.Context(), w.key).Val() > ttl/2, "the key has kept its short TTL")
+				w.check(w.admin.PTTL(w.Context(), w.key).Val() > ttl/2, "the key has a short TTL")
 				guard = next
 			}
 			w.ok(guard.Release(w.Context()))
@@ -126,7 +124,7 @@ func TestAWaiterLeavesASubscriptionAtAFormerPrimary(t *testing.T) {
 func TestTheSuccessorWatchSkipsAStoppedClient(t *testing.T) {
 	everywhere(t, func(w *world) {
 		guard := w.hold(w.user().lock)
-		stopped := w.user()
+		stopped := w.confirmingUser()
 		w.wait(w.Context(), stopped.lock)
 		w.wait(w.Context(), stopped.lock)
 		successor := w.wait(w.Context(), w.user().lock)
@@ -137,22 +135,22 @@ func TestTheSuccessorWatchSkipsAStoppedClient(t *testing.T) {
 		w.check(len(successor) == 0, "the successor has jumped the queue")
 		// The provisional grant ends, which would take a second of the server's time.
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
-		w.granted(successor, grantTTL+afterExpiry)
+		w.granted(successor, provisionalTTL+afterExpiry)
 	})
 }
 
 func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
-		stopped, u := w.user(), w.user()
+		stopped, u := w.confirmingUser(), w.user()
 		w.waitAll(w.Context(), stopped.lock, 2)
-		w.wait(w.deadline(grantTTL/2), u.lock)
+		w.wait(w.deadline(provisionalTTL/2), u.lock)
 		behind := w.wait(w.Context(), u.lock)
 		stopped.set(silence)
 
 		w.ok(guard.Release(w.Context()))
 		w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
-		time.Sleep(grantTTL)
+		time.Sleep(provisionalTTL)
 		awaitIdle()
 		// The provisional grant ends, which would take a second of the server's time.
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
@@ -163,7 +161,7 @@ func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
 func TestTheWaitersOfAFalseSuspectGetTheirPlacesBack(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
-		suspect, other := w.user(), w.user()
+		suspect, other := w.confirmingUser(), w.user()
 		first := w.wait(w.Context(), suspect.lock)
 		watch := w.wait(w.Context(), other.lock)
 		w.wait(w.Context(), suspect.lock)
@@ -173,7 +171,7 @@ func TestTheWaitersOfAFalseSuspectGetTheirPlacesBack(t *testing.T) {
 		// The suspect runs, but its lock vanishes without a release.
 		w.ok(guard.Release(w.Context()))
 		w.granted(first, 0)
-		time.Sleep(grantTTL)
+		time.Sleep(provisionalTTL)
 		awaitIdle()
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(watch, afterExpiry)

@@ -58,7 +58,7 @@ func (g *Guard) renew() {
 	g.failure = failure
 	g.renewAt = nextRenewal(sent, ttl)
 	if failure != nil {
-		g.renewAt = failedAt.add(jittered(min(g.keyTTL/10, maxRenewalPause)))
+		g.renewAt = failedAt.add(jittered(min(ttl/10, maxRenewalPause)))
 	} else if withFence {
 		g.fenceDue = sent.add(fenceInterval)
 	}
@@ -83,11 +83,10 @@ func (g *Guard) reportFailedRenewal(failure error) {
 func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool) error {
 	g.mu.Lock()
 	g.longestTTL = max(g.longestTTL, ttl)
-	limit := requestLimit(g.keyTTL)
 	g.mu.Unlock()
 	sent := now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
-	result, err := g.lock.client.transport.Do(ctx, request, limit)
+	result, err := g.lock.client.transport.Do(ctx, request, requestLimit(g.lock.options.TTL))
 	if err != nil {
 		return err
 	}
@@ -103,7 +102,6 @@ func (g *Guard) applyRenewal(result transport.Result, sent instant, ttl time.Dur
 	}
 	switch result.Kind {
 	case wire.Renewed:
-		g.keyTTL = max(g.keyTTL, min(ttl, g.lock.options.TTL))
 		g.trustedUntil = max(g.trustedUntil, sent.add(trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		g.lose(lossOf(result.Answer))
@@ -128,8 +126,6 @@ func nextRenewal(sent instant, ttl time.Duration) instant {
 
 const (
 	never = instant(math.MaxInt64)
-	// firstRenewal follows a hand-over, as in the other clients. Shorter holds need none.
-	firstRenewal = 25 * time.Millisecond
 	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
 	fenceInterval = wire.FenceRetention / 10
 	// maxRenewalPause is how soon a holder notices the end of an outage.

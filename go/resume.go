@@ -15,7 +15,6 @@ import (
 // longer, call [Guard.Extend] first. The guard's context ends, and its Release does nothing and returns
 // nil. After [ErrUnavailable], the guard still holds the lock.
 func (g *Guard) Detach(ctx context.Context) (string, error) {
-	// After a hand-over, the key may still have its short TTL.
 	if err := g.Extend(ctx, g.lock.options.TTL); err != nil {
 		return "", err
 	}
@@ -109,6 +108,5 @@ func (l *Lock) afterResume(token string, answer wire.Answer, sent instant) (*gra
 		fencingToken: answer.FencingToken,
 		slots:        answer.Slots,
 		sent:         sent,
-		keyTTL:       l.options.TTL,
 	}, nil
 }

@@ -17,7 +17,7 @@ type waiters struct {
 	mu      sync.Mutex
 	byToken map[string]*waiter
 	// abandoned has, by key, the watch of a waiter that has given up before it was due. A new waiter takes it
-	// over, or else the first one that asks when it is due. If all waits are shorter than a provisional grant,
+	// over, or else the first one that asks when it is due. If all waits are shorter than a grant,
 	// nobody would name a stopped client otherwise.
 	abandoned map[string]successorWatch
 }
@@ -30,7 +30,7 @@ type waiter struct {
 	suspicion successorWatch
 }
 
-// successorWatch names the channel that has a provisional grant, and when that ends. If the lock is
+// successorWatch names the channel that the lock was handed to, and when that grant ends. If the lock is
 // free then, that client is stopped, and the server skips its waiters.
 type successorWatch struct {
 	suspect string
@@ -66,7 +66,7 @@ func (w *waiters) remove(key, token string, wasServed bool) (due instant, isAban
 		return 0, false
 	}
 	w.abandoned[key] = watch
-	time.AfterFunc(until(watch.due)+grantTTL, func() {
+	time.AfterFunc(until(watch.due)+provisionalTTL, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.abandoned[key] == watch {

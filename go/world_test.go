@@ -56,8 +56,9 @@ var topologies = map[string]func() redis.UniversalOptions{
 	"sentinel": sentinel,
 }
 
-// ttl is far longer than any test takes on the servers' clock, which is the real one.
-const ttl = time.Minute
+// ttl is far longer than any test takes on the servers' clock, which is the real one. With a longer one,
+// every hand-over would be confirmed.
+const ttl = maxUnconfirmedTTL
 
 // world is one test on virtual time, with a key of its own.
 type world struct {

@@ -28,6 +28,8 @@ type Link struct {
 	login  loginChoice
 	// isForMessages says that the link has a subscription.
 	isForMessages atomic.Bool
+	// awaitsReply says that the last command has had no reply.
+	awaitsReply atomic.Bool
 	// hasServed says that the server has accepted a command after the login.
 	hasServed atomic.Bool
 	// hasFailed says that the login has ended without success.
@@ -39,6 +41,9 @@ type Link struct {
 
 // Close also ends a command that waits for its reply. It may be called again.
 func (l *Link) Close() {
+	if socket := l.socket.Load(); socket != nil && !l.awaitsReply.Load() {
+		setLinger(*socket, deliverUnsent)
+	}
 	// The error changes nothing.
 	_ = l.server.Close()
 }
@@ -58,8 +63,10 @@ func (l *Link) Subscribe(ctx context.Context) *redis.PubSub {
 
 // RoundTrip fails unless each command gets a reply, which may be a refusal.
 func (l *Link) RoundTrip(ctx context.Context, commands ...*redis.Cmd) error {
+	l.awaitsReply.Store(true)
 	failure := l.process(ctx, commands)
 	isAnswered := failure == nil || wire.IsRefusal(failure)
+	l.awaitsReply.Store(!isAnswered)
 	if !l.hasServed.Load() && (!isAnswered || l.stage.Load() != loggedIn) {
 		l.hasFailed.Store(true)
 		return l.explain(ctx, failure)

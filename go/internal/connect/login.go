@@ -129,6 +129,10 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 		}
 		conn, err := next(ctx, network, address)
 		if err == nil {
+			if !w.link.isForMessages.Load() {
+				// Already now, since go-redis closes the socket itself when a request times out.
+				setLinger(conn, discardUnsent)
+			}
 			w.link.socket.Store(&conn)
 			w.link.stage.CompareAndSwap(dialing, gettingCredentials)
 			w.link.watchProvider()

@@ -7,7 +7,7 @@ import (
 )
 
 // pastRelease is one that a failover may lose. Its key would then block the lock for a TTL, and its
-// queue entry for a provisional grant.
+// queue entry for one grant.
 type pastRelease struct {
 	body wire.Request
 	at   time.Time

@@ -6,7 +6,7 @@ import "strings"
 type MessageKind string
 
 const (
-	// HandOver has FencingToken.
+	// HandOver has FencingToken, or zero if the waiter must confirm the grant.
 	HandOver MessageKind = "g"
 	// Watch makes the waiter the successor watch. It has Suspect and TTLMillis.
 	Watch MessageKind = "w"
@@ -17,12 +17,12 @@ type Message struct {
 	Kind         MessageKind
 	Token        string
 	FencingToken int64
-	// Suspect is the channel that has a provisional grant for TTLMillis.
+	// Suspect is the channel that the lock was handed to for TTLMillis.
 	Suspect   string
 	TTLMillis int64
 }
 
-// ReadMessage reads "g TOKEN NUMBER" and "w TOKEN TTL_MS CHANNEL".
+// ReadMessage reads "g TOKEN NUMBER", "g TOKEN" and "w TOKEN TTL_MS CHANNEL".
 func ReadMessage(payload string) Message {
 	words := replyFields(strings.Fields(payload))
 	message := Message{Kind: MessageKind(words.Text(0)), Token: words.Text(1)}

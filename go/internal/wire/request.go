@@ -38,8 +38,8 @@ type Place struct {
 }
 
 // NewEntry returns what stands for a waiter in the server's queue.
-func NewEntry(token, channel string, provisionalTTL time.Duration) string {
-	return token + " " + channel + " " + millis(provisionalTTL)
+func NewEntry(token, channel string, grantTTL time.Duration) string {
+	return token + " " + channel + " " + millis(grantTTL)
 }
 
 // Ticket is a waiter's place in the queue: a time on the server's clock. It is empty for the end.

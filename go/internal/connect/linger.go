@@ -1,0 +1,21 @@
+package connect
+
+import "net"
+
+// What the kernel does with the unsent bytes of a closed socket. If it delivers them, an abandoned attempt
+// can take the lock minutes later, when its program has ended and nobody undoes it.
+const (
+	deliverUnsent = -1
+	discardUnsent = 0
+)
+
+// setLinger does nothing if a user's dialer hides the TCP socket.
+func setLinger(conn net.Conn, seconds int) {
+	switch conn := conn.(type) {
+	case interface{ SetLinger(int) error }:
+		// It fails only if the socket is closed.
+		_ = conn.SetLinger(seconds)
+	case interface{ NetConn() net.Conn }:
+		setLinger(conn.NetConn(), seconds)
+	}
+}
