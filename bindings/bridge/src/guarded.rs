@@ -1,6 +1,9 @@
 //! Guarded reads, commits and fences, which the host sends over its user's connections.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use tenure::{
     Lease,
@@ -33,6 +36,16 @@ impl RedisCall {
     /// The command to send.
     pub fn request(&self) -> Words {
         self.call.request()
+    }
+
+    /// How long to wait for an answer: for the first span, and from then on for the second.
+    pub fn time_limits(&self) -> [Duration; 2] {
+        self.call.time_limits()
+    }
+
+    /// The error after both.
+    pub fn timed_out(&self) -> Failure {
+        self.call.timed_out().into()
     }
 
     /// Judges the reply to a commit, and waits for the replicas.

@@ -32,6 +32,16 @@ impl RedisCall {
     }
 
     #[napi]
+    pub fn time_limits(&self) -> Vec<f64> {
+        self.call.time_limits().map(|limit| limit.as_secs_f64() * 1_000.0).into()
+    }
+
+    #[napi]
+    pub fn timed_out(&self) -> Outcome<Null> {
+        outcome(Err(self.call.timed_out()))
+    }
+
+    #[napi]
     pub fn committed(&self, reply: Bytes) -> Call {
         Ok(self.call.committed(bytes(reply)).converted()).into()
     }

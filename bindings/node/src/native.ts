@@ -108,6 +108,10 @@ export interface Held {
 export interface RedisCall {
   /** The command to send: `EVALSHA` or `EVAL`, the script, the number of keys, keys and arguments. */
   request(): Buffer[];
+  /** How long to wait for an answer, in milliseconds: for the first, and from then on for the second. */
+  timeLimits(): [number, number];
+  /** The error after both. */
+  timedOut(): Outcome<null>;
   /** Judges the reply to a commit, and waits for the replicas. */
   committed(reply: Key): Call<null>;
   /** Fails with the meaning of this error, unless the request must be sent again. */

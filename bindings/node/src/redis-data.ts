@@ -3,7 +3,7 @@
 
 import { types } from "node:util";
 
-import { invalid, wrongType } from "./errors.js";
+import { invalid, valueOf, wrongType } from "./errors.js";
 import { has } from "./members.js";
 import type { Held, Key, RedisCall } from "./native.js";
 import { finish } from "./thread.js";
@@ -69,11 +69,35 @@ export async function commit(held: Held, redis: unknown, commands: unknown): Pro
 
 async function run(call: RedisCall, connection: Connection): Promise<unknown> {
   for (;;) {
+    let reply: unknown;
     try {
-      return await connection.send(call.request());
+      reply = await within(call.timeLimits(), connection.send(call.request()));
     } catch (error) {
       await finish(call.failed(lineOf(error)));
+      continue;
     }
+    return reply === NO_ANSWER ? valueOf(call.timedOut()) : reply;
+  }
+}
+
+const NO_ANSWER = Symbol("no answer");
+
+/** With a longer delay, a timer fires at once. */
+const MAX_DELAY = 2 ** 31 - 1;
+
+/** The second timer lets an event loop that was blocked read the answer. */
+async function within([first, last]: [number, number], answer: Promise<unknown>): Promise<unknown> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const silence = new Promise((resolve) => {
+    const waitAgain = (): void => {
+      timer = setTimeout(resolve, last, NO_ANSWER);
+    };
+    timer = setTimeout(waitAgain, Math.min(first, MAX_DELAY));
+  });
+  try {
+    return await Promise.race([answer, silence]);
+  } finally {
+    clearTimeout(timer);
   }
 }
 

@@ -97,6 +97,38 @@ test("a commit with replicas needs its receipt at the lock's primary", async (t)
   });
 });
 
+test("a call without an answer ends after the TTL, as unavailable", async (t) => {
+  const { stock, guard } = await openShop(t, url, { ttl: 600_000 });
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  for (const [call, message] of [
+    [(redis) => guard.read(redis, "GET", stock), /read has failed.*no answer within 600s/],
+    [(redis) => guard.commit(redis, [["DECR", stock]]), /may have been applied/],
+  ]) {
+    const sendCommand = () => {
+      setImmediate(() => {
+        t.mock.timers.tick(599_000);
+        t.mock.timers.tick(1_000);
+      });
+      return new Promise(() => {});
+    };
+    await assert.rejects(call({ isOpen: true, sendCommand }), { code: "unavailable", message });
+  }
+  t.mock.timers.reset();
+});
+
+test("an event loop that was blocked for a TTL still reads the answer", async (t) => {
+  const { stock, guard } = await openShop(t);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const sendCommand = async () => {
+    await new Promise(setImmediate);
+    t.mock.timers.tick(3_600_000);
+    await new Promise(setImmediate);
+    return "10";
+  };
+  assert.equal(await guard.read({ isOpen: true, sendCommand }, "GET", stock), "10");
+  t.mock.timers.reset();
+});
+
 const pipelining = { enableAutoPipelining: true };
 const CLIENTS = [
   ["ioredis, RESP2", url, (t, options) => ioredis(t, { ...options, protocol: 2 })],

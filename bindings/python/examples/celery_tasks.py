@@ -21,7 +21,7 @@ app = Celery("bank", broker=URL, backend=URL)
 app.conf.task_default_queue = "bank"
 
 # The data is in the same database as the locks.
-balances = redis.Redis.from_url(URL)
+balances = redis.Redis.from_url(URL, socket_timeout=5)
 
 # Celery imports this module and then forks. Each worker process makes its own connection.
 locks = tenure.Client(URL, prefix="lock:")

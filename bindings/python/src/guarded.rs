@@ -14,6 +14,14 @@ impl RedisCall {
         self.0.request()
     }
 
+    fn time_limits(&self) -> [f64; 2] {
+        self.0.time_limits().map(|limit| limit.as_secs_f64())
+    }
+
+    fn raise_timeout(&self) -> Result<()> {
+        Err(self.0.timed_out().into())
+    }
+
     fn committed(&self, reply: Vec<u8>) -> Call {
         self.0.committed(reply).into()
     }

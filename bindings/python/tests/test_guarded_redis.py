@@ -162,6 +162,29 @@ async def test_a_commit_with_replicas_needs_its_receipt_at_the_locks_primary(sho
             await shop.commit(guard, r)
 
 
+async def test_a_call_without_an_answer_is_cancelled_after_the_ttl(url, key, monkeypatch):
+    waits, cancelled = [], asyncio.Event()
+
+    async def skip_time(_, timeout):
+        waits.append(timeout)
+        await asyncio.sleep(0)
+
+    async def never_answer(*_):
+        try:
+            await asyncio.Event().wait()
+        finally:
+            cancelled.set()
+
+    async with Shop("asyncio", url, key) as shop:
+        r, guard = await shop.redis(), await shop.guard()
+        with monkeypatch.context() as patch:
+            patch.setattr(r, "execute_command", never_answer)
+            patch.setattr(asyncio, "wait", skip_time)
+            await shop.assert_refuses(guard, r, tenure.Unavailable, "no answer within 600s")
+        await cancelled.wait()
+    assert waits == [599, 1] * 2
+
+
 async def test_each_exclusive_guard(shop, server, key):
     async with shop:
         r, client, done = await shop.redis(), await shop.locks(prefix="locks:"), shop.api.done

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
@@ -24,9 +25,24 @@ async def read(held: _native.Held, client: object, command: Iterable[object]) ->
 async def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
     while True:
         try:
-            return await connection.send(call, is_read=is_read)
+            return await _in_time(call, connection.send(call, is_read=is_read))
         except connection.errors as error:
             await wait(call.failed(error_line(error)))
+
+
+async def _in_time(call: _native.RedisCall, answer: Awaitable[Any]) -> Any:
+    """Cancels a request without an answer, at which redis-py closes its connection."""
+    request = asyncio.ensure_future(answer)
+    try:
+        for limit in call.time_limits():
+            await asyncio.wait([request], timeout=limit)
+            if request.done():
+                return request.result()
+        call.raise_timeout()
+    finally:
+        request.cancel()
+        # Otherwise asyncio would log a late error as never retrieved.
+        request.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
 
 class Commit(CommitBase):
