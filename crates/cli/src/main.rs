@@ -37,7 +37,17 @@ fn main() -> ExitCode {
     }
     system::outlive_file_limits();
     events::end_by_signals();
-    let outcome = args::parse(std::env::args_os()).and_then(|parsed| match parsed {
+    let parsed = args::parse(std::env::args_os());
+    let is_help = matches!(parsed, Ok(CommandLine::Text(_) | CommandLine::Empty(_)));
+    let unreadable = if is_help { Vec::new() } else { args::unreadable_files() };
+    for file in &unreadable {
+        messages::print_message(&format!(
+            "this user cannot read the configuration {file}, so its servers and prefix are ignored, \
+             and this call may not exclude other users; make it readable, with the password in a \
+             password-file, or set TENURE_CONFIG= to use no file"
+        ));
+    }
+    let outcome = parsed.and_then(|parsed| match parsed {
         CommandLine::Run(wanted) => run::run(&wanted),
         CommandLine::Retire(wanted) => script::retire(&wanted),
         CommandLine::Acquire(wanted) => script::acquire(&wanted),
@@ -60,7 +70,17 @@ fn main() -> ExitCode {
             Ok(exit::USAGE)
         }
     });
-    let code = outcome.map_or_else(|failure: Failure| failure.report(), ExitCode::from);
+    let report = |failure| blame_files(failure, &unreadable).report();
+    let code = outcome.map_or_else(report, ExitCode::from);
     messages::flush();
     code
+}
+
+/// Names the skipped files in an error that a missing setting can cause, such as a refused login.
+fn blame_files(failure: Failure, unreadable: &[String]) -> Failure {
+    if unreadable.is_empty() || !matches!(failure.code, exit::USAGE | exit::UNKNOWN) {
+        return failure;
+    }
+    let files = unreadable.join(" and ");
+    failure.hint(&format!("a setting may be missing, since this user cannot read {files}"))
 }

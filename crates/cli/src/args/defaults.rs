@@ -55,7 +55,7 @@ impl Defaults {
                     of_file.add(&table, &shown).map_err(|what| bad(&what))?;
                     defaults.0.extend(of_file.0.into_iter().map(|one| one.in_file(&path)));
                 }
-                // The home directory may belong to another user, as after `sudo`.
+                // `unreadable_files` has those that deserve a warning.
                 Err(error) if !must_exist && IGNORED.contains(&error.kind()) => {}
                 Err(error) => return Err(bad(&error)),
             }
@@ -241,6 +241,17 @@ fn text(value: &Value) -> Option<String> {
         Value::Boolean(flag) => Some(flag.to_string()),
         _ => None,
     }
+}
+
+/// The quoted names of the files that are skipped although they exist. A home directory that the user
+/// cannot search, as after `sudo`, shows no file.
+pub(crate) fn unreadable_files() -> Vec<String> {
+    let is_refused = |path: &Path| {
+        path.symlink_metadata().is_ok()
+            && config_file::read(path).is_err_and(|it| it.kind() == io::ErrorKind::PermissionDenied)
+    };
+    let skipped = files().into_iter().filter(|(path, must_exist)| !must_exist && is_refused(path));
+    skipped.map(|(path, _)| quoted(path.as_os_str().as_encoded_bytes())).collect()
 }
 
 /// The files, and whether each must exist.
