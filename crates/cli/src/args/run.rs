@@ -540,7 +540,7 @@ would end tenure are forwarded to that group, except SIGKILL and those for fault
 SIGSEGV. If Ctrl-C ended CMD, tenure's own group
 is interrupted as well, as it would be without tenure. When CMD ends, the lock is released;
 processes that CMD left in the background keep running without it, with a warning if they are in
-its group.
+its group. But if a forwarded signal ends CMD, the lock is kept until that group has ended.
 
 Loss: if the lock is lost, CMD and all its descendants get SIGTERM at once and SIGKILL before
 the TTL can end, in whatever group or session they are. A tenure run among them releases its

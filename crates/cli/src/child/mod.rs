@@ -256,9 +256,20 @@ impl Child {
 
     /// Whether a process of the command's group is stopped, while the command itself is not.
     pub(crate) fn has_stopped_member(&self) -> bool {
-        let group = self.pid.as_raw_nonzero().get();
-        self.others().iter().any(|one| one.group == group && one.is_stopped)
+        self.group_members().iter().any(|one| one.is_stopped)
             && ProcessInfo::find(self.pid).is_none_or(|command| !command.is_stopped)
+    }
+
+    /// The descendants in the command's group.
+    pub(crate) fn group_members(&self) -> Vec<ProcessInfo> {
+        let mut members = self.others();
+        members.retain(|one| one.group == self.pid.as_raw_nonzero().get());
+        members
+    }
+
+    /// Whether the command has ended, and was reaped.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.end.get().is_some()
     }
 
     /// Whether the command's group has a process.

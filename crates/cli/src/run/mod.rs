@@ -2,6 +2,7 @@
 
 mod environment;
 mod job;
+mod leftovers;
 mod on_lost;
 mod reenter;
 mod report;
@@ -327,8 +328,10 @@ fn supervise(
     // A thread writes the tool's messages, which must precede the command's output.
     flush();
     let child = Child::start(command, terminal)?;
-    let supervisor = Supervisor::new(child, &leases, terminal, &deadline, timing.kill_after);
-    let ended = supervisor.until_ended(events, wanted.waits_for_group, outer);
+    let grace = timing.kill_after;
+    let supervisor =
+        Supervisor::new(child, &leases, terminal, &deadline, grace, wanted.waits_for_group);
+    let ended = supervisor.until_ended(events, outer);
     if let Some(terminal) = terminal {
         record.interrupts = terminal.missed_by_ctrl_c(ended.end, ended.got_ctrl_c);
         terminal.take_back_from_ended(matches!(ended.end, CommandEnd::Signal(_)));

@@ -9,6 +9,7 @@ use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{Lease, LossReason};
 
 use super::{
+    leftovers::{Leftovers, names_of},
     reenter::OuterWatch,
     schedule::{NextStep, Schedule},
 };
@@ -27,6 +28,9 @@ pub(super) struct Supervisor<'a> {
     /// Tells inner tools when they will be killed.
     deadline: &'a Deadline,
     schedule: Schedule,
+    /// Whether to wait for all descendants, however the command ends.
+    waits_for_all: bool,
+    leftovers: Leftovers,
     /// Set once the command has received SIGTERM.
     ending: Option<Ending>,
     /// When SIGTERM is due, or was last forwarded.
@@ -72,6 +76,7 @@ impl<'a> Supervisor<'a> {
         terminal: Option<&'a Terminal>,
         deadline: &'a Deadline,
         grace: Duration,
+        waits_for_all: bool,
     ) -> Self {
         let schedule = Schedule::new(grace, Moment::now());
         Self {
@@ -80,6 +85,8 @@ impl<'a> Supervisor<'a> {
             terminal,
             deadline,
             schedule,
+            waits_for_all,
+            leftovers: Leftovers::default(),
             ending: None,
             term: None,
             term_is_due: false,
@@ -87,20 +94,18 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Waits until the command has ended, and all that it started if `with_group`. Ends them if a
+    /// Waits until the command has ended, and what the lock is kept for. Ends all of that if a
     /// lease is lost. `outer` watches the hold of an outer run, if the command runs under one.
     pub(super) fn until_ended(
         mut self,
         events: &mut Events,
-        with_group: bool,
         mut outer: Option<OuterWatch<'_>>,
     ) -> Ended {
         let mut losses: Vec<_> = self.leases.iter().map(|lease| Box::pin(lease.lost())).collect();
-        let mut was_signalled = false;
         let end = loop {
             match self.child.try_wait() {
                 ChildState::Ended(end) => {
-                    if !with_group || self.ending.is_some() || !self.child.has_left_others() {
+                    if !self.waits_after(end) {
                         break end;
                     }
                     // Otherwise nobody would get Ctrl-C.
@@ -121,7 +126,8 @@ impl<'a> Supervisor<'a> {
             let until = self.offer_terminal().map_or(until, |next| next.min(until));
             let until = outer.as_mut().map_or(until, |outer| outer.poll(events).min(until));
             // The end of a process that the tool has not adopted causes no signal.
-            let until = if with_group { until.min(Moment::now() + OTHERS_INTERVAL) } else { until };
+            let polls = self.waits_for_all || self.child.has_ended();
+            let until = if polls { until.min(Moment::now() + OTHERS_INTERVAL) } else { until };
             match events.next(Some(until)) {
                 Some(Event::Signal(SIGCONT)) => self.continue_command(),
                 Some(Event::Signal(signal @ (SIGTSTP | SIGTTIN | SIGTTOU))) => {
@@ -130,18 +136,34 @@ impl<'a> Supervisor<'a> {
                 // After any other event, the loop checks everything again.
                 Some(Event::Signal(SIGCHLD) | Event::Woken) | None => {}
                 Some(Event::Signal(signal)) => {
-                    was_signalled = true;
+                    self.leftovers.record_signal(signal);
                     self.forward(signal);
                 }
             }
         };
-        // After a signal, the rest of the group may still be ending.
-        if self.ending.is_none() && !was_signalled && matches!(end, CommandEnd::Status(_)) {
-            self.warn_of_others(events);
-        }
         self.end_others(events);
         let got_ctrl_c = self.child.got_ctrl_c();
         Ended { end, lost: self.ending.and_then(|ending| ending.lost), got_ctrl_c }
+    }
+
+    /// Whether the lock is still kept for processes that the command has left.
+    fn waits_after(&mut self, end: CommandEnd) -> bool {
+        if self.ending.is_some() {
+            return false;
+        }
+        if self.waits_for_all {
+            return self.child.has_left_others();
+        }
+        if end == CommandEnd::Signal(SIGTERM) && is_main_process_of_service() {
+            // systemd has signalled the whole unit, and a second SIGTERM could cut the draining short.
+            self.term_is_due = false;
+        }
+        // The next check ends the group, and no stopped member may be continued before.
+        if !self.are_leases_valid() {
+            return self.child.has_group();
+        }
+        let patience = self.within_leases(LINGERING);
+        self.leftovers.are_awaited(&self.child, end, patience)
     }
 
     /// Ends the command if a lease is lost, or about to expire. Returns when to check again.
@@ -199,22 +221,6 @@ impl<'a> Supervisor<'a> {
         now + RETRY_INTERVAL
     }
 
-    /// Warns if the command has left processes in its group, as `sh` does for `job &>> log`.
-    fn warn_of_others(&self, events: &mut Events) {
-        let until = Moment::now() + self.within_leases(LINGERING);
-        while self.child.has_group() {
-            if Moment::now() >= until {
-                return print_message(
-                    "the command has ended, but processes that it started continue without the \
-                     lock; use --wait-group to wait for them, or --shell bash if -c has bash \
-                     syntax such as &>",
-                );
-            }
-            _ = events.next(Some(until));
-            self.child.try_wait();
-        }
-    }
-
     /// After a loss, ends the remaining descendants of the command, since they work under the lock
     /// as well. Without a loss they continue, as under a shell.
     fn end_others(&mut self, events: &mut Events) {
@@ -261,7 +267,16 @@ impl<'a> Supervisor<'a> {
             (self.term, self.term_is_due) = (Some(now + wait), true);
             return;
         }
-        self.child.forward(signal);
+        self.pass_on(signal);
+    }
+
+    /// Signals only the processes that the tool waits for.
+    fn pass_on(&self, signal: i32) {
+        if self.child.has_ended() && !self.waits_for_all {
+            self.child.signal(signal);
+        } else {
+            self.child.forward(signal);
+        }
     }
 
     /// Forwards SIGTERM when it is due. Returns the due time if that is in the future.
@@ -276,7 +291,7 @@ impl<'a> Supervisor<'a> {
         self.term_is_due = false;
         // After a loss, all processes have received it already.
         if self.ending.is_none() {
-            self.child.forward(SIGTERM);
+            self.pass_on(SIGTERM);
         }
         None
     }
@@ -380,19 +395,16 @@ fn is_main_process_of_service() -> bool {
 
 /// Reports processes that cannot be killed.
 fn name(survivors: &[ProcessInfo]) {
-    let name = |process: &ProcessInfo| format!("{} ({})", process.pid, process.name);
-    let names: Vec<_> = survivors.iter().take(MAX_NAMES).map(name).collect();
-    let more = if survivors.len() > MAX_NAMES { ", …" } else { "" };
-    let names = names.join(", ");
+    let names = names_of(survivors);
     print_message(&format!(
-        "these processes cannot be ended and may continue without the lock: {names}{more}"
+        "these processes cannot be ended and may continue without the lock: {names}"
     ));
 }
 
 /// How long the command's group has to stop by itself, before SIGSTOP.
 const STOPPING: Duration = Duration::from_millis(250);
 
-/// How long a process such as `tee` may outlive the command without a warning.
+/// How long a process such as `tee` may outlive the command without a message.
 const LINGERING: Duration = Duration::from_millis(100);
 
 /// How often to check whether a child of the command waits for the terminal.
@@ -412,6 +424,3 @@ const DYING: Duration = Duration::from_secs(5);
 
 /// Another SIGTERM within this time is considered the same one.
 const SAME_TERM: Duration = Duration::from_millis(500);
-
-/// More names would hide the message.
-const MAX_NAMES: usize = 8;

@@ -74,6 +74,11 @@ impl ProcessInfo {
         None
     }
 
+    #[expect(clippy::unused_self, reason = "it is needed on Linux")]
+    pub(crate) const fn ignores(&self, _: i32) -> bool {
+        false
+    }
+
     #[expect(clippy::unnecessary_wraps, clippy::unused_self, reason = "it is needed on Linux")]
     pub(crate) fn signal(&self, _: Signal) -> io::Result<()> {
         Ok(())

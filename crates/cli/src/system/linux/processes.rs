@@ -39,6 +39,8 @@ pub(crate) struct ProcessInfo {
     pub(crate) group: i32,
     /// Whether a signal has stopped it.
     pub(crate) is_stopped: bool,
+    /// One bit for each standard signal that it ignores.
+    ignored_signals: u64,
     /// The start time, which distinguishes it from a later process with the same id.
     started: u64,
     is_dead: bool,
@@ -65,11 +67,17 @@ impl ProcessInfo {
             parent: number(1).and_then(Pid::from_raw),
             group: number(2)?,
             is_stopped: *state == "T",
+            ignored_signals: fields.get(30).and_then(|mask| mask.parse().ok()).unwrap_or(0),
             started: fields.get(19)?.parse().ok()?,
             // A process whose main thread has ended looks dead, although its other threads
             // continue.
             is_dead: matches!(*state, "Z" | "X") && threads <= 1,
         })
+    }
+
+    /// Whether it ignores this standard signal.
+    pub(crate) const fn ignores(&self, signal: i32) -> bool {
+        self.ignored_signals & (1 << (signal - 1)) != 0
     }
 
     /// Whether both are the same process, even if its state has changed.

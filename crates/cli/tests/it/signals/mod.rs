@@ -1,5 +1,6 @@
 //! Signals, terminals and process 1: which process gets which signal, and how often.
 
+mod draining;
 mod forwarded;
 mod inherited;
 mod job_control;
