@@ -1,12 +1,14 @@
 //! The manual's translations of other libraries' locks, each beside the real library and a rival.
 //!
 //! The old lock and its port have a key each. The port takes each step after the old lock, so a rival
-//! that gets the port's key must find the old one free.
+//! that gets the port's key must find the old one free. Each row also runs with a port that has waited
+//! for its lock, and that then pauses.
 
 use std::thread;
 use std::time::Duration;
 
 use libtest_mimic::Trial;
+use rustix::process::Signal;
 use tenure_testkit::{Server, ServerKind};
 
 use crate::peers::{ONLY_IN_MIGRATION, Peer, PeerKind, built, named};
@@ -27,11 +29,14 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     let mut trials = Vec::new();
     for peer in built(peers)? {
         for &usage in Usage::of(&peer) {
-            let check = move || Ok(check(peer, usage).map_err(|trouble| trouble.to_string())?);
-            trials.push(Trial::test(name(&peer, usage), check));
+            for start in [Start::Free, Start::AfterWait, Start::PausedAfterWait] {
+                let check = move || Ok(check(peer, usage, start).map_err(|it| it.to_string())?);
+                trials.push(Trial::test(format!("{}::{start:?}", name(&peer, usage)), check));
+            }
         }
     }
-    cases::run(trials, filter, 2)
+    // They mostly wait.
+    cases::run(trials, filter, 4)
 }
 
 /// The rows of "Keeping the old lock's meaning" in `docs/migrating.md`.
@@ -57,13 +62,40 @@ impl Usage {
     }
 }
 
-fn check(peer: Peer, usage: Usage) -> Result<(), Trouble> {
+/// How the port gets its lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Start {
+    Free,
+    AfterWait,
+    /// It is stopped at once, for longer than a provisional grant.
+    PausedAfterWait,
+}
+
+fn check(peer: Peer, usage: Usage, start: Start) -> Result<(), Trouble> {
     let server = Server::builder(ServerKind::any()).tcp().start();
     let mut old = peer.start(std::slice::from_ref(&server), TTL)?;
     let mut port = start_port(peer, usage, &server)?;
     let old_key = format!("{}{OLD}", prefix_of(peer));
-    old.expect(&format!("try {OLD}"), "held")?;
-    port.expect(&format!("try {PORT}"), "held")?;
+    if start == Start::Free {
+        old.expect(&format!("try {OLD}"), "held")?;
+        port.expect(&format!("try {PORT}"), "held")?;
+    } else {
+        let mut predecessor = start_port(peer, Usage::Renewed, &server)?;
+        predecessor.expect(&format!("try {PORT}"), "held")?;
+        port.expect(&format!("start {PORT}"), "started")?;
+        wait_until("the port waits", || exists(&server, &format!("{{{PORT}}}:tenure.queue")));
+        old.expect(&format!("try {OLD}"), "held")?;
+        predecessor.expect(&format!("release {PORT}"), "released")?;
+        port.expect(&format!("join {PORT}"), "held")?;
+    }
+    if start == Start::PausedAfterWait {
+        port.signal(Signal::STOP);
+        thread::sleep(PAUSE);
+        port.signal(Signal::CONT);
+        if rival_enters(&server) {
+            return Err(TOO_EARLY.into());
+        }
+    }
     if !exists(&server, &old_key) {
         return Err(format!("the old lock's key is not {old_key}").into());
     }
@@ -84,8 +116,6 @@ fn check(peer: Peer, usage: Usage) -> Result<(), Trouble> {
             if usage == Usage::Renewed {
                 return if rival_enters(&server) { Err(TOO_EARLY.into()) } else { Ok(()) };
             }
-            // A crash, since a holder in Go would go on renewing.
-            drop(port);
         }
         Usage::CoolDown => {
             port.ask(&format!("detach {PORT}"))?;
@@ -116,12 +146,8 @@ fn start_port(peer: Peer, usage: Usage, server: &Server) -> Result<Program, Trou
     let ttl = if peer.name == "go-zero" { TTL + Duration::from_millis(500) } else { TTL };
     let command = client.command(&installed::python()?)?;
     let mut port = Program::start_at(client.name(), command, &server.url(), ttl)?;
-    match (client, usage) {
-        (OwnClient::Go, Usage::FixedLease) => {
-            port.expect(&format!("max-hold {}", ttl.as_millis()), "set")?;
-        }
-        (OwnClient::Go, _) | (_, Usage::Renewed) => {}
-        _ => port.expect("renew no", "set")?,
+    if usage != Usage::Renewed {
+        port.expect("renew no", "set")?;
     }
     Ok(port)
 }
@@ -145,6 +171,8 @@ fn exists(server: &Server, key: &str) -> bool {
 }
 
 const TTL: Duration = Duration::from_secs(4);
+
+const PAUSE: Duration = Duration::from_millis(1_200);
 
 const OLD: &str = "lock:0:old";
 const PORT: &str = "lock:0:port";

@@ -8,9 +8,9 @@ use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::cluster::ClusterClient;
 use redis::cluster_async::ClusterConnection;
 use redis::sentinel::Sentinel;
-use redis::{AsyncConnectionConfig, RedisResult};
+use redis::{AsyncConnectionConfig, Cmd, RedisResult, Value};
 use tenure::error::{ErrorKind, GuardError};
-use tenure::{Client, LockGuard};
+use tenure::{Client, LockGuard, ReleaseError};
 use tokio::runtime;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -27,12 +27,15 @@ pub fn run(args: &[String]) -> Result<(), Trouble> {
     };
     let shop = Shop { url: data.clone(), is_guarded: mode == "guarded", connection: None };
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+    if mode == "set_nx" {
+        return runtime.block_on(keep_selling_by_set_nx(shop, ttl));
+    }
     runtime.block_on(keep_selling(shop, locks, ttl))
 }
 
 async fn keep_selling(mut shop: Shop, locks: &str, ttl: &str) -> Result<(), Trouble> {
     let client = Client::connect(locks)?;
-    let lock = client.lock("{soak}lock").ttl(Duration::from_millis(ttl.parse()?));
+    let lock = client.lock(LOCK).ttl(Duration::from_millis(ttl.parse()?));
     for number in 0_u64.. {
         let guard = match lock.acquire().await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
@@ -43,15 +46,45 @@ async fn keep_selling(mut shop: Shop, locks: &str, ttl: &str) -> Result<(), Trou
             acquired => acquired?,
         };
         let sale = format!("rust-{number}");
-        match shop.sell(&guard, &sale).await {
-            Ok(()) => println!("sold {sale}"),
-            Err(error) if is_refusal(&error) => println!("refused {sale}"),
-            Err(error) => println!("failed {sale} {:?}", error.to_string()),
-        }
+        let guarding = shop.is_guarded.then_some(&guard);
+        report(&sale, shop.sell(guarding, &sale).await);
         // A loss after the write does not change the outcome.
-        drop(guard.release().await);
+        if let Err(ReleaseError::NotHeld(_)) = guard.release().await {
+            println!("lost {sale}");
+        }
     }
     Ok(())
+}
+
+/// With the tutorials' lock, which polls and is never renewed.
+async fn keep_selling_by_set_nx(mut shop: Shop, ttl: &str) -> Result<(), Trouble> {
+    const DELETE_IF_OWN: &str =
+        "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0";
+    for number in 0_u64.. {
+        let sale = format!("rust-{number}");
+        while shop.insist(redis::cmd("SET").arg(&[LOCK, &sale, "NX", "PX", ttl])).await
+            != Value::Okay
+        {
+            sleep(POLL).await;
+        }
+        report(&sale, shop.sell(None, &sale).await);
+        if shop.insist(redis::cmd("EVAL").arg(&[DELETE_IF_OWN, "1", LOCK, &sale])).await
+            != Value::Int(1)
+        {
+            println!("lost {sale}");
+        }
+        // Otherwise this seller would never let the others in.
+        sleep(POLL * 2).await;
+    }
+    Ok(())
+}
+
+fn report(sale: &str, outcome: Result<(), Trouble>) {
+    match outcome {
+        Ok(()) => println!("sold {sale}"),
+        Err(error) if is_refusal(&error) => println!("refused {sale}"),
+        Err(error) => println!("failed {sale} {:?}", error.to_string()),
+    }
 }
 
 fn is_refusal(error: &Trouble) -> bool {
@@ -70,42 +103,57 @@ enum Connection {
 }
 
 impl Shop {
-    /// Deducts one item, and stores the sale. After an error, the next sale connects again.
-    async fn sell(&mut self, guard: &LockGuard, sale: &str) -> Result<(), Trouble> {
-        let mut connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => connect(&self.url).await?,
-        };
+    /// After an error, the caller drops the connection, so that the next one connects again.
+    async fn take_connection(&mut self) -> RedisResult<Connection> {
+        match self.connection.take() {
+            Some(connection) => Ok(connection),
+            None => connect(&self.url).await,
+        }
+    }
+
+    /// Deducts one item, and stores the sale: through the guard, if there is one.
+    async fn sell(&mut self, guard: Option<&LockGuard>, sale: &str) -> Result<(), Trouble> {
+        let mut connection = self.take_connection().await?;
         match &mut connection {
-            Connection::Server(con) => self.sell_over(con, guard, sale).await?,
-            Connection::Cluster(con) => self.sell_over(con, guard, sale).await?,
+            Connection::Server(con) => sell_over(con, guard, sale).await?,
+            Connection::Cluster(con) => sell_over(con, guard, sale).await?,
         }
         self.connection = Some(connection);
         Ok(())
     }
 
-    async fn sell_over(
-        &self,
-        con: &mut (impl ConnectionLike + Send),
-        guard: &LockGuard,
-        sale: &str,
-    ) -> Result<(), Trouble> {
-        checkpoint("reading", sale).await;
-        let left: i64 = if self.is_guarded {
-            guard.read(con, redis::cmd("GET").arg(STOCK)).await?
-        } else {
-            redis::cmd("GET").arg(STOCK).query_async(con).await?
-        };
-        checkpoint("writing", sale).await;
-        let mut writes = redis::pipe();
-        writes.set(STOCK, left - 1).rpush(SALES, sale);
-        if self.is_guarded {
-            guard.commit(con, &writes).await?;
-        } else {
-            writes.atomic().exec_async(con).await?;
+    /// Repeats a command until it is answered.
+    async fn insist(&mut self, command: &Cmd) -> Value {
+        loop {
+            if let Ok(Connection::Server(mut con)) = self.take_connection().await
+                && let Ok(reply) = command.query_async(&mut con).await
+            {
+                self.connection = Some(Connection::Server(con));
+                return reply;
+            }
+            sleep(RETRY).await;
         }
-        Ok(())
     }
+}
+
+async fn sell_over(
+    con: &mut (impl ConnectionLike + Send),
+    guard: Option<&LockGuard>,
+    sale: &str,
+) -> Result<(), Trouble> {
+    checkpoint("reading", sale).await;
+    let left: i64 = match guard {
+        Some(guard) => guard.read(con, redis::cmd("GET").arg(STOCK)).await?,
+        None => redis::cmd("GET").arg(STOCK).query_async(con).await?,
+    };
+    checkpoint("writing", sale).await;
+    let mut writes = redis::pipe();
+    writes.set(STOCK, left - 1).rpush(SALES, sale);
+    match guard {
+        Some(guard) => guard.commit(con, &writes).await?,
+        None => writes.atomic().exec_async(con).await?,
+    }
+    Ok(())
 }
 
 /// Takes an address in tenure's format.
@@ -135,6 +183,8 @@ async fn checkpoint(name: &str, sale: &str) {
 }
 
 const RETRY: Duration = Duration::from_millis(50);
+const POLL: Duration = Duration::from_millis(5);
+const LOCK: &str = "{soak}lock";
 const STOCK: &str = "{soak}stock";
 const SALES: &str = "{soak}sales";
 /// As in go-redis and redis-py, and longer than a stop, so that a late request gets its reply.

@@ -17,7 +17,7 @@ mod tests {
     // On the host of the table, the runs miss their budgets by this many seconds. Lower these
     // numbers when a suite becomes shorter. Never raise them.
     const EXCESS_OF_ORDINARY_RUN: u64 = 895;
-    const EXCESS_OF_FULL_RUN: u64 = 945;
+    const EXCESS_OF_FULL_RUN: u64 = 823;
 
     #[track_caller]
     fn assert_within(limit: u64, is_full: bool) {

@@ -69,7 +69,7 @@ pub(super) const SUITES: &[Suite] = &[
     Suite { name: "full:go", seconds: 126, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
     Suite { name: "full:examples", seconds: 217, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
     Suite { name: "full:stacks", seconds: 1080, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
-    Suite { name: "full:migration", seconds: 300, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
+    Suite { name: "full:migration", seconds: 178, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
     Suite { name: "full:first-run", seconds: 104, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
     Suite { name: "full:oldest", seconds: 145, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
     Suite { name: "full:cross", seconds: 185, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },

@@ -40,6 +40,9 @@ func (p *program) obey(ctx context.Context, words []string) (string, error) {
 	case "max-hold":
 		p.options.MaxHold = turns.Millis(words[1])
 		return "set", nil
+	case "renew":
+		p.options.ManualRenewal = words[1] == "no"
+		return "set", nil
 	case "detour":
 		p.detours.Store(words[1], words[2])
 		return "set", nil

@@ -42,6 +42,9 @@ func main() {
 	shop := openShop(os.Args[2], os.Args[3] == "guarded")
 	ttl, err := time.ParseDuration(os.Args[4] + "ms")
 	must(err)
+	if os.Args[3] == "set_nx" {
+		keepSellingBySetNX(shop.(redisShop), ttl)
+	}
 	quiet := tenure.WithLogger(slog.New(slog.DiscardHandler))
 	client, err := tenure.Open(address.Options(os.Args[1]), quiet, tenure.WithReplicas(address.Replicas(os.Args[1])))
 	must(err)
@@ -56,16 +59,46 @@ func main() {
 		}
 		must(err)
 		sale := fmt.Sprint("go-", number)
-		switch err := shop.sell(ctx, guard, sale); {
-		case err == nil:
-			fmt.Println("sold", sale)
-		case errors.Is(err, tenure.ErrRefused):
-			fmt.Println("refused", sale)
-		default:
-			fmt.Printf("failed %s %q\n", sale, err)
-		}
+		report(sale, shop.sell(ctx, guard, sale))
 		// A loss after the write does not change the outcome.
-		_ = guard.Release(ctx)
+		if errors.Is(guard.Release(ctx), tenure.ErrLost) {
+			fmt.Println("lost", sale)
+		}
+	}
+}
+
+// keepSellingBySetNX uses the tutorials' lock, which polls and is never renewed.
+func keepSellingBySetNX(shop redisShop, ttl time.Duration) {
+	const deleteIfOwn = "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0"
+	const poll = 5 * time.Millisecond
+	ctx := context.Background()
+	for number := 0; ; number++ {
+		sale := fmt.Sprint("go-", number)
+		for !shop.rdb.SetNX(ctx, lockKey, sale, ttl).Val() {
+			time.Sleep(poll)
+		}
+		report(sale, shop.sell(ctx, nil, sale))
+		deleted := shop.rdb.Eval(ctx, deleteIfOwn, []string{lockKey}, sale)
+		for deleted.Err() != nil {
+			time.Sleep(retryPause)
+			deleted = shop.rdb.Eval(ctx, deleteIfOwn, []string{lockKey}, sale)
+		}
+		if deleted.Val() != int64(1) {
+			fmt.Println("lost", sale)
+		}
+		// Otherwise this seller would never let the others in.
+		time.Sleep(2 * poll)
+	}
+}
+
+func report(sale string, err error) {
+	switch {
+	case err == nil:
+		fmt.Println("sold", sale)
+	case errors.Is(err, tenure.ErrRefused):
+		fmt.Println("refused", sale)
+	default:
+		fmt.Printf("failed %s %q\n", sale, err)
 	}
 }
 

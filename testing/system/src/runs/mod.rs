@@ -63,10 +63,12 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     };
     let mut selected = Case::all(selection, seed, storm);
     let mut shops = shop::Case::all(selection, seed);
+    let mut compared = shop::plain_lock::Case::all(selection, seed);
     let is_wanted = |name: String| words.iter().all(|word| name.contains(word));
     selected.retain(|case| is_wanted(case.name()));
     shops.retain(|case| is_wanted(case.name()));
-    if selected.is_empty() && shops.is_empty() {
+    compared.retain(|case| is_wanted(case.name()));
+    if selected.is_empty() && shops.is_empty() && compared.is_empty() {
         let advice = "with --all, each plan has a case for every client and version";
         return Err(format!("no selected case has {words:?} in its name; {advice}").into());
     }
@@ -89,7 +91,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             have_passed &= cases::run(trials, "", load.runs_per_processor())?;
         }
     }
-    have_passed &= shop::run(shops, &failures)?;
+    have_passed &= shop::run(shops, compared, &failures)?;
     failures.print();
     Ok(have_passed)
 }

@@ -11,7 +11,7 @@ use super::tap::Tap;
 use super::{Setting, Shop, Writes};
 use crate::runs::failovers::{Failover, reconnect, restart, starve_replicas, take_over};
 use crate::runs::run::wait_until;
-use crate::runs::stage::{DETECTION, info};
+use crate::runs::stage::{DETECTION, Site, info};
 
 /// Stops each seller in each way, and loses a reply of each.
 pub(super) fn disturb_sellers(shop: &Shop<'_>) {
@@ -99,7 +99,7 @@ fn lose_reply(shop: &Shop<'_>, seller: &Seller, tap: &Tap) {
 /// An operator promotes a replica that lacks the last sales and the current grant. With
 /// `?replicas=N`, it has each grant, and lacks only the seller's commit.
 fn promote_lagging_replica(shop: &Shop<'_>, seller: &Seller) {
-    let failover = prepare_failover(shop);
+    let failover = prepare_failover(shop.site);
     if shop.case.writes == Writes::Replicated {
         seller.catch(Writing);
         starve_replicas(failover.old);
@@ -118,7 +118,7 @@ fn promote_lagging_replica(shop: &Shop<'_>, seller: &Seller) {
 
 /// The primary is killed, and restarts as a replica.
 fn crash(shop: &Shop<'_>, seller: &Seller) {
-    let failover = prepare_failover(shop);
+    let failover = prepare_failover(shop.site);
     seller.catch(Writing);
     failover.old.kill();
     seller.let_go();
@@ -135,13 +135,13 @@ fn crash(shop: &Shop<'_>, seller: &Seller) {
 
 /// A primary calls a replica online before that has loaded its snapshot. Promoting such a replica
 /// would lose the whole stock.
-fn prepare_failover<'a>(shop: &Shop<'a>) -> Failover<'a> {
-    for replica in shop.site.servers.replicas_of(STOCK) {
+pub(super) fn prepare_failover(site: &Site) -> Failover<'_> {
+    for replica in site.servers.replicas_of(STOCK) {
         wait_until("the replica has its data", || {
             info(replica, "replication").contains("master_link_status:up")
         });
     }
-    Failover::of(&shop.site.servers)
+    Failover::of(&site.servers)
 }
 
 /// The slot moves key by key. For a while, the stock is on one node and its lock on another.

@@ -3,6 +3,7 @@
 
 mod books;
 mod faults;
+pub(super) mod plain_lock;
 mod seller;
 mod tap;
 
@@ -22,12 +23,19 @@ use super::stage::{Site, Stage, port_of};
 use crate::holders::TAG;
 use crate::{Trouble, cases};
 
-/// Runs these cases, and prints their table. Returns whether all passed.
-pub(super) fn run(selected: Vec<Case>, failures: &Failures) -> Result<bool, Trouble> {
-    if selected.is_empty() {
+/// Runs these cases, and prints their tables. Returns whether all passed.
+pub(super) fn run(
+    selected: Vec<Case>,
+    compared: Vec<plain_lock::Case>,
+    failures: &Failures,
+) -> Result<bool, Trouble> {
+    if selected.is_empty() && compared.is_empty() {
         return Ok(true);
     }
-    let languages: BTreeSet<_> = selected.iter().flat_map(Case::languages).collect();
+    let mut languages: BTreeSet<_> = selected.iter().flat_map(Case::languages).collect();
+    if !compared.is_empty() {
+        languages.extend(plain_lock::LANGUAGES);
+    }
     languages.into_iter().try_for_each(Language::prepare)?;
     let rows = Arc::new(Mutex::new(vec![String::new(); selected.len()]));
     let trials = selected.into_iter().enumerate().map(|(index, case)| {
@@ -39,8 +47,14 @@ pub(super) fn run(selected: Vec<Case>, failures: &Failures) -> Result<bool, Trou
             Ok(verdict?)
         })
     });
-    let have_passed = cases::run(trials.collect(), "", Load::Light.runs_per_processor())?;
-    println!("{HEADER}\n{}", rows.lock().expect("no case panics here").concat());
+    let compared =
+        compared.into_iter().map(|case| failures.trial(case.name(), move || case.check()));
+    let have_passed =
+        cases::run(compared.chain(trials).collect(), "", Load::Light.runs_per_processor())?;
+    let rows = rows.lock().expect("no case panics here");
+    if !rows.is_empty() {
+        println!("{HEADER}\n{}", rows.concat());
+    }
     Ok(have_passed)
 }
 
@@ -239,7 +253,7 @@ impl<'a> Shop<'a> {
             let tap = (case.setting.stage() == Stage::Server).then(|| Tap::to(port));
             let ours = tap.as_ref().map_or(port, Tap::port);
             let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
-            Seller::hire(language, [&locks, &data, mode], tap)
+            Seller::hire(language, [&locks, &data, mode], seller::TTL, tap)
         };
         let sellers = case.languages().into_iter().map(hire).collect();
         let shop = Self { case, site, sellers, books };

@@ -101,6 +101,7 @@ struct State {
     trap: Option<Checkpoint>,
     is_selling: bool,
     reports: Vec<Report>,
+    lost_leases: usize,
     /// For the message about a seller that is stuck.
     last_lines: VecDeque<String>,
     has_ended: bool,
@@ -108,11 +109,16 @@ struct State {
 
 impl Seller {
     /// Starts a seller with the addresses of the lock and the data, and its mode.
-    pub(super) fn hire(language: Language, arguments: [&str; 3], tap: Option<Tap>) -> Self {
+    pub(super) fn hire(
+        language: Language,
+        arguments: [&str; 3],
+        ttl: Duration,
+        tap: Option<Tap>,
+    ) -> Self {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let theirs = OwnedFd::from(theirs);
         let mut command = language.command();
-        command.args(arguments).arg(TTL.as_millis().to_string());
+        command.args(arguments).arg(ttl.as_millis().to_string());
         command.stdin(theirs.try_clone().expect("a second descriptor")).stdout(theirs);
         let process = Process::start(&mut command);
         let socket = Arc::new(ours);
@@ -149,6 +155,11 @@ impl Seller {
 
     pub(super) fn sold(&self) -> usize {
         lock(&self.state).sold()
+    }
+
+    /// Only the sellers in Rust and Go count them.
+    pub(super) fn lost_leases(&self) -> usize {
+        lock(&self.state).lost_leases
     }
 
     pub(super) fn wait_for_a_sale(&self) {
@@ -210,6 +221,10 @@ fn listen(socket: &UnixStream, state: &Mutex<State>) {
                 continue;
             }
             "note" => continue,
+            "lost" => {
+                lock(state).lost_leases += 1;
+                continue;
+            }
             "sold" => Outcome::Sold,
             "refused" => Outcome::Refused,
             "failed" => Outcome::Failed,
