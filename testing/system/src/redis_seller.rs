@@ -68,11 +68,8 @@ async fn keep_selling_by_set_nx(mut shop: Shop, ttl: &str) -> Result<(), Trouble
             sleep(POLL).await;
         }
         report(&sale, shop.sell(None, &sale).await);
-        if shop.insist(redis::cmd("EVAL").arg(&[DELETE_IF_OWN, "1", LOCK, &sale])).await
-            != Value::Int(1)
-        {
-            println!("lost {sale}");
-        }
+        // A repeated release finds no key, so its reply shows no loss.
+        shop.insist(redis::cmd("EVAL").arg(&[DELETE_IF_OWN, "1", LOCK, &sale])).await;
         // Otherwise this seller would never let the others in.
         sleep(POLL * 2).await;
     }

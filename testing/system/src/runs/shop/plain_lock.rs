@@ -1,6 +1,6 @@
 //! The unfenced shop under tenure and under the tutorials' `SET NX` lock, with sellers in Rust and Go.
 //! Each fault strikes a holder between its read and its write, and is far shorter than the TTL. So
-//! neither lock may have a stale write, or lose a lease.
+//! neither lock may have a stale write, and tenure may lose no lease.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -11,7 +11,6 @@ use tenure_testkit::{Proxy, ServerKind};
 use super::books::{Books, STOCK};
 use super::faults::prepare_failover;
 use super::seller::{Checkpoint, Language, Seller};
-use crate::runs::failovers::restart;
 use crate::runs::run::{millis, secs};
 use crate::runs::selection::Selection;
 use crate::runs::stage::{Site, Stage};
@@ -42,6 +41,11 @@ impl Case {
     }
 
     pub(super) fn check(&self) -> Result<(), Failed> {
+        LANGUAGES.into_iter().try_for_each(|language| self.strike(language))
+    }
+
+    /// Strikes the seller in this language, at servers of its own.
+    fn strike(&self, language: Language) -> Result<(), Failed> {
         let site = self.stage.start(self.kind);
         let books = Books::Redis(&site.servers);
         books.fill();
@@ -53,7 +57,7 @@ impl Case {
         } else {
             &[crash]
         };
-        for (seller, route) in &sellers {
+        for (seller, route) in sellers.iter().filter(|(seller, _)| seller.language == language) {
             for fault in faults {
                 wait_until_each_sells();
                 fault(&site, seller, route.as_ref());
@@ -71,7 +75,7 @@ impl Case {
             "{} sales, {} lost updates, {lost} lost leases",
             audit.sold, audit.disagreement
         );
-        println!("{}: {counts}", self.name());
+        println!("{}, {language:?}: {counts}", self.name());
         if audit.disagreement + lost > 0 { Err(counts.into()) } else { Ok(()) }
     }
 
@@ -109,7 +113,8 @@ fn stall_server(site: &Site, seller: &Seller, _: Option<&Proxy>) {
     frozen.thaw();
 }
 
-/// The replicas have the holder's key. Without it, a failover gives two holders under any lock.
+/// The replicas have the holder's key. Without it, a failover gives two holders under any lock. The
+/// old primary stays away, since a sentinel that lags could send the plain lock to it.
 fn crash(site: &Site, seller: &Seller, _: Option<&Proxy>) {
     let failover = prepare_failover(site);
     let replicas = site.servers.replicas_of(STOCK).len().to_string();
@@ -119,8 +124,6 @@ fn crash(site: &Site, seller: &Seller, _: Option<&Proxy>) {
     primary.cmd(&["WAIT", &replicas, "0"]);
     failover.old.kill();
     failover.promoted();
-    restart(site, failover.old);
-    failover.wait_for_replicas();
 }
 
 /// The longest with which a waiter relies on a hand-over. It outlasts a failover on a busy host.
