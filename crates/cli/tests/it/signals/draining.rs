@@ -2,9 +2,9 @@
 
 use std::{fs, path::Path};
 
-use rustix::process::{Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use tenure_testkit::cli::{PATIENCE, expiry_ms, is_free, is_running, key, pid_in, shared};
-use tenure_testkit::{TempDir, Tenure, eventually};
+use tenure_testkit::{Process, TempDir, Tenure, eventually};
 
 /// A script with a worker that notes each signal, and ends once the file `done` exists.
 fn wrapper(directory: &Path, before: &str, after: &str) -> String {
@@ -12,6 +12,13 @@ fn wrapper(directory: &Path, before: &str, after: &str) -> String {
                   while [ -e pid ] && [ ! -e done ]; do sleep 0.02; done";
     fs::write(directory.join("worker"), worker).unwrap();
     format!("cd {}; exec >/dev/null 2>&1; {before} sh worker & {after}", directory.display())
+}
+
+/// Starts that script under `tenure run`, and waits for its worker.
+fn run_wrapper(key: &str, directory: &Path, before: &str, after: &str) -> (Process, Pid) {
+    let script = wrapper(directory, before, after);
+    let running = Tenure::to("run").server(shared()).args([key]).sh(&script).start();
+    (running, pid_in(&directory.join("pid")))
 }
 
 #[test]
@@ -50,9 +57,8 @@ fn the_lock_is_kept_and_renewed_until_the_worker_has_drained() {
 fn a_reload_that_the_command_survives_changes_nothing_about_its_exit() {
     let key = key();
     let dir = TempDir::new();
-    let script = wrapper(dir.path(), "trap : HUP;", "until [ -e signals ]; do sleep 0.02; done");
-    let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
-    let worker = pid_in(&dir.path().join("pid"));
+    let (running, worker) =
+        run_wrapper(&key, dir.path(), "trap : HUP;", "until [ -e signals ]; do sleep 0.02; done");
 
     running.signal(Signal::HUP);
 
@@ -68,9 +74,7 @@ fn a_reload_that_the_command_survives_changes_nothing_about_its_exit() {
 fn a_background_job_that_ignores_the_signal_is_not_waited_for() {
     let key = key();
     let dir = TempDir::new();
-    let script = wrapper(dir.path(), "", "wait");
-    let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
-    let worker = pid_in(&dir.path().join("pid"));
+    let (running, worker) = run_wrapper(&key, dir.path(), "", "wait");
 
     running.signal(Signal::INT);
 
@@ -85,9 +89,8 @@ fn a_background_job_that_ignores_the_signal_is_not_waited_for() {
 fn a_stopped_worker_is_continued_so_that_it_can_end() {
     let key = key();
     let dir = TempDir::new();
-    let script = wrapper(dir.path(), "", "wait");
-    let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
-    kill_process(pid_in(&dir.path().join("pid")), Signal::STOP).unwrap();
+    let (running, worker) = run_wrapper(&key, dir.path(), "", "wait");
+    kill_process(worker, Signal::STOP).unwrap();
     fs::write(dir.path().join("done"), "").unwrap();
 
     running.signal(Signal::TERM);
