@@ -195,6 +195,22 @@ fn a_wait_without_a_limit_outlasts_a_slow_first_answer_of_the_source() {
     });
 }
 
+/// The source answers shortly before the attempt times out. A timeout of the server would end a wait.
+#[test]
+fn a_source_that_leaves_the_server_no_time_is_named() {
+    let server = server(ServerKind::Redis70);
+    let client = tenure::Client::builder().address(server.url()).credentials(async |_| {
+        tokio::time::sleep(ms(1_900)).await;
+        Ok(Credentials::new("app", "p0"))
+    });
+    let client = Client::from(client.connect().unwrap());
+    let _frozen = server.freeze_process();
+
+    let tried = client.lock(unique_key("cold")).ttl(LONG).try_acquire();
+
+    assert_eq!(kind_of(tried), NodeErrorKind::NoCredentials);
+}
+
 /// Some services end the login of an open connection, and not the connection.
 #[test]
 fn a_login_that_the_server_ends_is_repeated() {

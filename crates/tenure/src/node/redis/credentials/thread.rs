@@ -32,6 +32,8 @@ pub(in crate::node::redis) struct CredentialThread {
     /// Of the recent renewals of leases, the one with the shortest limit.
     renewal: Cell<Renewal>,
     renewal_began: Notify,
+    /// When the source last answered while there were no credentials.
+    first_answer: Cell<Option<Timestamp>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -53,7 +55,13 @@ impl CredentialThread {
             questions: RefCell::default(),
             renewal: Cell::default(),
             renewal_began: Notify::new(),
+            first_answer: Cell::default(),
         }
+    }
+
+    /// Whether the source has taken over half of a time limit that ends now.
+    pub(in crate::node::redis) fn has_used_most_of(&self, limit: Duration) -> bool {
+        self.first_answer.get().is_some_and(|at| clock::now().since(at) < limit / 2)
     }
 
     /// Records the renewal of a lease. While the last credentials are valid, a slow source gets
@@ -136,6 +144,9 @@ impl CredentialThread {
         let answer = self.timers.timeout_at(clock::now() + limit, self.ask(name, source)).await;
         match answer.unwrap_or_else(|| Err(format!("no answer within {limit:?}").into())) {
             Ok(credentials) => {
+                if login.current().is_none() {
+                    self.first_answer.set(Some(clock::now()));
+                }
                 login.set(Some(credentials));
                 Ok(())
             }

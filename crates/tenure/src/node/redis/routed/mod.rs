@@ -58,7 +58,7 @@ use super::{
 use crate::{
     address::{ServerAddress, Topology},
     clock::{self, Timers},
-    error::{NodeError, NodeErrorKind},
+    error::{NodeError, NodeErrorKind, Remedy},
     event,
     node::{
         Backend, InUse, Link, Node, OnMove, PendingInquiries, PendingLayout, PendingReply,
@@ -210,6 +210,11 @@ impl RedisNode {
     /// Records that a request has got no answer, and returns its error.
     fn time_out(&self, receipt: &Receipt, destination: Destination, limit: Duration) -> NodeError {
         let timed_out = || NodeError::new(&self.name, NodeErrorKind::TimedOut);
+        if self.context.credentials.has_used_most_of(limit) {
+            let error = NodeError::new(&self.name, NodeErrorKind::NoCredentials);
+            let error = error.remedied_by(Remedy::Wait).with_source("its answer came too late");
+            return if receipt.sent_by().is_some() { error.maybe_applied() } else { error };
+        }
         self.refresh_topology();
         let Some(id) = receipt.sent_by() else {
             let Some(link) = self.link_to(destination) else {
