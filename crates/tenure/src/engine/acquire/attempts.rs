@@ -4,12 +4,13 @@
 //! says when. It also undoes an attempt that is dropped, or whose result is unknown, by a release
 //! *behind* the attempt's own request.
 
-use std::{future::pending, iter, rc::Rc};
+use std::{iter, rc::Rc};
 
-use tenure_core::{Held, Timestamp};
+use tenure_core::Timestamp;
 
 use super::{
     acquisition::{self, Acquiring, Acquisition},
+    caller::Caller,
     decision::{Decision, Progress, Retry},
     distance,
 };
@@ -25,78 +26,37 @@ use crate::{
     event,
 };
 
-/// For whom the attempts are made: a caller, or a writer that becomes a reader.
-pub(in crate::engine) trait Applicant {
-    /// When the caller began to wait.
-    fn began(&self) -> Timestamp {
-        clock::now()
-    }
-
-    /// Whether the attempts enter even a full window.
-    fn is_urgent(&self) -> bool;
-
-    /// Waits until the next attempt may be made. Returns the result if the wait ends without one.
-    async fn pass_gate(
-        &self,
-        _progress: &mut Progress<'_>,
-    ) -> Option<Result<Acquired, AcquireError>> {
-        None
-    }
-
-    /// The nodes have nothing of this acquisition, so another caller can make the next attempt instead.
-    /// Returns whether one does.
-    fn give_way(&self) -> bool {
-        false
-    }
-
-    /// The acquisition has not got the lock at once.
-    fn handle_delay(&self, _progress: &mut Progress<'_>) {}
-
-    /// The acquisition ends without the lock, and is about to be undone.
-    fn handle_failure(&self, _progress: &mut Progress<'_>) {}
-
-    /// The holder that the latest attempt on the same terms has found.
-    fn last_holder(&self) -> Option<Held> {
-        None
-    }
-
-    /// Resolves if a pause should end early.
-    fn hurried(&self) -> impl Future<Output = ()> {
-        pending()
-    }
-}
-
 /// Attempts, decides and pauses, until the lock is held or the wait is over.
 pub(in crate::engine) async fn until_settled<P: Acquiring>(
     protocol: &Rc<P>,
-    request: &AcquireRequest,
-    applicant: &impl Applicant,
+    caller: &Caller<'_, P>,
 ) -> Result<Acquired, AcquireError> {
+    let request = caller.request;
     let contact = &protocol.context().contact;
-    let mut progress = Progress::begin(request, contact, applicant.began());
-    if let Some(result) = applicant.pass_gate(&mut progress).await {
+    let mut progress = Progress::begin(request, contact, caller.began());
+    if let Some(result) = caller.pass_gate(&mut progress).await {
         return result;
     }
     let mut acquisition = protocol.begin(request)?;
     loop {
         let decision = 'attempt: {
             let priority =
-                if applicant.is_urgent() { Priority::Urgent } else { acquisition.priority() };
+                if caller.is_urgent() { Priority::Urgent } else { acquisition.priority() };
             let mut reservation = protocol.flow(&request.key).reserve(priority);
             // A waiter in the queue may pass a backlog, since it leaves an undo in any case.
             let is_new = acquisition.priority() == Priority::Normal;
-            if !reservation.has_entered() || is_new && reservation.flow().is_backlogged() {
-                applicant.handle_delay(&mut progress);
+            if !reservation.has_entered() || is_new && reservation.flow().has_too_many_undos() {
+                caller.handle_delay(&mut progress);
                 // Boxed, since it is rare, and waiters must be small.
                 let room = await_room(&**protocol, request, &progress, &mut reservation, is_new);
                 if let Err(errors) = Box::pin(room).await {
-                    break 'attempt without_attempt(&**protocol, applicant, &mut progress, errors);
+                    break 'attempt without_attempt(caller, &mut progress, errors);
                 }
-                if is_new && applicant.give_way() {
+                if is_new && caller.give_way() {
                     break 'attempt Decision::Retry(Retry::default());
                 }
                 // An overload that has begun meanwhile may make a last try needless.
-                if let Some(result) = applicant.pass_gate(&mut progress).await {
+                if let Some(result) = caller.pass_gate(&mut progress).await {
                     return result;
                 }
             }
@@ -115,7 +75,7 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                     || Box::pin(is_near(&**protocol, request, &progress, acquisition.sent()))
                         .await?;
                 if is_usable {
-                    let waited = clock::now().since(applicant.began());
+                    let waited = clock::now().since(caller.began());
                     event::acquired(&request.key, &request.class, fencing_token, waited);
                     let lease = acquisition.hold(fencing_token);
                     return acquisition::holding(protocol.context(), lease).map(Acquired::Yes);
@@ -124,7 +84,7 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
             }
             Decision::Retry(retry) => retry,
             Decision::GiveUp(held) => {
-                applicant.handle_failure(&mut progress);
+                caller.handle_failure(&mut progress);
                 // Not for single tries, which are frequent, since this examines every lease.
                 let is_own = request.wait != ONE_ATTEMPT && protocol.holds(&request.key);
                 let waited = clock::now().since(progress.began);
@@ -139,25 +99,25 @@ pub(in crate::engine) async fn until_settled<P: Acquiring>(
                 return Ok(Acquired::NotALock(found));
             }
             Decision::Fail(error) => {
-                applicant.handle_failure(&mut progress);
+                caller.handle_failure(&mut progress);
                 return Err(error);
             }
         };
-        applicant.handle_delay(&mut progress);
+        caller.handle_delay(&mut progress);
         if retry.starts_over {
             acquisition.start_over()?;
-            applicant.give_way();
+            caller.give_way();
         }
         if let Some(until) = retry.pause_until {
             tokio::select! {
                 biased;
                 () = acquisition.pause(&mut progress.waiting, until) => {}
-                () = applicant.hurried() => {}
+                () = caller.hurried() => {}
             }
         }
         // A waiter that has been notified takes its grant, even at its deadline.
         if acquisition.priority() != Priority::Urgent
-            && let Some(result) = applicant.pass_gate(&mut progress).await
+            && let Some(result) = caller.pass_gate(&mut progress).await
         {
             return result;
         }
@@ -203,7 +163,7 @@ async fn await_room(
     }
     let end = deadline.min(clock::now() + limit.span);
     let flow = reservation.flow();
-    while is_new && flow.is_backlogged() {
+    while is_new && flow.has_too_many_undos() {
         if clock::now() >= end {
             return Err(flow.refusals());
         }
@@ -214,17 +174,16 @@ async fn await_room(
 
 /// Decides what follows if flow control has not let an attempt in.
 fn without_attempt(
-    protocol: &impl Acquiring,
-    applicant: &impl Applicant,
+    caller: &Caller<'_, impl Acquiring>,
     progress: &mut Progress<'_>,
     errors: Vec<NodeError>,
 ) -> Decision {
     if errors.iter().all(|error| error.kind() == NodeErrorKind::Overloaded)
-        && let Some(held) = applicant.last_holder()
+        && let Some(held) = caller.last_holder()
     {
         return Decision::GiveUp(held);
     }
-    let failure = NoQuorum::new(0, protocol.quorum().needed(), errors);
+    let failure = NoQuorum::new(0, caller.protocol.quorum().needed(), errors);
     progress.record_unknown(&failure);
     match progress.retry_after(&failure, false) {
         Some(_) => Decision::Retry(Retry::default()),

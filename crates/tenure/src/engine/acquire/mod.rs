@@ -16,7 +16,7 @@ mod slow_server;
 pub(super) use self::caller::acquire;
 pub(super) use self::{
     acquisition::{Acquiring, Acquisition, discard, token_for},
-    attempts::{Applicant, until_settled},
-    caller::begin,
+    attempts::until_settled,
+    caller::{Caller, begin},
     decision::{Decision, Progress, Retry, must_ask_again},
 };

@@ -85,7 +85,7 @@ impl Flow {
     }
 
     /// Whether too few servers would get a new attempt for it to succeed.
-    pub(super) fn is_backlogged(&self) -> bool {
+    pub(super) fn has_too_many_undos(&self) -> bool {
         let with_room = self.servers.iter().filter(|(_, undos)| undos.get() < MAX_UNDOS);
         with_room.count() < self.needed
     }

@@ -113,7 +113,7 @@ impl Flow {
         let mut reservation =
             Reservation { flow: self, waits_at, depth: 0, epoch: 0, is_probe: false };
         if waits_at.is_none() {
-            reservation.admit();
+            reservation.occupy();
         }
         reservation
     }
@@ -141,11 +141,11 @@ impl Reservation {
         self.is_probe =
             timers.timeout_at(clock::now() + 2 * round_trip + MAX_QUEUEING, room).await.is_none();
         window.waiting.borrow_mut().remove(&place);
-        self.admit();
+        self.occupy();
         self.flow.window.wake_first();
     }
 
-    fn admit(&mut self) {
+    fn occupy(&mut self) {
         self.waits_at = None;
         self.flow.window.in_flight.update(|count| count + 1);
         self.depth = self.flow.window.in_flight.get();

@@ -11,7 +11,7 @@ use super::PrimaryProtocol;
 use crate::{
     clock,
     engine::{
-        acquire::{Acquiring as _, Applicant, discard, token_for, until_settled},
+        acquire::{Acquiring as _, Caller, discard, token_for, until_settled},
         command::{AcquireReply, Acquired, Holding},
         count::Counted,
         ops,
@@ -67,17 +67,17 @@ impl PrimaryProtocol {
 
 impl Downgrade {
     async fn run(mut self, mut reply: AcquireReply) {
+        let primary = Rc::clone(&self.primary);
         let result = tokio::select! {
             biased;
             result = self.until_answered() => result,
             () = reply.closed() => return,
-            () = self.primary.context.closing.notified() => return,
+            () = primary.context.closing.notified() => return,
         };
         if let Ok(Acquired::Yes(reader)) = &result {
             self.undo = None;
             self.primary.leases.limit_hold(reader.id(), self.max_hold_end);
         }
-        let primary = Rc::clone(&self.primary);
         // The undo is counted before the caller can end its process.
         drop(self);
         if let Err(unwanted) = reply.send(result) {
@@ -86,10 +86,11 @@ impl Downgrade {
     }
 
     /// Repeats the request for as long as the writer's lease would have been valid.
-    async fn until_answered(&self) -> Result<Acquired, AcquireError> {
+    async fn until_answered(&mut self) -> Result<Acquired, AcquireError> {
         let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
         loop {
-            let result = until_settled(&self.primary, &self.request, self).await;
+            let caller = Caller::arrive(&*self.primary, &mut self.request);
+            let result = until_settled(&self.primary, &caller).await;
             let Err(AcquireError::NoQuorum(failure)) = &result else { return result };
             if !failure.failed.iter().any(NodeError::is_retryable) {
                 return result;
@@ -104,13 +105,6 @@ impl Downgrade {
                 return result;
             }
         }
-    }
-}
-
-impl Applicant for Downgrade {
-    /// Nothing renews the hold meanwhile.
-    fn is_urgent(&self) -> bool {
-        true
     }
 }
 
