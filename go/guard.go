@@ -167,7 +167,7 @@ func (g *Guard) Release(ctx context.Context) error {
 	return g.result
 }
 
-// noteCutOff lets the release report a miss if the holder's context has ended before its lease.
+// noteCutOff lets the release report a timeout if the holder's context has ended before its lease.
 func (g *Guard) noteCutOff(ctx context.Context) {
 	if ctx == nil || ctx.Err() == nil {
 		return
@@ -175,7 +175,7 @@ func (g *Guard) noteCutOff(ctx context.Context) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.loss == nil {
-		g.release.isMiss = true
+		g.release.hasTimedOut = true
 	}
 }
 

@@ -40,7 +40,7 @@ const overloadWait = time.Second
 // overload lets many callers give up at a held lock. They seem patient until then.
 func (w *world) overload(lock *Lock) {
 	ctx, cancel := context.WithCancel(w.Context())
-	waiters := w.waitAll(ctx, lock, 4*crowdMisses)
+	waiters := w.waitAll(ctx, lock, 4*crowdTimeouts)
 	// An overload lasts for as long as its callers have waited.
 	time.Sleep(overloadWait)
 	cancel()

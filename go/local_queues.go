@@ -18,8 +18,8 @@ type localQueues struct {
 	isClosed bool
 }
 
-// maxIdleQueues bounds the memory when callers miss at ever new keys. A lock that is worth its local queue
-// has another caller before so many other locks have had a miss.
+// maxIdleQueues bounds the memory when callers time out at ever new keys. A lock that is worth its local queue
+// has another caller before so many other locks have had a timeout.
 const maxIdleQueues = 4096
 
 // lockID tells the locks of one client apart. A whole Lock is so large that a map would allocate for it.
@@ -49,22 +49,22 @@ func (q *localQueue) leave() {
 }
 
 // report returns what the release or the undo of a token that has waited tells the server.
-func (all *localQueues) report(r *release) wire.Misses {
+func (all *localQueues) report(r *release) wire.Timeouts {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if !r.isMiss && all.byLock[r.lock.id()] == nil {
-		return wire.Misses{}
+	if !r.hasTimedOut && all.byLock[r.lock.id()] == nil {
+		return wire.Timeouts{}
 	}
-	// The local queue in which a holder has waited may be gone, and the next caller must learn from its miss.
+	// The local queue in which a holder has waited may be gone, and the next caller must learn from its timeout.
 	q := all.findOrAdd(r.lock)
 	defer q.dropIfUnused()
 	at := time.Now()
-	if !r.isMiss {
+	if !r.hasTimedOut {
 		return q.overload.report(at, q.callers(), 0)
 	}
-	// The miss of a waiter was recorded when it left.
+	// The timeout of a waiter was recorded when it left.
 	if !r.isUndo {
-		q.overload.recordMiss(at, q.callers(), r.wait.span, isLong(r.wait.limit))
+		q.overload.recordTimeout(at, q.callers(), r.wait.span, isLong(r.wait.limit))
 	}
 	return q.overload.report(at, q.callers(), r.wait.span)
 }

@@ -87,8 +87,8 @@ func (b *overloadBench) run(text string) {
 		b.now = b.now.Add(b.span(rest))
 	case verb == "told":
 		b.rule.recordSpread(b.now, b.span(rest))
-	case verb == "miss" || verb == "surprise":
-		b.rule.recordMiss(b.now, b.callers, b.span(rest), verb == "surprise")
+	case verb == "timeout" || verb == "hidden-timeout":
+		b.rule.recordTimeout(b.now, b.callers, b.span(rest), verb == "hidden-timeout")
 	case verb == "arrive":
 		b.arrive(b.limit(rest))
 	case verb == "expect":
@@ -135,8 +135,8 @@ func (b *overloadBench) expect(text string) {
 	}
 }
 
-func (b *overloadBench) report(missedAfter time.Duration) string {
-	report := b.rule.report(b.now, b.callers, missedAfter)
+func (b *overloadBench) report(timedOutAfter time.Duration) string {
+	report := b.rule.report(b.now, b.callers, timedOutAfter)
 	if report.Count == 0 {
 		return "nothing"
 	}

@@ -26,7 +26,7 @@ type pace struct {
 	jitter float64
 }
 
-func (p *pace) recordMiss(now, began time.Time, backlog transport.Backlog) {
+func (p *pace) recordTimeout(now, began time.Time, backlog transport.Backlog) {
 	p.hasMissed = true
 	p.tolerance = now.Sub(began) / 4
 	p.recordBacklog(now, backlog)

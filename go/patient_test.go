@@ -144,7 +144,7 @@ func TestAnEmptyLocalQueueEndsWithItsMemoryOrWithClose(t *testing.T) {
 	}
 }
 
-func TestMissesAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
+func TestTimeoutsAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
 		w.hold(w.user().lock)
@@ -154,7 +154,7 @@ func TestMissesAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
 
 		for i := range maxIdleQueues + 10 {
 			lock := u.Lock(w.key+":"+strconv.Itoa(i), Options{})
-			u.queues.report(&release{lock: lock, isMiss: true, wait: &endedWait{limit: unlimited}})
+			u.queues.report(&release{lock: lock, hasTimedOut: true, wait: &endedWait{limit: unlimited}})
 		}
 
 		w.check(u.localQueues() == maxIdleQueues+1, "%d local queues are left", u.localQueues())

@@ -47,7 +47,7 @@ func (c *caller) leavePause(ctx context.Context) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if ctx.Err() != nil {
-		q.recordMiss(c)
+		q.recordTimeout(c)
 	}
 	q.dismiss(c)
 	q.admit(0)

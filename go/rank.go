@@ -52,7 +52,7 @@ func (c *caller) takeRank(how arrival, carried time.Time) {
 		c.rank = c.began.Add(-headStart(how.spread, rand.ExpFloat64()))
 		c.isPlaced = true
 	}
-	// With a worse place here, a set would keep an earlier key that it has won by luck, and not use it.
+	// With a worse place here, a set would keep an earlier key that it has won by chance, and not use it.
 	if !c.isPatient && !carried.IsZero() && carried.Before(c.rank) {
 		c.rank = carried
 		c.isPlaced = true
@@ -84,9 +84,9 @@ func (c *caller) mustKeepRank() bool {
 	return c.queue.callers() > 1
 }
 
-// headStart takes an exponential luck, so that a caller's chance hardly depends on how long others have waited.
-func headStart(spread time.Duration, luck float64) time.Duration {
-	return time.Duration(min(luck, maxLuck) * float64(spread))
+// headStart takes an exponential multiple, so that a caller's chance hardly depends on how long others have waited.
+func headStart(spread time.Duration, multiple float64) time.Duration {
+	return time.Duration(min(multiple, maxMultiple) * float64(spread))
 }
 
 // byRank is a heap of callers, with the best one first.
@@ -116,8 +116,8 @@ func (h *byRank) Pop() any {
 }
 
 const (
-	// maxLuck is as in the scripts.
-	maxLuck = 11.1
+	// maxMultiple is as in the scripts.
+	maxMultiple = 11.1
 	// minDelay is about how much the ways of two requests to the server differ anyway.
 	minDelay = time.Millisecond
 )

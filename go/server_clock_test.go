@@ -32,19 +32,19 @@ func (w *world) useVirtualServerClock() {
 	w.serverClock.Store(clock)
 }
 
-// tombstones is added to the time in the score of the overload's mark, whose last digit is crowdMisses.
+// tombstones is added to the time in the score of the overload's mark, whose last digit is crowdTimeouts.
 const tombstones = 8e15
 
 // isMarkedOverloaded needs the virtual server clock.
 func (w *world) isMarkedOverloaded() bool {
 	mark := int64(w.admin.ZScore(w.Context(), wire.QueueKey(w.key), "!overload").Val()) - tombstones
-	return mark%10 == crowdMisses && mark > time.Now().UnixMilli()
+	return mark%10 == crowdTimeouts && mark > time.Now().UnixMilli()
 }
 
 // markOverloaded needs the virtual server clock.
 func (w *world) markOverloaded(key string, span time.Duration) {
 	end := time.Now().Add(span).UnixMilli()
-	mark := redis.Z{Member: "!overload", Score: float64(tombstones + end - end%10 + crowdMisses)}
+	mark := redis.Z{Member: "!overload", Score: float64(tombstones + end - end%10 + crowdTimeouts)}
 	w.ok(w.admin.ZAdd(w.Context(), wire.QueueKey(key), mark).Err())
 }
 

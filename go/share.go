@@ -70,10 +70,10 @@ func (s share) check(options Options) error {
 	return nil
 }
 
-// admitShares lets in those who waited behind a writer that has left the queue. Only the scripts of
+// serveShares lets in those who waited behind a writer that has left the queue. Only the scripts of
 // shares do that, so it releases a share that nobody has.
-func (r *release) admitShares(ctx context.Context, answer wire.Answer) {
-	if !r.mustAdmitShares(answer) {
+func (r *release) serveShares(ctx context.Context, answer wire.Answer) {
+	if !r.mustServeShares(answer) {
 		return
 	}
 	reader := r.lock.Reader()
@@ -82,7 +82,7 @@ func (r *release) admitShares(ctx context.Context, answer wire.Answer) {
 	_, _ = unused.send(ctx)
 }
 
-func (r *release) mustAdmitShares(answer wire.Answer) bool {
+func (r *release) mustServeShares(answer wire.Answer) bool {
 	return r.entry != "" && answer.Holder == wire.SharedValue
 }
 

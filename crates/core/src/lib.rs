@@ -74,7 +74,7 @@ pub use op::{
     Confirm, CoolDown, ForceRelease, Inspect, Op, Poll, ReadRecord, RenewRequest, TouchReceipt,
     WriteRecord,
 };
-pub use overload::Misses;
+pub use overload::Timeouts;
 pub use policy::{OtherLibraries, Policy, Retention};
 pub use queue::{Channel, Entry, Notification, PROVISIONAL_TTL, Place, Ticket};
 pub use quorum::{NodeId, Quorum};

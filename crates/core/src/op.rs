@@ -1,8 +1,8 @@
 //! Every request to a node.
 
 use crate::{
-    Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Misses, Place, Policy, RecordName,
-    Retention, Token, Ttl,
+    Entry, FencingToken, JobRecord, LockKey, MarkerCheck, Place, Policy, RecordName, Retention,
+    Timeouts, Token, Ttl,
 };
 
 /// One atomic step on one node: a script on a server, or a transaction in a store.
@@ -60,7 +60,7 @@ pub enum Op {
         /// on the next. After the release, notify the waiters on the lock's channel.
         number: Option<FencingToken>,
         /// The callers of this client whose time has run out since its last report.
-        misses: Option<Misses>,
+        timeouts: Option<Timeouts>,
     },
     /// Raise the TTL if this token holds the lock, and return the lock's number. Never creates a
     /// key.

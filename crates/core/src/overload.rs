@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::Token;
 
-/// The count in the report of a crowd whose callers mostly miss. It begins an overload.
-pub const MISSES: u32 = 8;
+/// The count in the report of a crowd whose callers mostly time out. It begins an overload.
+pub const CROWD_TIMEOUTS: u32 = 8;
 
 /// The largest mean of a head start, and the longest that one report prolongs an overload.
 pub const MAX_SPREAD: Duration = Duration::from_secs(5);
@@ -20,15 +20,15 @@ pub(crate) const PATIENT: &str = "ffff";
 /// A report of callers whose time has run out while they waited for a lock or held it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a report is these two things")]
-pub struct Misses {
-    /// [`MISSES`] or more for a crowd. Less for the reporting caller alone, which counts as a wasted
+pub struct Timeouts {
+    /// [`CROWD_TIMEOUTS`] or more for a crowd. Less for the reporting caller alone, which counts as a wasted
     /// grant if that caller has the lock. A report of none is ignored.
     pub count: u32,
     /// For how long an overload lasts if this report begins it. Clients derive it from their waits.
     pub longest_wait: Duration,
 }
 
-impl Misses {
+impl Timeouts {
     /// The wait as a node counts it.
     pub(crate) fn wait_ms(self) -> u64 {
         millis(self.longest_wait.min(MAX_SPREAD))
@@ -40,7 +40,7 @@ impl Misses {
 #[must_use]
 pub fn head_start(spread: Duration, random: u64) -> Duration {
     let [.., high, low] = random.to_be_bytes();
-    spread.min(MAX_SPREAD).mul_f64(luck(u16::from_be_bytes([high, low])))
+    spread.min(MAX_SPREAD).mul_f64(multiple(u16::from_be_bytes([high, low])))
 }
 
 /// The head start that a node draws for this token when its reply has this spread.
@@ -62,7 +62,7 @@ pub(crate) fn first_digits(token: &Token) -> u16 {
 }
 
 /// A head start in spreads.
-pub(crate) fn luck(random: u16) -> f64 {
+pub(crate) fn multiple(random: u16) -> f64 {
     (65_536.0 / (1.0 + f64::from(random))).ln()
 }
 

@@ -18,7 +18,7 @@ type delay struct {
 	// lateSince is when the first of the late answers in a row arrived.
 	lateSince time.Time
 	isLasting bool
-	plateau   plateau
+	steadyRTT   steadyRTT
 
 	nextProbe time.Time
 	// probed is closed when the probe under way has ended. It is nil without one.
@@ -50,29 +50,29 @@ func (d *delay) record(written time.Time, hasWaitedForReplicas bool) {
 	}
 	// A stall delays only the requests that were written before its end.
 	d.isLasting = !d.lateSince.IsZero() && !written.Before(d.lateSince)
-	d.plateau.recordAnswer(now, d.latest)
+	d.steadyRTT.recordAnswer(now, d.latest)
 }
 
-// plateau is the latest answers that have all taken about the same time. Clients that wait for each answer keep a
+// steadyRTT is the latest answers that have all taken about the same time. Clients that wait for each answer keep a
 // backlog constant too, but that changes once they pause.
-type plateau struct {
+type steadyRTT struct {
 	took time.Duration
 	// pausedSince is when a paused caller first had the delay measured.
 	pausedSince       time.Time
 	hasOutlastedPause bool
 }
 
-func (p *plateau) recordAnswer(now time.Time, took time.Duration) {
+func (p *steadyRTT) recordAnswer(now time.Time, took time.Duration) {
 	if (took - p.took).Abs() > p.deviation() {
-		*p = plateau{took: took}
+		*p = steadyRTT{took: took}
 	}
 	p.hasOutlastedPause = !p.pausedSince.IsZero() && now.Sub(p.pausedSince) >= minProbePause
 }
 
-func (p *plateau) deviation() time.Duration { return min(p.took/8, maxDeviation) }
+func (p *steadyRTT) deviation() time.Duration { return min(p.took/8, maxDeviation) }
 
 // isSteady takes a time that includes the answers that are still to come.
-func (p *plateau) isSteady(longest time.Duration) bool {
+func (p *steadyRTT) isSteady(longest time.Duration) bool {
 	return p.hasOutlastedPause && longest <= p.took+p.deviation()
 }
 
@@ -106,7 +106,7 @@ func (t *Transport) Backlog(key string) Backlog {
 	return Backlog{
 		Delay:     max(0, longest-n.delay.shortest()),
 		IsLasting: n.delay.isLasting,
-		IsSteady:  !n.delay.lateSince.IsZero() && n.delay.plateau.isSteady(longest),
+		IsSteady:  !n.delay.lateSince.IsZero() && n.delay.steadyRTT.isSteady(longest),
 	}
 }
 
@@ -137,8 +137,8 @@ func (n *node) beginProbe() (probed chan struct{}, isNew bool) {
 		return d.probed, false
 	}
 	d.nextProbe = now.Add(minProbePause + rand.N(maxProbePause-minProbePause))
-	if d.plateau.pausedSince.IsZero() {
-		d.plateau.pausedSince = now
+	if d.steadyRTT.pausedSince.IsZero() {
+		d.steadyRTT.pausedSince = now
 	}
 	d.probed = make(chan struct{})
 	return d.probed, true

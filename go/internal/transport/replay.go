@@ -15,9 +15,9 @@ type pastRelease struct {
 
 func (n *node) rememberRelease(r *request) {
 	body := r.body
-	if release, isRelease := body.(wire.Release); isRelease && release.Misses.Count > 0 {
+	if release, isRelease := body.(wire.Release); isRelease && release.Timeouts.Count > 0 {
 		// By the time of a replay, the overload may be long over.
-		release.Misses = wire.Misses{}
+		release.Timeouts = wire.Timeouts{}
 		body = release
 	}
 	n.mu.Lock()

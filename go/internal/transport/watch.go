@@ -74,15 +74,15 @@ func (w *watch) becomeOverdue() {
 		return
 	}
 	w.isOverdue = true
-	if hasWitness := n.hasWitness(w.isForRenewals()); !*hasWitness {
-		*hasWitness = n.transport.tasks.Start(func() { n.callWitnesses(w.isForRenewals()) })
+	if isChecking := n.isChecking(w.isForRenewals()); !*isChecking {
+		*isChecking = n.transport.tasks.Start(func() { n.checkHealth(w.isForRenewals()) })
 	}
 }
 
-// callWitnesses opens one connection after another, for as long as a reply is overdue.
-func (n *node) callWitnesses(isForRenewals bool) {
+// checkHealth opens one connection after another, for as long as a reply is overdue.
+func (n *node) checkHealth(isForRenewals bool) {
 	for {
-		limit, isNeeded := n.witnessLimit(isForRenewals)
+		limit, isNeeded := n.healthCheckLimit(isForRenewals)
 		if !isNeeded {
 			return
 		}
@@ -105,13 +105,13 @@ func (n *node) callWitnesses(isForRenewals bool) {
 	}
 }
 
-// witnessLimit reports false if no further witness is needed.
-func (n *node) witnessLimit(isForRenewals bool) (time.Duration, bool) {
+// healthCheckLimit reports false if no further witness is needed.
+func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	index := slices.IndexFunc(n.watches, func(w *watch) bool { return w.isOverdue && w.isForRenewals() == isForRenewals })
 	if index < 0 || n.ctx.Err() != nil {
-		*n.hasWitness(isForRenewals) = false
+		*n.isChecking(isForRenewals) = false
 		return 0, false
 	}
 	oldest := n.watches[index]
@@ -158,11 +158,11 @@ func (n *node) hasOverdue() bool {
 
 // The methods below need n.mu.
 
-func (n *node) hasWitness(isForRenewals bool) *bool {
+func (n *node) isChecking(isForRenewals bool) *bool {
 	if isForRenewals {
-		return &n.hasRenewalWitness
+		return &n.isCheckingForRenewals
 	}
-	return &n.hasOtherWitness
+	return &n.isCheckingForOthers
 }
 
 func (n *node) forget(w *watch) {

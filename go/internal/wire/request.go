@@ -103,11 +103,11 @@ type Release struct {
 	CoolDown   *CoolDown
 	// OtherLibraries is as in [Acquire].
 	OtherLibraries bool
-	Misses         Misses
+	Timeouts         Timeouts
 }
 
-// Misses reports callers whose time has run out. The zero value reports nothing.
-type Misses struct {
+// Timeouts reports callers whose time has run out. The zero value reports nothing.
+type Timeouts struct {
 	Count int
 	// Spread is for how long the overload lasts, if this report begins or prolongs one.
 	Spread time.Duration
@@ -129,8 +129,8 @@ func (r Release) Encode(bool) Call {
 	}
 	flags := wordIf(r.Tombstone, "1") + wordIf(r.HasLongTTL, "L")
 	args := []string{r.Token, "", "", others(r.OtherLibraries), flags, cooling, coolingMillis, r.Entry}
-	if r.Misses.Count > 0 {
-		report := "!" + strconv.Itoa(r.Misses.Count) + " " + millis(r.Misses.Spread)
+	if r.Timeouts.Count > 0 {
+		report := "!" + strconv.Itoa(r.Timeouts.Count) + " " + millis(r.Timeouts.Spread)
 		args = slices.Insert(args, len(args)-1, report)
 	}
 	return newCall(r.Script(), r.all(), args...)

@@ -23,9 +23,9 @@
 use std::time::Duration;
 
 use tenure_core::{
-    Channel, CoolDown, Entry, HolderLabel, LockKey, Misses, NodeTime, Notification, Op,
-    OtherLibraries, Place, Policy, Reply, Row, Stored, StoredValue, Ticket, Token, Ttl,
-    overload::{MAX_SPREAD, MISSES, patient_bits},
+    Channel, CoolDown, Entry, HolderLabel, LockKey, NodeTime, Notification, Op, OtherLibraries,
+    Place, Policy, Reply, Row, Stored, StoredValue, Ticket, Timeouts, Token, Ttl,
+    overload::{CROWD_TIMEOUTS, MAX_SPREAD, patient_bits},
     wire,
 };
 
@@ -145,7 +145,7 @@ impl World for OrderModel {
                 Caller::Waiting { .. } | Caller::Holding { .. } => {
                     steps.push(release(false, None));
                     if is_overloaded {
-                        steps.extend([1, MISSES].map(|count| release(false, Some(count))));
+                        steps.extend([1, CROWD_TIMEOUTS].map(|count| release(false, Some(count))));
                     }
                 }
             }
@@ -173,7 +173,10 @@ impl World for OrderModel {
                 self.apply(state, &release(self.token(who), who, has_minimum_hold, report));
             }
             OrderStep::CrowdReports => {
-                self.apply(state, &release(token(ELSEWHERE), ELSEWHERE, false, Some(MISSES)));
+                self.apply(
+                    state,
+                    &release(token(ELSEWHERE), ELSEWHERE, false, Some(CROWD_TIMEOUTS)),
+                );
             }
             OrderStep::OtherLibraryTakes => {
                 state.has_other_library_held = true;
@@ -334,7 +337,7 @@ fn release(own: Token, who: usize, has_minimum_hold: bool, report: Option<u32>) 
         leave_tombstone: false,
         cool_down: has_minimum_hold.then(|| CoolDown { token: token(NOBODY), ms: SHORT_HOLD_MS }),
         number: None,
-        misses: report.map(|count| Misses { count, longest_wait: MAX_SPREAD }),
+        misses: report.map(|count| Timeouts { count, longest_wait: MAX_SPREAD }),
     }
 }
 

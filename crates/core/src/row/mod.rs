@@ -155,10 +155,21 @@ impl Row {
             Op::Resume { token, ttl, .. } => self.resume(at, token, *ttl, retention),
             Op::Steal { token, ttl, any, .. } => self.steal(at, token, *ttl, retention, *any),
             Op::Release {
-                key, token, entries, leave_tombstone, cool_down, number, misses, ..
+                key,
+                token,
+                entries,
+                leave_tombstone,
+                cool_down,
+                number,
+                timeouts,
+                ..
             } => {
-                let leaver =
-                    Leaver { token, entries, leaves_tombstone: *leave_tombstone, misses: *misses };
+                let leaver = Leaver {
+                    token,
+                    entries,
+                    leaves_tombstone: *leave_tombstone,
+                    timeouts: *timeouts,
+                };
                 let reply =
                     self.release_token(at, leaver, cool_down.as_ref(), *number, &mut outbox);
                 if policy.has_long_ttl {
@@ -194,9 +205,13 @@ impl Row {
             }
             Op::Resume { token, ttl, .. } => Some(self.resume_share(at, token, *ttl, outbox)),
             Op::Renew(leases) => Some(self.renew_shares(at, leases, outbox)),
-            Op::Release { token, entries, leave_tombstone, misses, .. } => {
-                let leaver =
-                    Leaver { token, entries, leaves_tombstone: *leave_tombstone, misses: *misses };
+            Op::Release { token, entries, leave_tombstone, timeouts, .. } => {
+                let leaver = Leaver {
+                    token,
+                    entries,
+                    leaves_tombstone: *leave_tombstone,
+                    timeouts: *timeouts,
+                };
                 let reply = self.release_share(at, leaver, outbox)?;
                 if outbox.policy.has_long_ttl {
                     self.shorten_fence(at, None, outbox.policy.retention);

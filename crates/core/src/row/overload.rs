@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::{NodeTime, Row};
 use crate::{
-    Misses, Token,
-    overload::{MAX_SPREAD, MISSES, PATIENT, first_digits, luck, millis},
+    Timeouts, Token,
+    overload::{CROWD_TIMEOUTS, MAX_SPREAD, PATIENT, first_digits, millis, multiple},
     queue::{DRAWS, OTHERS, OVERLOAD, TOMBSTONES, WASTED},
 };
 
 /// The last digit of an overload's end. Earlier releases write a higher one while their draws rest.
-const OVERLOADED: u64 = MISSES as u64;
+const OVERLOADED: u64 = CROWD_TIMEOUTS as u64;
 
 const WASTED_IN_A_ROW: u64 = 3;
 
@@ -63,16 +63,16 @@ impl Row {
     }
 
     /// Begins or prolongs an overload if the report is a crowd's, or completes a row of wasted grants.
-    pub(super) fn count_misses(&mut self, at: NodeTime, misses: Misses, is_holder: bool) {
-        let begins = match misses.count {
+    pub(super) fn count_timeouts(&mut self, at: NodeTime, timeouts: Timeouts, is_holder: bool) {
+        let begins = match timeouts.count {
             0 => false,
-            1..MISSES => is_holder && self.count_wasted(at) == WASTED_IN_A_ROW,
-            MISSES.. => true,
+            1..CROWD_TIMEOUTS => is_holder && self.count_wasted(at) == WASTED_IN_A_ROW,
+            CROWD_TIMEOUTS.. => true,
         };
         if !begins {
             return;
         }
-        let lasts_ms = misses.wait_ms().max(self.spread_ms(at).unwrap_or(0));
+        let lasts_ms = timeouts.wait_ms().max(self.spread_ms(at).unwrap_or(0));
         self.add(mark_of(wall_ms(at) + lasts_ms, OVERLOADED), OVERLOAD.into());
         self.add(TOMBSTONES + wall_ms(at) + DRAWS_MS, DRAWS.into());
     }
@@ -128,7 +128,7 @@ fn is_patient(member: &[u8]) -> bool {
     reason = "it is less than a minute, and computed as in Lua"
 )]
 fn head_start_ms(spread_ms: u64, token: &Token) -> u64 {
-    (spread_ms as f64 * luck(first_digits(token))) as u64
+    (spread_ms as f64 * multiple(first_digits(token))) as u64
 }
 
 const fn wall_ms(at: NodeTime) -> u64 {

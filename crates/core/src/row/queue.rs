@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{NodeTime, Row, Stored, StoredValue};
 use crate::{
-    Channel, Entry, FencingToken, LockKey, Misses, Next, Notification, Place, Policy, Release,
-    Released, Reply, Ticket, Token, Ttl, Waiter,
-    overload::MISSES,
+    Channel, Entry, FencingToken, LockKey, Next, Notification, Place, Policy, Release, Released,
+    Reply, Ticket, Timeouts, Token, Ttl, Waiter,
+    overload::CROWD_TIMEOUTS,
     queue::{
         FAR_WATCH_CANDIDATES, NEAR_WATCH_CANDIDATES, OTHERS, PROVISIONAL_TTL, QUEUE_EXTRA_MS,
         TOMBSTONE_MS, TOMBSTONES,
@@ -47,7 +47,7 @@ pub(super) struct Leaver<'a> {
     pub(super) token: &'a Token,
     pub(super) entries: &'a [Entry],
     pub(super) leaves_tombstone: bool,
-    pub(super) misses: Option<Misses>,
+    pub(super) timeouts: Option<Timeouts>,
 }
 
 /// What one op works with: the limit of entries to examine, its caller's settings, the channels
@@ -212,27 +212,27 @@ impl Row {
         });
     }
 
-    /// Removes the caller's entries from the queue, and counts the misses that it reports.
+    /// Removes the caller's entries from the queue, and counts the timeouts that it reports.
     pub(super) fn leave(&mut self, at: NodeTime, leaver: Leaver<'_>, is_holder: bool) {
-        let Leaver { token, entries, leaves_tombstone, misses } = leaver;
+        let Leaver { token, entries, leaves_tombstone, timeouts } = leaver;
         if leaves_tombstone {
             self.leave_tombstone(at, token, is_holder);
         }
         for entry in entries {
             self.remove(&entry.member(token));
         }
-        if let Some(misses) = misses {
-            self.count_misses(at, misses, is_holder);
+        if let Some(timeouts) = timeouts {
+            self.count_timeouts(at, timeouts, is_holder);
         } else if is_holder && !entries.is_empty() {
             self.record_finished_hold();
         }
-        if misses.is_some_and(|misses| misses.count >= MISSES) {
+        if timeouts.is_some_and(|timeouts| timeouts.count >= CROWD_TIMEOUTS) {
             // The crowd's next caller is about to join. The mark may have created the queue anew.
             let has_no_ttl = self.queue.as_ref().is_some_and(|queue| queue.ends_ms.is_none());
             if has_no_ttl && !self.queue_is_foreign() {
                 self.keep_queue(at, 0);
             }
-        } else if !entries.is_empty() || misses.is_some() {
+        } else if !entries.is_empty() || timeouts.is_some() {
             self.forget_others();
             self.forget_overload();
         }

@@ -89,7 +89,14 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
             add(&[token.into(), number.into(), ttl.into(), policy.retention.into()]);
         }
         Op::Release {
-            token, policy, entries, leave_tombstone, cool_down, number, misses, ..
+            token,
+            policy,
+            entries,
+            leave_tombstone,
+            cool_down,
+            number,
+            timeouts,
+            ..
         } => {
             let is_default = policy.retention == Retention::DEFAULT;
             let flags: &[u8] = match (leave_tombstone, policy.has_long_ttl) {
@@ -107,10 +114,10 @@ pub(super) fn of_op(op: &Op, proves_rights: bool, add: WordSink<'_>) {
                 cool_down.as_ref().map(|cool_down| &cool_down.token).into(),
                 cool_down.as_ref().map(|cool_down| Number(cool_down.ms)).into(),
             ];
-            let ends_here = entries.is_empty() && misses.is_none();
+            let ends_here = entries.is_empty() && timeouts.is_none();
             add(if ends_here { without_empty_end(&words) } else { &words });
-            if let Some(misses) = misses {
-                add(&[Report(*misses)]);
+            if let Some(timeouts) = timeouts {
+                add(&[Report(*timeouts)]);
             }
             entries.iter().for_each(|entry| add(&[Member(entry, token)]));
         }

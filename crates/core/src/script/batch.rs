@@ -173,9 +173,18 @@ fn split(op: &Op) -> Option<(Shared<'_>, Member<'_>)> {
             };
             (key, token, Some(*ttl), *policy, *proposal, entry)
         }
-        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number, misses } => {
+        Op::Release {
+            key,
+            token,
+            policy,
+            entries,
+            leave_tombstone,
+            cool_down,
+            number,
+            timeouts,
+        } => {
             let has_flags = *leave_tombstone || policy.has_long_ttl;
-            if has_flags || cool_down.is_some() || misses.is_some() || entries.len() > 1 {
+            if has_flags || cool_down.is_some() || timeouts.is_some() || entries.len() > 1 {
                 return None;
             }
             (key, token, None, *policy, *number, entries.first())

@@ -247,7 +247,7 @@ mod tests {
                 leave_tombstone: true,
                 cool_down: None,
                 number: Some(number),
-                misses: None,
+                timeouts: None,
             },
             Op::ForceRelease(ForceRelease { key: key(), token: token(), policy, any: true }),
             Op::Inspect(Inspect { key: key(), allow_stale: true }),

@@ -5,7 +5,7 @@
 -- ARGV    1 request number, 2 token, 3 number of the lease if several servers vote, 4 retention of
 --         the fence key (ms) unless it is the default, 5 others: 'yes' or 'no', 6 '1' to leave a
 --         tombstone, and then 'L' to shorten the fence key, 7 value that keeps the lock for a while,
---         8 for how long (ms), 9... the token's entries, after an optional report of misses:
+--         8 for how long (ms), 9... the token's entries, after an optional report of timeouts:
 --         '!COUNT SPREAD_MS'. From 3 on, an argument may be '', and empty arguments at the end may be
 --         missing.
 -- Replies {request, 'released', token, next}
@@ -46,18 +46,18 @@ local function in_general()
   local flags = ARGV[6] or ''
   local leaves_tombstone = flags == '1' or flags == '1L'
   local cooling = given(ARGV[7])
-  local misses = string.match(ARGV[9] or '', '^!(.*)')
+  local timeouts = string.match(ARGV[9] or '', '^!(.*)')
 
   -- The usual case at a busy lock: the caller has waited with one entry, and wants nothing special.
   require 'lib/first_waiter'
-  local is_plain = #ARGV == 9 and not number and not leaves_tombstone and not cooling and not misses
+  local is_plain = #ARGV == 9 and not number and not leaves_tombstone and not cooling and not timeouts
   if is_plain and hand_to_first_waiter(token, ARGV[9], retention, others) then
     return {request, 'released', token, 'waiter'}
   end
 
   require 'lib/release'
   local entries = {}
-  for i = misses and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
+  for i = timeouts and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
   local caller = {
     request = request,
     token = token,
@@ -67,7 +67,7 @@ local function in_general()
     leaves_tombstone = leaves_tombstone,
     cooling = cooling,
     cooling_ms = ARGV[8],
-    misses = misses,
+    timeouts = timeouts,
     entries = entries,
     entry = entries[#entries],
   }

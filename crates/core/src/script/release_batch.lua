@@ -1,5 +1,5 @@
 -- Does what release.lua does, for several callers in their order. None of them leaves a tombstone,
--- keeps its lock for a while, or reports misses.
+-- keeps its lock for a while, or reports timeouts.
 --
 -- KEYS    all locks, all queues, all fence keys
 -- ARGV    1 request number, 2 number of callers, 3 retention of the fence keys (ms), 4 what follows

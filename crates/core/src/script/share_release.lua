@@ -55,9 +55,9 @@ end
 -- After this write, a server that is out of memory still admits waiters.
 local refusal = not_primary(QUEUE)
 if refusal then return refusal end
-local misses = string.match(ARGV[9] or '', '^!(.*)')
+local timeouts = string.match(ARGV[9] or '', '^!(.*)')
 local entries = {}
-for i = misses and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
+for i = timeouts and 10 or 9, #ARGV do entries[#entries + 1] = ARGV[i] end
 local flags = ARGV[6] or ''
 return release_share({
   request = ARGV[1],
@@ -66,7 +66,7 @@ return release_share({
   others = given(ARGV[5]),
   leaves_tombstone = flags == '1' or flags == '1L',
   has_long_ttl = string.sub(flags, -1) == 'L',
-  misses = misses,
+  timeouts = timeouts,
   entries = entries,
   entry = entries[#entries],
 })

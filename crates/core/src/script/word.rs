@@ -1,6 +1,6 @@
 //! One key or argument of a script.
 
-use crate::{Entry, FencingToken, LockKey, Misses, OtherLibraries, Retention, Token, Ttl};
+use crate::{Entry, FencingToken, LockKey, OtherLibraries, Retention, Timeouts, Token, Ttl};
 
 /// A key or an argument. It borrows from its op, so only a batch allocates.
 #[derive(Clone, Copy)]
@@ -9,8 +9,8 @@ pub(super) enum CallWord<'a> {
     Number(u64),
     /// A number with a minus sign.
     Negative(u64),
-    /// A report of misses.
-    Report(Misses),
+    /// A report of timeouts.
+    Report(Timeouts),
     /// The key of a lock's fencing counter.
     Fence(&'a LockKey),
     /// The key of a lock's queue.
@@ -33,10 +33,10 @@ impl CallWord<'_> {
             Self::Bytes(bytes) => write(&[bytes]),
             Self::Number(number) => write(&[digits.format(number).as_bytes()]),
             Self::Negative(number) => write(&[b"-", digits.format(number).as_bytes()]),
-            Self::Report(misses) => {
+            Self::Report(timeouts) => {
                 let mut wait = itoa::Buffer::new();
-                let wait_ms = wait.format(misses.wait_ms());
-                write(&[b"!", digits.format(misses.count).as_bytes(), b" ", wait_ms.as_bytes()]);
+                let wait_ms = wait.format(timeouts.wait_ms());
+                write(&[b"!", digits.format(timeouts.count).as_bytes(), b" ", wait_ms.as_bytes()]);
             }
             Self::Fence(key) => write(&key.derived(LockKey::FENCE)),
             Self::Queue(key) => write(&key.derived(LockKey::QUEUE)),

@@ -161,7 +161,7 @@ fn released(release: &Release, next: Next) -> &'static str {
 
 pub(crate) const FREE_BATCH: &str = "a batch of free locks";
 
-/// The forms that the sequences with reports of misses must reach.
+/// The forms that the sequences with reports of timeouts must reach.
 pub(crate) const FORMS_OF_OVERLOAD: [&str; 4] = [
     "queued: overloaded",
     "released: handed over",

@@ -49,11 +49,11 @@ mod primary;
 mod protocol;
 mod protocol_kind;
 mod quorum;
+mod rank;
 mod recording;
 mod release;
 mod request;
 mod run_loop;
-mod standing;
 mod status;
 
 use std::{
@@ -77,8 +77,8 @@ pub(crate) use self::{
     lease::{LeaseCell, LeaseGroup, LeaseId},
     marker_use::MarkerUse,
     protocol_kind::ProtocolKind,
+    rank::{Rank, Ranking},
     request::{AcquireKind, AcquireRequest, ONE_ATTEMPT},
-    standing::{Rank, Standing},
 };
 use crate::{
     address::Address,

@@ -15,8 +15,8 @@ pub(crate) use tenure_core::{
     Confirm, ForceRelease, Inspect, ReadRecord, Released, StoredRecord, TouchReceipt, WriteRecord,
 };
 use tenure_core::{
-    Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, LockKey, Misses, Op,
-    Policy, PollAnswer, RecordName, Recorded, RenewRequest, RenewalAnswer, Reply, Ticket,
+    Confirmation, CoolDown, FenceFault, FencingToken, Held, Inspection, LockKey, Op, Policy,
+    PollAnswer, RecordName, Recorded, RenewRequest, RenewalAnswer, Reply, Ticket, Timeouts,
     Timestamp, Token, Ttl,
 };
 
@@ -272,14 +272,14 @@ pub(crate) struct Release {
     pub(super) cool_down: Option<(Token, Timestamp)>,
     /// Raises the node's counter to this, and has the node notify all waiters.
     pub(super) fencing_token: Option<FencingToken>,
-    pub(super) misses: Option<Misses>,
+    pub(super) timeouts: Option<Timeouts>,
 }
 
 impl Release {
     /// The release of a token that is in no queue, and has no request under way.
     pub(crate) fn new(key: LockKey, token: Token, policy: Policy) -> Self {
         let residue = Residue::default();
-        Self { key, token, policy, residue, cool_down: None, fencing_token: None, misses: None }
+        Self { key, token, policy, residue, cool_down: None, fencing_token: None, timeouts: None }
     }
 
     /// Makes a node refuse a forced release: if it arrived late, it would delete the next holder's key.
@@ -298,14 +298,14 @@ impl Request for Release {
     type Answer = Released;
 
     fn into_op(self) -> Op {
-        let Self { key, token, policy, residue, cool_down, fencing_token: number, misses } = self;
+        let Self { key, token, policy, residue, cool_down, fencing_token: number, timeouts } = self;
         let Residue { entries, ambiguous: leave_tombstone } = residue;
         let cool_down = cool_down.and_then(|(token, until)| {
             let ms = until.since(clock::now()).as_nanos().div_ceil(1_000_000);
             let ms = u64::try_from(ms).unwrap_or(u64::MAX);
             (ms > 0).then_some(CoolDown { token, ms })
         });
-        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number, misses }
+        Op::Release { key, token, policy, entries, leave_tombstone, cool_down, number, timeouts }
     }
 
     fn read(reply: Reply) -> Option<Released> {

@@ -10,7 +10,7 @@ use tenure_core::{
     Ttl, Wait, Waiting,
 };
 
-use super::{ops, overload::WaitLimit, standing::Standing};
+use super::{ops, overload::WaitLimit, rank::Ranking};
 use crate::event::Class;
 
 /// Without a wait, an acquisition neither queues nor needs a second connection.
@@ -33,7 +33,7 @@ pub(crate) struct AcquireRequest {
     /// The end of a wait that spans several acquisitions. It limits the time for an answer, even to
     /// a single attempt.
     pub(crate) deadline: Option<Timestamp>,
-    pub(crate) standing: Standing,
+    pub(crate) ranking: Ranking,
     pub(crate) min_validity: Option<Duration>,
     /// The time limit for the vote of one of several nodes.
     pub(crate) node_limit: Option<Duration>,
@@ -52,7 +52,7 @@ impl AcquireRequest {
     }
 
     pub(super) fn wait_limit(&self) -> WaitLimit {
-        WaitLimit::of(self.wait, self.standing.is_candidate)
+        WaitLimit::of(self.wait, self.ranking.is_candidate)
     }
 
     /// When the caller stops waiting for answers. A single try has no such time of its own.
@@ -76,7 +76,7 @@ impl AcquireRequest {
             min_hold,
             wait: _,
             deadline: _,
-            standing: _,
+            ranking: _,
             min_validity,
             node_limit,
             max_ttl,

@@ -41,10 +41,10 @@ impl Mode {
                 request.label = cut(&request.label);
             }
             // `tenure elect` without a value accepts a minimum hold.
-            Self::Candidate { value: None } => request.standing.is_candidate = true,
+            Self::Candidate { value: None } => request.ranking.is_candidate = true,
             Self::Candidate { value: Some(value) } => {
                 request.label = leader_label(value)?;
-                request.standing.is_candidate = true;
+                request.ranking.is_candidate = true;
                 refuse_min_hold(request, "a term ends when its leader resigns, so leave it unset")?;
             }
         }

@@ -6,7 +6,7 @@ use tenure_core::{HolderLabel, LeaseSettings, LockKey, Policy, Retention, Ttl, W
 
 use super::{LockOptions, Renewal};
 use crate::{
-    engine::{AcquireKind, AcquireRequest, Standing},
+    engine::{AcquireKind, AcquireRequest, Ranking},
     error::ConfigError,
     event::Class,
 };
@@ -112,7 +112,7 @@ impl LockOptions {
             min_hold: self.min_hold,
             wait,
             deadline: None,
-            standing: Standing::default(),
+            ranking: Ranking::default(),
             min_validity: self.min_validity,
             node_limit: self.node_limit,
             max_ttl,

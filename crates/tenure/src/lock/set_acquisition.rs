@@ -123,7 +123,7 @@ async fn acquire(
     let mut request = lock.acquire_request(AcquireKind::IfFree, wait)?;
     request.settings.max_hold = *max_stall;
     request.deadline = patience.answer_by();
-    request.standing.rank_of_set = rank_of_set;
+    request.ranking.rank_of_set = rank_of_set;
     lock.ask_for_lease(request, |request, reply| Command::Acquire { request, reply }).await
 }
 

@@ -257,7 +257,7 @@ mod tests {
             leave_tombstone: false,
             cool_down: None,
             number,
-            misses: None,
+            timeouts: None,
         };
         let open =
             || MemoryNode::open("memory://notifications".into(), Some("notifications"), None);

@@ -1,6 +1,6 @@
 -- The release of one lock, whatever its state. release.lua lists the replies, and the fields of
 -- `caller`: request, token, retention, entries, and where given entry (the last of those), number,
--- others, leaves_tombstone, cooling, cooling_ms and misses.
+-- others, leaves_tombstone, cooling, cooling_ms and timeouts.
 require 'lib/primary'
 require 'lib/raise'
 require 'lib/votes'

@@ -70,7 +70,7 @@ fn release() -> Op {
         leave_tombstone: false,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     }
 }
 

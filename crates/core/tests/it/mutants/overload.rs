@@ -4,8 +4,8 @@ use super::Mutant;
 
 pub(super) const MUTANTS: &[Mutant] = &[
     // Reports.
-    Mutant("a usual hand-over drops a report", RELEASE, "and not misses", ""),
-    Mutant("a share's report is dropped", &["share_release"], "misses = misses,", ""),
+    Mutant("a usual hand-over drops a report", RELEASE, "and not timeouts", ""),
+    Mutant("a share's report is dropped", &["share_release"], "timeouts = timeouts,", ""),
     Mutant(
         "a waiter that leaves wastes a grant",
         RELEASE,
@@ -17,10 +17,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant(
         "a row outlasts a finished hold",
         RELEASE,
-        "if is_holder and not caller.misses",
+        "if is_holder and not caller.timeouts",
         "if false",
     ),
-    Mutant("any undo ends a row", RELEASE, "is_holder and not caller.misses", "not caller.misses"),
+    Mutant(
+        "any undo ends a row",
+        RELEASE,
+        "is_holder and not caller.timeouts",
+        "not caller.timeouts",
+    ),
     Mutant("a row outlasts a usual hand-over", RELEASE, "own_entry, WASTED)", "own_entry)"),
     Mutant("a crowd is ignored", RELEASE, "tonumber(count) >= OVERLOADED", "false"),
     Mutant("a short wait shortens an overload", RELEASE, "math.max(spread() or 0,", "math.max(0,"),

@@ -145,7 +145,7 @@ fn release_under(number: Option<FencingToken>) -> Op {
         leave_tombstone,
         cool_down: None,
         number,
-        misses: None,
+        timeouts: None,
     }
 }
 

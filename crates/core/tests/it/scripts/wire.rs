@@ -101,7 +101,7 @@ fn keys_and_tokens_of_any_bytes_round_trip() {
                     leave_tombstone: false,
                     cool_down: None,
                     number: None,
-                    misses: None,
+                    timeouts: None,
                 };
                 assert_eq!(node.ask(&release), Ok(expected), "{kind}");
             }

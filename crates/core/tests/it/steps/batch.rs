@@ -57,7 +57,7 @@ fn releases() -> impl Strategy<Value = Vec<Op>> {
             leave_tombstone: false,
             cool_down: None,
             number: votes.then_some(number),
-            misses: None,
+            timeouts: None,
         };
         callers.into_iter().map(release).collect()
     })

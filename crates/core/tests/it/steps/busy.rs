@@ -63,7 +63,7 @@ fn release() -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down,
             number,
-            misses: None,
+            timeouts: None,
         },
     )
 }

@@ -1,4 +1,4 @@
-//! Sequences at a lock whose callers report misses, and whose newcomers draw or bring a head start.
+//! Sequences at a lock whose callers report timeouts, and whose newcomers draw or bring a head start.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use proptest::option::weighted;
 use proptest::prelude::{Just, Strategy, prop_oneof};
 use proptest::sample::select;
 use tenure_core::{
-    Entry, HolderLabel, Inspect, Misses, Op, Place, Policy, Share, Token, Ttl, wire,
+    Entry, HolderLabel, Inspect, Op, Place, Policy, Share, Timeouts, Token, Ttl, wire,
 };
 
 use super::{
@@ -76,9 +76,9 @@ fn acquire() -> impl Strategy<Value = Op> {
 fn release() -> impl Strategy<Value = Op> {
     let count = select(vec![0, 1, 1, 1, 7, 8, u32::MAX]);
     let wait = select(vec![0, 9, 100, 1_000, 1_000, 5_000, 60_000]).prop_map(Duration::from_millis);
-    let misses = (count, wait).prop_map(|(count, longest_wait)| Misses { count, longest_wait });
-    (token(), weighted(0.8, entry()), bool::weighted(0.1), weighted(0.6, misses)).prop_map(
-        |(token, entry, leave_tombstone, misses)| Op::Release {
+    let timeouts = (count, wait).prop_map(|(count, longest_wait)| Timeouts { count, longest_wait });
+    (token(), weighted(0.8, entry()), bool::weighted(0.1), weighted(0.6, timeouts)).prop_map(
+        |(token, entry, leave_tombstone, timeouts)| Op::Release {
             key: locks().remove(0),
             token,
             policy: Policy::default(),
@@ -86,7 +86,7 @@ fn release() -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down: None,
             number: None,
-            misses,
+            timeouts,
         },
     )
 }

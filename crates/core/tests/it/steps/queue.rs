@@ -113,7 +113,7 @@ pub(super) fn release() -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down,
             number,
-            misses: None,
+            timeouts: None,
         })
 }
 

@@ -117,7 +117,7 @@ fn release(token: impl Strategy<Value = Token>) -> impl Strategy<Value = Op> {
             leave_tombstone,
             cool_down: None,
             number: None,
-            misses: None,
+            timeouts: None,
         },
     )
 }

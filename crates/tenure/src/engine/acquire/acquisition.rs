@@ -105,10 +105,10 @@ pub(in crate::engine) fn token_for(request: &AcquireRequest) -> Result<Token, Ac
         key: Some(request.key.clone()),
         error: ConfigError::no_randomness(&error),
     })?;
-    if request.standing.is_patient {
+    if request.ranking.is_patient {
         random = patient_bits(random);
     }
-    if request.standing.is_candidate {
+    if request.ranking.is_candidate {
         random = wire::candidate_bits(random);
     }
     let token = wire::token(random, &request.label);

@@ -18,7 +18,7 @@ use super::group::LeaseGroup;
 use crate::{
     clock,
     engine::{
-        standing::Rank,
+        rank::Rank,
         status::{EngineStatus, OpenRelease},
     },
     error::{Loss, NodeErrors, RenewalFailure},
@@ -52,7 +52,7 @@ pub(crate) struct LeaseCell {
     paused: AtomicU64,
     /// How often an expiry was reported.
     ran_out: AtomicU64,
-    /// Whether the work under the lease was cancelled, which makes the hold a miss.
+    /// Whether the work under the lease was cancelled, which makes the hold a timeout.
     is_work_cancelled: AtomicBool,
     /// With which its caller has won the lock, if that caller had to wait.
     rank: OnceLock<Rank>,

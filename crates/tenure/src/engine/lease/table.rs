@@ -10,8 +10,8 @@ use std::{
 
 use foldhash::fast::FixedState;
 use tenure_core::{
-    FencingToken, LeaseState, LockKey, LossReason, Misses, Policy, RenewRequest, Timestamp, Token,
-    Ttl,
+    FencingToken, LeaseState, LockKey, LossReason, Policy, RenewRequest, Timeouts, Timestamp,
+    Token, Ttl,
 };
 
 use super::{
@@ -98,12 +98,12 @@ impl<D: LeaseDetails> LeaseEntry<D> {
     }
 
     /// Tells the holder's local queue whether the work had enough time. Returns the report for a server.
-    pub(in crate::engine) fn record_end_of_hold(&self) -> Option<Misses> {
+    pub(in crate::engine) fn record_end_of_hold(&self) -> Option<Timeouts> {
         let ServedWait { queue, waited, had_long_limit } = self.wait.as_deref()?;
         if !self.cell.is_work_cancelled() {
             return queue.gate.report(None);
         }
-        queue.gate.record_miss(*waited, *had_long_limit);
+        queue.gate.record_timeout(*waited, *had_long_limit);
         queue.gate.report(Some(*waited))
     }
 

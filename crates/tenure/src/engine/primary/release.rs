@@ -31,8 +31,8 @@ impl Releasing for PrimaryProtocol {
         let outcome = ReleaseOutcome::new(&entry, reply);
         let residue = entry.details.residue_at_release();
         // Only the releases of former waiters report, so that the others can be batched.
-        let misses = entry.record_end_of_hold().filter(|_| !residue.entries.is_empty());
-        let release = ops::Release { residue, misses, ..release_of(&entry) };
+        let timeouts = entry.record_end_of_hold().filter(|_| !residue.entries.is_empty());
+        let release = ops::Release { residue, timeouts, ..release_of(&entry) };
         let mut until = entry.latest_expiry();
         if entry.details.may_have_late_requests() {
             // Such a request could set the key again after its expiry.

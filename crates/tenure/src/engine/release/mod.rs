@@ -73,10 +73,10 @@ impl<R: Recipient> PendingRelease<R> {
         self.recipient.ask(self.release.clone(), MAX_LIMIT + more)
     }
 
-    /// The same for the first request, which alone reports the misses.
+    /// The same for the first request, which alone reports the timeouts.
     pub(super) fn send_first(&mut self) -> PendingAnswer<ops::Release> {
         let answer = self.send();
-        self.release.misses = None;
+        self.release.timeouts = None;
         answer
     }
 

@@ -15,7 +15,7 @@ fn leave(entries: &[Entry], leave_tombstone: bool) -> Op {
         leave_tombstone,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     }
 }
 

@@ -285,7 +285,7 @@ fn other_libraries_are_forgotten_with_the_last_waiter() {
         leave_tombstone: false,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     };
     let row = |name, before: &[_], after: Seen| {
         let others =

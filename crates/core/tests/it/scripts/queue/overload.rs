@@ -1,6 +1,6 @@
-//! Reports of misses, and the tickets of newcomers under overload. Bob holds the lock.
+//! Reports of timeouts, and the tickets of newcomers under overload. Bob holds the lock.
 
-use tenure_core::{Glance, Misses, Source};
+use tenure_core::{Glance, Source, Timeouts};
 
 use super::*;
 use crate::node::answer;
@@ -46,9 +46,9 @@ fn keys(parts: &[&[Member]]) -> [Seen; 3] {
 /// Alice's release with a report.
 fn report(count: u32, wait_ms: u64) -> Op {
     let mut op = release();
-    if let Op::Release { entries, misses, .. } = &mut op {
+    if let Op::Release { entries, timeouts, .. } = &mut op {
         entries.push(entry(live(0)));
-        *misses = Some(Misses { count, longest_wait: Duration::from_millis(wait_ms) });
+        *timeouts = Some(Timeouts { count, longest_wait: Duration::from_millis(wait_ms) });
     }
     op
 }
@@ -148,8 +148,8 @@ fn a_waiter_that_leaves_changes_no_count() {
 /// Alice's release after a wait, without a report.
 fn finished() -> Op {
     let mut op = report(1, 0);
-    if let Op::Release { misses, .. } = &mut op {
-        *misses = None;
+    if let Op::Release { timeouts, .. } = &mut op {
+        *timeouts = None;
     }
     op
 }
@@ -201,7 +201,7 @@ fn an_overload_ends_with_its_queue() {
 
 #[test]
 fn a_newcomer_draws_only_under_overload() {
-    // Its luck is the logarithm of 2.
+    // Its multiple is the logarithm of 2.
     let newcomer = drawing(0x7fff);
     let row = |name, mark: Member, ticket, spread_ms| {
         let before = [mark, draws(0)];
@@ -212,7 +212,7 @@ fn a_newcomer_draws_only_under_overload() {
     let ended = (ends(7, OVERLOADED).0 - 10, OVERLOAD.to_vec());
     check(&[
         row("overloaded", ends(SECOND, OVERLOADED), ahead(691), Some(SECOND)),
-        row("an earlier release counts misses", ends(SECOND, 7), NOW, None),
+        row("an earlier release counts timeouts", ends(SECOND, 7), NOW, None),
         row("an earlier release rests", ends(SECOND, 9), NOW, None),
         row("the overload has ended", ended, NOW, None),
         row("the clock has stepped back", ends(LONGEST + 10, OVERLOADED), NOW, None),

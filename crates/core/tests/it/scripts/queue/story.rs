@@ -47,7 +47,7 @@ impl Person {
             leave_tombstone: false,
             cool_down: None,
             number: None,
-            misses: None,
+            timeouts: None,
         };
         let Ok(Reply::Released(Released { release: Release::Released(_), next })) = node.ask(&op)
         else {

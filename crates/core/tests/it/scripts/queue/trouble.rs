@@ -39,7 +39,7 @@ fn a_server_out_of_memory_hands_locks_over_and_accepts_no_waiter() {
             leave_tombstone: true,
             cool_down: None,
             number: None,
-            misses: None,
+            timeouts: None,
         };
         assert!(matches!(node.ask(&op), Ok(Reply::Released(_))), "{kind}");
         let grave = queue(&[tombstone(&ours(), 0)], EXTRA);
@@ -193,7 +193,7 @@ fn a_release_fails_where_its_tombstone_is_refused() {
         leave_tombstone: true,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     };
     let [lock_, number, waiting] = before();
     for kind in ServerKind::ALL {
@@ -241,7 +241,7 @@ fn a_value_that_is_no_queue_stops_joins_and_no_releases() {
             leave_tombstone: true,
             cool_down: None,
             number: None,
-            misses: None,
+            timeouts: None,
         };
         let done = || released(Release::Released(alice()));
         check(&[

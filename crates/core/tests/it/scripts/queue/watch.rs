@@ -54,7 +54,7 @@ impl LongQueue {
             leave_tombstone: false,
             cool_down: None,
             number: None,
-            misses: None,
+            timeouts: None,
         }
     }
 

@@ -37,14 +37,14 @@ impl Baseline {
 /// The latest answers that have all taken about the same time. Clients that wait for each answer keep
 /// a backlog constant too, but that changes once they pause.
 #[derive(Debug, Default)]
-struct Plateau {
+struct SteadyRtt {
     took: Duration,
     /// When a paused caller first had the delay measured.
     paused_since: Option<Timestamp>,
     has_outlasted_pause: bool,
 }
 
-impl Plateau {
+impl SteadyRtt {
     fn record_answer(&mut self, now: Timestamp, took: Duration) {
         if took.abs_diff(self.took) > self.deviation() {
             *self = Self { took, ..Self::default() };
@@ -70,7 +70,7 @@ pub(super) struct LastAnswer {
     took: Duration,
     /// When the first of the late answers in a row arrived.
     late_since: Option<Timestamp>,
-    plateau: Plateau,
+    steady: SteadyRtt,
 }
 
 impl LastAnswer {
@@ -141,7 +141,7 @@ impl OpenLink<'_> {
         last.at = self.now;
         last.took = took;
         last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
-        last.plateau.record_answer(self.now, took);
+        last.steady.record_answer(self.now, took);
         if is_late || earlier.is_some() {
             // Releases may wait for the end of the backlog.
             self.link.notify(Notice::StatusChanged);
@@ -155,7 +155,7 @@ impl OpenLink<'_> {
         let is_due = self.now >= self.link.measurements.next;
         if self.session.in_flight.is_empty() && (is_due || may_be_stall) {
             self.link.measurements.next = self.now + MEASUREMENT_INTERVAL;
-            self.session.last_answer.plateau.paused_since.get_or_insert(self.now);
+            self.session.last_answer.steady.paused_since.get_or_insert(self.now);
             resp::encode(&mut self.session.out, &[b"EXISTS", key.as_bytes()]);
             self.session.in_flight.push(Expected::Measurement);
         }
@@ -168,7 +168,7 @@ fn backlog(now: Timestamp, link: &LinkState, session: &Session) -> Backlog {
     Backlog {
         delay: link.baseline.delay_of(longest),
         is_lasting: last.is_lasting(),
-        is_steady: last.late_since.is_some() && last.plateau.is_steady(longest),
+        is_steady: last.late_since.is_some() && last.steady.is_steady(longest),
         is_silent: silence(now, session) > 2 * (last.took + Backlog::LONG_DELAY),
     }
 }

@@ -160,7 +160,7 @@ fn release(name: &str) -> Op {
         leave_tombstone: false,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     }
 }
 

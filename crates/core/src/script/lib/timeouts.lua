@@ -15,10 +15,10 @@ local function count_wasted()
   return count
 end
 
--- A report is "COUNT SPREAD_MS". A crowd that mostly misses reports OVERLOADED. A lower count is that
+-- A report is "COUNT SPREAD_MS". A crowd that mostly times out reports OVERLOADED. A lower count is that
 -- of a caller whose time has run out, and matters only if that caller has the lock. Returns whether a
 -- crowd has marked the lock.
-local function count_misses(report, is_holder)
+local function count_timeouts(report, is_holder)
   local count, spread_ms = string.match(report, '^([1-9]%d*) (%d+)$')
   if not count then return end
   local is_crowd = tonumber(count) >= OVERLOADED

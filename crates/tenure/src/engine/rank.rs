@@ -23,7 +23,7 @@ impl Rank {
 
 /// What distinguishes a call from others on the same terms, apart from its wait.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Standing {
+pub(crate) struct Ranking {
     /// A candidate of an election stays patient although earlier ones were cancelled.
     pub(crate) is_candidate: bool,
     /// The best rank with which a set has won its earlier keys. With a new rank for each key, the set
