@@ -46,6 +46,11 @@ impl Timers {
         Sleep { timers: Rc::clone(self), at, id, queued: false }
     }
 
+    /// The end of the last time in which a timer was due, and this thread did not run.
+    pub(crate) fn resumed(&self) -> Timestamp {
+        self.pulse.last_pause(now()).map(|pause| pause.to).unwrap_or_default()
+    }
+
     /// Awaits a future until `end`; `None` if it is not ready by then.
     pub(crate) async fn timeout_at<F: Future>(
         self: &Rc<Self>,

@@ -44,7 +44,6 @@ mod local_queue;
 mod marker_use;
 pub(crate) mod ops;
 mod overload;
-mod pace;
 mod primary;
 mod protocol;
 mod protocol_kind;

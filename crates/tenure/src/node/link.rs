@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::LockKey;
+use tenure_core::{LockKey, Timestamp};
 
 use super::{ReleaseListener, ServerInstance, Watch, Watched};
 use crate::{error::NodeError, report::Level};
@@ -42,8 +42,10 @@ pub(crate) struct Backlog {
     pub(crate) is_lasting: bool,
     /// Answers have stayed equally late although callers have paused, as on a longer route.
     pub(crate) is_steady: bool,
-    /// The next answer is much later than the last one was, so the server may hang.
+    /// There is no connection, or the next answer is much later than the last one was.
     pub(crate) is_silent: bool,
+    /// When a [measurement](Link::measure_backlog) last found the lock free.
+    pub(crate) free_at: Option<Timestamp>,
 }
 
 impl Backlog {
@@ -100,7 +102,7 @@ pub(crate) trait Link: fmt::Debug {
         Duration::ZERO
     }
 
-    fn backlog(&self) -> Backlog {
+    fn backlog(&self, _key: &LockKey) -> Backlog {
         Backlog::default()
     }
 

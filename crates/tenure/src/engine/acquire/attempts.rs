@@ -179,9 +179,10 @@ fn without_attempt(
     errors: Vec<NodeError>,
 ) -> Decision {
     if errors.iter().all(|error| error.kind() == NodeErrorKind::Overloaded)
-        && let Some(held) = caller.last_holder()
+        && let Some(evidence) = caller.evidence()
+        && let Ok(held) = &evidence.outcome
     {
-        return Decision::GiveUp(held);
+        return Decision::GiveUp(held.clone());
     }
     let failure = NoQuorum::new(0, caller.protocol.quorum().needed(), errors);
     progress.record_unknown(&failure);

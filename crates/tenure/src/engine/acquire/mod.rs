@@ -2,15 +2,18 @@
 //!
 //! ```text
 //! caller     serves one call, which waits at the gate of its local queue
+//! backoff    delays its first attempt at a slow server
+//! deadline   tells it "busy" or "unavailable" if it has no answer of its own
 //! attempts   attempts, decides and pauses until the lock is held
 //! ```
 
 mod acquisition;
 mod attempts;
+mod backoff;
 mod caller;
+mod deadline;
 mod decision;
 mod distance;
-mod slow_server;
 
 #[cfg(test)]
 pub(super) use self::caller::acquire;

@@ -29,7 +29,8 @@ pub(super) struct Window {
     /// Requests of earlier epochs do not count as in flight.
     epoch: Cell<u32>,
     limit: Cell<usize>,
-    /// The shortest time to an answer since a request was alone: the round trip without a queue.
+    /// The shortest time to an answer since a request was alone. Unlike a link's minimum RTT, it
+    /// includes the backlog of other clients, which no smaller window would shorten.
     fastest: Cell<Duration>,
     last_answer: Cell<Timestamp>,
     last_prompt_answer: Cell<Timestamp>,

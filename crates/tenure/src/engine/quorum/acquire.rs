@@ -102,9 +102,9 @@ impl Acquiring for QuorumProtocol {
         trips.get(self.quorum().needed() - 1).copied().unwrap_or_default()
     }
 
-    fn backlog(&self, _key: &LockKey) -> Backlog {
+    fn backlog(&self, key: &LockKey) -> Backlog {
         let voters = &self.voters;
-        let mut backlogs: Vec<_> = voters.ids().map(|id| voters.link(id).backlog()).collect();
+        let mut backlogs: Vec<_> = voters.ids().map(|id| voters.link(id).backlog(key)).collect();
         backlogs.sort_unstable();
         backlogs.get(self.quorum().needed() - 1).copied().unwrap_or_default()
     }

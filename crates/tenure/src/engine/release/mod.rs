@@ -68,7 +68,7 @@ impl<R: Recipient> PendingRelease<R> {
 
     /// The same for a repetition. Without more time, a slow server would get one after another.
     fn send_again(&self) -> PendingAnswer<ops::Release> {
-        let backlog = self.link().backlog();
+        let backlog = self.link().backlog(&self.release.key);
         let more = if backlog.is_silent { Duration::ZERO } else { 4 * backlog.delay };
         self.recipient.ask(self.release.clone(), MAX_LIMIT + more)
     }

@@ -265,11 +265,12 @@ impl node::Link for LinkHandle {
     }
 
     fn round_trip(&self) -> Duration {
-        self.read(|link| link.facts().round_trip())
+        self.read(Link::round_trip)
     }
 
-    fn backlog(&self) -> Backlog {
-        self.read(|link| link.backlog(clock::now()))
+    fn backlog(&self, key: &LockKey) -> Backlog {
+        let resumed = self.context.timers.resumed();
+        self.read(|link| link.backlog(clock::now(), resumed, key))
     }
 
     fn measure_backlog(&self, key: &LockKey) {

@@ -6,6 +6,7 @@ mod advice;
 mod close;
 mod frozen;
 mod hostile;
+mod late_answers;
 mod logins;
 mod messages;
 mod reconnection;

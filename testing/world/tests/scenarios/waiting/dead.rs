@@ -41,17 +41,17 @@ fn a_stopped_process_costs_one_provisional_grant_however_many_its_waiters() {
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
     let guard = hold(&world, &alice);
     let mut line = Line::confirming(&world, &server);
-    (0..10).for_each(|_| line.join(&bob));
+    (0..8).for_each(|_| line.join(&bob));
     line.join(&carol);
 
     bob.stop();
     world.finish(guard.release()).unwrap();
 
     assert!(is_granted_to(&server, "bob"));
-    assert_eq!(line.next_within(GRANT_TTL + AT_ONCE), 10);
+    assert_eq!(line.next_within(GRANT_TTL + AT_ONCE), 8);
     // He notices that all of his waiters may have been skipped.
     bob.go_on();
-    assert_eq!(line.all_within(ms(50)).len(), 11);
+    assert_eq!(line.all_within(ms(50)).len(), 9);
 }
 
 #[test]

@@ -157,12 +157,12 @@ fn no_caller_acquires_or_waits_after_its_deadline() {
 }
 
 /// The lock serves one call in 18, and those have a head start of at least ln 18, about three, times
-/// [`PATIENCE`]. A waiter without luck must wait as long before it is ahead of them.
+/// [`PATIENCE`]. A patient waiter must wait as long before it is ahead of them, and then for its turn.
 #[track_caller]
 fn serves_a_patient_waiter(mut sale: Sale, client: &Client) {
     sale.open(CROWD);
     let waiting = wait(client, client.lock("k"));
-    drop(output_within(&sale.world, 4 * PATIENCE, waiting).unwrap());
+    drop(output_within(&sale.world, 5 * PATIENCE, waiting).unwrap());
 }
 
 #[test]

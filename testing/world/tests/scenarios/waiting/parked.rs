@@ -35,7 +35,7 @@ fn many_waiters_at_one_lock_cost_little_and_are_served_in_order() {
     let mut line = Line::at(&world, &server);
     (0..WAITERS).for_each(|_| line.ask(&bob));
     world.advance(AT_ONCE);
-    assert_eq!(server.waiters("k").len(), WAITERS);
+    assert!(server.waiters("k").len() <= 10, "the others wait in their client");
 
     let polls = polls_during(&world, &server, TTL * 3).len();
 

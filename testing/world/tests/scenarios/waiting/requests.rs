@@ -21,7 +21,7 @@ fn verified(world: &World, server: &Server, clients: usize) -> Vec<Client> {
 fn two_hundred_waiters_send_nothing() {
     let world = World::new();
     let server = world.server();
-    let clients = verified(&world, &server, 8);
+    let clients = verified(&world, &server, 25);
     let guard = hold(&world, &clients[0]);
     let mut line = Line::at(&world, &server);
     for client in clients.iter().cycle().take(200) {

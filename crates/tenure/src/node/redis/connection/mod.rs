@@ -124,6 +124,7 @@ impl Connection<'_> {
             self.silence.record_input();
             busy_poll::reply_read();
             self.link.drive_open(|open| {
+                open.record_pause(self.link.context.timers.resumed());
                 while let Some(message) =
                     self.socket.next_message().map_err(|error| open.protocol_error(error))?
                 {

@@ -20,7 +20,7 @@ use crate::{
     node::redis::{
         handle::LinkHandle,
         inquiry::{Inquiry, Pipeline},
-        link::LinkCommand,
+        link::{Link, LinkCommand},
         socket::{self, CONNECT_LIMIT, Socket},
     },
 };
@@ -87,14 +87,13 @@ impl SilenceWatch {
         let timers = &link.context.timers;
         loop {
             self.state = match &mut self.state {
-                WatchState::Idle if !self.may_die => return Poll::Pending,
                 WatchState::Idle if is_due => {
                     self.heard = false;
                     self.since = clock::now();
                     let limit = (3 * round_trip(link)).max(MIN_SILENCE);
                     WatchState::Waiting(timers.time_limit(clock::now() + limit))
                 }
-                WatchState::Idle => match heartbeat() {
+                WatchState::Idle => match heartbeat().filter(|_| self.may_die) {
                     Some(interval) => {
                         WatchState::Listening(timers.sleep_until(clock::now() + interval))
                     }
@@ -114,8 +113,9 @@ impl SilenceWatch {
                     ready!(Pin::new(sleep).poll(cx));
                     if self.heard || !is_due {
                         WatchState::Idle
-                    } else if !is_late(self.since, deadline()) || is_usual(link) {
-                        // Soon again, since a more urgent request may follow.
+                    } else if !self.may_die || !is_late(self.since, deadline()) {
+                        // Soon again, since a more urgent request may follow. This timer also shows
+                        // if a late reply is due to a pause of this process.
                         WatchState::Waiting(timers.time_limit(clock::now() + MIN_SILENCE))
                     } else {
                         WatchState::Trying(Box::pin(until_answered(Rc::clone(link))))
@@ -139,11 +139,6 @@ impl SilenceWatch {
 fn is_late(since: Timestamp, deadline: Option<Timestamp>) -> bool {
     let patience = |deadline: Timestamp| (deadline.since(since) / 4).min(MAX_PATIENCE);
     deadline.is_none_or(|deadline| clock::now().since(since) >= patience(deadline))
-}
-
-/// Whether the server is known to be this slow. A second connection would only add to its backlog.
-fn is_usual(link: &LinkHandle) -> bool {
-    link.drive_open(|open| open.is_silence_usual()).unwrap_or(false)
 }
 
 /// Completes only if the server answers a new connection, and had time to answer the old one.
@@ -204,7 +199,7 @@ async fn pauses_writes(link: &LinkHandle) -> bool {
 }
 
 fn round_trip(link: &LinkHandle) -> Duration {
-    link.read(|link| link.facts().round_trip())
+    link.read(Link::round_trip)
 }
 
 /// Healthy servers on the same continent answer sooner.

@@ -5,34 +5,13 @@
 
 use std::time::Duration;
 
-use tenure_core::{LockKey, Timestamp};
+use tenure_core::{LockKey, Timestamp, script::Answer};
 
 use super::{Expected, Link, LinkState, Notice, OpenLink, Session};
-use crate::node::{Backlog, redis::resp};
-
-/// The shortest time to an answer: the round trip without a backlog. It is that of the last minute or
-/// two, since the route may change.
-#[derive(Debug, Default)]
-pub(super) struct Baseline {
-    current: Option<Duration>,
-    previous: Option<Duration>,
-    period_end: Timestamp,
-}
-
-impl Baseline {
-    fn record(&mut self, now: Timestamp, took: Duration) {
-        if now >= self.period_end {
-            self.previous = self.current.take();
-            self.period_end = now + PERIOD;
-        }
-        self.current = Some(self.current.map_or(took, |shortest| shortest.min(took)));
-    }
-
-    fn delay_of(&self, took: Duration) -> Duration {
-        let shortest = self.current.into_iter().chain(self.previous).min();
-        shortest.map_or(Duration::ZERO, |shortest| took.saturating_sub(shortest))
-    }
-}
+use crate::node::{
+    Backlog,
+    redis::resp::{self, Incoming},
+};
 
 /// The latest answers that have all taken about the same time. Clients that wait for each answer keep
 /// a backlog constant too, but that changes once they pause.
@@ -67,30 +46,39 @@ impl SteadyRtt {
 #[derive(Debug, Default)]
 pub(super) struct LastAnswer {
     at: Timestamp,
-    took: Duration,
     /// When the first of the late answers in a row arrived.
     late_since: Option<Timestamp>,
+    /// A stall delays only the commands that were written before its end.
+    is_lasting: bool,
     steady: SteadyRtt,
 }
 
-impl LastAnswer {
-    /// A stall delays only the commands that were written before its end.
-    fn is_lasting(&self) -> bool {
-        self.late_since.is_some_and(|since| self.at >= since + self.took)
-    }
-}
-
-/// Plain commands that only show how long an answer takes.
+/// Plain commands that show how long an answer takes, and whether a lock is free.
 #[derive(Debug, Default)]
 pub(super) struct Measurements {
-    /// A key that the user may access.
     pub(super) wanted: Option<LockKey>,
     next: Timestamp,
+    /// The last lock that was found free, and when.
+    free: Option<(LockKey, Timestamp)>,
 }
 
 impl Link {
-    pub(in crate::node::redis) fn backlog(&self, now: Timestamp) -> Backlog {
-        self.session.as_ref().map(|it| backlog(now, &self.state, it)).unwrap_or_default()
+    pub(in crate::node::redis) fn round_trip(&self) -> Duration {
+        self.state.rtt.smoothed
+    }
+
+    /// `resumed`: the end of this process's last pause, during which an answer may have arrived.
+    pub(in crate::node::redis) fn backlog(
+        &self,
+        now: Timestamp,
+        resumed: Timestamp,
+        key: &LockKey,
+    ) -> Backlog {
+        let Some(session) = &self.session else {
+            return Backlog { is_silent: true, ..Backlog::default() };
+        };
+        let free = self.state.measurements.free.as_ref().filter(|(free, _)| free == key);
+        Backlog { free_at: free.map(|(_, at)| *at), ..backlog(now, resumed, &self.state, session) }
     }
 
     /// Whether the server is slow, and has yet to answer a request that has timed out.
@@ -103,18 +91,12 @@ impl OpenLink<'_> {
     /// When a backlogged server would answer a request that is written now.
     pub(super) fn backlog_end(&self) -> Option<Timestamp> {
         let is_backlogged = is_backlogged(self.now, self.link, self.session);
-        is_backlogged.then(|| self.now + longest_wait(self.now, self.session))
+        is_backlogged
+            .then(|| self.now + longest_wait(self.now, self.link.resumed, self.link, self.session))
     }
 
     pub(super) const fn was_last_answer_late(&self) -> bool {
         self.session.last_answer.late_since.is_some()
-    }
-
-    /// Whether a recent answer was about as late as the next one is.
-    pub(in crate::node::redis) fn is_silence_usual(&self) -> bool {
-        let LastAnswer { at, took, .. } = self.session.last_answer;
-        let is_recent = self.now.since(at) < MEASUREMENT_INTERVAL + 2 * took;
-        is_recent && self.was_last_answer_late() && self.silence() < 2 * took
     }
 
     /// For how long an answer has been due, and none has come.
@@ -130,59 +112,76 @@ impl OpenLink<'_> {
         }
     }
 
-    /// Measures the answer that the last message has brought, if any.
-    pub(super) fn record_answer_time(&mut self) {
+    /// Measures the answer that the last message has brought, if any. That says nothing about the server
+    /// if its command was written before `measures_from`.
+    pub(super) fn record_answer_time(&mut self, measures_from: Timestamp) {
         let Some(written) = self.session.in_flight.take_answered() else { return };
-        let took = self.now.since(written);
-        self.link.baseline.record(self.now, took);
-        let is_late = self.link.baseline.delay_of(took) > Backlog::LONG_DELAY;
         let last = &mut self.session.last_answer;
         let earlier = last.late_since;
         last.at = self.now;
-        last.took = took;
-        last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
-        last.steady.record_answer(self.now, took);
+        let took = self.now.since(written);
+        let is_late = self.link.rtt.delay_of(took) > Backlog::LONG_DELAY;
+        if written >= measures_from {
+            self.link.rtt.record(self.now, took);
+            last.late_since = is_late.then_some(earlier.unwrap_or(self.now));
+            last.is_lasting = last.late_since.is_some_and(|since| written >= since);
+            last.steady.record_answer(self.now, took);
+        }
         if is_late || earlier.is_some() {
             // Releases may wait for the end of the backlog.
             self.link.notify(Notice::StatusChanged);
         }
     }
 
-    /// Sends a plain command if that is wanted and due. `PING` would need a further permission.
+    /// Asks whether a lock's key exists, if that is wanted and due.
     pub(super) fn measure_backlog(&mut self) {
         let Some(key) = self.link.measurements.wanted.take() else { return };
-        let may_be_stall = self.was_last_answer_late() && !self.session.last_answer.is_lasting();
+        let may_be_stall = self.was_last_answer_late() && !self.session.last_answer.is_lasting;
         let is_due = self.now >= self.link.measurements.next;
         if self.session.in_flight.is_empty() && (is_due || may_be_stall) {
             self.link.measurements.next = self.now + MEASUREMENT_INTERVAL;
             self.session.last_answer.steady.paused_since.get_or_insert(self.now);
             resp::encode(&mut self.session.out, &[b"EXISTS", key.as_bytes()]);
-            self.session.in_flight.push(Expected::Measurement);
+            self.session.in_flight.push(Expected::Measurement(key));
+        }
+    }
+
+    /// A refusal takes as long as an answer, so it is no error.
+    pub(super) fn handle_measurement(&mut self, key: LockKey, incoming: &Incoming) {
+        if matches!(incoming, Incoming::Reply(Answer::Int(0))) {
+            self.link.measurements.free = Some((key, self.now));
         }
     }
 }
 
-fn backlog(now: Timestamp, link: &LinkState, session: &Session) -> Backlog {
+fn backlog(now: Timestamp, resumed: Timestamp, link: &LinkState, session: &Session) -> Backlog {
     let last = &session.last_answer;
-    let longest = longest_wait(now, session);
+    let longest = longest_wait(now, resumed, link, session);
     Backlog {
-        delay: link.baseline.delay_of(longest),
-        is_lasting: last.is_lasting(),
+        delay: link.rtt.delay_of(longest),
+        is_lasting: last.is_lasting,
         is_steady: last.late_since.is_some() && last.steady.is_steady(longest),
-        is_silent: silence(now, session) > 2 * (last.took + Backlog::LONG_DELAY),
+        is_silent: session.accepted.is_none()
+            || silence(now, session) > 2 * link.rtt.latest + Backlog::LONG_DELAY,
+        free_at: None,
     }
 }
 
 /// How long the last answer has taken, or the next one is taking.
-fn longest_wait(now: Timestamp, session: &Session) -> Duration {
-    let oldest = session.in_flight.first_written().map(|written| now.since(written));
-    session.last_answer.took.max(oldest.unwrap_or_default())
+fn longest_wait(
+    now: Timestamp,
+    resumed: Timestamp,
+    link: &LinkState,
+    session: &Session,
+) -> Duration {
+    let oldest = session.in_flight.first_written().map(|written| now.since(written.max(resumed)));
+    link.rtt.latest.max(oldest.unwrap_or_default())
 }
 
 /// A quorum goes on without a slow server, which should still get the keys.
 fn is_backlogged(now: Timestamp, link: &LinkState, session: &Session) -> bool {
     !link.purpose.is_vote
-        && backlog(now, link, session).is_long()
+        && backlog(now, link.resumed, link, session).is_long()
         && session.in_flight.requests().any(|request| now >= request.deadline)
 }
 
@@ -193,8 +192,6 @@ fn silence(now: Timestamp, session: &Session) -> Duration {
 
 /// The jitter of a usual route. A backlog of seconds changes by more from one answer to the next.
 const MAX_DEVIATION: Duration = Duration::from_millis(50);
-
-const PERIOD: Duration = Duration::from_secs(60);
 
 /// A recovery is noticed within five seconds, and hundreds of clients can ask a slow server so often.
 const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(4);

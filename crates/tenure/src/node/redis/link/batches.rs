@@ -67,7 +67,7 @@ impl OpenLink<'_> {
                     self.write_script(&Call::of_batch(&batch, id));
                     requests.iter().for_each(|request| request.mark_sent(self.link.id));
                     self.session.batches.record_sent(&requests);
-                    self.session.in_flight.push(Expected::Batch { requests, id, sent: self.now });
+                    self.session.in_flight.push(Expected::Batch { requests, id });
                     if is_release {
                         // Even a script that is sent as text may be refused for one of its keys.
                         self.session.in_flight.mark_release(true);

@@ -85,8 +85,6 @@ pub(in crate::node::redis) struct ServerFacts {
     had_resp3: bool,
     /// How the next connection starts.
     opening: Opening,
-    /// The smoothed round-trip time.
-    round_trip: Duration,
     /// Why the last attempt to connect failed, and when that expires; `None` after a success.
     last_error: Option<(NodeError, Timestamp)>,
     /// The server instance of the last connection.
@@ -254,11 +252,6 @@ impl ServerFacts {
         self.opening = opening;
     }
 
-    /// Zero before the first reply.
-    pub(in crate::node::redis) fn round_trip(&self) -> Duration {
-        self.round_trip
-    }
-
     pub(in crate::node::redis) fn last_error(&self, now: Timestamp) -> Option<&NodeError> {
         let (error, expiry) = self.last_error.as_ref()?;
         (now < *expiry).then_some(error)
@@ -282,15 +275,6 @@ impl ServerFacts {
         History {
             has_worked: self.instance.is_some(),
             has_denied: last_kind == Some(NodeErrorKind::Denied),
-        }
-    }
-
-    /// Updates the round-trip time by an eighth of the difference, as TCP does (RFC 6298).
-    pub(super) fn record_round_trip(&mut self, sample: Duration) {
-        if self.round_trip.is_zero() {
-            self.round_trip = sample;
-        } else {
-            self.round_trip = (self.round_trip * 7 + sample) / 8;
         }
     }
 

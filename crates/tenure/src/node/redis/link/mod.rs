@@ -21,6 +21,7 @@ mod in_flight;
 mod notifications;
 mod replication;
 mod requests;
+mod rtt;
 #[cfg(test)]
 mod tests;
 mod time_outs;
@@ -39,7 +40,7 @@ use tenure_core::{
 };
 
 use self::{
-    backlog::{Baseline, LastAnswer, Measurements},
+    backlog::{LastAnswer, Measurements},
     batches::Batches,
     facts::{Form, ServerFacts},
     greeting::{Accepted, Greeting, OldConnections},
@@ -48,6 +49,7 @@ use self::{
     notifications::{LockChannels, Notifications, PubSubCommand},
     replication::Replication,
     requests::Scripts,
+    rtt::Rtt,
     time_outs::TimeOuts,
     tracking::{Tracking, TrackingCommand},
 };
@@ -230,6 +232,7 @@ impl Link {
     pub(super) fn begin_connection(&mut self, now: Timestamp, expects_cluster: bool) {
         let state = &mut self.state;
         state.facts.reset();
+        state.rtt.latest = Duration::ZERO;
         state.lock_channels.repeat();
         state.notify(Notice::TrackingReset);
         let accepted = Accepted { replica: state.accepts_replica, cluster: !state.purpose.is_vote };
@@ -326,7 +329,9 @@ struct LinkState {
     accepts_replica: bool,
     old: OldConnections,
     facts: ServerFacts,
-    baseline: Baseline,
+    rtt: Rtt,
+    /// The end of this process's last pause.
+    resumed: Timestamp,
     measurements: Measurements,
     /// A connection has ended, or an attempt to connect has failed.
     was_interrupted: bool,
@@ -347,7 +352,8 @@ impl LinkState {
             accepts_replica: false,
             old: OldConnections::default(),
             facts: ServerFacts::default(),
-            baseline: Baseline::default(),
+            rtt: Rtt::default(),
+            resumed: Timestamp::default(),
             measurements: Measurements::default(),
             was_interrupted: false,
             is_retired: false,
@@ -425,14 +431,13 @@ enum Expected {
         form: Form,
         /// Whether the script also checks the user's permissions.
         proves_rights: bool,
-        sent: Timestamp,
     },
     /// Ops that share the script with this request id.
-    Batch { requests: Vec<Request>, id: u64, sent: Timestamp },
+    Batch { requests: Vec<Request>, id: u64 },
     /// The question whether the server is still a primary.
     Role,
-    /// A command that only shows how long an answer takes.
-    Measurement,
+    /// The question whether this lock's key exists, which also shows how long an answer takes.
+    Measurement(LockKey),
     /// A login with new credentials.
     Login,
     /// A command about channels.
@@ -688,14 +693,21 @@ impl<'a> OpenLink<'a> {
         if self.is_cluster() { Some(Slot::of(key?.as_bytes())) } else { None }
     }
 
+    /// Records that this process was stopped or starved until this time.
+    pub(super) const fn record_pause(&mut self, end: Timestamp) {
+        self.link.resumed = end;
+    }
+
     /// Handles one message from the server.
     ///
     /// # Errors
     ///
     /// Why the connection must end.
     pub(super) fn handle_message(&mut self, incoming: Incoming) -> Result<(), NodeError> {
+        // The answer to `WAIT` depends on the replicas.
+        let measures_from = if self.is_reply_due() { self.link.resumed } else { Timestamp::MAX };
         let result = self.dispatch_message(incoming);
-        self.record_answer_time();
+        self.record_answer_time(measures_from);
         result
     }
 
@@ -730,16 +742,14 @@ impl<'a> OpenLink<'a> {
 
     fn handle_reply(&mut self, expected: Expected, incoming: Incoming) -> Result<(), NodeError> {
         match expected {
-            Expected::Op { request, form, proves_rights, sent } => {
+            Expected::Op { request, form, proves_rights } => {
                 self.check_test_message();
-                self.link.facts.record_round_trip(self.now.since(sent));
                 if proves_rights && matches!(incoming, Incoming::Reply(_)) {
                     self.session.scripts.record_permitted(&request);
                 }
                 return self.handle_op_reply(request, form, incoming);
             }
-            Expected::Batch { requests, id, sent } => {
-                self.link.facts.record_round_trip(self.now.since(sent));
+            Expected::Batch { requests, id } => {
                 return self.handle_batch_reply(requests, id, incoming);
             }
             Expected::Acknowledgement => return self.handle_acknowledgement(&incoming),
@@ -755,8 +765,9 @@ impl<'a> OpenLink<'a> {
             }
             Expected::PubSub(command) => return self.handle_pubsub_reply(command, &incoming),
             Expected::Listeners(channel) => self.handle_listener_count(channel, &incoming),
-            // If `ASKING` is refused, so is the request behind it. A refusal takes as long as an answer.
-            Expected::Asking | Expected::Measurement => {}
+            Expected::Measurement(key) => self.handle_measurement(key, &incoming),
+            // If `ASKING` is refused, so is the request behind it.
+            Expected::Asking => {}
         }
         Ok(())
     }

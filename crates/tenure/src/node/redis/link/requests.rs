@@ -130,7 +130,7 @@ impl OpenLink<'_> {
         let form = self.write_script(&call);
         request.mark_sent(self.link.id);
         let is_release = matches!(request.op, Op::Release { .. });
-        self.session.in_flight.push(Expected::Op { request, form, proves_rights, sent: self.now });
+        self.session.in_flight.push(Expected::Op { request, form, proves_rights });
         if is_release {
             // The server may have evicted the script, or given the slot away.
             let needs_answer = form == Form::Sha1 || self.session.greeting.may_redirect();

@@ -355,7 +355,7 @@ fn the_round_trip_is_measured_by_the_time_that_the_link_is_given() {
     wire.sent();
     wire.now = wire.now + Duration::from_millis(8);
     wire.receive("+1 5\r\n").unwrap();
-    assert_eq!(wire.link.facts().round_trip(), Duration::from_millis(8));
+    assert_eq!(wire.link.round_trip(), Duration::from_millis(8));
 }
 
 #[test]

@@ -9,3 +9,4 @@ mod healthy;
 mod market;
 mod order;
 mod slow_server;
+mod sudden_crowd;

@@ -1,0 +1,101 @@
+//! What a caller is told at its deadline, if it has no answer of its own.
+
+use std::{rc::Rc, time::Duration};
+
+use tenure_core::Timestamp;
+
+use super::{acquisition::Acquiring, caller::Caller};
+use crate::{
+    clock,
+    engine::{
+        command::Acquired,
+        limits::{LAST_TRY, whole_ms},
+        local_queue::{Observation, RECENT},
+    },
+    error::{AcquireError, NoQuorum, NodeError, NodeErrorKind},
+};
+
+impl<P: Acquiring> Caller<'_, P> {
+    /// Answers a caller at its deadline, unless it should make the last try itself. The callers
+    /// outside share one last try.
+    pub(super) async fn answer_at(
+        &self,
+        deadline: Timestamp,
+        may_start: bool,
+    ) -> Option<Result<Acquired, AcquireError>> {
+        let (queue, member) = self.membership.get()?;
+        if !may_start {
+            return Some(self.without_answer(self.why_unsent()));
+        }
+        // A last try would cost a slow server another script, and would often show nothing new.
+        if self.next_start().is_some()
+            && let Some(evidence) = self.evidence()
+        {
+            return Some(self.give_up(&evidence));
+        }
+        if queue.gate.is_overloaded()
+            && let Some(latest) = queue.gate.latest()
+            && deadline.since(latest.at) < RECENT
+            && (latest.outcome.is_ok() || !member.is_admitted())
+        {
+            return Some(self.give_up(&latest));
+        }
+        if member.is_admitted() {
+            return None;
+        }
+        queue.gate.begin_last_try(member);
+        let timers = &self.protocol.context().timers;
+        timers.within_limit(clock::now() + LAST_TRY, member.admitted_or_answered()).await;
+        if let Some(observation) = member.take_last_try() {
+            return Some(self.give_up(&observation));
+        }
+        if member.is_admitted() {
+            return None;
+        }
+        let error = NodeError::new(self.protocol.name(), NodeErrorKind::TimedOut)
+            .with_source(format!("no answer within {LAST_TRY:?}, at the end of the wait"));
+        Some(self.without_answer(error))
+    }
+
+    /// What lets a caller report "busy" although it can get no answer: its local queue has seen the lock
+    /// held not long ago, and the server has not fallen silent since.
+    pub(super) fn evidence(&self) -> Option<Rc<Observation>> {
+        let (queue, _) = self.membership.get()?;
+        let latest = queue.gate.latest().filter(|latest| latest.outcome.is_ok())?;
+        let is_current = clock::now().since(latest.at) < MAX_AGE;
+        (is_current && !self.backlog().is_silent).then_some(latest)
+    }
+
+    fn without_answer(&self, error: NodeError) -> Result<Acquired, AcquireError> {
+        if let Some(evidence) = self.evidence() {
+            return self.give_up(&evidence);
+        }
+        Err(AcquireError::NoQuorum(NoQuorum::new(0, self.protocol.quorum().needed(), vec![error])))
+    }
+
+    fn give_up(&self, observation: &Observation) -> Result<Acquired, AcquireError> {
+        let held = match &observation.outcome {
+            Ok(held) => held.clone(),
+            Err(failure) => return Err(AcquireError::NoQuorum(failure.duplicate())),
+        };
+        let is_own = *observation.is_own.get_or_init(|| self.protocol.holds(&self.request.key));
+        Ok(Acquired::Held { held, waited: self.waited(), is_own })
+    }
+
+    /// The error of a caller whose time has ended during a backoff.
+    fn why_unsent(&self) -> NodeError {
+        let backlog = self.backlog();
+        let name = self.protocol.name();
+        let error = if backlog.is_silent {
+            NodeError::new(name, NodeErrorKind::TimedOut)
+        } else {
+            let error = NodeError::new(name, NodeErrorKind::Overloaded);
+            error.reworded(Some("is slow"), "wait longer, or reduce the server's load")
+        };
+        let delay = whole_ms(backlog.delay);
+        error.with_source(format!("its answers are {delay:?} late, so this call has sent nothing"))
+    }
+}
+
+/// With 250 ms, a tenth of a sale's calls would end as unavailable at a millisecond for each script.
+const MAX_AGE: Duration = Duration::from_secs(2);

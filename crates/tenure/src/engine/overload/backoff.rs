@@ -1,0 +1,130 @@
+//! How often the callers of one local queue ask a slow server.
+//!
+//! A caller that times out costs two scripts. If many clients time out, the server's backlog outgrows
+//! their waits, and every grant comes too late. So after such a call, acquisitions begin only at an
+//! interval that grows with the server's delay. Hundreds of clients then keep that delay short.
+//!
+//! A longer route delays answers too, and no backoff shortens that. So a caller backs off only if the
+//! delay leaves it little time for a hand-over, and not if the delay stays constant or the lock is free.
+
+use std::time::Duration;
+
+use tenure_core::Timestamp;
+
+use super::{Overload, WaitLimit};
+use crate::node::Backlog;
+
+/// The part of [`Overload`] that concerns the server's speed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Backoff {
+    /// An acquisition has asked the server in vain, and none has got the lock since.
+    has_failed: bool,
+    /// The last delay that has lasted and was too long for its caller. It counts until `slow_until`.
+    slow_delay: Duration,
+    pub(super) slow_until: Timestamp,
+    /// Doubles with each start, so that one timeout costs a mildly slow server's client little.
+    interval: Duration,
+    last_start: Timestamp,
+    /// In percent of the interval, so that clients do not return together.
+    jitter: u32,
+}
+
+impl Backoff {
+    pub(super) fn record_grant(&mut self) {
+        self.has_failed = false;
+        self.interval /= 2;
+    }
+}
+
+impl Overload {
+    /// Whether [`Overload::next_start`] depends on the backlog at all.
+    pub(in crate::engine) const fn may_back_off(&self) -> bool {
+        self.backoff.has_failed
+    }
+
+    /// Whether the delay has lasted, so that it is no single stall.
+    pub(in crate::engine) fn is_server_slow(&self, now: Timestamp) -> bool {
+        now < self.backoff.slow_until
+    }
+
+    /// An acquisition that began at `began` has asked the server, and has ended without the lock.
+    pub(in crate::engine) fn record_failure(&mut self, began: Timestamp, random: u64) {
+        self.backoff.has_failed = true;
+        self.backoff.last_start = self.backoff.last_start.max(began);
+        self.backoff.jitter = 50 + u32::try_from(random % 100).unwrap_or_default();
+    }
+
+    /// A caller with this limit makes its first attempt.
+    pub(in crate::engine) fn record_start(
+        &mut self,
+        now: Timestamp,
+        backlog: Backlog,
+        limit: WaitLimit,
+    ) {
+        if let Some(interval) = self.interval(now, backlog, limit) {
+            self.backoff.interval = 2 * interval;
+        }
+        self.backoff.last_start = now;
+    }
+
+    /// When a caller with this limit may make its first attempt; `None` if it need not back off.
+    pub(in crate::engine) fn next_start(
+        &mut self,
+        now: Timestamp,
+        backlog: Backlog,
+        limit: WaitLimit,
+    ) -> Option<Timestamp> {
+        let interval = self.interval(now, backlog, limit)?;
+        Some(self.backoff.last_start + interval * self.backoff.jitter / 100)
+    }
+
+    /// Learns from the backlog, and returns the mean time between two starts.
+    fn interval(&mut self, now: Timestamp, backlog: Backlog, limit: WaitLimit) -> Option<Duration> {
+        let timeout = match limit {
+            WaitLimit::Short(timeout) => timeout,
+            WaitLimit::Long | WaitLimit::Sure => self.timeout_wait,
+        };
+        // The round trips of a hand-over would take most of the wait.
+        let is_harmful = |delay| delay > Backlog::LONG_DELAY.max(timeout / 4);
+        let Backlog { delay, is_lasting, is_steady, free_at, .. } = backlog;
+        let backoff = &mut self.backoff;
+        if !backoff.has_failed {
+            return None;
+        }
+        if is_steady {
+            backoff.slow_until = Timestamp::default();
+        }
+        let is_slow = now < backoff.slow_until;
+        if !is_slow && (is_steady || !backlog.is_long()) {
+            backoff.interval = Duration::ZERO;
+            return None;
+        }
+        // A single stall leaves no memory, so the backoff ends with it.
+        if is_harmful(delay) && (is_slow || is_lasting) {
+            backoff.slow_delay = delay;
+            backoff.slow_until = now + MEMORY;
+        }
+        let is_concerned = is_harmful(delay) || is_slow && is_harmful(backoff.slow_delay);
+        // Attempts that come too late even for a free lock would keep a saturated server so.
+        let can_succeed = free_at.is_some_and(|at| at > backoff.last_start) && delay < timeout;
+        if !is_concerned || can_succeed || delay < MIN_DELAY {
+            return None;
+        }
+        backoff.interval = backoff.interval.max(MIN_FACTOR * delay);
+        Some(backoff.interval.min(MAX_FACTOR * delay).min(MAX_INTERVAL))
+    }
+}
+
+/// The backoff shortens the delay, and must not end at once because of that.
+const MEMORY: Duration = Duration::from_secs(15);
+
+/// A server with a shorter delay has recovered.
+const MIN_DELAY: Duration = Duration::from_millis(2);
+
+const MIN_FACTOR: u32 = 8;
+
+/// With half of it, 500 clients make a quarter fewer holds.
+const MAX_FACTOR: u32 = 128;
+
+/// With half of it, 500 clients swamp a server that takes 20 ms for a script.
+const MAX_INTERVAL: Duration = Duration::from_secs(60);

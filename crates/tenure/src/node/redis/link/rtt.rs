@@ -1,0 +1,39 @@
+//! The round-trip time (RTT) of a link.
+
+use std::time::Duration;
+
+use tenure_core::Timestamp;
+
+/// All values are zero before the first sample.
+#[derive(Debug, Default)]
+pub(super) struct Rtt {
+    /// The last sample of this connection.
+    pub(super) latest: Duration,
+    /// Moves by an eighth of each difference, as in TCP (RFC 6298).
+    pub(super) smoothed: Duration,
+    /// The minimum of this period and of the one before, since the route may change.
+    minimums: [Option<Duration>; 2],
+    period_end: Timestamp,
+}
+
+impl Rtt {
+    pub(super) fn record(&mut self, now: Timestamp, sample: Duration) {
+        self.latest = sample;
+        self.smoothed =
+            if self.smoothed.is_zero() { sample } else { (self.smoothed * 7 + sample) / 8 };
+        let [current, previous] = &mut self.minimums;
+        if now >= self.period_end {
+            *previous = current.take();
+            self.period_end = now + PERIOD;
+        }
+        *current = Some(current.map_or(sample, |min| min.min(sample)));
+    }
+
+    /// By how much this time exceeds the RTT without a backlog.
+    pub(super) fn delay_of(&self, took: Duration) -> Duration {
+        let min = self.minimums.into_iter().flatten().min();
+        min.map_or(Duration::ZERO, |min| took.saturating_sub(min))
+    }
+}
+
+const PERIOD: Duration = Duration::from_secs(60);
