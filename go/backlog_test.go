@@ -52,9 +52,9 @@ func TestNoAttemptFollowsOneThatHasTimedOutUntilThatIsAnswered(t *testing.T) {
 		waiter := w.wait(context.Background(), u.lock)
 		time.Sleep(backlog - time.Second)
 		w.check(u.count(wire.AcquireScript) == attempts+1, "%d attempts were sent", u.count(wire.AcquireScript)-attempts)
-		// One witness at a time, each for at least the time limit.
-		witnesses := int(backlog / maxLimit)
-		w.check(len(u.relays())-dials <= witnesses, "it has opened %d connections", len(u.relays())-dials)
+		// One health check at a time, each for at least the time limit.
+		checks := int(backlog / maxLimit)
+		w.check(len(u.relays())-dials <= checks, "it has opened %d connections", len(u.relays())-dials)
 		w.granted(waiter, 2*time.Second)
 	})
 }

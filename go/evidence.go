@@ -1,6 +1,6 @@
 package tenure
 
-// A caller without an answer of its own is told "busy" only if its local queue has recently seen that.
+// What a caller is told at its deadline, if it has no answer of its own.
 
 import (
 	"context"
@@ -23,14 +23,14 @@ func (q *localQueue) turnAway(ctx context.Context) error {
 	q.mu.Unlock()
 	if isOverloaded {
 		// It may have spent its time waiting for a processor.
-		return q.lock.interrupted(ctx, q.evidence(ctx))
+		return q.lock.interrupted(ctx, q.evidence(ctx, 0))
 	}
 	return q.lock.unknown(endOf(ctx))
 }
 
-// evidence returns why a caller had no lock when its context ended, or nil if that is unknown. If the
-// local queue has not seen the lock recently, one admitted caller asks for all.
-func (q *localQueue) evidence(ctx context.Context) error {
+// evidence returns why a call had no lock when its context ended. If the local queue has not seen the lock
+// recently, one admitted caller asks for all.
+func (q *localQueue) evidence(ctx context.Context, limit time.Duration) error {
 	at := time.Now()
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && deadline.Before(at) {
 		// Thousands of goroutines with one deadline take a while to wake.
@@ -38,13 +38,15 @@ func (q *localQueue) evidence(ctx context.Context) error {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// At a slow server, the admitted callers may be paused, and no further script is worth the news.
-	mayAsk := !q.isServerSlow()
-	if mayAsk && len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
+	if q.backsOff(limit) {
+		// No further script is worth the news.
+		return q.withoutAnswer(errSlowServer)
+	}
+	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
 		// The first caller may be the successor watch.
 		q.admitted[min(len(q.admitted), crowd)-1].hurry()
 	}
-	if mayAsk && !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
+	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
 		if q.latest.news == nil {
 			q.latest.news = make(chan struct{})
 		}
@@ -55,12 +57,25 @@ func (q *localQueue) evidence(ctx context.Context) error {
 		q.mu.Lock()
 	}
 	if !q.knows(at) {
-		return nil
+		return q.withoutAnswer(errUnanswered)
 	}
 	return q.latest.err
 }
 
 // The methods below need q.mu.
+
+// withoutAnswer is for a call that can get no answer. The lock is busy only if the local queue has seen it held
+// not long ago, and the server has not fallen silent since.
+func (q *localQueue) withoutAnswer(otherwise error) error {
+	if q.lock.client.transport.Backlog(q.lock.key).IsSilent {
+		return q.lock.unknown(errUnanswered)
+	}
+	latest := q.latest
+	if errors.Is(latest.err, ErrBusy) && time.Since(latest.at) < maxAge {
+		return latest.err
+	}
+	return q.lock.unknown(otherwise)
+}
 
 // knows reports whether the observation applies at this time. An outage lasts until an attempt is answered.
 func (q *localQueue) knows(at time.Time) bool {
@@ -77,18 +92,11 @@ func (q *localQueue) observe(err error) {
 	q.spreadNews()
 }
 
-func (q *localQueue) observeAttempt(err error) {
-	q.observe(err)
-	if errors.Is(err, ErrBusy) {
-		q.lastHeld = observation{err: err, at: q.latest.at}
-	}
-}
-
 func (q *localQueue) observeGrant(holder *caller) {
 	switch {
 	case q.callers() == 0 && q.latest.news == nil:
 	case !q.lock.isShare() || errors.Is(holder.last, ErrBusy):
-		q.observeAttempt(q.lock.busy(holder.token))
+		q.observe(q.lock.busy(holder.token))
 	case time.Since(q.latest.at) >= recent:
 		// A share that was granted at once does not show that others must wait.
 		q.observe(q.lock.unknown(errors.New("this client has more callers than it can serve in time")))
@@ -110,5 +118,11 @@ func (q *localQueue) patience() time.Duration {
 	return undoPatience
 }
 
-// recent is how long an observation of the lock stays valid: about one polling interval.
-const recent = 250 * time.Millisecond
+var errUnanswered = errors.New("the server has not answered yet")
+
+const (
+	// recent is about one polling interval. After a newer observation, another attempt is not worth its cost.
+	recent = 250 * time.Millisecond
+	// maxAge is for how long a held lock counts as evidence.
+	maxAge = 2 * time.Second
+)

@@ -112,7 +112,7 @@ func TestWaitersThatLeaveBehindALongHolderChangeNoOrder(t *testing.T) {
 			})
 		},
 	}
-	limits := map[string]time.Duration{"hasty": time.Minute, "patient": time.Hour}
+	limits := map[string]time.Duration{"short": time.Minute, "patient": time.Hour}
 	for name, leave := range leavers {
 		for kind, limit := range limits {
 			t.Run(name+"/"+kind, func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestWaitersThatLeaveBehindALongHolderChangeNoOrder(t *testing.T) {
 }
 
 func TestNoCallFailsSoonAfterAStall(t *testing.T) {
-	// With many workers and little spare time, the draws cause misses of their own.
+	// With many workers and little spare time, the draws cause timeouts of their own.
 	const workers, hold, limit = 45, 10 * time.Millisecond, 500 * time.Millisecond
 	// The draws end two waits after the last wasted grant, and those who have drawn leave within another.
 	const stall, recovery = 2 * limit, 6 * limit

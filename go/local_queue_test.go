@@ -97,13 +97,17 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 }
 
 func TestPatientCallersKeepTheirPlacesInAnOverloadedClient(t *testing.T) {
-	onOneServer(t, func(w *world) {
+	withVirtualServerClock(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		waiters := w.waitAll(w.Context(), u.lock, 12)
+		var waiters []<-chan outcome
+		for range 12 {
+			waiters = append(waiters, w.wait(w.Context(), u.lock))
+			time.Sleep(time.Millisecond)
+		}
 		waiters = append(waiters, w.wait(w.Context(), w.user().lock))
 		w.overload(u.lock)
-		w.check(len(w.entries()) == len(waiters), "the queue has %d entries", len(w.entries()))
+		w.check(len(w.entries()) == crowd+1, "the queue has %d entries", len(w.entries()))
 		for _, waiter := range waiters {
 			w.ok(guard.Release(w.Context()))
 			awaitIdle()
@@ -162,7 +166,7 @@ func TestOneFailedAttemptIsNoOutageForACrowd(t *testing.T) {
 		w.hold(w.user().lock)
 		u := w.user()
 		w.markOverloaded(w.key, maxSpread)
-		w.waitAll(w.Context(), u.lock, overloadEntries)
+		w.waitAll(w.Context(), u.lock, 1)
 		waiter := w.wait(w.deadline(recent/2), u.lock)
 		u.set(each(wire.AcquireScript, always(loseReply)))
 		_, err := u.lock.TryAcquire(w.Context())
@@ -175,8 +179,8 @@ func TestASuddenCrowdHasBoundedEntriesAndEndsWithClose(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.user()
 		w.hold(u.lock)
-		waiters := w.waitAll(w.Context(), u.lock, maxEntries+100)
-		w.check(len(w.entries()) == maxEntries, "the queue has %d entries", len(w.entries()))
+		waiters := w.waitAll(w.Context(), u.lock, 100)
+		w.check(len(w.entries()) == crowd, "the queue has %d entries", len(w.entries()))
 		w.ok(u.Close())
 		for _, waiter := range waiters {
 			w.fails((<-waiter).err, ErrClosed)

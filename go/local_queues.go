@@ -64,7 +64,7 @@ func (all *localQueues) report(r *release) wire.Timeouts {
 	}
 	// The timeout of a waiter was recorded when it left.
 	if !r.isUndo {
-		q.overload.recordTimeout(at, q.callers(), r.wait.span, isLong(r.wait.limit))
+		q.recordTimeoutAfter(r.wait.span, r.wait.limit)
 	}
 	return q.overload.report(at, q.callers(), r.wait.span)
 }
@@ -83,8 +83,8 @@ func (all *localQueues) close() {
 func (all *localQueues) findOrAdd(l *Lock) *localQueue {
 	q := all.byLock[l.id()]
 	if q == nil {
-		q = &localQueue{localQueues: all, lock: l, tries: make(window, maxTries)}
-		q.overload.ofReaders = l.isReader()
+		q = &localQueue{localQueues: all, lock: l}
+		q.room = l.share.holders()
 		all.byLock[l.id()] = q
 	}
 	return q
@@ -96,9 +96,6 @@ func (q *localQueue) dropIfUnused() {
 		return
 	}
 	end := q.overload.remembersUntil()
-	if q.pace.slowUntil.After(end) {
-		end = q.pace.slowUntil
-	}
 	// The usual case needs no clock.
 	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
 		q.drop()
@@ -107,7 +104,7 @@ func (q *localQueue) dropIfUnused() {
 	q.endIdleness()
 	// Nothing watches the lock any longer.
 	q.latest = observation{}
-	q.grantsInARow = 0
+	q.room = q.lock.share.holders()
 	q.expiry = time.AfterFunc(time.Until(end), q.expire)
 	q.idleEntry = q.idle.PushBack(q)
 	if q.idle.Len() > maxIdleQueues {

@@ -8,7 +8,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/transport"
 )
+
+var caseStart = time.Unix(1e9, 0)
 
 // caseStep is a line of a case. testing/overload/README.md describes them.
 type caseStep struct {
@@ -27,7 +31,7 @@ func TestOverloadCases(t *testing.T) {
 	}
 	for name, steps := range cases {
 		t.Run(name, func(t *testing.T) {
-			b := &overloadBench{T: t, now: time.Unix(1e9, 0)}
+			b := &overloadBench{T: t, now: caseStart}
 			for _, b.step = range steps {
 				b.run(b.step.text)
 			}
@@ -64,6 +68,7 @@ type overloadBench struct {
 	rule    overload
 	now     time.Time
 	callers int
+	backlog transport.Backlog
 	// arrival describes the last one.
 	arrival string
 }
@@ -77,8 +82,17 @@ func (b *overloadBench) run(text string) {
 		return
 	}
 	switch {
-	case text == "readers":
-		b.rule.ofReaders = true
+	case text == "free":
+		b.backlog.FreeAt = b.now
+	case text == "fail":
+		const noJitter = 50
+		b.rule.recordFailure(caseStart, noJitter)
+	case verb == "start":
+		b.rule.recordStart(b.now, b.backlog, b.limit(rest))
+	case verb == "delay":
+		b.backlog.Delay = b.span(strings.Fields(rest)[0])
+		b.backlog.IsLasting = strings.Contains(rest, "lasting")
+		b.backlog.IsSteady = strings.Contains(rest, "steady")
 	case text == "grant":
 		b.rule.recordGrant()
 	case verb == "callers":
@@ -117,8 +131,12 @@ func (b *overloadBench) expect(text string) {
 	switch subject {
 	case "arrival":
 		got = b.arrival
-	case "entries":
-		got = fmt.Sprint(b.rule.entries(b.now, b.callers))
+	case "overloaded":
+		got = map[bool]string{false: "no", true: "yes"}[b.rule.spread(b.now) > 0]
+	case "backoff":
+		var limit string
+		limit, wanted, _ = strings.Cut(wanted, " ")
+		got = fmt.Sprint(max(0, b.rule.nextStart(b.now, b.backlog, b.limit(limit)).Sub(b.now)).Milliseconds())
 	case "report":
 		got = b.report(0)
 	case "report-after":

@@ -71,25 +71,20 @@ func TestMorePatientCallersThanEntriesKeepTheirOrderInAnOverload(t *testing.T) {
 	})
 }
 
-func TestAPatientCallerOutsideEntersFirstAndInSpiteOfAnOverload(t *testing.T) {
+func TestTheFirstPatientCallerOfAnOverloadedCrowdHasAnEntry(t *testing.T) {
 	withVirtualServerClock(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		first := w.waitAll(w.Context(), u.lock, maxEntries)[0]
-		hasty := w.wait(w.deadline(2*time.Second), u.lock)
-		w.wait(w.Context(), u.lock)
-		// The next poll tells the client, whose gate then stops the hasty caller.
 		w.markOverloaded(w.key, maxSpread)
+		w.waitAll(w.deadline(time.Second), u.lock, 2*crowd)
+		first := w.wait(w.Context(), u.lock)
+		w.wait(w.Context(), u.lock)
+		w.check(w.patientEntries() == 1, "%d patient callers have an entry", w.patientEntries())
+
 		time.Sleep(time.Second)
 		awaitIdle()
 		w.ok(guard.Release(w.Context()))
 		w.granted(first, 0)
-
-		w.wait(w.Context(), u.lock)
-		w.check(w.patientEntries() == maxEntries-1, "a patient newcomer has passed the one outside")
-		<-hasty
-		awaitIdle()
-		w.check(w.patientEntries() == maxEntries, "the first patient caller has stayed outside")
 	})
 }
 
@@ -113,10 +108,10 @@ func TestAnInvisibleLimitIsRememberedForAMinute(t *testing.T) {
 				miss(w, u)
 				time.Sleep(longWait - time.Millisecond)
 				w.hold(w.user().lock)
-				// A hasty token begins with the same digits once in 65 536 times.
+				// Another token begins with the same digits once in 65 536 times.
 				w.waitAll(w.Context(), u.lock, 2)
 				w.check(w.patientEntries() < 2, "it has not learnt")
-				w.check(w.joinsAsPatient(context.Background(), u.lock), "a caller that cannot end is hasty")
+				w.check(w.joinsAsPatient(context.Background(), u.lock), "a caller that cannot end is not patient")
 				time.Sleep(time.Millisecond)
 				w.check(w.joinsAsPatient(w.Context(), u.lock), "it has not forgotten")
 			})

@@ -84,13 +84,21 @@ func (c *caller) mustKeepRank() bool {
 	return c.queue.callers() > 1
 }
 
-// headStart takes an exponential multiple, so that a caller's chance hardly depends on how long others have waited.
+// headStart takes a multiple with an exponential distribution, so that a caller's chance hardly depends on how long others have waited.
 func headStart(spread time.Duration, multiple float64) time.Duration {
 	return time.Duration(min(multiple, maxMultiple) * float64(spread))
 }
 
 // byRank is a heap of callers, with the best one first.
 type byRank []*caller
+
+// first is nil if there is no caller.
+func (h byRank) first() *caller {
+	if len(h) == 0 {
+		return nil
+	}
+	return h[0]
+}
 
 func (h byRank) Len() int           { return len(h) }
 func (h byRank) Less(i, j int) bool { return h[i].isAhead(h[j]) }
@@ -103,6 +111,7 @@ func (h byRank) Swap(i, j int) {
 
 func (h *byRank) Push(value any) {
 	who := value.(*caller)
+	who.heap = h
 	who.index = len(*h)
 	*h = append(*h, who)
 }
@@ -110,7 +119,7 @@ func (h *byRank) Push(value any) {
 func (h *byRank) Pop() any {
 	last := len(*h) - 1
 	who := (*h)[last]
-	who.index = -1
+	who.heap = nil
 	*h = slices.Delete(*h, last, last+1)
 	return who
 }

@@ -41,20 +41,18 @@ func (g *Guard) Slots() []int { return slices.Clone(g.slots) }
 
 func (l *Lock) isShare() bool { return l.share.isSet }
 
-func (l *Lock) isReader() bool { return l.share == readerShare }
-
 func (l *Lock) withShare(s share) *Lock {
 	changed := *l
 	changed.share = s
 	return &changed
 }
 
-// peers is how many others could hold the lock beside this share, as far as a local queue admits them.
-func (s share) peers() int {
+// holders is how many such shares could hold the lock together, as far as a local queue admits them.
+func (s share) holders() int {
 	if !s.isSet {
-		return 0
+		return 1
 	}
-	return int(min(s.limit/s.permits-1, maxEntries))
+	return int(min(s.limit/s.permits, maxEntries))
 }
 
 func (s share) check(options Options) error {

@@ -145,7 +145,7 @@ func TestJitterPausesNoCaller(t *testing.T) {
 			for range 2 {
 				waiter := w.wait(w.deadline(time.Second), u.lock)
 				q.mu.Lock()
-				hasStarted := q.pace.lastStart.Equal(time.Now())
+				hasStarted := q.overload.backoff.lastStart.Equal(time.Now()) || !q.overload.backoff.hasFailed
 				q.mu.Unlock()
 				w.check(hasStarted, "a caller is paused")
 				w.ok(w.granted(waiter, time.Second).Release(w.Context()))
@@ -164,7 +164,7 @@ func TestASingleStallTurnsNoLaterCallAway(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		awaitIdle()
 		for range 20 {
-			guard, err := u.lock.Acquire(w.deadline(paceCheck / 2))
+			guard, err := u.lock.Acquire(w.deadline(backoffCheck / 2))
 			w.ok(err)
 			w.ok(guard.Release(w.Context()))
 		}
@@ -217,19 +217,19 @@ func (w *world) slowedUser() user {
 	defer u.queues.mu.Unlock()
 	q := u.queues.byLock[u.lock.id()]
 	w.check(q != nil, "the client has forgotten the slow server")
-	q.pace.longest = maxInterval
-	q.pace.lastStart = time.Now()
+	q.overload.backoff.interval = maxInterval
+	q.overload.backoff.lastStart = time.Now()
 	return u
 }
 
-func TestAPausedCallerIsToldBusyOnlyWithEvidenceFromItsOwnWait(t *testing.T) {
+func TestAPausedCallerIsToldBusyOnlyWithEvidence(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		w.hold(w.user().lock)
 		u := w.slowedUser()
-		witness := w.wait(w.deadline(time.Second), u.lock)
+		paused := w.wait(w.deadline(time.Second), u.lock)
 		_, err := u.lock.TryAcquire(w.Context())
 		w.fails(err, ErrBusy)
-		w.fails((<-witness).err, ErrBusy, context.DeadlineExceeded)
+		w.fails((<-paused).err, ErrBusy, context.DeadlineExceeded)
 
 		before := u.count(wire.AcquireScript) + u.count(wire.ReleaseScript)
 		for _, waiter := range w.waitAll(w.deadline(100*time.Millisecond), u.lock, maxEntries+crowd) {
@@ -242,12 +242,58 @@ func TestAPausedCallerIsToldBusyOnlyWithEvidenceFromItsOwnWait(t *testing.T) {
 	})
 }
 
-func TestAPatientCallerIsNotPausedAndCloseEndsAPause(t *testing.T) {
+func TestACallerWithTimeDoesNotBackOff(t *testing.T) {
+	for name, limit := range map[string]time.Duration{"long": 30 * time.Second, "patient": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				u := w.slowedUser()
+				w.granted(w.wait(w.deadline(limit), u.lock), 2*time.Second)
+			})
+		})
+	}
+}
+
+func TestCloseEndsABackoff(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		u := w.slowedUser()
-		paused := w.wait(w.deadline(time.Minute), u.lock)
-		w.granted(w.wait(context.Background(), u.lock), 2*time.Second)
+		paused := w.wait(w.deadline(time.Second), u.lock)
 		w.ok(u.Close())
-		w.check(errors.Is((<-paused).err, ErrClosed), "the pause has not ended with Close")
+		w.check(errors.Is((<-paused).err, ErrClosed), "the backoff has not ended with Close")
 	})
+}
+
+func TestALockThatIsFoundFreeEndsTheBackoff(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.slowedUser()
+		for began := time.Now(); ; {
+			if _, err := u.lock.Acquire(w.deadline(time.Second)); err == nil {
+				return
+			}
+			w.check(time.Since(began) < 10*time.Second, "a free lock is still refused")
+		}
+	})
+}
+
+func TestAnOutageIsNoSlowServerAndEndsWithinSeconds(t *testing.T) {
+	// Each length ends at another moment of a health check.
+	for _, outage := range []time.Duration{36, 40, 44, 48} {
+		onOneServer(t, func(w *world) {
+			u := w.userAt(&finiteServer{})
+			end := time.Now().Add(outage * time.Second)
+			u.set(silence)
+			for time.Now().Before(end) {
+				_, err := u.lock.Acquire(w.deadline(time.Second))
+				w.fails(err, ErrUnavailable, context.DeadlineExceeded)
+				w.check(!strings.Contains(err.Error(), "slow"), "the error is %q", err)
+			}
+			// What was swallowed is never answered.
+			u.set(nil)
+			for i := 1; ; i++ {
+				if _, err := w.numbered(u, i).Acquire(w.deadline(time.Second)); err == nil {
+					return
+				}
+				w.check(time.Since(end) < 5*time.Second, "a free lock is still refused")
+			}
+		})
+	}
 }

@@ -38,7 +38,7 @@ type pipeline struct {
 	shortest, longest time.Duration
 	// isCheck says that all requests are the transport's own.
 	isCheck bool
-	// patience is how long a reply may take before a witness is called.
+	// patience is how long a reply may take before a health check begins.
 	patience time.Duration
 }
 
@@ -66,10 +66,11 @@ func (c *connection) send(requests []*request) []*call {
 	}
 
 	calls := make([]*call, 0, len(requests))
+	now := time.Now()
 	for _, r := range requests {
 		if err != nil {
 			calls = append(calls, &call{request: r, err: err})
-		} else if r.enqueue() {
+		} else if r.enqueue(now) {
 			calls = append(calls, c.newCall(r))
 		}
 	}

@@ -123,12 +123,17 @@ func (r *request) expire() {
 func (r *request) settleIfExpired() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// The write may have set the timer anew while it fired.
-	if r.isSettled || time.Now().Before(r.deadline) {
+	if r.isSettled {
+		return false
+	}
+	// The write has moved the deadline. Few requests get here, so it leaves the timer alone.
+	if left := time.Until(r.deadline); left > 0 {
+		r.timer.Reset(left)
 		return false
 	}
 	if grace := r.oversleep.Grace(r.deadline); grace > 0 {
-		r.expireIn(grace)
+		r.deadline = time.Now().Add(grace)
+		r.timer.Reset(grace)
 		return false
 	}
 	r.isSettled = true
@@ -138,14 +143,8 @@ func (r *request) settleIfExpired() bool {
 	return true
 }
 
-// expireIn needs r.mu.
-func (r *request) expireIn(span time.Duration) {
-	r.deadline = time.Now().Add(span)
-	r.timer.Reset(span)
-}
-
 // enqueue reports whether the request is still wanted, and then counts a copy.
-func (r *request) enqueue() bool {
+func (r *request) enqueue(now time.Time) bool {
 	if r.lane == attempts && r.ctx.Err() != nil {
 		r.fail(ErrLeft)
 	}
@@ -156,7 +155,7 @@ func (r *request) enqueue() bool {
 	}
 	if !r.hasLeftLane {
 		r.hasLeftLane = true
-		r.expireIn(r.limit)
+		r.deadline = now.Add(r.limit)
 	}
 	r.isDue = true
 	r.sends++

@@ -1,8 +1,8 @@
 package transport
 
 // Silence has two causes. At a slow server, the request waits in a backlog, and a second copy or a new
-// connection would only add to that. On a dead connection, it never arrives. A witness tells them apart: it is
-// one new connection, and a server that admits it would have answered all earlier requests too.
+// connection would only add to that. On a dead connection, it never arrives. A health check tells them apart: it is
+// one new connection, and a server that accepts it would have answered all earlier requests too.
 
 import (
 	"context"
@@ -24,8 +24,7 @@ type watch struct {
 	// abort ends the wait for the reply. It must not block.
 	abort func()
 
-	began time.Time
-	timer *time.Timer
+	began, due time.Time
 	// These need node.mu.
 	isOverdue, wasAborted bool
 }
@@ -33,27 +32,26 @@ type watch struct {
 // isForRequests reports whether requests were written.
 func (w *watch) isForRequests() bool { return w.conn != nil && !w.isOpening }
 
-// isForRenewals has witnesses of its own, so that no lease waits for one with a long time limit.
+// isForRenewals has health checks of its own, so that no lease waits for one with a long time limit.
 func (w *watch) isForRenewals() bool { return w.lane == renewals && !w.isCheck }
 
-// start has the watch call for a witness once its patience is over.
+// start has the watch call for a health check once its patience is over.
 func (w *watch) start(patience time.Duration) {
 	n := w.node
+	w.began = time.Now()
+	w.due = w.began.Add(patience)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if w.isCheck {
-		// At a server that is known to be slow, each check would cause a witness, and so keep it slow.
-		patience += 2 * max(0, n.delay.latest-n.delay.shortest())
-	}
-	w.began = time.Now()
-	w.timer = time.AfterFunc(patience, w.becomeOverdue)
 	n.watches = append(n.watches, w)
+	if n.nextTick.IsZero() {
+		n.planTick(w.began)
+	}
 }
 
 // stop takes the result of the wait, and returns it, or a timeout in place of the error of an abort.
 func (w *watch) stop(err error) error {
 	n := w.node
-	w.timer.Stop()
+	now := time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.forget(w)
@@ -61,21 +59,29 @@ func (w *watch) stop(err error) error {
 		return context.DeadlineExceeded
 	}
 	if err == nil && w.isForRequests() {
-		n.delay.record(w.began, w.replicaLimit > 0)
+		n.recordAnswer(w, now)
 	}
 	return err
 }
 
-func (w *watch) becomeOverdue() {
-	n := w.node
+// tick finds the overdue replies. A late tick shows that this process was stopped or starved.
+func (n *node) tick() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !slices.Contains(n.watches, w) {
-		return
+	now := time.Now()
+	n.pauseEnd = n.resumed(now)
+	for _, w := range n.watches {
+		if w.isOverdue || now.Before(w.due) {
+			continue
+		}
+		w.isOverdue = true
+		if isChecking := n.isChecking(w.isForRenewals()); !*isChecking {
+			*isChecking = n.transport.tasks.Start(func() { n.checkHealth(w.isForRenewals()) })
+		}
 	}
-	w.isOverdue = true
-	if isChecking := n.isChecking(w.isForRenewals()); !*isChecking {
-		*isChecking = n.transport.tasks.Start(func() { n.checkHealth(w.isForRenewals()) })
+	n.nextTick = time.Time{}
+	if len(n.watches) > 0 {
+		n.planTick(now)
 	}
 }
 
@@ -88,24 +94,24 @@ func (n *node) checkHealth(isForRenewals bool) {
 		}
 		// The silence may also be that of a failover.
 		n.transport.directory.refresh()
-		witness := n.newConnection()
+		fresh := n.newConnection()
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(n.ctx, limit)
-		err := witness.open(ctx)
+		err := fresh.open(ctx)
 		cancel()
 		if err != nil && time.Since(began) >= limit {
 			// It may be in the backlog too, so it shows nothing.
-			witness.close()
+			fresh.close()
 			continue
 		}
-		if n.abortOverdue(began, witness) {
-			// The witness may have reached another server.
+		if n.abortOverdue(began, fresh) {
+			// The new connection may have reached another server.
 			n.checkSubscription()
 		}
 	}
 }
 
-// healthCheckLimit reports false if no further witness is needed.
+// healthCheckLimit reports false if no further health check is needed.
 func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,16 +121,17 @@ func (n *node) healthCheckLimit(isForRenewals bool) (time.Duration, bool) {
 		return 0, false
 	}
 	oldest := n.watches[index]
-	if isForRenewals {
-		return max(oldest.limit, 2*minSilence) + openingTrips*n.delay.shortest(), true
+	limit := max(oldest.limit, 2*minSilence)
+	if !isForRenewals {
+		// The health checks of hundreds of clients could fill a slow server's time by themselves.
+		limit = max(oldest.limit, min(time.Since(oldest.began)/4, minProbePause))
 	}
-	// The witnesses of hundreds of clients could fill a slow server's time by themselves.
-	return max(oldest.limit, time.Since(oldest.began)/4) + openingTrips*n.delay.latest, true
+	return limit + openingTrips*n.rtt.min(), true
 }
 
-// abortOverdue ends the waits that began before this time. Their requests go on over the witness, if it is open.
+// abortOverdue ends the waits that began before this time. Their requests go on over the new connection, if it is open.
 // It reports whether they do.
-func (n *node) abortOverdue(before time.Time, witness *connection) bool {
+func (n *node) abortOverdue(before time.Time, fresh *connection) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	isNeeded := false
@@ -140,14 +147,14 @@ func (n *node) abortOverdue(before time.Time, witness *connection) bool {
 		w.abort()
 		n.forget(w)
 	}
-	if isNeeded && witness.isOpen && len(n.idle) == 0 {
-		witness.era = n.era
-		n.idle = append(n.idle, witness)
+	if isNeeded && fresh.isOpen && len(n.idle) == 0 {
+		fresh.era = n.era
+		n.idle = append(n.idle, fresh)
 	} else {
-		witness.close()
+		fresh.close()
 	}
 	n.dispatch()
-	return isNeeded && witness.isOpen
+	return isNeeded && fresh.isOpen
 }
 
 func (n *node) hasOverdue() bool {
@@ -157,6 +164,28 @@ func (n *node) hasOverdue() bool {
 }
 
 // The methods below need n.mu.
+
+func (n *node) planTick(now time.Time) {
+	n.nextTick = now.Add(tickInterval)
+	for _, w := range n.watches {
+		if !w.isOverdue && w.due.Before(n.nextTick) {
+			n.nextTick = w.due
+		}
+	}
+	if n.ticker == nil {
+		n.ticker = time.AfterFunc(n.nextTick.Sub(now), n.tick)
+		return
+	}
+	n.ticker.Reset(n.nextTick.Sub(now))
+}
+
+// resumed is the end of the last pause of this process. No delay before that counts against the server.
+func (n *node) resumed(now time.Time) time.Time {
+	if !n.nextTick.IsZero() && now.Sub(n.nextTick) >= minGrace {
+		return now
+	}
+	return n.pauseEnd
+}
 
 func (n *node) isChecking(isForRenewals bool) *bool {
 	if isForRenewals {
@@ -189,8 +218,10 @@ func (n *node) isHeldBack(kind laneKind) bool {
 }
 
 const (
-	// MaxBacklog is how long a reply may take at a server that admits no witness either.
+	// MaxBacklog is how long a reply may take at a server that answers no health check either.
 	MaxBacklog = time.Minute
 	// openingTrips is how many round trips a new connection may need.
 	openingTrips = 4
+	// tickInterval is shorter than any patience, and than [LongDelay].
+	tickInterval = 40 * time.Millisecond
 )

@@ -23,6 +23,16 @@ func Hello(key string) Command {
 	}}
 }
 
+// Exists asks for a lock's key. The answer is [Free] or [Done].
+func Exists(key string) Command {
+	return Command{key: key, words: []string{"exists", key}, read: func(reply any) Answer {
+		if reply == int64(0) {
+			return Answer{Kind: Free}
+		}
+		return Answer{Kind: Done}
+	}}
+}
+
 // TrackingOff changes nothing, and proxies refuse it. The answer is [Done].
 func TrackingOff(key string) Command {
 	read := func(any) Answer { return Answer{Kind: Done} }

@@ -103,7 +103,7 @@ type Release struct {
 	CoolDown   *CoolDown
 	// OtherLibraries is as in [Acquire].
 	OtherLibraries bool
-	Timeouts         Timeouts
+	Timeouts       Timeouts
 }
 
 // Timeouts reports callers whose time has run out. The zero value reports nothing.

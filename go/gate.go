@@ -1,0 +1,163 @@
+package tenure
+
+// Which callers of a local queue make attempts. A caller's ticket in the server's queue is its rank, so of a crowd
+// only the best need an entry. Those outside cost the server nothing.
+//
+// The order stays exact if the next caller has joined before the holder's release. The two use different
+// connections, so the release waits for that join. One more caller is admitted, so that it seldom has to.
+
+import (
+	"container/heap"
+	"context"
+	"slices"
+	"time"
+)
+
+// gate is part of a local queue, and needs its mutex.
+type gate struct {
+	// Admitted callers have an entry, or are about to get one. They are sorted by rank.
+	admitted                []*caller
+	outside, patientOutside byRank
+	// room is how many of a crowd could get the lock next. Shares that are granted in a row suggest more.
+	room int
+	// wasCrowd lasts until the local queue is empty, since callers that entered together would swap places.
+	wasCrowd bool
+	// lastJoin is closed once the last caller from outside whose place matters has an answer.
+	lastJoin chan struct{}
+}
+
+// join ranks a new caller, and admits it if it is among the best.
+func (q *localQueue) join(call intent) *caller {
+	me := &caller{queue: q, limit: call.limit}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	me.began = time.Now()
+	q.arrivals++
+	me.number = q.arrivals
+	others := q.callers()
+	me.hasRivals = others > 0 && !q.lock.isShare()
+	me.takeRank(q.overload.arrive(me.began, others, call.limit), call.rank)
+	q.wasCrowd = others >= crowd || q.wasCrowd && others > 0
+	if others == 0 {
+		q.letIn(me)
+		me.hasStarted = !q.overload.backoff.hasFailed
+		return me
+	}
+	if me.isPatient {
+		heap.Push(&q.patientOutside, me)
+	} else {
+		heap.Push(&q.outside, me)
+	}
+	q.admit()
+	if me.isOutside() {
+		me.admission = make(chan struct{})
+		me.isPlaced = true
+	}
+	return me
+}
+
+// awaitAdmission reports false if the wait ends first. The caller has then left.
+func (q *localQueue) awaitAdmission(ctx context.Context, me *caller) bool {
+	select {
+	case <-me.admission:
+		return true
+	case <-ctx.Done():
+	case <-q.lock.client.closing.Done():
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !me.isOutside() {
+		return true
+	}
+	heap.Remove(me.heap, me.index)
+	if ctx.Err() != nil {
+		q.recordTimeout(me)
+	}
+	return false
+}
+
+// The methods below need q.mu.
+
+func (g *gate) callers() int { return len(g.admitted) + len(g.outside) + len(g.patientOutside) }
+
+// admit leaves a caller its entry, even if better ones have overtaken it.
+func (q *localQueue) admit() {
+	for next := q.nextToAdmit(); next != nil && len(q.admitted) < maxEntries; next = q.nextToAdmit() {
+		heap.Remove(next.heap, next.index)
+		q.letIn(next)
+	}
+}
+
+func (q *localQueue) nextToAdmit() *caller {
+	best := q.outside.first()
+	patient := q.patientOutside.first()
+	if best == nil || patient != nil && patient.isAhead(best) {
+		best = patient
+	}
+	if best == nil || q.placeOf(best) < q.width() {
+		return best
+	}
+	// Without an entry, it could be overtaken by a patient caller of another client.
+	isPatient := func(c *caller) bool { return c.isPatient }
+	if patient != nil && !slices.ContainsFunc(q.admitted[:q.placeOf(patient)], isPatient) {
+		return patient
+	}
+	return nil
+}
+
+// width is how many of the best callers are admitted.
+func (q *localQueue) width() int {
+	switch {
+	case q.isOverloaded():
+		// Most callers with an entry would leave unserved, so with one more a slow server falls behind.
+		return q.room
+	case q.wasCrowd:
+		return q.room + 1
+	default:
+		// The server's queue shows each of a few callers.
+		return crowd
+	}
+}
+
+// placeOf counts the admitted callers that are ahead.
+func (g *gate) placeOf(who *caller) int {
+	place := len(g.admitted)
+	for place > 0 && who.isAhead(g.admitted[place-1]) {
+		place--
+	}
+	return place
+}
+
+func (q *localQueue) letIn(who *caller) {
+	who.hurried = make(chan struct{}, 1)
+	q.admitted = slices.Insert(q.admitted, q.placeOf(who), who)
+	if who.admission == nil {
+		return
+	}
+	// Under overload, the order matters only to patient callers, and to shares that a writer would shut out.
+	if who.isPatient || q.lock.isShare() || !q.isOverloaded() {
+		who.joined = make(chan struct{})
+		q.lastJoin = who.joined
+	}
+	close(who.admission)
+}
+
+// doubtPatience is for a hidden timeout. The callers like that one may all be about to leave, at two scripts each.
+func (g *gate) doubtPatience() {
+	for _, who := range slices.Clone(g.patientOutside) {
+		if who.limit != surelyUnlimited {
+			heap.Remove(who.heap, who.index)
+			heap.Push(&g.outside, who)
+		}
+	}
+}
+
+// dismiss removes an admitted caller.
+func (g *gate) dismiss(who *caller) {
+	index := slices.Index(g.admitted, who)
+	g.admitted = slices.Delete(g.admitted, index, index+1)
+	who.endJoin()
+}
+
+// maxEntries bounds the attempts and undos of a sudden crowd of shares.
+const maxEntries = 256

@@ -1,0 +1,89 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/tenure/internal/wire"
+)
+
+func TestASuddenCrowdStallsNoLock(t *testing.T) {
+	const clients, callers, wait, hold, seconds = 40, 250, time.Second, 2 * time.Millisecond, 3
+	withVirtualServerClock(t, func(w *world) {
+		server := &finiteServer{}
+		var locks []*Lock
+		for range clients {
+			u := w.user()
+			w.ok(w.hold(w.numbered(u, 0)).Release(w.Context()))
+			u.set(server.serve)
+			locks = append(locks, u.lock)
+		}
+		server.setScriptCost(time.Millisecond)
+		var holds [seconds]atomic.Int64
+		var calls, unknown atomic.Int64
+		began := time.Now()
+		together(clients*callers, func(i int) {
+			time.Sleep(rand.N(wait))
+			for time.Since(began) < (seconds-1)*time.Second {
+				err := locks[i%clients].RunWithin(w.Context(), wait, workFor[*Guard](hold))
+				calls.Add(1)
+				if second := int(time.Since(began).Seconds()); err == nil && second < seconds {
+					holds[second].Add(1)
+				} else if errors.Is(err, ErrUnavailable) {
+					unknown.Add(1)
+				}
+			}
+		})
+		w.Logf("%d, %d and %d holds; %d of %d outcomes are unknown",
+			holds[0].Load(), holds[1].Load(), holds[2].Load(), unknown.Load(), calls.Load())
+		for second := range holds {
+			w.check(holds[second].Load() >= 100, "second %d has too few holds", second)
+		}
+		w.check(50*unknown.Load() < calls.Load(), "too many outcomes are unknown")
+	})
+}
+
+func TestACrowdKeepsItsOrderAlthoughJoinsAreSlowerThanReleases(t *testing.T) {
+	// One client has runs of callers, which a release ahead of their joins would put behind the other's.
+	const callers, run, gap = 90, 5, 20 * time.Millisecond
+	withVirtualServerClock(t, func(w *world) {
+		guard := w.hold(w.user().lock)
+		users := []user{w.user(), w.user()}
+		for _, u := range users {
+			u.set(each(wire.AcquireScript, func(command) verdict {
+				time.Sleep(gap / 4)
+				return pass
+			}))
+		}
+		time.AfterFunc(callers*gap, func() { guard.Release(w.Context()) })
+		var jobs ledger
+		together(callers, func(i int) {
+			time.Sleep(time.Duration(i) * gap)
+			jobs.run(w.deadline(time.Minute), users[i/run%2].lock, 0)
+		})
+		w.wereServedInOrder(&jobs)
+	})
+}
+
+func TestManyWaitsAtAServerThatWasNeverReachedFailTogether(t *testing.T) {
+	var took []time.Duration
+	for _, callers := range []int{1, 50} {
+		onOneServer(t, func(w *world) {
+			u := w.user()
+			u.set(silence)
+			began := time.Now()
+			together(callers, func(int) {
+				_, err := u.lock.Acquire(context.Background())
+				w.fails(err, ErrUnavailable)
+			})
+			took = append(took, time.Since(began))
+		})
+	}
+	if took[1] > 3*took[0] {
+		t.Fatalf("one wait and fifty have taken %v", took)
+	}
+}
