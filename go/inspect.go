@@ -30,8 +30,8 @@ type Inspection struct {
 	// PermitHolders are the first hundred of their holders, in the order in which they expire.
 	PermitHolders []PermitHolder
 
-	// Waiting counts the entries in the server's queue. Under overload, one entry stands for many
-	// callers of a client.
+	// Waiting counts the entries in the server's queue. A client with over eight callers has entries
+	// for only a few.
 	Waiting int
 	// Waiters are the first hundred entries, in order.
 	Waiters []Waiter

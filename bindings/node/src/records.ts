@@ -24,7 +24,7 @@ export interface Inspection {
   permitsInUse: number;
   /** The first hundred holders of permits. */
   permitHolders: { holder: string; permits: number; ttlLeft: number }[];
-  /** The number of waiters; `null` for a quorum, which has no queue. */
+  /** The waiters on the server, without most of a client's crowd; `null` for a quorum. */
   waiting: number | null;
   /** The first hundred waiters, in order. */
   waiters: { holder: string; waitingFor: number | null }[];

@@ -35,7 +35,7 @@ class Inspection:
         last_fencing_token: That of the last grant, while the servers remember it.
         permits_in_use: The permits that are taken, or the number of readers.
         permit_holders: The first hundred of their holders.
-        waiting: The number of waiters; ``None`` for a quorum, which has no queue.
+        waiting: The waiters on the server, without most of a client's crowd; ``None`` for a quorum.
         waiters: The first hundred, in order.
         fault: Why the lock cannot be acquired although it is free.
     """

@@ -125,7 +125,8 @@ pub struct Inspection {
     pub fault: Option<FenceFault>,
     /// The first [`Inspection::MAX_WAITERS`] waiters, in order.
     pub waiters: Vec<Waiter>,
-    /// The number of waiters; `None` with several servers, which have no queue.
+    /// The number of waiters in the server's queue, where a client with over eight callers has only a
+    /// few. `None` with several servers, which have no queue.
     pub waiting: Option<u64>,
     /// The server's wall clock, in microseconds since the epoch; ages are computed from it.
     pub(crate) wall_us: u64,
