@@ -344,7 +344,7 @@ fn release(token: Token) -> Op {
         leave_tombstone: false,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     }
 }
 

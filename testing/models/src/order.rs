@@ -337,7 +337,7 @@ fn release(own: Token, who: usize, has_minimum_hold: bool, report: Option<u32>) 
         leave_tombstone: false,
         cool_down: has_minimum_hold.then(|| CoolDown { token: token(NOBODY), ms: SHORT_HOLD_MS }),
         number: None,
-        misses: report.map(|count| Timeouts { count, longest_wait: MAX_SPREAD }),
+        timeouts: report.map(|count| Timeouts { count, longest_wait: MAX_SPREAD }),
     }
 }
 

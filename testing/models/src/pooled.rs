@@ -379,7 +379,7 @@ fn release(who: usize) -> Op {
         leave_tombstone: false,
         cool_down: None,
         number: None,
-        misses: None,
+        timeouts: None,
     }
 }
 

@@ -157,7 +157,7 @@ impl Model {
                     leave_tombstone,
                     cool_down: None,
                     number: None,
-                    misses: None,
+                    timeouts: None,
                 }
             }
         }

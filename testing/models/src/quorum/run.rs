@@ -128,7 +128,7 @@ impl QuorumModel {
             leave_tombstone: false,
             cool_down: None,
             number: Some(token(leaves)),
-            misses: None,
+            timeouts: None,
         };
         self.names.carry_out(&mut state.nodes[node], &op)?;
         not_spoiled(before, &state.nodes[node])

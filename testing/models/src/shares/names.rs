@@ -77,7 +77,7 @@ impl Requests {
                 leave_tombstone: true,
                 cool_down: None,
                 number: None,
-                misses: None,
+                timeouts: None,
             },
             token,
         }

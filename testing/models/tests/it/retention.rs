@@ -117,7 +117,7 @@ impl Servers {
                 leave_tombstone: false,
                 cool_down: None,
                 number: Some(number),
-                misses: None,
+                timeouts: None,
             };
             for server in majority {
                 self.ask(server, minute, &release);
