@@ -67,7 +67,7 @@ func (f queryFence) claim(dialect Dialect, grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
-	if err := f.exec(wire.UpsertAndMark(grants, f.nonce)); err != nil {
+	if err := f.exec(wire.Upsert(grants)); err != nil {
 		return err
 	}
 	return forEach(grants, func(g wire.GrantID) error { return f.judge(g, g.VerdictInPostgreSQL(f.nonce)) })

@@ -47,11 +47,6 @@ func Upsert(grants []GrantID) string {
 	return upsertStart + strings.Join(rows, ", ") + upsertEnd
 }
 
-// UpsertAndMark also makes a setting of PostgreSQL, which ends with the transaction.
-func UpsertAndMark(grants []GrantID, nonce int64) string {
-	return fmt.Sprintf("%s RETURNING turn, set_config('tenure.fence', '%d', true)", Upsert(grants), nonce)
-}
-
 // LockRowsInMySQL changes no row, since a write would show the current row even to an old snapshot.
 func LockRowsInMySQL(grants []GrantID) string {
 	var rows []string
@@ -76,9 +71,9 @@ func (g GrantID) Claim(seenTurn int64) string {
 		g.FencingToken, g.Holder, g.RowName(), seenTurn)
 }
 
-// VerdictInPostgreSQL gives [Fenced] or [NoTransaction].
+// VerdictInPostgreSQL gives [Fenced] or [NoTransaction]. Only a row of the transaction itself has no age.
 func (g GrantID) VerdictInPostgreSQL(nonce int64) string {
-	cases := fmt.Sprintf("WHEN current_setting('tenure.fence', true) = '%d' THEN %d", nonce, Fenced)
+	cases := fmt.Sprintf("WHEN fence = %d AND age(xmin) <= 0 THEN %d", g.FencingToken, Fenced)
 	return g.selectVerdict(nonce, cases, NoTransaction)
 }
 

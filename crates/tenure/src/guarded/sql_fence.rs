@@ -74,7 +74,7 @@ impl SqlFence {
     pub fn statement(&self) -> Option<String> {
         let Self { dialect, rows, nonce, .. } = self;
         Some(match *self.steps.front()? {
-            FenceStep::LockRows => sql::lock_rows(rows, *dialect, *nonce),
+            FenceStep::LockRows => sql::lock_rows(rows, *dialect),
             FenceStep::ReadTurn(row) => self.row(row).read_turn(*nonce),
             FenceStep::Savepoint => sql::SAVEPOINT.to_owned(),
             FenceStep::Probe(row) => self.row(row).probe_in_mysql(),

@@ -82,11 +82,11 @@ impl FenceRow {
     pub(super) fn read_verdict(&self, dialect: Dialect, nonce: i64, condition: &str) -> String {
         let Self { fence, seen_turn, .. } = self;
         let (cases, without_row) = match dialect {
-            // The setting ends with its transaction.
-            Dialect::PostgreSql => (
-                format!("WHEN current_setting('tenure.fence', true) = '{nonce}' THEN {FENCED}"),
-                NO_TRANSACTION,
-            ),
+            // Only a row of the transaction itself, or of its savepoints, has no age. A mark by
+            // `set_config` would need a further permission, and pin a proxy's session.
+            Dialect::PostgreSql => {
+                (format!("WHEN fence = {fence} AND age(xmin) <= 0 THEN {FENCED}"), NO_TRANSACTION)
+            }
             Dialect::MySql => (
                 format!(
                     "WHEN turn = {seen_turn} THEN {OLD_SNAPSHOT} \
@@ -123,29 +123,22 @@ impl FenceRow {
 }
 
 /// Locks all rows. Except on MySQL, it also claims those that have no later holder.
-pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect, nonce: i64) -> String {
+pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
     let values = |FenceRow { name, fence, holder, .. }: &FenceRow| match dialect {
         Dialect::MySql => format!("('{name}', 0, '', 0)"),
         Dialect::PostgreSql | Dialect::Sqlite => format!("('{name}', {fence}, '{holder}', 0)"),
     };
     let values: Vec<_> = rows.iter().map(values).collect();
     let values = format!("(name, fence, holder, turn) VALUES {}", values.join(", "));
-    let upsert = format!(
+    if dialect == Dialect::MySql {
+        // A write would show the current row even to an old snapshot.
+        return format!("INSERT INTO tenure_fences {values} ON DUPLICATE KEY UPDATE turn = turn");
+    }
+    format!(
         "INSERT INTO tenure_fences AS f {values} \
          ON CONFLICT (name) DO UPDATE SET fence = excluded.fence, holder = excluded.holder \
          WHERE f.fence < excluded.fence OR (f.fence = excluded.fence AND f.holder = excluded.holder)"
-    );
-    match dialect {
-        // A closure in Rust decodes the first column of any row as an integer.
-        Dialect::PostgreSql => {
-            format!("{upsert} RETURNING turn, set_config('tenure.fence', '{nonce}', true)")
-        }
-        // A write would show the current row even to an old snapshot.
-        Dialect::MySql => {
-            format!("INSERT INTO tenure_fences {values} ON DUPLICATE KEY UPDATE turn = turn")
-        }
-        Dialect::Sqlite => upsert,
-    }
+    )
 }
 
 // The verdicts.
