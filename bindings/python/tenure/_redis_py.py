@@ -54,6 +54,9 @@ def arguments_of(
     settings = {**pool.connection_kwargs, **replace}
     _refuse_unsupported(settings)
     query = {"db": settings.get("db") or 0}
+    # redis-py keeps the unknown parameters of its URL.
+    if "replicas" in settings:
+        query["replicas"] = settings["replicas"]
     if scheme.startswith("rediss"):
         query |= _tls_parameters(settings)
     arguments = _login_at_servers(settings, own_login)

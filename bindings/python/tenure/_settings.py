@@ -31,6 +31,7 @@ class ClientBase(Shared):
         credentials: Callable[[], Credentials] | None = None,
         sentinel_username: str | None = None,
         sentinel_password: str | None = None,
+        replicas: int | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> None:
         """Checks the address. It connects at its first call in each process.
@@ -47,6 +48,7 @@ class ClientBase(Shared):
                 connection, after a refusal, and before the lifetime ends.
             sentinel_username: The user on the sentinels, if they have a login of their own.
             sentinel_password: The password on the sentinels.
+            replicas: As ``?replicas=N`` in the address: so many must have each grant and commit.
             **options: The defaults of its locks; see `tenure.Options`.
 
         Raises:
@@ -69,11 +71,12 @@ class ClientBase(Shared):
             _credentials.check(credentials)
             if login or password_file is not None:
                 raise Invalid("credentials: it replaces username, password and password_file")
+        parameters = login | _replicas(replicas)
         self._credentials = credentials
         self._sentinel_login = _sentinel_login(sentinel_username, sentinel_password)
         self._prefix = _arguments.encoded("prefix", prefix)
         self._options = _arguments.lock_options({}, options)
-        self._open(_addresses(",".join(addresses), password_file, login))
+        self._open(_addresses(",".join(addresses), password_file, parameters))
 
     @classmethod
     def from_redis(
@@ -85,6 +88,7 @@ class ClientBase(Shared):
         password: str | None = None,
         password_file: str | os.PathLike[str] | None = None,
         credentials: Callable[[], Credentials] | None = None,
+        replicas: int | None = None,
         replace: Mapping[str, object] | None = None,
         **options: Unpack[OptionsWithWait],
     ) -> Self:
@@ -98,6 +102,7 @@ class ClientBase(Shared):
             password: Replaces its password or credential provider there.
             password_file: The same, from a file.
             credentials: Replaces its whole login there.
+            replicas: How many replicas must have each grant and commit.
             replace: Settings of redis-py that replace its own, even those that would be refused,
                 such as ``{"ssl_ciphers": None}``.
             **options: The defaults of its locks.
@@ -113,7 +118,7 @@ class ClientBase(Shared):
         }
         own = {name: value for name, value in login.items() if value is not None}
         copied = _redis_py.arguments_of(redis, own, {} if replace is None else replace)
-        return cls(**copied, prefix=prefix, **options)
+        return cls(**copied, prefix=prefix, replicas=replicas, **options)
 
     def __getstate__(self) -> dict[str, Any]:
         """The settings, with the password."""
@@ -159,20 +164,28 @@ def _sentinel_login(username: str | None, password: str | None) -> tuple[str, st
     return None
 
 
-def _addresses(given: str, password_file: str | None, login: dict[str, str]) -> str:
-    """With the login, and with paths that stay right if the working directory changes."""
+def _replicas(count: object) -> dict[str, str]:
+    if count is None:
+        return {}
+    if not isinstance(count, int) or isinstance(count, bool):
+        raise _arguments.wrong_type("replicas", "an int", count)
+    return {"replicas": str(count)}
+
+
+def _addresses(given: str, password_file: str | None, parameters: dict[str, str]) -> str:
+    """With the parameters, and with paths that stay right if the working directory changes."""
     absolute = _native.absolute(given, password_file)
     addresses = _SEPARATOR.split(absolute)
     # The engine's form has added the scheme that a single address may omit.
     if len(addresses) > 1 and absolute.count("://") > given.count("://"):
         raise Invalid("address: each address in a list needs its scheme, such as `redis://`")
-    return ",".join(_with_login(address, login) for address in addresses)
+    return ",".join(_with_parameters(address, parameters) for address in addresses)
 
 
-def _with_login(address: str, login: dict[str, str]) -> str:
+def _with_parameters(address: str, parameters: dict[str, str]) -> str:
     if not address.startswith(("redis", "valkey")):
         return address
-    for name, value in login.items():
+    for name, value in parameters.items():
         separator = "&" if "?" in address else "?"
         address += f"{separator}{name}={quote(value, safe='')}"
     return address

@@ -91,17 +91,26 @@ def _load_again(session: Any, loaded: list[tuple[Any, list[str]]]) -> None:
     import sqlalchemy
 
     keys = collections.defaultdict(list)
-    for instance, _ in loaded:
+    for instance, names in loaded:
         state = sqlalchemy.inspect(instance)
         if len(state.identity) == 1:
-            keys[state.mapper].append(state.identity[0])
+            keys[state.mapper, tuple(names)].append(state.identity[0])
     # A query also fills the expired objects that it finds.
-    for mapper, values in keys.items():
+    for (mapper, attributes), values in keys.items():
+        query = sqlalchemy.select(mapper).options(*(_loader(mapper, name) for name in attributes))
         for start in range(0, len(values), _KEYS_PER_QUERY):
             is_wanted = mapper.primary_key[0].in_(values[start : start + _KEYS_PER_QUERY])
-            session.execute(sqlalchemy.select(mapper).where(is_wanted)).unique().all()
+            session.execute(query.where(is_wanted)).unique().all()
     for instance, names in loaded:
         if not sqlalchemy.inspect(instance).dict.keys() >= set(names):
             # The object of a row that an earlier holder has deleted stays expired.
             with contextlib.suppress(sqlalchemy.exc.InvalidRequestError):
                 session.refresh(instance, names)
+
+
+def _loader(mapper: Any, name: str) -> Any:
+    """The option that loads this attribute for all objects of a query together."""
+    from sqlalchemy import orm
+
+    attribute = getattr(mapper.class_, name)
+    return orm.selectinload(attribute) if name in mapper.relationships else orm.undefer(attribute)

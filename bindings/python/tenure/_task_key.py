@@ -81,7 +81,7 @@ class KeyMaker:
             is_unused = name not in given or kind is kind.VAR_POSITIONAL
             if kind is not kind.VAR_KEYWORD and not (callable(self._key) and is_unused):
                 values[name] = bound.arguments[name]
-        assumption = _wrappers.Assumption((*args, *kwargs.values()), values)
+        assumption = _wrappers.Assumption(args, tuple(kwargs.values()), values)
         return _wrappers.assuming(self._check, assumption)
 
     def _values(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Mapping[str, object]:

@@ -15,13 +15,10 @@ NAME_A_MODEL = "name a model of the guarded data: guard.fence(session, Item)"
 # The key in `Session.info`.
 _FENCES = "tenure.fences"
 
-# Comments, strings, quoted names, and the locks of a read.
-_IRRELEVANT = re.compile(
-    r"--[^\n]*|/\*.*?\*/|'[^']*'|\"[^\"]*\"|`[^`]*`|\bFOR\s+(NO\s+KEY\s+)?UPDATE\b",
+# SQLAlchemy does not parse textual SQL, so only its first word can tell.
+_TEXTUAL_WRITE = re.compile(
+    r"(\s|--[^\n]*\n|/\*((?!\*/).)*\*/)*(INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE)\b",
     re.IGNORECASE | re.DOTALL,
-)
-_WRITE = re.compile(
-    r"\b(UPDATE|DELETE)\b|(^|[;()])\s*(INSERT|REPLACE|MERGE|TRUNCATE|CALL|DO)\s", re.IGNORECASE
 )
 
 
@@ -74,11 +71,19 @@ class _SessionFences:
             event.listen(connection, "before_cursor_execute", self._check)
             self._watched.append(connection)
 
-    def _check(self, connection: Any, _cursor: object, statement: str, *_: object) -> None:
+    def _check(
+        self,
+        connection: Any,
+        _cursor: object,
+        statement: str,
+        _parameters: object,
+        context: Any,
+        _is_many: object,
+    ) -> None:
         # A further fence writes too.
         if connection in self._fenced or "tenure_fences" in statement:
             return
-        if not _WRITE.search(_IRRELEVANT.sub(" ", statement)):
+        if not getattr(context, "is_crud", False) and not _TEXTUAL_WRITE.match(statement):
             return
         problem = f"db: the session writes to {connection.engine.url!r} outside its fence"
         for mapper in self._mappers:

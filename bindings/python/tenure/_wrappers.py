@@ -26,12 +26,19 @@ ADVICE = (
 class Assumption:
     """What a key assumes about the parameters of the function."""
 
-    # All of the caller's arguments.
-    given: tuple[object, ...]
+    # The caller's arguments.
+    positional: tuple[object, ...]
+    by_keyword: tuple[object, ...]
     values: Mapping[str, object]
 
     def verify(self, args: tuple[object, ...], received: inspect.BoundArguments) -> None:
         """A wrapper may convert an argument, as from an id to its record, but must not move it."""
+        # An argument that is still in its place may also be the result of a conversion.
+        places = zip(self.positional, received.args, strict=False)
+        moved = [before for before, after in places if before is not after]
+        moved += self.positional[len(received.args) :]
+        given = (*self.positional, *self.by_keyword)
+        received.apply_defaults()
         parameters = received.signature.parameters
         defaults = dict(enumerate(one.default for one in parameters.values()))
         passed = [one for index, one in enumerate(args) if one is not defaults.get(index)]
@@ -39,10 +46,10 @@ class Assumption:
             actual = received.arguments.get(name, assumed)
             if actual is assumed:
                 continue
-            is_converted = _count(assumed, passed) < _count(assumed, self.given)
+            is_converted = _count(assumed, passed) < _count(assumed, given)
             if parameters[name].kind is inspect.Parameter.VAR_POSITIONAL:
                 is_converted = isinstance(assumed, tuple) and len(actual) == len(assumed)
-            if (_count(actual, self.given) or not is_converted) and str(actual) != str(assumed):
+            if (_count(actual, moved) or not is_converted) and str(actual) != str(assumed):
                 raise TypeError(
                     f"locked: a decorator below it changes the arguments, so the key does not "
                     f"have the value of `{name}`, and the function has not run; {ADVICE}"
@@ -69,9 +76,7 @@ class Check:
     def __call__(self, /, *args: object, **kwargs: object) -> object:
         for check, assumption in _assumptions.get():
             if check is self:
-                received = self._signature.bind(*args, **kwargs)
-                received.apply_defaults()
-                assumption.verify(args, received)
+                assumption.verify(args, self._signature.bind(*args, **kwargs))
         # The function may call itself, with other arguments.
         if inspect.iscoroutinefunction(self._function):
             return _await_without_assumptions(self._function, args, kwargs)

@@ -224,3 +224,22 @@ def test_sentinels_that_tenure_cannot_follow_are_refused(group):
     ]:
         with pytest.raises((TypeError, tenure.Invalid), match=message):
             tenure.Client.from_redis(theirs)
+
+
+def test_replicas_are_obeyed_as_an_option_and_in_a_copied_address(url, key):
+    """The server has no replica, so it can grant nothing."""
+    plain = redis.Redis.from_url(url)
+    clients = [
+        tenure.Client(url, replicas=1),
+        tenure.Client.from_redis(plain, replicas=1),
+        tenure.Client.from_redis(redis.Redis.from_url(f"{url}?replicas=1")),
+    ]
+    for client in clients:
+        assert "replicas=1" in client.__getstate__()["_native"]
+    with clients[1] as client, pytest.raises(tenure.Unavailable):
+        client.lock(key).try_acquire()
+    with pytest.raises(TypeError, match=r"^replicas: "):
+        tenure.Client(url, replicas="1")
+    for address, count in [(url, -1), (f"{url}?replicas=2", 1)]:
+        with pytest.raises(tenure.Invalid, match="replicas"):
+            tenure.Client(address, replicas=count)

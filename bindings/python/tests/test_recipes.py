@@ -6,9 +6,11 @@ import json
 import logging
 import re
 import threading
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Annotated
 
 import fastapi
 import httpx
@@ -58,10 +60,22 @@ def sales_of(buy):
         return sum(pool.map(buyer, range(BUYERS)))
 
 
+def twice(deduct):
+    """Repeats each order, as after an answer that was lost."""
+
+    def buy():
+        order_id = uuid.uuid4().hex
+        is_sold = deduct(order_id)
+        assert deduct(order_id) == is_sold
+        return is_sold
+
+    return buy
+
+
 @pytest.fixture
 def r(url):
     """The recipes have fixed keys, which this removes before and after a test."""
-    keys = ["stock:7", "{stock:7}:sold", "{oauth}:access", "{oauth}:refresh"]
+    keys = ["stock:7", "{stock:7}:orders", "{oauth}:access", "{oauth}:refresh"]
     with redis.Redis.from_url(url, max_connections=1_000) as r:
         r.delete(*keys)
         yield r
@@ -92,25 +106,26 @@ def test_the_readme_deducts_stock_and_stops_at_zero(programs, url, r):
 
 def test_the_recipe_for_redis_sells_exactly_the_stock(blocking, r):
     r.set("stock:7", 100)
-    assert sales_of(recipe("deduct_in_redis", client=blocking, r=r)) == 100
-    assert r.mget("stock:7", "{stock:7}:sold") == [b"0", b"100"]
+    assert sales_of(twice(recipe("deduct_in_redis", client=blocking, r=r))) == 100
+    assert (r.get("stock:7"), r.scard("{stock:7}:orders")) == (b"0", 100)
 
 
 def test_the_recipe_for_sql_sells_exactly_the_stock(url, key, database):
     database.run("INSERT INTO stock VALUES (7, 20)")
+    database.run("CREATE TABLE orders (id TEXT PRIMARY KEY)")
     with tenure.Client(url, prefix=key, **OPTIONS) as client:
         deduct = recipe("deduct_in_sql", client=client)
 
-        def buy():
+        def buy(order_id):
             with database.connect(autocommit=True) as db:
-                return deduct(db)
+                return deduct(db, order_id)
 
-        assert sales_of(buy) == 20
+        assert sales_of(twice(buy)) == 20
     assert database.run("SELECT quantity FROM stock") == 0
     assert database.run("SELECT count(*) FROM tenure_fences") == 1
 
 
-def django_shop(view, url, prefix, database, buyers):
+def django_shop(view, url, prefix, databases, buyers):
     """Prints the number of sales once the view has sold out."""
     from concurrent.futures import ThreadPoolExecutor
 
@@ -124,8 +139,18 @@ def django_shop(view, url, prefix, database, buyers):
     class Urls:
         pass
 
+    class Router:
+        def db_for_read(self, _model, **_):
+            return "replica"
+
+        def db_for_write(self, _model, **_):
+            return "default"
+
     settings.configure(
-        ALLOWED_HOSTS=["testserver"], DATABASES={"default": json.loads(database)}, ROOT_URLCONF=Urls
+        ALLOWED_HOSTS=["testserver"],
+        DATABASES=json.loads(databases),
+        DATABASE_ROUTERS=[Router()],
+        ROOT_URLCONF=Urls,
     )
     django.setup()
     # "Sold out" is a warning there.
@@ -153,7 +178,8 @@ def django_shop(view, url, prefix, database, buyers):
     def buyer(_):
         browser = Client()
         sales = 0
-        while browser.post("/buy/7").status_code == 200:
+        # A view that reads the replica would sell for ever.
+        while sales <= 1_000 and browser.post("/buy/7").status_code == 200:
             sales += 1
         connection.close()
         return sales
@@ -163,24 +189,40 @@ def django_shop(view, url, prefix, database, buyers):
 
 
 @pytest.mark.parametrize(("atomic_requests", "stock"), [(True, 1_000), (False, 20)])
-def test_the_view_for_django_sells_exactly_the_stock(
+def test_the_view_for_django_sells_exactly_the_stock_beside_a_lagging_replica(
     programs, url, key, database, atomic_requests, stock
 ):
     database.run(f"INSERT INTO stock VALUES (7, {stock})")
+    database.run("CREATE SCHEMA replica; CREATE TABLE replica.stock AS TABLE stock")
     settings = {name.upper(): value for name, value in database.settings.items()}
     settings |= {"ENGINE": "django.db.backends.postgresql", "NAME": database.name}
-    settings |= {"ATOMIC_REQUESTS": atomic_requests}
+    databases = {
+        "default": settings | {"ATOMIC_REQUESTS": atomic_requests},
+        "replica": settings | {"OPTIONS": {"options": "-csearch_path=replica"}},
+    }
     view = snippet("def buy(")
-    assert programs.run(django_shop, view, url, key, json.dumps(settings), BUYERS) == [str(stock)]
+    assert programs.run(django_shop, view, url, key, json.dumps(databases), BUYERS) == [str(stock)]
     assert database.run("SELECT quantity FROM stock") == 0
 
 
-async def test_the_handler_for_fastapi_serves_more_customers_than_it_has_threads(
+async def test_the_handler_for_fastapi_serves_customers_whose_logins_hold_the_whole_pool(
     url, key, database
 ):
-    customers = 100
+    customers = 15
     database.run(f"INSERT INTO stock VALUES (7, {customers})")
-    engine = sqlalchemy.create_engine(database.url("postgresql+psycopg"))
+    address = database.url("postgresql+psycopg")
+    engine = sqlalchemy.create_engine(address, pool_size=customers, max_overflow=0)
+    all_have_logged_in = threading.Barrier(customers, timeout=PATIENCE)
+
+    def get_db():
+        with orm.Session(engine) as session:
+            yield session
+
+    session_dep = Annotated[orm.Session, fastapi.Depends(get_db)]
+
+    def log_in(session: session_dep):
+        session.execute(sqlalchemy.text("SELECT 'the user'"))
+        all_have_logged_in.wait()
 
     class Base(orm.DeclarativeBase):
         pass
@@ -190,9 +232,9 @@ async def test_the_handler_for_fastapi_serves_more_customers_than_it_has_threads
         sku: orm.Mapped[int] = orm.mapped_column(primary_key=True)
         quantity: orm.Mapped[int]
 
-    app = fastapi.FastAPI()
+    app = fastapi.FastAPI(dependencies=[fastapi.Depends(log_in)])
     with tenure.Client(url, prefix=key, **OPTIONS) as client:
-        scope = {"app": app, "client": client, "Session": orm.sessionmaker(engine), "Item": Item}
+        scope = {"app": app, "client": client, "SessionDep": session_dep, "Item": Item}
         exec(snippet("def order("), scope)
         transport = httpx.ASGITransport(app)
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as browser:

@@ -127,6 +127,12 @@ def test_a_converted_argument_may_equal_another(locked):
     ] * 2
 
 
+def test_a_converted_argument_may_be_one_that_has_kept_its_place(locked):
+    ann = object()
+    load = changing(lambda _, actor: ((ann, actor), {}))
+    assert locked("user:{user}")(load(lambda user, actor: held()))(7, ann) == "user:7"
+
+
 def test_an_argument_that_is_both_moved_and_converted_is_refused(locked):
     load = changing(lambda order_id, quantity: (("connection", {"id": order_id}, quantity), {}))
     with pytest.raises(TypeError, match=r"^locked: "):
