@@ -59,6 +59,9 @@ pub(crate) fn node(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
         tsc.arg(copy.join("api.mts"));
         tests.arg(copy.join("api.test.mjs"));
     }
+    for release in releases_with("programs.mts")? {
+        tsc.arg(copies.join(release.file_name().unwrap_or_default()).join("programs.mts"));
+    }
     let types = run(tsc.current_dir(&copies));
     let behaviour = run_with_servers(&tests);
     types.and(behaviour)

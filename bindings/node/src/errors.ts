@@ -26,11 +26,16 @@ export interface Failure {
 /** @internal */
 export type Outcome<T> = { failure: Failure } | { failure?: undefined; value: T };
 
-/** What an error has, by its code. */
-type Details =
-  | { code: "busy"; key: string | Uint8Array; holder: string }
-  | { code: "lost"; reason: LossReason; refused: boolean }
-  | { code: Exclude<ErrorCode, "busy" | "lost"> };
+/**
+ * What a caught error has for its code. In a union by code, the default of a `switch` over all codes
+ * would have no type left.
+ */
+interface Details {
+  key: string | Uint8Array;
+  holder: string;
+  reason: LossReason;
+  refused: boolean;
+}
 
 type ErrorClass = abstract new (...args: never[]) => TenureError;
 
@@ -61,7 +66,7 @@ export class TenureError extends Error {
     this: C,
     value: Known,
   ): value is InstanceType<C>;
-  /** The `code` of a caught error then tells TypeScript which details it has. */
+  /** Check the `code` of a caught error before you use one of its details. */
   static override [Symbol.hasInstance]<C extends ErrorClass>(
     this: C,
     value: unknown,

@@ -124,13 +124,10 @@ export abstract class BaseGuard {
    * @throws {TenureError} `lost` with `refused`; `invalid` if there is no transaction, table or
    * permission, or the lock is a semaphore; `unavailable` if a transaction of MySQL has read too
    * early.
-   */
-  fence(db: SqlConnection): Promise<void>;
-  /**
-   * The same through a function that runs one statement in the transaction, as for an ORM.
+   * @param db A connection, or for an ORM a function that runs one statement in the transaction.
+   * @param dialect Only a function needs it.
    * @example await guard.fence((s) => tx.$queryRawUnsafe(s), "postgresql");
    */
-  fence(run: RunSql, dialect: SqlDialect): Promise<void>;
   fence(db: SqlConnection | RunSql, dialect?: SqlDialect): Promise<void> {
     return this.#lease.reporting(fence(this.#lease.held, db, dialect));
   }

@@ -16,8 +16,11 @@ export interface WaitOptions {
    */
   wait?: number | undefined;
   /** Ends the wait, which then rejects with the signal's reason. */
-  signal?: AbortSignal | null | undefined;
+  signal?: AbortSignal | undefined;
 }
+
+/** What the methods take. As in `fetch`, a `signal` may be `null`. */
+type WaitArguments = Omit<WaitOptions, "signal"> & { signal?: AbortSignal | null | undefined };
 
 const WAIT_OPTIONS = ["wait", "signal"];
 
@@ -48,7 +51,7 @@ export abstract class BaseLock<G extends BaseGuard> {
    * @example await lock.run((guard) => ship(guard.fencingToken, guard.signal), { wait: 5_000 });
    * @throws {TenureError} `busy` after `wait`, or `lost` if the lease ended before the work did.
    */
-  async run<T>(work: (guard: G) => T, options?: WaitOptions): Promise<Awaited<T>> {
+  async run<T>(work: (guard: G) => T, options?: WaitArguments): Promise<Awaited<T>> {
     callback("work", work);
     refuseLazy(work);
     const guard = await this.acquire(options);
@@ -79,7 +82,7 @@ export abstract class BaseLock<G extends BaseGuard> {
    * @throws {TenureError} `busy` after `wait`, or `lost` if the lease has ended while the event
    * loop was blocked.
    */
-  async acquire(options?: WaitOptions): Promise<G> {
+  async acquire(options?: WaitArguments): Promise<G> {
     const given = onlyOptions(options, WAIT_OPTIONS);
     const signal = abortSignal("signal", given.signal);
     const longest = given.wait === undefined ? undefined : wait("wait", given.wait);

@@ -41,12 +41,14 @@ export interface ServerOptions {
   sentinelUsername?: string | undefined;
   /** The password on the sentinels. */
   sentinelPassword?: string | undefined;
+  /** As `?replicas=N` in the address: so many replicas must have each grant and commit. */
+  replicas?: number | undefined;
   /** Certificates and keys from memory. The address must begin with `rediss`. */
   tls?: TlsOptions | undefined;
 }
 
 /** What the addon gets. @internal */
-export interface ServerSettings extends Omit<ServerOptions, "tls"> {
+export interface ServerSettings extends Omit<ServerOptions, "replicas" | "tls"> {
   address: string;
   tls: TlsSettings;
 }
@@ -68,6 +70,7 @@ export const SERVER_OPTIONS = [
   "passwordFile",
   "sentinelUsername",
   "sentinelPassword",
+  "replicas",
   "tls",
 ];
 
@@ -81,7 +84,7 @@ const MAY_HAVE_TLS = /(rediss|valkeys)[a-z+-]*:\/\/|[?&](ssl|tls)=/i;
 export function serverSettings(address: unknown, options: Record<string, unknown>): ServerSettings {
   const addresses: unknown[] = Array.isArray(address) ? address : [address];
   const settings: ServerSettings = {
-    address: joined(addresses.map((one) => text("address", one))),
+    address: joined(addresses.map((one) => withReplicas(text("address", one), options.replicas))),
     username: unlessEmpty("username", options.username),
     password: unlessEmpty("password", options.password),
     sentinelUsername: unlessEmpty("sentinelUsername", options.sentinelUsername),
@@ -104,6 +107,17 @@ export function serverSettings(address: unknown, options: Record<string, unknown
     throw invalid("tls", "it needs an address with TLS, such as rediss://host:6379");
   }
   return settings;
+}
+
+/** The library checks the number. A store has no replicas, as it has no login. */
+function withReplicas(address: string, replicas: unknown): string {
+  if (replicas !== undefined && typeof replicas !== "number") {
+    throw wrongType("replicas", "a number", replicas);
+  }
+  if (replicas === undefined || /^(memory|local|file):/.test(address)) {
+    return address;
+  }
+  return `${address}${address.includes("?") ? "&" : "?"}replicas=${String(replicas)}`;
 }
 
 /** Without its scheme, an address would count as a part of the one before it. */

@@ -85,34 +85,19 @@ function describe(error: unknown): string {
 
 const MAX_DEPTH = 5;
 
-/** The functions of ORMs, by a member of their transaction. */
-const FUNCTIONS = {
-  $queryRawUnsafe: "(s) => tx.$queryRawUnsafe(s)",
-  selectFrom: "(s) => sql.raw(s).execute(tx)",
-  $with: "(s) => tx.execute(sql.raw(s))",
-  queryBuilder: "(s) => tx.raw(s)",
-  getRepository: "(s) => tx.query(s)",
-  afterCommit: "(s) => sequelize.query(s, { transaction: tx })",
-  unsafe: "(s) => tx.unsafe(s)",
-};
-
 function driverOf(db: unknown, dialect: unknown): Driver {
-  for (const [member, line] of Object.entries(FUNCTIONS)) {
-    // The transactions of Knex and postgres.js are functions themselves.
-    if (member in Object(db)) {
-      throw new TypeError(`db: with this ORM, write guard.fence(${line}, "postgresql"), ${OTHERS}`);
-    }
-  }
   if (typeof db === "function") {
     if (typeof dialect !== "string") {
-      throw wrongType("dialect", `"postgresql", ${OTHERS}`, dialect);
+      throw new TypeError(
+        `dialect: a function needs "postgresql", "mysql" or "sqlite"; ${FOR_ORMS}`,
+      );
     }
     return { dialect, run: db as RunSql };
   }
   if (has(db, "idleCount")) {
     throw poolError("pool.connect()");
   }
-  if (has(db, "getConnection")) {
+  if (has(db, "getConnection") && has(db, "releaseConnection")) {
     throw poolError("pool.getConnection()");
   }
   if (has(db, "query") && has(db, "escapeIdentifier")) {
@@ -121,14 +106,11 @@ function driverOf(db: unknown, dialect: unknown): Driver {
   if (has(db, "query") && has(db, "unprepare")) {
     return overMysql2(db as Mysql2);
   }
-  throw wrongType("db", EXPECTED, db);
+  const error = wrongType("db", "a client of pg, a connection of mysql2, or a function", db);
+  throw new TypeError(`${error.message}; ${FOR_ORMS}`);
 }
 
-const OTHERS = 'or "mysql" or "sqlite"';
-
-const EXPECTED =
-  "a client of pg, a connection of mysql2, or a function that runs a statement in the " +
-  'transaction, as in guard.fence((s) => tx.query(s), "postgresql")';
+const FOR_ORMS = "each ORM's line is in the manual: docs/fencing.md#the-line-for-your-library";
 
 function poolError(takeConnection: string): TypeError {
   return new TypeError(

@@ -118,13 +118,32 @@ test("a password of the caller is for the copied user", async (t) => {
 test("a user without a password keeps its name", async (t) => {
   const { username, isConnected } = await addUser(t, url);
   await server.acl("SETUSER", username, "nopass");
-  for (const redis of [{ ...plain, username }, createClient({ url, username })]) {
+  for (const redis of [{ ...plain, username }, createClient({ url, username, RESP: 2 })]) {
     const client = fromRedis(t, redis);
     await client.lock(uniqueKey()).run(async () => assert.ok(await isConnected()));
     await client.close();
     await until(async () => !(await isConnected()));
   }
   await leadsTo(t, createClient({ url, username: "default" }), url);
+});
+
+test("with RESP3, a user without a password is default, as in node-redis", async (t) => {
+  await leadsTo(t, createClient({ url, username: "nobody" }), url);
+});
+
+test("replicas are obeyed as an option, and in a copied address", async (t) => {
+  const address = `${url}?replicas=1`;
+  const clients = [
+    connect(t, url, { replicas: 1 }),
+    fromRedis(t, plain, { replicas: 1 }),
+    fromRedis(t, new Redis(address, { lazyConnect })),
+    fromRedis(t, createClient({ url: address })),
+  ];
+  // The server has no replica, so it can grant nothing.
+  const tries = clients.map((client) => client.lock(uniqueKey(), { ttl: 4_000 }).tryAcquire());
+  await Promise.all(tries.map((one) => assert.rejects(one, { code: "unavailable" })));
+  assert.throws(() => new Client(url, { replicas: "1" }), TypeError);
+  assert.throws(() => new Client(address, { replicas: 2 }), { code: "invalid" });
 });
 
 test("a credentialsProvider beside a user name gives the login", async (t) => {

@@ -388,7 +388,9 @@ test("the manual's recipe sells each item once", async (t) => {
   const redis = ioredis(t, { keyPrefix: prefix });
   await redis.set("stock:7", 5);
   const clients = [connect(t, url, { prefix }), connect(t, url, { prefix })];
-  const sales = Array.from({ length: 8 }, (_, n) => deductInRedis(clients[n % 2], redis));
-  assert.equal((await Promise.all(sales)).filter(Boolean).length, 5);
-  assert.deepEqual(await redis.mget("stock:7", "{stock:7}:sold"), ["0", "5"]);
+  const sell = (_, n) => deductInRedis(clients[n % 2], redis, `order-${n}`);
+  const sales = await Promise.all(Array.from({ length: 8 }, sell));
+  assert.equal(sales.filter(Boolean).length, 5);
+  assert.deepEqual(await Promise.all(Array.from({ length: 8 }, sell)), sales, "after a retry");
+  assert.deepEqual([await redis.get("stock:7"), await redis.scard("{stock:7}:orders")], ["0", 5]);
 });

@@ -59,6 +59,7 @@ for (const driver of [POSTGRES, MYSQL]) {
       admin = await driver.open(address);
       await admin.query("CREATE TABLE stock (sku INT PRIMARY KEY, quantity INT)");
       await admin.query("INSERT INTO stock VALUES (7, 0)");
+      await admin.query("CREATE TABLE orders (id VARCHAR(40) PRIMARY KEY)");
     });
 
     beforeEach(async () => {
@@ -232,8 +233,14 @@ for (const driver of [POSTGRES, MYSQL]) {
         const prefix = uniqueKey();
         const clients = [connect(t, url, { prefix }), connect(t, url, { prefix })];
         await admin.query("UPDATE stock SET quantity = 3");
-        const sales = Array.from({ length: 5 }, (_, n) => deductInSql(clients[n % 2], pool));
-        assert.equal((await Promise.all(sales)).filter(Boolean).length, 3);
+        const sell = (_, n) => deductInSql(clients[n % 2], pool, `order-${n}`);
+        const sales = await Promise.all(Array.from({ length: 5 }, sell));
+        assert.equal(sales.filter(Boolean).length, 3);
+        assert.deepEqual(
+          await Promise.all(Array.from({ length: 5 }, sell)),
+          sales,
+          "after a retry",
+        );
         assert.equal(await stock(), 0);
       });
 
@@ -253,8 +260,8 @@ for (const driver of [POSTGRES, MYSQL]) {
           };
         });
         const client = connect(t, url, { prefix: uniqueKey() });
-        await assert.rejects(recipe("deductInSql")(client, pool));
-        assert.equal(await recipe("deductInSql")(client, pool), true);
+        await assert.rejects(recipe("deductInSql")(client, pool, "retried"));
+        assert.equal(await recipe("deductInSql")(client, pool, "retried"), true);
         assert.equal(await stock(), 9);
       });
     }

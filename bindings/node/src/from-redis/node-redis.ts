@@ -107,33 +107,41 @@ function connection(options: Fields): Connection {
   // A client has already turned a URL of a Unix socket into its path.
   const hasUrl = isSet(options.url) && !isSet(path);
   const ofUrl = hasUrl ? partsOfUrl("url", text("url", options.url)) : {};
-  const all: Connection = { host, port, path, database, username, password, ...ofUrl };
+  const replicas = new URLSearchParams(String(options.url).split("?")[1]).get("replicas");
+  const all: Connection = { host, port, path, database, username, password, replicas, ...ofUrl };
   if (socket.tls === true || all.tls !== undefined) {
     all.tls = tlsIn("socket", socket);
   }
   // node-redis makes a provider of each fixed login, which we can have without the event loop.
   if (isSet(options.credentialsProvider) && !isSet(all.password)) {
-    all.credentials = credentialsOf(options.credentialsProvider as Provider);
+    // Version 5 disables those notifications with RESP2, which is its default.
+    const hasResp2 =
+      options.RESP === 2 || (options.RESP ?? options.maintNotifications) === "disabled";
+    all.credentials = credentialsOf(options.credentialsProvider as Provider, hasResp2);
   }
   return all;
 }
 
-function credentialsOf(provider: Provider): (() => Promise<Connection>) | Error {
+function credentialsOf(provider: Provider, hasResp2: boolean): (() => Promise<Connection>) | Error {
   switch (provider.type) {
     case "async-credentials-provider":
-      return async () => onlyLogin(await provider.credentials());
+      return async () => onlyLogin(await provider.credentials(), hasResp2);
     case "streaming-credentials-provider":
       return async () => {
         const ignore = (): void => undefined;
         const [login, subscription] = await provider.subscribe({ onNext: ignore, onError: ignore });
         subscription.dispose();
-        return { ...onlyLogin(login), lifetime: STREAMED_LIFETIME };
+        return { ...onlyLogin(login, hasResp2), lifetime: STREAMED_LIFETIME };
       };
     default:
       return unsupported("credentialsProvider", "give fromRedis `credentials` or a `password`");
   }
 }
 
-function onlyLogin({ username, password }: Login): Connection {
+/** With RESP3, node-redis sends no user without a password, and so is `default`. */
+function onlyLogin({ username, password }: Login, hasResp2: boolean): Connection {
+  if (!isSet(password) && !hasResp2) {
+    return { username: "", password: "" };
+  }
   return { username: username ?? "", password: password ?? NO_PASSWORD };
 }

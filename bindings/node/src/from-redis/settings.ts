@@ -30,6 +30,8 @@ export interface Connection extends Place {
   username?: unknown;
   password?: unknown;
   credentials?: unknown;
+  /** A parameter of tenure in the other client's URL. */
+  replicas?: unknown;
   /** Absent for plain text. */
   tls?: Fields | Error | undefined;
 }
@@ -65,6 +67,7 @@ export function partsOfUrl(name: string, given: string): Connection {
         database: url.pathname.slice(1),
         username: decodeURIComponent(url.username),
         password: decodeURIComponent(url.password),
+        replicas: url.searchParams.get("replicas"),
         tls: url.protocol === "rediss:" ? {} : undefined,
       });
     }
@@ -87,7 +90,8 @@ export function ofCluster(nodes: Connection[], prefix: unknown): RedisSettings {
   const hosts = nodes.map((node) => hostAndPort(node, 6379));
   const withLogin = nodes.find((node) => [node.password, node.credentials].some(isSet));
   const tls = nodes.find((node) => node.tls !== undefined)?.tls;
-  const toAll = { ...(withLogin ?? nodes[0]), tls };
+  const replicas = nodes.find((node) => isSet(node.replicas))?.replicas;
+  const toAll = { ...(withLogin ?? nodes[0]), tls, replicas };
   return settings(`-cluster://${hosts.join(",")}?`, toAll, { prefix });
 }
 
@@ -119,8 +123,10 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   const { username } = connection;
   const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
+  const replicas = digits("replicas", connection.replicas, 0);
+  const more = replicas === "0" ? "" : `&replicas=${replicas}`;
   return {
-    address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
+    address: `${scheme}${middle}db=${digits("database", connection.database, 0)}${more}`,
     options: whichAreSet({ ...options, ...login, tls }),
   };
 }
