@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/redis/go-redis/v9"
 
@@ -17,7 +18,7 @@ import (
 )
 
 // Client serves any number of locks. It has connections of its own, so the program's commands delay
-// no renewal. Goroutines may share it.
+// no renewal. Open one and share it. A client that holds nothing disconnects once it is garbage collected.
 type Client struct {
 	settings
 	transport *transport.Transport
@@ -38,7 +39,8 @@ type Client struct {
 	acquisitions task.Group
 	// releases are those that the server has not answered yet.
 	releases task.Group
-	tasks    task.Group
+	// tasks is no part of the client, or its goroutines would keep that from being collected.
+	tasks *task.Group
 
 	// No other mutex is locked under mu.
 	mu sync.Mutex
@@ -49,6 +51,8 @@ type Client struct {
 // start finishes a client whose settings are valid.
 func (c *Client) start(given redis.UniversalOptions) {
 	c.guards = map[*Guard]struct{}{}
+	c.tasks = &task.Group{}
+	self := weak.Make(c)
 	c.closing, c.beginClose = context.WithCancel(context.Background())
 	c.closed, c.endClose = context.WithCancel(context.Background())
 	c.close = sync.OnceValue(c.closeOnce)
@@ -69,9 +73,10 @@ func (c *Client) start(given redis.UniversalOptions) {
 		Channel:           c.waiters.channel,
 		Subscriber:        c.waiters,
 		OnNewPrimary:      c.waiters.wakeAll,
-		IsInUse:           c.isInUse,
+		IsInUse:           func() bool { return self.Value().isInUse() },
 	})
-	c.tasks.Start(c.watchForSuspend)
+	closed, links := c.closed, c.transport
+	c.tasks.Start(func() { watch(self, closed, links) })
 }
 
 // Close ends all waits, releases all guards, and disconnects. Other clients may have those locks at
@@ -138,7 +143,11 @@ func (c *Client) forget(guard *Guard) {
 	delete(c.guards, guard)
 }
 
+// isInUse takes nil for a client that was collected.
 func (c *Client) isInUse() bool {
+	if c == nil {
+		return false
+	}
 	c.mu.Lock()
 	holds := len(c.guards) > 0
 	c.mu.Unlock()
@@ -151,12 +160,24 @@ func (c *Client) unreleased() []*Guard {
 	return slices.Collect(maps.Keys(c.guards))
 }
 
-// watchForSuspend sets the timers of all leases anew after the machine was suspended, since Go's
-// timers have stood still meanwhile.
-func (c *Client) watchForSuspend() {
+// watch disconnects a client that was dropped. Its guards, waits and releases all refer to it, so it has none.
+//
+// It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
+// still meanwhile.
+func watch(client weak.Pointer[Client], closed context.Context, links *transport.Transport) {
 	began, beganByLease := time.Now(), now()
 	var known time.Duration
-	for c.sleep(suspendCheck) {
+	for {
+		select {
+		case <-closed.Done():
+			return
+		case <-time.After(suspendCheck):
+		}
+		c := client.Value()
+		if c == nil {
+			links.Close()
+			return
+		}
 		suspended := time.Duration(now()-beganByLease) - time.Since(began)
 		if (suspended - known).Abs() < minSuspend {
 			continue

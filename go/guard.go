@@ -152,7 +152,12 @@ func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 //
 // Pass the context of the work. If that has ended, the holder counts as one that has run out of time.
 // Three of those in a row show that the lock is overloaded.
+//
+// The nil guard of a failed acquisition has nothing to release, and returns nil.
 func (g *Guard) Release(ctx context.Context) error {
+	if g == nil {
+		return nil
+	}
 	g.noteCutOff(ctx)
 	answered, loss, isFirst := g.end("it was released")
 	if !isFirst {

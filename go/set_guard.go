@@ -73,6 +73,9 @@ func (s *SetGuard) Extend(ctx context.Context, ttl time.Duration) error {
 
 // Release is [Guard.Release] for all locks. Of several errors it returns one, and prefers [ErrLost].
 func (s *SetGuard) Release(ctx context.Context) error {
+	if s == nil {
+		return nil
+	}
 	return lossFirst(concurrently(len(s.guards), func(i int) error { return s.guards[i].Release(ctx) }))
 }
 
