@@ -72,7 +72,7 @@ impl std::error::Error for LossReason {}
 impl fmt::Display for LossReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Expired => f.write_str("the lease expired before a renewal succeeded"),
+            Self::Expired => f.write_str("the lease expired before it was renewed or extended"),
             Self::Paused { pause } => write!(
                 f,
                 "the lease expired while this process was stopped or suspended for at least \

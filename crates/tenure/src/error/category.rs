@@ -172,7 +172,8 @@ impl<T> RunError<T> {
 }
 
 impl WorkError {
-    /// What this failure means for the caller; `None` for the work's own error.
+    /// What this failure means for the caller; `None` for the work's own error, which may be a
+    /// [`WorkError::guard_error`].
     #[must_use]
     pub const fn kind(&self) -> Option<ErrorKind> {
         match self {

@@ -44,6 +44,24 @@ impl WorkError {
         matches!(self, Self::Lock(RunError::Lost { loss, .. }) if loss.is_refusal())
     }
 
+    /// The error of a `read`, `commit` or `fence` that the work has passed on, unless that is a
+    /// refusal. Its [kind](GuardError::kind) tells an unknown outcome from bad input.
+    ///
+    /// ```
+    /// use tenure::error::{ErrorKind, GuardError, WorkError};
+    ///
+    /// fn kind_of(error: &WorkError) -> Option<ErrorKind> {
+    ///     error.kind().or_else(|| error.guard_error().map(GuardError::kind))
+    /// }
+    /// ```
+    #[must_use]
+    pub fn guard_error(&self) -> Option<&GuardError> {
+        match self {
+            Self::Lock(_) => None,
+            Self::Failed(error) => error.downcast_ref(),
+        }
+    }
+
     /// The error for work that has failed. A refusal is a loss, which handlers of a loss must see.
     pub(crate) fn of_work(error: BoxError) -> Self {
         match error.downcast_ref() {

@@ -176,7 +176,7 @@ const FINDINGS = {
     `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,
     Number(known) < Number(acknowledged)
       ? `增加副本，或在地址中设置 replicas=${known}。${REPLICAS_COST}`
-      : "恢复副本。replicas 应始终等于所有可能被提升的副本的数量。",
+      : "恢复副本。replicas 应始终等于全部副本的数量。",
   ],
   replica_link: () => [
     "这个副本收不到主节点的写入，但仍有可能被提升。",

@@ -34,9 +34,9 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
         Ok(_) if count < acknowledged => {
             format!("add replicas, or put `replicas={count}` into the address. {COST}")
         }
-        _ => "bring its replicas back, and keep ?replicas=N at the number of all that may ever be \
-              promoted"
-            .to_owned(),
+        _ => {
+            "bring its replicas back, and keep ?replicas=N at the number of all replicas".to_owned()
+        }
     };
     let mut finding = Finding::critical("replicas_missing", meaning, remedy);
     if let Some(connected) = connected {
