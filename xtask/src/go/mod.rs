@@ -41,7 +41,9 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut tests = with_race_detector(&TEST);
     let of_client = run(&mut system::with_servers(&[], tests.args(invocation.args)));
     let with_other_libraries = test_in_user(&["./..."], invocation.args);
-    of_client.and(with_other_libraries)
+    // It fails unless the first version oversells, and the second is exact.
+    let shop = run(tool("go", root()).args(["run", "-C", SHOP, "."]));
+    of_client.and(with_other_libraries).and(shop)
 }
 
 /// Repeats the client's own tests with a recent go-redis, in place of the oldest.
@@ -117,6 +119,8 @@ pub(crate) const USER: &str = "testing/go";
 
 const DRIVERS: &str = "testing/drivers/go";
 
-const MODULES: [&str; 5] = ["go", GOCRON, USER, DRIVERS, "testing/stacks/go"];
+const SHOP: &str = "examples/shop";
+
+const MODULES: [&str; 6] = ["go", GOCRON, USER, DRIVERS, SHOP, "testing/stacks/go"];
 
 const STATICCHECK: CondaPackage<'_> = CondaPackage { name: "staticcheck", version: "2026.1" };

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"example.com/tenure"
+	"github.com/redis/go-redis/v9"
+)
+
+// sellAfter reads and writes through the guard, so the server refuses a seller that has lost the lock.
+func (s *seller) sellAfter(ctx context.Context, orderID string) error {
+	lock := s.locks.Lock(lockKey, tenure.Options{TTL: ttl, MaxHold: time.Minute})
+	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
+		// An earlier try may have sold it, although its buyer got an error.
+		isSold, err := guard.Read(ctx, s.rdb, "SISMEMBER", ordersKey, orderID).Bool()
+		if err != nil || isSold {
+			return err
+		}
+		left, err := guard.Read(ctx, s.rdb, "GET", stockKey).Int()
+		if err != nil {
+			return err
+		}
+		if left <= 0 {
+			return errSoldOut
+		}
+		s.work(orderID)
+		return guard.Commit(ctx, s.rdb, func(p redis.Pipeliner) {
+			p.Set(ctx, stockKey, left-1, 0)
+			p.SAdd(ctx, ordersKey, orderID)
+		})
+	})
+}
