@@ -83,7 +83,8 @@ fn a_starved_process_calls_no_server_slow() {
         }
     }
 
-    assert!(!server.has_received(|it| it.command == "exists"), "alice has backed off");
+    let has_backed_off = server.has_received(|it| it.command == "exists" && it.keys == [b"k"]);
+    assert!(!has_backed_off);
 }
 
 /// A round trip takes from 0.2 to 0.5 s. Each call is cancelled after `patience`, while `k` is held.

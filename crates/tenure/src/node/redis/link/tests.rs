@@ -353,6 +353,7 @@ fn the_round_trip_is_measured_by_the_time_that_the_link_is_given() {
     let mut wire = Wire::accepted();
     wire.request(acquire("a"));
     wire.sent();
+    wire.link.open(wire.now).unwrap().record_written(|| wire.now);
     wire.now = wire.now + Duration::from_millis(8);
     wire.receive("+1 5\r\n").unwrap();
     assert_eq!(wire.link.round_trip(), Duration::from_millis(8));

@@ -84,7 +84,7 @@ fn crowds_keep_a_slow_lock_busy() {
 
 /// The server has time for 25 holds a second.
 #[test]
-fn readers_use_half_of_a_slow_servers_time() {
+fn readers_use_two_thirds_of_a_slow_servers_time() {
     let world = World::new();
     let server = world.server();
     let mut market = Market::at(&world, &server.url());
@@ -96,9 +96,11 @@ fn readers_use_half_of_a_slow_servers_time() {
         ..SINGLE_CALLERS
     });
 
-    let slow = slow_down(&world, &market, ms(20));
+    // In these eight seconds, the clients are still finding their pace.
+    let early = slow_down(&world, &market, ms(20));
+    let later = market.measure(secs(24)).remove(0);
 
-    assert!(slow.finished > 25 * 8 / 2, "{slow:?}");
+    assert!(early.finished + later.finished > 25 * 32 * 2 / 3, "{early:?}, then {later:?}");
 }
 
 #[test]
