@@ -140,8 +140,13 @@ test("replicas are obeyed as an option, and in a copied address", async (t) => {
     fromRedis(t, createClient({ url: address })),
   ];
   // The server has no replica, so it can grant nothing.
-  const tries = clients.map((client) => client.lock(uniqueKey(), { ttl: 4_000 }).tryAcquire());
+  const tries = clients.map((client) =>
+    client.lock(uniqueKey(), { ttl: 4_000, minValidity: 1 }).tryAcquire(),
+  );
   await Promise.all(tries.map((one) => assert.rejects(one, { code: "unavailable" })));
+  await fromRedis(t, createClient({ url: address }), { replicas: 0 })
+    .lock(uniqueKey())
+    .run(() => {});
   assert.throws(() => new Client(url, { replicas: "1" }), TypeError);
   assert.throws(() => new Client(address, { replicas: 2 }), { code: "invalid" });
 });

@@ -123,11 +123,11 @@ function settings(middle: string, connection: Connection, options: Fields): Redi
   const { username } = connection;
   const login = credentials === undefined ? loginOf(connection) : { username, credentials };
   const scheme = tls === undefined ? "redis" : "rediss";
-  const replicas = digits("replicas", connection.replicas, 0);
-  const more = replicas === "0" ? "" : `&replicas=${replicas}`;
+  const count = Number(digits("replicas", connection.replicas, 0));
+  const replicas = count === 0 ? undefined : count;
   return {
-    address: `${scheme}${middle}db=${digits("database", connection.database, 0)}${more}`,
-    options: whichAreSet({ ...options, ...login, tls }),
+    address: `${scheme}${middle}db=${digits("database", connection.database, 0)}`,
+    options: whichAreSet({ ...options, ...login, replicas, tls }),
   };
 }
 
