@@ -22,8 +22,6 @@ type gate struct {
 	room int
 	// wasCrowd lasts until the local queue is empty, since callers that entered together would swap places.
 	wasCrowd bool
-	// lastJoin is closed once the last caller from outside whose place matters has an answer.
-	lastJoin chan struct{}
 }
 
 // join ranks a new caller, and admits it if it is among the best.
@@ -134,12 +132,22 @@ func (q *localQueue) letIn(who *caller) {
 	if who.admission == nil {
 		return
 	}
-	// Under overload, the order matters only to patient callers, and to shares that a writer would shut out.
-	if who.isPatient || q.lock.isShare() || !q.isOverloaded() {
+	// While callers draw, the order matters only to patient ones, and to shares that a writer would shut out.
+	areDrawing := q.isOverloaded() && (q.overload.hasDrawn || who.hasHeadStart())
+	if who.isPatient || q.lock.isShare() || !areDrawing {
 		who.joined = make(chan struct{})
-		q.lastJoin = who.joined
 	}
 	close(who.admission)
+}
+
+// pendingJoins are those of the callers from outside whose place matters, and that have no answer yet.
+func (g *gate) pendingJoins() (joins []chan struct{}) {
+	for _, who := range g.admitted {
+		if who.joined != nil {
+			joins = append(joins, who.joined)
+		}
+	}
+	return joins
 }
 
 // doubtPatience is for a hidden timeout. The callers like that one may all be about to leave, at two scripts each.

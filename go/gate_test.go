@@ -69,6 +69,42 @@ func TestACrowdKeepsItsOrderAlthoughJoinsAreSlowerThanReleases(t *testing.T) {
 	})
 }
 
+func TestCancellationsAtTheFrontOfACrowdChangeNobodysPlace(t *testing.T) {
+	const callers, gap = 40, 20 * time.Millisecond
+	const end = callers * gap
+	// Three waste their grants, which begins an overload. Fifteen leave before their turn, as in a shutdown.
+	for cancelled, release := range map[int]time.Duration{3: end - gap/2, 15: end + time.Second} {
+		withVirtualServerClock(t, func(w *world) {
+			guard := w.hold(w.user().lock)
+			large, small := w.user(), w.user()
+			large.set(each(wire.AcquireScript, func(command) verdict {
+				time.Sleep(gap / 4)
+				return pass
+			}))
+			time.AfterFunc(release, func() { guard.Release(w.Context()) })
+			var jobs ledger
+			together(callers, func(i int) {
+				ctx, cancel := context.WithCancel(w.deadline(20 * time.Second))
+				defer cancel()
+				lock := large.lock
+				if i%5 == 4 {
+					lock = small.lock
+				}
+				if i < cancelled {
+					time.AfterFunc(end+time.Duration(i)*gap, cancel)
+				}
+				time.Sleep(time.Duration(i) * gap)
+				if i < cancelled {
+					w.check(lock.Run(ctx, workFor[*Guard](time.Minute)) != nil, "a cancelled call has succeeded")
+					return
+				}
+				jobs.run(ctx, lock, 0)
+			})
+			w.wereServedInOrder(&jobs)
+		})
+	}
+}
+
 func TestManyWaitsAtAServerThatWasNeverReachedFailTogether(t *testing.T) {
 	var took []time.Duration
 	for _, callers := range []int{1, 50} {

@@ -59,6 +59,8 @@ func (c *caller) takeRank(how arrival, carried time.Time) {
 	}
 }
 
+func (c *caller) hasHeadStart() bool { return c.rank.Before(c.began) }
+
 // isAhead needs queue.mu. A coarse clock gives many callers the same rank.
 func (c *caller) isAhead(other *caller) bool {
 	if c.rank.Equal(other.rank) {

@@ -1,13 +1,13 @@
 //! A waiting acquisition is cancelled at each of its awaits, while each of the server's replies
 //! arrives, is late, is lost, or ends with its connection.
 
-use std::time::Duration;
+use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use tenure::{AcquireError, LockGuard, Wait};
 use tenure_world::{Gated, Route, Task, World, sleep, timeout};
 
 use super::line::{AT_ONCE, GRANT_TTL, Line, hold, lock, nothing_is_left, output_within, wait};
-use crate::{LONG, ms};
+use crate::{LONG, ms, secs};
 
 /// The server's replies to a waiter that gets the lock, in this order.
 const REPLIES: [&str; 7] = [
@@ -175,4 +175,36 @@ fn a_closed_client_removes_its_waiters_from_the_queue() {
     world.finish(guard.release()).unwrap();
     line.is_served_in_order();
     assert!(nothing_is_left(&server));
+}
+
+/// Reproduces: Alice's callers join late, and each takes Bob's last waiter along.
+#[test]
+fn an_overload_changes_no_place_of_callers_that_came_before_it() {
+    const WASTED: u64 = 3;
+    let world = World::new();
+    let server = world.server();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|it| world.client(it, &server.url()));
+    let guard = hold(&world, &carol);
+    let served = Rc::new(RefCell::new(Vec::new()));
+    let call = |nth: u64| {
+        let client = if nth < 32 { &alice } else { &bob };
+        let lock = lock(client).max_wait(secs(20));
+        let served = Rc::clone(&served);
+        let (work, limit) = if nth < WASTED { (LONG, ms(500 + 100 * nth)) } else { (ms(5), LONG) };
+        let task = client.start(async move {
+            let run = lock.run(async |_| {
+                served.borrow_mut().push(nth);
+                sleep(work).await;
+            });
+            timeout(limit, run).await;
+        });
+        world.advance(ms(10));
+        task
+    };
+    let calls: Vec<_> = (0..40).map(call).collect();
+
+    world.finish(guard.release()).unwrap();
+    world.until("all calls have ended", || calls.iter().all(Task::is_finished));
+
+    assert_eq!(*served.borrow(), Vec::from_iter(0..40));
 }

@@ -1,0 +1,56 @@
+//! Runs one call from its arrival to its reply.
+
+use std::rc::Rc;
+
+use super::{
+    acquisition::{Acquiring, discard},
+    attempts::until_settled,
+    caller::Caller,
+};
+use crate::engine::{
+    command::{AcquireReply, Acquired},
+    count::Counted,
+    inbox::Permit,
+    request::AcquireRequest,
+};
+
+/// Starts an acquisition for a caller.
+pub(in crate::engine) fn begin<P: Acquiring>(
+    protocol: &Rc<P>,
+    mut request: Box<AcquireRequest>,
+    reply: AcquireReply,
+    permit: Permit,
+) {
+    request.policy = protocol.adapt(request.policy);
+    let acquiring = protocol.context().acquiring.begin();
+    let call = acquire(Rc::clone(protocol), request, reply, permit, acquiring);
+    protocol.context().calls.spawn(call);
+}
+
+/// Acquires for a caller. Undoes everything if the caller stops waiting.
+pub(in crate::engine) async fn acquire<P: Acquiring>(
+    protocol: Rc<P>,
+    mut request: Box<AcquireRequest>,
+    mut reply: AcquireReply,
+    permit: Permit,
+    _acquiring: Counted,
+) {
+    drop(permit);
+    if reply.is_closed() {
+        return;
+    }
+    let caller = Caller::arrive(&*protocol, &mut request);
+    // The ends come first: when a crowd leaves, each caller admits another that must send nothing.
+    let result = tokio::select! {
+        biased;
+        () = caller.cancelled(&mut reply) => return,
+        () = protocol.context().closing.notified() => return,
+        result = until_settled(&protocol, &caller) => result,
+    };
+    if let Ok(Acquired::Yes(holding)) = &result {
+        caller.handle_grant(holding);
+    }
+    if let Err(unwanted) = reply.send(result) {
+        discard(&protocol, unwanted);
+    }
+}
