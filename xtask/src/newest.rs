@@ -25,6 +25,15 @@ pub(crate) fn rust(_: Invocation<'_>) -> Result<(), CommandFailure> {
     };
     run(&mut in_copy(&["update"]))?;
     run(&mut in_copy(&["check", "--all-features", "-p", "tenure", "-p", "tenure-cli"]))?;
+    // `update` raises no major version, and the manual's lines must compile with the one that users get.
+    let stacks = ["--manifest-path", "testing/stacks/rust/Cargo.toml"];
+    for (library, features) in [("sqlx", "mysql,postgres"), ("sea-orm", "sqlx-mysql,sqlx-postgres")]
+    {
+        run(in_copy(&["remove", library]).args(stacks))?;
+        let features = format!("--features=runtime-tokio,{features}");
+        run(in_copy(&["add", library, "--no-default-features", &features]).args(stacks))?;
+    }
+    run(in_copy(&["check"]).args(stacks))?;
     // The second is the last exporter for the earlier version of the facade.
     for exporter in ["metrics-exporter-prometheus", "metrics-exporter-prometheus@0.18"] {
         export_metrics(exporter)?;

@@ -87,12 +87,14 @@ fn fence_with_newest(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(harness(&copy).env("TENURE_PYTHON", python).args(invocation.args))
 }
 
-const GO_LIBRARIES: [&str; 8] = [
+const GO_LIBRARIES: [&str; 10] = [
     "github.com/go-sql-driver/mysql",
+    "github.com/gogf/gf/v2",
     "github.com/jackc/pgx/v5",
     "github.com/uptrace/bun",
     "github.com/uptrace/bun/dialect/mysqldialect",
     "github.com/uptrace/bun/dialect/pgdialect",
+    "github.com/zeromicro/go-zero",
     "gorm.io/driver/mysql",
     "gorm.io/driver/postgres",
     "gorm.io/gorm",

@@ -11,7 +11,7 @@
 
 use std::error::Error;
 
-use sqlx::{Executor as _, PgPool, postgres::PgPoolOptions};
+use sqlx::{AssertSqlSafe, Executor as _, PgPool, postgres::PgPoolOptions};
 use tenure::{
     Client, LockGuard,
     error::GuardError,
@@ -20,8 +20,9 @@ use tenure::{
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// A temporary table, which ends with the connection.
-const STOCK: &str = "CREATE TEMPORARY TABLE stock (pieces BIGINT); INSERT INTO stock VALUES (100)";
+/// Temporary tables, which end with the connection.
+const TABLES: &str = "CREATE TEMPORARY TABLE stock (pieces BIGINT); INSERT INTO stock VALUES (100); \
+                      CREATE TEMPORARY TABLE orders (id TEXT PRIMARY KEY)";
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
@@ -36,19 +37,21 @@ async fn main() -> Result<(), Failure> {
 
 /// Lets two workers sell a piece. Returns whether the late sale was refused, and what is left.
 async fn sell_twice(database: String, server: String) -> Result<(bool, i64), Failure> {
-    // One connection, which has the temporary table.
+    // One connection, which has the temporary tables.
     let database = PgPoolOptions::new().max_connections(1).connect(&database).await?;
     database.execute(FENCE_TABLE).await?;
-    database.execute(STOCK).await?;
+    database.execute(TABLES).await?;
     let lock = Client::connect(&server)?.lock("stock:sku_1001");
 
     let early = lock.acquire().await?;
     // The first worker is paused here. Its lease ends, and the next one gets the lock.
     let later = lock.steal().await?;
-    sell(&database, &later).await?;
+    sell(&database, &later, "order-2").await?;
+    // A retry, as after a lost answer, sells nothing more.
+    sell(&database, &later, "order-2").await?;
     later.release().await?;
     // The first worker wakes up.
-    let is_refused = match sell(&database, &early).await {
+    let is_refused = match sell(&database, &early, "order-1").await {
         Ok(()) => false,
         Err(error) if matches!(error.downcast_ref(), Some(GuardError::Refused(_))) => true,
         Err(error) => return Err(error),
@@ -56,14 +59,22 @@ async fn sell_twice(database: String, server: String) -> Result<(bool, i64), Fai
     Ok((is_refused, pieces(&database).await?))
 }
 
-async fn sell(database: &PgPool, guard: &LockGuard) -> Result<(), Failure> {
+async fn sell(database: &PgPool, guard: &LockGuard, order_id: &str) -> Result<(), Failure> {
     let mut tx = database.begin().await?;
     // Before the first read. Otherwise an earlier holder could write between our read and our write.
     let fenced = guard.fence_with(Dialect::PostgreSql, &mut *tx, |db, sql| {
-        Box::pin(async move { sqlx::query_scalar(&sql).fetch_optional(db).await })
+        Box::pin(async move { sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await })
     });
     fenced.await?;
+    let order = sqlx::query("SELECT 1 FROM orders WHERE id = $1").bind(order_id);
+    if order.fetch_optional(&mut *tx).await?.is_some() {
+        return Ok(tx.commit().await?);
+    }
     let left: i64 = sqlx::query_scalar("SELECT pieces FROM stock").fetch_one(&mut *tx).await?;
+    if left <= 0 {
+        return Err("sold out".into());
+    }
+    sqlx::query("INSERT INTO orders (id) VALUES ($1)").bind(order_id).execute(&mut *tx).await?;
     sqlx::query("UPDATE stock SET pieces = $1").bind(left - 1).execute(&mut *tx).await?;
     Ok(tx.commit().await?)
 }

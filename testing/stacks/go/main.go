@@ -72,6 +72,12 @@ func open(s sale) (*sql.DB, error) {
 }
 
 func main() {
+	if os.Args[1] == "clients" {
+		if err := checkClients(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	locks, key, kind := os.Args[1], os.Args[2], os.Args[3]
 	s := sale{url: os.Args[4], dialect: tenure.PostgreSQL}
 	if kind == "pgbouncer" {

@@ -13,6 +13,8 @@ import (
 	"github.com/uptrace/bun/dialect/mysqldialect"
 	"github.com/uptrace/bun/dialect/pgdialect"
 	"github.com/uptrace/bun/schema"
+	"github.com/zeromicro/go-zero/core/logx"
+	"github.com/zeromicro/go-zero/core/stores/sqlx"
 	"gorm.io/driver/mysql"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
@@ -21,7 +23,9 @@ import (
 
 type stack func(context.Context, sale) error
 
-var stacks = map[string]stack{"gorm": withGORM, "bun": withBun, "pgx": withPgx, "prepared-function": withPrepared}
+var stacks = map[string]stack{
+	"gorm": withGORM, "bun": withBun, "go-zero": withGoZero, "pgx": withPgx, "prepared-function": withPrepared,
+}
 
 const read = "SELECT quantity FROM stock"
 
@@ -80,6 +84,36 @@ func withBun(ctx context.Context, s sale) error {
 		return deduct(db)
 	}
 	return db.RunInTx(ctx, nil, func(_ context.Context, tx bun.Tx) error { return deduct(tx) })
+}
+
+type querier interface {
+	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
+}
+
+// withGoZero passes a function. After the rollback of Fence, that of Transact would fail, and hide the error's kind.
+func withGoZero(ctx context.Context, s sale) error {
+	// It logs to standard output, which is the harness's.
+	logx.Disable()
+	guard, dialect := s.guard, s.dialect
+	fence := func(session any) error {
+		return guard.Fence(ctx, tenure.Query(func(s string) (tenure.Rows, error) { return session.(querier).QueryContext(ctx, s) }), dialect)
+	}
+	if s.isAutocommit {
+		return fence(s.db)
+	}
+	return sqlx.NewSqlConnFromDB(s.db).TransactCtx(ctx, func(ctx context.Context, session sqlx.Session) error {
+		if err := fence(session); err != nil {
+			return err
+		}
+		var left int
+		if err := session.QueryRowCtx(ctx, &left, read); err != nil {
+			return err
+		}
+		if _, err := session.ExecCtx(ctx, write(left)); err != nil {
+			return err
+		}
+		return s.written(ctx)
+	})
 }
 
 // withPgx passes a function, to show that the rows of pgx fit one.

@@ -47,7 +47,7 @@ async function sellThrough(intercept, stock) {
 
 const HOSTS = {
   async nestjs() {
-    const { from, lastValueFrom } = await import("rxjs");
+    const { EMPTY, from, lastValueFrom, mergeAll, of, toArray } = await import("rxjs");
     const stock = { client: connect(), left: 10 };
     const lock = stock.client.lock("order");
 
@@ -55,7 +55,11 @@ const HOSTS = {
     assert.deepEqual(await sellThrough(lazy, stock), [500, 500, 500, 500]);
     assert.equal(stock.left, 10);
 
-    const awaiting = (_, next) => from(lock.run(() => lastValueFrom(next.handle())));
+    const awaiting = (_, next) =>
+      from(lock.run(() => lastValueFrom(next.handle().pipe(toArray())))).pipe(mergeAll());
+    const valuesOf = (stream) =>
+      lastValueFrom(awaiting(null, { handle: () => stream }).pipe(toArray()));
+    assert.deepEqual([await valuesOf(EMPTY), await valuesOf(of(1, 2))], [[], [1, 2]]);
     assert.deepEqual(await sellThrough(awaiting, stock), [200, 200, 200, 200]);
     assert.equal(stock.left, 6);
     await stock.client.close();

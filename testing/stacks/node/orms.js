@@ -8,9 +8,12 @@ import { connect, openPool, READ, write } from "./drivers.js";
 const POSTGRESQL = ["postgresql", "pgbouncer"];
 const SERVERS = [...POSTGRESQL, "mariadb", "mysql"];
 
-/** An ORM's own transaction is refused, with the line that works. */
-async function assertAdvice(guard, tx, line) {
-  await assert.rejects(guard.fence(tx), (error) => error.message.includes(line));
+/** An ORM's own transaction is refused, with a link to the table. */
+async function assertAdvice(guard, tx) {
+  await assert.rejects(guard.fence(tx), {
+    name: "TypeError",
+    message: /the-line-for-your-library/,
+  });
 }
 
 async function withPrisma({ guard, url, dialect, isAutocommit, written, atEnd }) {
@@ -23,7 +26,7 @@ async function withPrisma({ guard, url, dialect, isAutocommit, written, atEnd })
   const prisma = new PrismaClient({ adapter });
   atEnd(() => prisma.$disconnect());
   async function sell(tx) {
-    await assertAdvice(guard, tx, "tx.$queryRawUnsafe(s)");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => tx.$queryRawUnsafe(s), dialect);
     const { quantity } = await tx.stock.findUnique({ where: { sku: 7 } });
     await tx.stock.update({ where: { sku: 7 }, data: { quantity: quantity - 1 } });
@@ -41,7 +44,7 @@ async function withDrizzle(sale) {
   );
   const db = drizzle({ client: openPool(sale) });
   async function sell(tx) {
-    await assertAdvice(guard, tx, "tx.execute(sql.raw(s))");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => tx.execute(sql.raw(s)), dialect);
     const result = await tx.execute(sql.raw(READ));
     await tx.execute(sql.raw(write(result.rows ?? result[0])));
@@ -58,7 +61,7 @@ async function withKysely(sale) {
     dialect: dialect === "mysql" ? new MysqlDialect(pool) : new PostgresDialect({ pool }),
   });
   async function sell(tx) {
-    await assertAdvice(guard, tx, "sql.raw(s).execute(tx)");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => sql.raw(s).execute(tx), dialect);
     await sql.raw(write(await tx.selectFrom("stock").selectAll().execute())).execute(tx);
     await sale.written();
@@ -71,7 +74,7 @@ async function withKnex({ guard, url, dialect, isAutocommit, written, atEnd }) {
   const db = knex({ client: dialect === "mysql" ? "mysql2" : "pg", connection: url });
   atEnd(() => db.destroy());
   async function sell(tx) {
-    await assertAdvice(guard, tx, "tx.raw(s)");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => tx.raw(s), dialect);
     await tx.raw(write(await tx("stock")));
     await written();
@@ -87,12 +90,32 @@ async function withTypeorm({ guard, url, dialect, isAutocommit, written, atEnd }
   }).initialize();
   atEnd(() => db.destroy());
   async function sell(tx) {
-    await assertAdvice(guard, tx, "tx.query(s)");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => tx.query(s), dialect);
     await tx.query(write(await tx.query(READ)));
     await written();
   }
   await (isAutocommit ? sell(db.manager) : db.transaction(sell));
+}
+
+async function withMikroOrm({ guard, url, dialect, isAutocommit, written, atEnd }) {
+  const { EntitySchema, MikroORM } = await import("@mikro-orm/postgresql");
+  const properties = { sku: { type: "integer", primary: true }, quantity: { type: "integer" } };
+  const Item = new EntitySchema({ name: "Item", tableName: "stock", properties });
+  const orm = await MikroORM.init({ clientUrl: url, entities: [Item], ensureDatabase: false });
+  atEnd(() => orm.close());
+  const ofRequest = orm.em.fork();
+  // The identity map has the item from before the fence.
+  await ofRequest.findOneOrFail(Item, 7);
+  async function sell(em) {
+    await assertAdvice(guard, em);
+    await guard.fence((s) => em.execute(s), dialect);
+    const item = await em.findOneOrFail(Item, 7, { refresh: true });
+    item.quantity -= 1;
+    await em.flush();
+    await written();
+  }
+  await (isAutocommit ? sell(ofRequest) : ofRequest.transactional(sell));
 }
 
 async function withSequelize({ guard, url, dialect, isAutocommit, written, atEnd }) {
@@ -101,7 +124,7 @@ async function withSequelize({ guard, url, dialect, isAutocommit, written, atEnd
   atEnd(() => sequelize.close());
   async function sell(tx) {
     if (tx) {
-      await assertAdvice(guard, tx, "{ transaction: tx }");
+      await assertAdvice(guard, tx);
     }
     await guard.fence((s) => sequelize.query(s, { transaction: tx }), dialect);
     const [rows] = await sequelize.query(READ, { transaction: tx });
@@ -116,7 +139,7 @@ async function withPostgresJs({ guard, url, dialect, isAutocommit, written, atEn
   const db = postgres(url, { prepare: false });
   atEnd(() => db.end());
   async function sell(tx) {
-    await assertAdvice(guard, tx, "tx.unsafe(s)");
+    await assertAdvice(guard, tx);
     await guard.fence((s) => tx.unsafe(s), dialect);
     await tx.unsafe(write(await tx.unsafe(READ)));
     await written();
@@ -141,6 +164,7 @@ export const STACKS = {
   kysely: { sell: withKysely, kinds: SERVERS },
   knex: { sell: withKnex, kinds: SERVERS },
   typeorm: { sell: withTypeorm, kinds: SERVERS },
+  "mikro-orm": { sell: withMikroOrm, kinds: POSTGRESQL },
   sequelize: { sell: withSequelize, kinds: SERVERS },
   "postgres.js": { sell: withPostgresJs, kinds: POSTGRESQL },
   "prepared-function": { sell: withDriver, kinds: [...SERVERS, "sqlite"] },

@@ -91,7 +91,7 @@ fn passes(tests: &mut Command) -> Result<bool, Trouble> {
 }
 
 /// As `HOST:PORT,HOST:PORT`.
-fn addresses(servers: &[Server]) -> String {
+pub(crate) fn addresses(servers: &[Server]) -> String {
     let all: Vec<String> = ports(servers).iter().map(|port| format!("127.0.0.1:{port}")).collect();
     all.join(",")
 }

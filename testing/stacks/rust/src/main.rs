@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{env, io};
 
 use sea_orm::{ConnectionTrait, Database, Statement, TransactionTrait as _};
-use sqlx::{Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _};
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _};
 use tenure::error::GuardError;
 use tenure::fence::Dialect;
 use tenure::{Client, Lock, LockGuard};
@@ -43,7 +43,7 @@ macro_rules! with_sqlx {
         if $is_autocommit {
             guard
                 .fence_with(dialect, &mut db, |db, sql| {
-                    Box::pin(async move { sqlx::query_scalar(&sql).fetch_optional(db).await })
+                    Box::pin(async move { sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await })
                 })
                 .await?;
         }
@@ -51,20 +51,20 @@ macro_rules! with_sqlx {
         if $name == "sqlx-prepared" {
             guard
                 .fence_with(dialect, &mut *tx, |db, sql| {
-                    Box::pin(async move { sqlx::query_scalar(&sql).fetch_optional(db).await })
+                    Box::pin(async move { sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await })
                 })
                 .await?;
         } else {
             guard
                 .fence_with(dialect, &mut *tx, |db, sql| {
                     Box::pin(async move {
-                        db.fetch_optional(&*sql).await?.map(|row| row.try_get(0)).transpose()
+                        db.fetch_optional(AssertSqlSafe(sql)).await?.map(|row| row.try_get(0)).transpose()
                     })
                 })
                 .await?;
         }
         let left = sqlx::query_scalar(READ).fetch_one(&mut *tx).await?;
-        tx.execute(write(left).as_str()).await?;
+        tx.execute(AssertSqlSafe(write(left))).await?;
         written(guard).await?;
         Ok(tx.commit().await?)
     }};
@@ -96,7 +96,7 @@ async fn with_sea_orm(
         db = fence_in_sea_orm(&guard, dialect, db).await?;
     }
     let tx = fence_in_sea_orm(&guard, dialect, db.begin().await?).await?;
-    let row = tx.query_one(Statement::from_string(tx.get_database_backend(), READ)).await?;
+    let row = tx.query_one_raw(Statement::from_string(tx.get_database_backend(), READ)).await?;
     tx.execute_unprepared(&write(row.ok_or("no stock")?.try_get_by_index(0)?)).await?;
     written(guard).await?;
     Ok(tx.commit().await?)
@@ -110,7 +110,7 @@ async fn fence_in_sea_orm<T: ConnectionTrait + Send>(
     guard
         .fence_with(dialect, &mut tx, |db, sql| {
             Box::pin(async move {
-                db.query_one(Statement::from_string(db.get_database_backend(), sql))
+                db.query_one_raw(Statement::from_string(db.get_database_backend(), sql))
                     .await?
                     .map(|row| row.try_get_by_index(0))
                     .transpose()

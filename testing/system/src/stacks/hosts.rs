@@ -3,12 +3,15 @@
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use tenure_testkit::{Server, ServerKind, TempDir, workspace_dir};
+use tenure_testkit::{Server, ServerKind, Setup, TempDir, workspace_dir};
 
 use super::built;
+use crate::scenarios::smallest;
+use crate::with_servers::addresses;
 use crate::{Trouble, installed};
 
-const HOSTS: [(&str, &str); 6] = [
+const HOSTS: [(&str, &str); 7] = [
+    ("go", "clients"),
     ("node", "nestjs"),
     ("node", "sinon"),
     ("node", "mock-timers"),
@@ -27,6 +30,9 @@ pub(super) fn trials(languages: &[&str]) -> Vec<Trial> {
 }
 
 fn check(language: &str, host: &str) -> Result<(), Trouble> {
+    if language == "go" {
+        return check_go_clients();
+    }
     let locks = Server::builder(ServerKind::any()).tcp().start();
     let directory = TempDir::new();
     let mut program = if language == "node" {
@@ -39,6 +45,22 @@ fn check(language: &str, host: &str) -> Result<(), Trouble> {
         python
     };
     program.arg(host).env("TENURE_SERVERS", locks.url()).current_dir(directory.path());
+    succeeds(&mut program)
+}
+
+fn check_go_clients() -> Result<(), Trouble> {
+    const PASSWORD: &str = "swordfish";
+    let server = Server::builder(ServerKind::any()).tcp().password(PASSWORD).start();
+    let cluster = smallest(Setup::Cluster).kind(ServerKind::any()).start();
+    let mut program = Command::new(built()?.join("go/stacks"));
+    program
+        .arg("clients")
+        .env("SERVER", addresses(std::slice::from_ref(&server)))
+        .env("PASSWORD", PASSWORD);
+    succeeds(program.env("NODES", addresses(cluster.servers())))
+}
+
+fn succeeds(program: &mut Command) -> Result<(), Trouble> {
     let ended = program.output()?;
     if !ended.status.success() {
         let errors = String::from_utf8_lossy(&ended.stderr);

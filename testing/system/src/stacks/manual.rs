@@ -26,6 +26,13 @@ pub(super) fn ensure_lines_are_run() -> Result<(), Trouble> {
             );
         }
     }
+    for page in ["docs/migrating.md", "docs/zh-CN/migrating.md"] {
+        let text = fs::read_to_string(workspace_dir().join(page))?;
+        let recipes = text.split("```go").nth(1).and_then(|rest| rest.split("```").next());
+        if recipes.is_none_or(|recipes| !programs.contains(&compact(recipes))) {
+            return Err(format!("testing/stacks/go/clients.go lacks the recipes of {page}").into());
+        }
+    }
     Ok(())
 }
 
@@ -38,5 +45,11 @@ fn compact(code: &str) -> String {
     code.chars().filter(|letter| !letter.is_whitespace() && *letter != '\\').collect()
 }
 
-const PROGRAMS: [&str; 5] =
-    ["python/orms.py", "node/orms.js", "go/orms.go", "go/ent.go", "rust/src/main.rs"];
+const PROGRAMS: [&str; 6] = [
+    "python/orms.py",
+    "node/orms.js",
+    "go/orms.go",
+    "go/ent.go",
+    "go/clients.go",
+    "rust/src/main.rs",
+];
