@@ -5,7 +5,9 @@ use std::time::Duration;
 use std::{env, io};
 
 use sea_orm::{ConnectionTrait, Database, Statement, TransactionTrait as _};
-use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _};
+use sqlx::{
+    AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, PgConnection, Row as _,
+};
 use tenure::error::GuardError;
 use tenure::fence::Dialect;
 use tenure::{Client, Lock, LockGuard};
@@ -43,7 +45,9 @@ macro_rules! with_sqlx {
         if $is_autocommit {
             guard
                 .fence_with(dialect, &mut db, |db, sql| {
-                    Box::pin(async move { sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await })
+                    Box::pin(async move {
+                        sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await
+                    })
                 })
                 .await?;
         }
@@ -51,14 +55,19 @@ macro_rules! with_sqlx {
         if $name == "sqlx-prepared" {
             guard
                 .fence_with(dialect, &mut *tx, |db, sql| {
-                    Box::pin(async move { sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await })
+                    Box::pin(async move {
+                        sqlx::query_scalar(AssertSqlSafe(sql)).fetch_optional(db).await
+                    })
                 })
                 .await?;
         } else {
             guard
                 .fence_with(dialect, &mut *tx, |db, sql| {
                     Box::pin(async move {
-                        db.fetch_optional(AssertSqlSafe(sql)).await?.map(|row| row.try_get(0)).transpose()
+                        db.fetch_optional(AssertSqlSafe(sql))
+                            .await?
+                            .map(|row| row.try_get(0))
+                            .transpose()
                     })
                 })
                 .await?;
