@@ -34,6 +34,10 @@ is_primary() { [ "$(at "$1" ROLE | sed -n 1p)" = master ]; }
 is_replaced() { new=$(primary) && [ -n "$new" ] && [ "$new" != "$old" ]; }
 has_caught_up() { [ "$(at "$1" ROLE | sed -n 4,5p | paste -s -d ' ' -)" = "connected $(offset)" ]; }
 offset() { at "$old" ROLE | sed -n 2p; }
+has_saved() {
+    info=$(at "$1" INFO persistence) || exit 1
+    ! echo "$info" | grep -qE '^aof_rewrite_(in_progress|scheduled):1'
+}
 
 old=$(primary)
 wait_for 10 is_primary "$old"
@@ -45,6 +49,11 @@ echo "$replicas" | while read -r host && read -r port; do
         echo "nothing changed: the replica $host:$port does not follow the primary" >&2
         echo "repair it, or remove it as docs/doctor.md describes" >&2
         exit 1
+    fi
+    # Until its append-only file is complete, a crash would bring back the data of its old one.
+    if ! has_saved "$host $port"; then
+        echo "waiting until the replica $host:$port has written its append-only file" >&2
+        wait_for 3600 has_saved "$host $port"
     fi
 done
 

@@ -119,6 +119,9 @@ pub(super) struct Readings {
     pub(super) has_no_priority: bool,
     /// After how long the other nodes of its cluster give it up.
     pub(super) node_timeout: Known<Duration>,
+    /// How many replicas its cluster would leave to its shard, when it moves replicas to a shard
+    /// without any; `None` if it never moves.
+    pub(super) migration_barrier: Known<Option<u64>>,
     pub(super) clock: Known<ClockOffset>,
     /// Empty without TLS.
     pub(super) certificates: Vec<Certificate>,
@@ -191,6 +194,8 @@ pub(super) enum Persistence {
     ExceptWhileSaving,
     /// Before its reply for now. A restart may undo that, since it has unsaved settings.
     AlwaysUntilRestart,
+    /// Before its reply, but to a file that may not be complete yet.
+    AlwaysAfterRewrite,
     /// Before its reply.
     Always,
 }
@@ -286,6 +291,13 @@ impl Facts {
         }
     }
 
+    /// Whether the shards of a cluster have different numbers of replicas.
+    pub(super) fn has_uneven_shards(&self) -> bool {
+        let known = self.servers.iter().filter(|server| server.known_replicas.is_ok());
+        let counts = known.map(ServerFacts::replica_count);
+        counts.clone().min() != counts.max()
+    }
+
     /// Whether a replica may become the primary without anybody's order.
     pub(super) const fn fails_over(&self) -> bool {
         matches!(self.setup, Setup::Cluster | Setup::Sentinel)
@@ -371,6 +383,7 @@ impl Readings {
             is_linked: Err(reason.into()),
             has_no_priority: false,
             node_timeout: Err(reason.into()),
+            migration_barrier: Err(reason.into()),
             clock: Err(reason.into()),
             certificates: Vec::new(),
             fences: Err(reason.into()),

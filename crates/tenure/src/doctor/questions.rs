@@ -107,6 +107,7 @@ impl Questions {
             is_writable_replica: self.setting("replica-read-only").await.map(|it| it == "no"),
             min_replicas: self.min_replicas(info).await,
             node_timeout: self.node_timeout().await,
+            migration_barrier: self.migration_barrier(info).await,
             atomicity: self.atomicity(info).await,
             lacks_config_file: info.lacks_config_file(),
             // Known only after the questions above.
@@ -144,6 +145,11 @@ impl Questions {
         if self.has_unsaved_settings().await {
             return Ok(Persistence::AlwaysUntilRestart);
         }
+        // After a full synchronisation, Redis restarts from its old file until the new one is
+        // complete. INFO does not tell that rewrite from a routine one.
+        if REWRITE.iter().any(|field| info.number(field) == Ok(1)) {
+            return Ok(Persistence::AlwaysAfterRewrite);
+        }
         Ok(Persistence::Always)
     }
 
@@ -166,6 +172,16 @@ impl Questions {
 
     async fn node_timeout(&mut self) -> Known<Duration> {
         parsed(&self.setting("cluster-node-timeout").await?).map(Duration::from_millis)
+    }
+
+    async fn migration_barrier(&mut self, info: &Info) -> Known<Option<u64>> {
+        if info.number("cluster_enabled") == Ok(0) {
+            return Ok(None);
+        }
+        if self.setting("cluster-allow-replica-migration").await? == "no" {
+            return Ok(None);
+        }
+        parsed(&self.setting("cluster-migration-barrier").await?).map(Some)
     }
 
     async fn clock_offset(&mut self) -> Known<ClockOffset> {
@@ -268,6 +284,8 @@ fn is_silence(error: &NodeError) -> bool {
     use NodeErrorKind as Kind;
     matches!(error.kind(), Kind::TimedOut | Kind::Disconnected | Kind::Protocol)
 }
+
+const REWRITE: [&str; 2] = ["aof_rewrite_in_progress", "aof_rewrite_scheduled"];
 
 /// A sample of 4 000 keys shows a share of a tenth to within about 5 % of it.
 const SAMPLE_PAGES: usize = 16;

@@ -14,7 +14,8 @@ pub use self::builder::Builder;
 pub(crate) use self::builder::{PORTS_TO_TRY, free_port};
 pub use self::frozen::Frozen;
 use self::process::ServerProcess;
-use crate::{Clock, Monitor, Raw, ServerEndpoint, ServerKind, TempDir, Value};
+use crate::times::LIMIT;
+use crate::{Clock, Monitor, Raw, ServerEndpoint, ServerKind, TempDir, Value, eventually};
 
 /// A private server in its own directory. Dropping it kills the server and removes the directory.
 ///
@@ -184,6 +185,15 @@ impl Server {
             }
         }
         self.start_again();
+    }
+
+    /// Waits until the server has written its append-only file, as after a full synchronisation.
+    pub fn wait_for_append_only_file(&self) {
+        eventually(LIMIT, "the append-only file is complete", || {
+            let info = self.cmd(&["INFO", "persistence"]);
+            let info = info.text().expect("the reply to INFO");
+            info.contains("aof_rewrite_in_progress:0") && info.contains("aof_rewrite_scheduled:0")
+        });
     }
 
     /// The log of all its runs.

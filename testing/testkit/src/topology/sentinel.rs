@@ -177,6 +177,7 @@ impl SentinelBuilder {
         }
         let mut servers = vec![primary];
         servers.extend(replicas);
+        servers.iter().for_each(Server::wait_for_append_only_file);
         SentinelGroup { sentinels, servers }
     }
 

@@ -23,6 +23,9 @@ export function finding(english) {
     const wait = figures.config_file ? "带着这些参数重启之前，这一项始终是未知。" : "";
     return { meaning: UNSAVED, remedy: `${save(SYNC_OPTIONS, figures)}。${wait}` };
   }
+  if (figures.rewriting) {
+    return REWRITING;
+  }
   if (english.severity === "unknown") {
     const [question, usual] = UNKNOWNS[id] ?? [];
     const lacksConfig = figures.config === "missing";
@@ -59,6 +62,16 @@ const SYNC_CAUTION =
   "不要只改配置就重启，那样会清空所有 key。此后所有客户端的每次写入都要等待落盘，往往需要数毫秒";
 
 const UNSAVED = "无法确认崩溃后锁是否还在：配置可能被 CONFIG SET 修改过，重启后会失效。";
+
+const REWRITING = {
+  meaning: "无法确认崩溃后锁是否还在：AOF 文件尚未写完，此时重启可能加载旧文件。",
+  remedy:
+    "重启或提升任何服务器之前，先等 INFO persistence 中的 aof_rewrite_in_progress 和 " +
+    "aof_rewrite_scheduled 都变为 0。",
+};
+
+const EVEN_OUT =
+  "让所有分片的副本数相同（可在副本过多的分片的某个副本上执行 CLUSTER REPLICATE），并让 replicas 等于这个数";
 
 /** @type {(options: string, figures: Finding["figures"]) => string} */
 const save = (options, figures) =>
@@ -167,16 +180,21 @@ const FINDINGS = {
     "地址中声明了 durable=yes，但服务器并不会把每次写入立即落盘。",
     `从地址中去掉 durable=yes（服务器重启后将在 max_ttl 内不授予锁）；或者${sync(figures)}。`,
   ],
-  replica_loss: ({ replicas, acknowledged }) => [
+  replica_loss: ({ replicas, acknowledged, uneven }) => [
     `共有 ${replicas} 个副本，加锁时只等待 ${acknowledged} 个确认。` +
       "故障转移可能提升一个还没有这把锁的副本，从而出现第二个持有者。",
-    `让资源校验 fencing token；或${QUORUM}；或在地址中设置 replicas=${replicas}。${REPLICAS_COST}`,
+    `让资源校验 fencing token；或${QUORUM}；` +
+      `或${uneven ? EVEN_OUT : `在地址中设置 replicas=${replicas}`}。${REPLICAS_COST}`,
   ],
-  replicas_missing: ({ known_replicas: known, acknowledged }) => [
+  replicas_missing: ({ known_replicas: known, acknowledged, uneven }) => [
     `地址要求 ${acknowledged} 个副本确认，但做出确认的副本不够，因此不授予锁。`,
     Number(known) < Number(acknowledged)
-      ? `增加副本，或在地址中设置 replicas=${known}。${REPLICAS_COST}`
+      ? `${uneven ? EVEN_OUT : `增加副本，或在地址中设置 replicas=${known}`}。${REPLICAS_COST}`
       : "恢复副本。replicas 应始终等于全部副本的数量。",
+  ],
+  replica_migration: (figures) => [
+    "集群可能把副本永久迁移到其他分片。失去副本的分片凑不够 replicas 要求的数量，将不再授予锁。",
+    set("cluster-allow-replica-migration no", figures),
   ],
   replica_link: () => [
     "这个副本收不到主节点的写入，但仍有可能被提升。",
@@ -248,6 +266,10 @@ const UNKNOWNS = {
   writable_replica: [
     "降级为副本后是否仍能加锁",
     "允许 CONFIG GET，或自行确认 replica-read-only 为 yes。",
+  ],
+  replica_migration: [
+    "集群是否会把副本迁移到其他分片",
+    "允许 CONFIG GET，或自行确认 cluster-allow-replica-migration 为 no。",
   ],
   failover_time: [
     "租约能否撑过故障转移",

@@ -124,6 +124,7 @@ fn unsynced(readings: &Readings, finding: impl FnOnce(&str) -> Finding) -> Optio
             .text("appendfsync", "always")
             .text("no_appendfsync_on_rewrite", "yes"),
         Ok(Persistence::AlwaysUntilRestart) => unsaved(readings),
+        Ok(Persistence::AlwaysAfterRewrite) => rewriting(),
         Err(reason) => Finding::unknown(
             "persistence",
             KEEPS_LOCKS,
@@ -141,6 +142,13 @@ fn unsaved(readings: &Readings) -> Finding {
         remedy += ". This stays unknown until it has restarted with them";
     }
     Finding::unknown("persistence", KEEPS_LOCKS, reason, &remedy).text("unsaved", "yes")
+}
+
+fn rewriting() -> Finding {
+    let reason = "it is still writing its append-only file, and may restart from an older one";
+    let remedy = "before you restart or promote any server, wait until `INFO persistence` shows \
+                  aof_rewrite_in_progress and aof_rewrite_scheduled at 0";
+    Finding::unknown("persistence", KEEPS_LOCKS, reason, remedy).text("rewriting", "yes")
 }
 
 fn sync(readings: &Readings) -> String {

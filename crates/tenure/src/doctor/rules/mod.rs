@@ -79,6 +79,7 @@ fn of_readings(server: &ServerFacts, facts: &Facts, ttl: Duration) -> Vec<Findin
         found.push(failover::no_failover(server, facts));
         if !server.is_alone() {
             found.push(replication::writable_replica(readings));
+            found.push(replication::migration(readings, server, facts));
             found.push(failover::failover_time(readings, facts, ttl));
         }
     } else if server.is_declared_durable {

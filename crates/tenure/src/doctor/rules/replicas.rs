@@ -27,6 +27,7 @@ pub(super) fn judge(
         link(readings, facts),
         primary.readings.as_ref().and_then(|primary| clock(readings, primary, ttl)),
         replication::writable_replica(readings),
+        replication::migration(readings, primary, facts),
         data::eviction(readings),
     ];
     if facts.fails_over() {

@@ -3,7 +3,7 @@
 use super::settings;
 use crate::{
     doctor::{
-        Finding,
+        Finding, Setup,
         facts::{Facts, Readings, ServerFacts},
         text::counted,
     },
@@ -30,7 +30,9 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
     );
     // With a lower number, a replica that comes back without the lock could be promoted.
     let count = server.replica_count();
+    let is_uneven = count < acknowledged && facts.has_uneven_shards();
     let remedy = match server.known_replicas {
+        Ok(_) if is_uneven => EVEN_OUT.to_owned(),
         Ok(_) if count < acknowledged => {
             format!("add replicas, or put `replicas={count}` into the address. {COST}")
         }
@@ -39,6 +41,9 @@ pub(super) fn missing(server: &ServerFacts, facts: &Facts) -> Option<Finding> {
         }
     };
     let mut finding = Finding::critical("replicas_missing", meaning, remedy);
+    if is_uneven {
+        finding = finding.text("uneven", "yes");
+    }
     if let Some(connected) = connected {
         finding = finding.number("replicas", connected);
     }
@@ -59,11 +64,20 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
              holder",
             counted(replicas, "replica")
         );
+        let is_uneven = facts.has_uneven_shards();
+        let wait_for_all = if is_uneven {
+            EVEN_OUT.to_owned()
+        } else {
+            format!("put `replicas={replicas}` into the address")
+        };
         let remedy = format!(
             "let the resource check fencing tokens; or use a quorum, which is slower and has no \
-             queue; or put `replicas={replicas}` into the address. {COST}"
+             queue; or {wait_for_all}. {COST}"
         );
-        let finding = Finding::warning("replica_loss", meaning, remedy);
+        let mut finding = Finding::warning("replica_loss", meaning, remedy);
+        if is_uneven {
+            finding = finding.text("uneven", "yes");
+        }
         return Some(finding.number("replicas", replicas).number("acknowledged", acknowledged));
     }
     let reason = match (&server.known_replicas, &readings.replicas) {
@@ -74,6 +88,34 @@ pub(super) fn loss(server: &ServerFacts, readings: &Readings, facts: &Facts) -> 
     let question = "whether a replica without its locks may replace it";
     let remedy = "check yourself that ?replicas=N counts all its replicas, also disconnected ones";
     Some(Finding::unknown("replica_loss", question, reason, remedy))
+}
+
+/// A cluster moves a replica to a shard whose own have all failed, and never moves it back.
+/// `readings` are those of the shard's primary, which may become a replica, or of a replica.
+pub(super) fn migration(
+    readings: &Readings,
+    shard: &ServerFacts,
+    facts: &Facts,
+) -> Option<Finding> {
+    if facts.setup != Setup::Cluster || facts.acknowledged == 0 || facts.servers.len() < 2 {
+        return None;
+    }
+    let finding = match &readings.migration_barrier {
+        Ok(Some(barrier)) if *barrier < shard.replica_count() => Finding::warning(
+            "replica_migration",
+            "the cluster may move a replica to another shard for good, and the shard that loses it \
+             then has too few for ?replicas=N, and grants no locks",
+            settings::set(readings, "cluster-allow-replica-migration no"),
+        ),
+        Ok(_) => return None,
+        Err(reason) => Finding::unknown(
+            "replica_migration",
+            "whether the cluster may move a replica to another shard",
+            reason,
+            &settings::check(readings, "cluster-allow-replica-migration is no"),
+        ),
+    };
+    Some(settings::noted(readings, finding))
 }
 
 pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
@@ -93,6 +135,10 @@ pub(super) fn writable_replica(readings: &Readings) -> Option<Finding> {
     };
     Some(settings::noted(readings, finding))
 }
+
+/// One address has one number for all shards.
+const EVEN_OUT: &str = "give all shards the same number of replicas, as by `CLUSTER REPLICATE` at a \
+    replica of a shard that has too many, and keep ?replicas=N at that number";
 
 const COST: &str = "Waiting for all replicas adds a round trip to each grant, and stops locks \
     while any server is down, even after a failover";

@@ -23,6 +23,7 @@ fn sound() -> Readings {
         is_linked: Ok(true),
         has_no_priority: false,
         node_timeout: Ok(Duration::from_secs(5)),
+        migration_barrier: Ok(None),
         clock: Ok(ClockOffset { ms: 0, error_ms: 1 }),
         certificates: Vec::new(),
         fences: Ok(Fences::default()),

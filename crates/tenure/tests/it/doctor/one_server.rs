@@ -3,7 +3,7 @@
 use tenure::doctor::{Guarantee, Severity, Verdict};
 use tenure_testkit::Server;
 
-use super::{assert_sound, deny, examine, number, only, set, sound, text};
+use super::{assert_sound, deny, examine, ids, number, only, set, sound, text};
 use crate::{nodes::name, secs, servers::with_each_kind};
 
 #[test]
@@ -160,4 +160,17 @@ mod certificates {
         let report = examine(&format!("rediss://127.0.0.1:{port}?insecure=accept_any_certificate"));
         assert!(only(&report, "address", Severity::Warning).meaning.contains("not verified"));
     }
+}
+
+#[test]
+fn a_server_is_not_durable_while_it_writes_its_append_only_file() {
+    let server = sound().args(["--rdb-key-save-delay", "600000000"]).start();
+    server.cmd(&["SET", "slow", "to save"]);
+    server.cmd(&["BGREWRITEAOF"]);
+    let report = examine(&server.url());
+    // The process that writes the file would outlive its server.
+    set(&server, "appendonly", "no");
+    assert_eq!(ids(&report.unknowns), ["persistence"], "{report}");
+    assert_eq!(text(&report.unknowns[0], "rewriting"), "yes");
+    assert_eq!(report.crash.unwrap().second_holder, None);
 }

@@ -111,6 +111,36 @@ fn the_replicas_of_a_cluster_are_examined_also_after_they_have_failed() {
 }
 
 #[test]
+fn a_cluster_that_may_move_a_replica_is_reported_and_uneven_shards_get_one_remedy() {
+    let cluster = Cluster::builder(ServerKind::Redis70).primaries(2).replicas(2).args(DURABLE);
+    let cluster = cluster.start();
+    let acknowledged = cluster.url() + "?replicas=2";
+    let migration = |address: &str| {
+        let findings = with_long_ttl(address).findings.into_iter();
+        findings.filter(|it| it.id == "replica_migration").collect::<Vec<_>>()
+    };
+    assert_eq!(migration(&acknowledged), []);
+    let replica = &cluster.servers()[2];
+    set(replica, "cluster-allow-replica-migration", "yes");
+    let [finding] = &migration(&acknowledged)[..] else { panic!("one server allows it") };
+    assert_eq!(finding.server, Some(name(replica)));
+    assert!(finding.remedy.contains("CONFIG SET cluster-allow-replica-migration no"));
+    assert_eq!(migration(&cluster.url()), [], "no grant waits for the replica");
+    set(replica, "cluster-migration-barrier", "2");
+    assert_eq!(migration(&acknowledged), [], "its shard has none to spare");
+
+    let other = cluster.servers()[1].cmd(&["CLUSTER", "MYID"]);
+    assert!(replica.cmd(&["CLUSTER", "REPLICATE", other.text().unwrap()]).is_ok());
+    eventually(LIMIT * 3, "both shards are told to even out", || {
+        let findings = with_long_ttl(&acknowledged).findings;
+        ["replicas_missing", "replica_loss"].iter().all(|id| {
+            let remedy = findings.iter().find(|it| it.id == *id).map_or("", |it| &it.remedy);
+            remedy.contains("the same number of replicas") && !remedy.contains("`replicas=")
+        })
+    });
+}
+
+#[test]
 fn without_the_list_of_nodes_a_cluster_is_not_called_sound() {
     let cluster = Cluster::builder(ServerKind::Redis70).args(DURABLE).start();
     cluster.servers().iter().for_each(|server| deny(server, &["-cluster|nodes"]));

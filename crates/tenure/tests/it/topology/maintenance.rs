@@ -1,14 +1,15 @@
 //! The planned failovers and rolling restarts of `docs/sentinel.md` and `docs/cluster.md`.
 
 use std::{
-    process::{Command, Output},
+    process::{Command, Output, Stdio},
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     thread,
 };
 
 use tenure::ReleaseError;
 use tenure_testkit::{
-    Cluster, SentinelGroup, Server, ServerKind, Value, eventually, raised_at_the_end, workspace_dir,
+    Cluster, Process, SentinelGroup, Server, ServerKind, Value, eventually, raised_at_the_end,
+    workspace_dir,
 };
 
 use super::lock;
@@ -67,6 +68,7 @@ fn is_in_sync(replica: &Server) -> bool {
 fn restart_replica(replica: &Server) {
     replica.restart_empty();
     eventually(LIMIT * 3, "the replica is in sync", || is_in_sync(replica));
+    replica.wait_for_append_only_file();
 }
 
 /// Waits until a sentinel shows each replica with the flag `slave` alone, and its link as `ok`.
@@ -87,10 +89,14 @@ fn names(sentinel: &Server, primary: &Server) -> bool {
 }
 
 fn run_the_documented_failover(sentinel: &Server) -> Output {
+    documented_failover(sentinel).output().unwrap()
+}
+
+fn documented_failover(sentinel: &Server) -> Command {
     let mut command = Command::new("sh");
     command.arg(workspace_dir().join("docs/examples/sentinel-failover.sh"));
     command.args(["127.0.0.1", &sentinel.port().unwrap().to_string(), SentinelGroup::NAME]);
-    command.output().unwrap()
+    command
 }
 
 #[test]
@@ -106,6 +112,26 @@ fn the_failover_script_refuses_a_dead_replica_before_it_pauses_writes() {
     assert!(!calls.text().unwrap().contains("client|pause"), "writes were paused");
     let named = format!("the replica 127.0.0.1:{}", dead.port().unwrap());
     assert!(String::from_utf8_lossy(&output.stderr).contains(&named), "{output:?}");
+}
+
+#[test]
+fn the_failover_script_waits_until_each_replica_has_its_append_only_file() {
+    let group = SentinelGroup::builder(ServerKind::Redis70).replicas(1);
+    let group = group.args(["--appendonly", "yes"]).start();
+    let (old, replica) = (group.primary(), group.replicas()[0]);
+    old.cmd(&["SET", "slow", "to save"]);
+    eventually(LIMIT, "the replica has a key", || replica.cmd(&["DBSIZE"]).int() == 1);
+    assert!(replica.cmd(&["CONFIG", "SET", "rdb-key-save-delay", "60000000"]).is_ok());
+    replica.cmd(&["BGREWRITEAOF"]);
+
+    let mut script = documented_failover(&group.sentinels()[0]);
+    let script = Process::start_in_session(script.stdout(Stdio::piped()).stderr(Stdio::piped()));
+    script.until_it_says("append-only file");
+    assert!(names(&group.sentinels()[0], old));
+    // Ends the rewrite.
+    assert!(replica.cmd(&["CONFIG", "SET", "appendonly", "no"]).is_ok());
+    script.wait().code(0);
+    assert!(!names(&group.sentinels()[0], old));
 }
 
 #[test]
