@@ -109,16 +109,15 @@ impl ClusterBuilder {
                 info.text().is_some_and(|info| info.contains("cluster_state:ok"))
             });
         }
+        servers.iter().for_each(Server::wait_for_append_only_file);
         Cluster::of(servers)
     }
 
     fn start_nodes(&self) -> Vec<Server> {
         let timeout = self.node_timeout.as_millis().to_string();
         let mut args = vec!["--cluster-node-timeout", &timeout];
-        args.extend(["--cluster-require-full-coverage", "no"]);
-        // A replica stays with its primary, and may replace it however long they were apart.
+        // As the manual requires with `?replicas=N`.
         args.extend(["--cluster-allow-replica-migration", "no"]);
-        args.extend(["--cluster-replica-validity-factor", "0"]);
         if self.settings.certificate.is_some() {
             args.extend(["--tls-cluster", "yes"]);
         }

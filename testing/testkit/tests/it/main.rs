@@ -12,6 +12,7 @@ mod process;
 mod proxy;
 mod refusing_proxy;
 mod server;
+mod settings;
 mod sql;
 mod topology;
 
