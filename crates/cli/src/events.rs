@@ -14,7 +14,7 @@ use std::{
 };
 
 use signal_hook::{
-    consts::{SIGCHLD, SIGINT, SIGTERM},
+    consts::{SIGCHLD, SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGUSR2},
     flag::register_conditional_shutdown,
     iterator::{backend::SignalDelivery, exfiltrator::SignalOnly},
 };
@@ -61,6 +61,8 @@ pub(crate) struct Events {
     waker: Waker,
     timer: SystemTimer,
     was_told_to_end: bool,
+    /// The signals that do not end a wait.
+    reloads: &'static [i32],
 }
 
 impl Events {
@@ -89,6 +91,7 @@ impl Events {
             waker,
             timer,
             was_told_to_end: false,
+            reloads: &[],
         })
     }
 
@@ -127,6 +130,17 @@ impl Events {
     /// command alone, as SIGHUP often is.
     pub(crate) const fn was_told_to_end(&self) -> bool {
         self.was_told_to_end
+    }
+
+    /// Lets waits outlast the signals with which services are reloaded, and their logs rotated. At
+    /// a terminal, SIGHUP means that the user has left.
+    pub(crate) const fn survive_reloads(&mut self, has_terminal: bool) {
+        self.reloads = if has_terminal { &[SIGUSR1, SIGUSR2] } else { &[SIGHUP, SIGUSR1, SIGUSR2] };
+    }
+
+    /// Whether a wait goes on after this signal.
+    pub(crate) fn survives(&self, signal: i32) -> bool {
+        self.reloads.contains(&signal)
     }
 
     /// A waker that causes [`Event::Woken`], for any thread.

@@ -120,6 +120,7 @@ fn next_event(events: &mut Events, until: Option<Moment>) -> Result<bool, Failur
             stop(Recipients::Tool, signal);
         }
         Some(Event::Signal(SIGCONT) | Event::Woken) => {}
+        Some(Event::Signal(signal)) if events.survives(signal) => {}
         Some(Event::Signal(signal)) => return Err(Failure::silent(exit::of_signal(signal))),
         None => return Ok(false),
     }

@@ -204,10 +204,10 @@ impl OptionDefault {
         let Some(id) = named.map(|arg| arg.get_id().clone()) else { return command };
         command.mut_arg(id, |arg| {
             let is_flag = !arg.get_action().takes_values();
-            let values = self.values.iter().map(|value| match &**value {
-                "1" | "yes" if is_flag => "true".to_owned(),
-                "0" | "no" if is_flag => "false".to_owned(),
-                value => value.to_owned(),
+            let values = self.values.iter().map(|value| match &*value.to_ascii_lowercase() {
+                "1" | "yes" | "true" if is_flag => "true".to_owned(),
+                "0" | "no" | "false" if is_flag => "false".to_owned(),
+                _ => value.clone(),
             });
             arg.required(false).hide_default_value(!is_flag).default_values(values)
         })

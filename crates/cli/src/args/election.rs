@@ -95,4 +95,7 @@ through an outage of the server. CMD starts again in that term, with a larger TE
 
 If CMD ends by itself, tenure resigns and exits with its code. After SIGTERM or SIGINT, no further
 term begins. A report describes the last term, or the wait for it.
+
+A waiting candidate ignores SIGUSR1 and SIGUSR2, and SIGHUP unless it has a terminal. So you can
+reload CMD on every host at once.
 ";

@@ -36,7 +36,12 @@ pub(super) fn begin(
     let found = waiting::until_signal(beginning, client, lock, events, reporting)?;
     // Even with `--quiet`, which most crontabs have: this may be the only sign of a lost run.
     if let Some(warning) = off_schedule(job, &found, called) {
-        print_message(&format!("the job {key} is skipped, and {warning}"));
+        let state = match found {
+            Once::Done(_) => "is done for this period",
+            Once::Failed(_) => "has failed in this period",
+            Once::Due(_) | Once::Running(_) => "is running elsewhere",
+        };
+        print_message(&format!("the job {key} {state}, and is skipped; {warning}"));
     }
     match found {
         Once::Due(run) => {

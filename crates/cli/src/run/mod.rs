@@ -96,6 +96,10 @@ fn under_lock(wanted: &RunArgs, record: &mut RunRecord) -> Result<u8, Failure> {
     let (client, locks) = connect(wanted)?;
     // Only now, since a signal must end the tool while it waits for a password from a pipe.
     let mut events = Events::watch().map_err(failure::cannot_watch)?;
+    if wanted.candidate.is_some() {
+        // A reload goes to every host, and must leave a successor for the leader.
+        events.survive_reloads(Terminal::of_this_process().is_some());
+    }
     let warn = || {
         let warnings = client.warnings().iter().chain(&wanted.warnings);
         warnings.for_each(|warning| print_message(warning));

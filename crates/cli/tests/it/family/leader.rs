@@ -1,7 +1,7 @@
 //! `tenure elect` and `tenure leader`.
 
 use rustix::process::Signal;
-use tenure_testkit::cli::{acquired, assert_has, at, everywhere, key};
+use tenure_testkit::cli::{acquired, assert_has, at, everywhere, key, until_status};
 use tenure_testkit::{Server, ServerKind};
 
 /// Prints the number of its term, and lasts until it is ended.
@@ -21,6 +21,25 @@ fn a_former_leader_waits_on_after_a_stop_and_ends_by_sigterm() {
     leader.lines(2);
     leader.signal(Signal::TERM);
     leader.wait().code(143);
+}
+
+#[test]
+fn a_standby_survives_a_reload_and_takes_over() {
+    let [servers, ..] = everywhere();
+    let key = key();
+    let elect = || at(servers, &format!("elect --ttl 10m {key}")).sh(TERM).start();
+    let leader = elect();
+    leader.lines(1);
+    let standby = elect();
+    until_status(servers, &key, " waits");
+    for signal in [Signal::HUP, Signal::USR1, Signal::USR2] {
+        standby.signal(signal);
+    }
+    leader.signal(Signal::TERM);
+    leader.wait().code(143);
+    standby.lines(1);
+    standby.signal(Signal::TERM);
+    standby.wait().code(143);
 }
 
 #[test]

@@ -268,7 +268,8 @@ fn a_skipped_call_far_from_every_scheduled_time_warns_even_if_it_is_quiet() {
     quiet("failed", "0 9-17 * * *").code(75).silent();
     set(server.clock(), "2027-06-07T18:00Z");
     let both = [FAR, "2027-06-07T17:00:00+00:00", "2027-06-08T09:00:00+00:00", "--tz"];
-    quiet("done", "0 9-17 * * *").code(0).stdout("").mentions(&both);
+    let done = quiet("done", "0 9-17 * * *").code(0).stdout("").mentions(&both);
+    assert!(done.stderr.starts_with("tenure: the job \"done\" is done"), "{done:?}");
     quiet("failed", "0 9-17 * * *").code(75).mentions(&both);
 
     // Kubernetes goes on from Monday the 7th to Wednesday the 9th, and from Monday the 31st of May

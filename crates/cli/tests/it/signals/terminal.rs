@@ -2,7 +2,8 @@
 
 use rustix::process::{Signal, kill_process};
 use tenure_testkit::cli::{
-    CTRL_C, CTRL_Z, PATIENCE, Shell, is_free, key, pid_in, shared, until_held,
+    CTRL_C, CTRL_Z, PATIENCE, Shell, acquired, is_free, key, pid_in, shared, until_held,
+    until_status,
 };
 use tenure_testkit::{Server, ServerKind, Tenure, eventually};
 
@@ -24,6 +25,17 @@ fn a_command_reads_the_terminal_and_the_shell_has_it_back_afterwards() {
     // A shell that does not own the terminal would be stopped by its next read.
     shell.types("echo al''ive\n");
     shell.shows("alive");
+}
+
+#[test]
+fn a_hang_up_ends_a_standby_at_a_terminal() {
+    let mut shell = Shell::start();
+    let key = key();
+    acquired(&shared().url(), &key);
+    shell.types(&format!("$T elect {key} true &\n"));
+    until_status(&shared().url(), &key, " waits");
+    shell.types("kill -HUP $!; wait $!; echo code $?\n");
+    shell.shows("code 129");
 }
 
 #[test]

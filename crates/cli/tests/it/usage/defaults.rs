@@ -114,6 +114,15 @@ fn help_works_with_any_configuration() {
 }
 
 #[test]
+fn a_switch_in_a_variable_may_have_capitals() {
+    let run = |value| Tenure::to("run").server(shared()).env("TENURE_VERBOSE", value);
+    for value in ["TRUE", "Yes"] {
+        assert!(run(value).args([&key(), "true"]).run().code(0).stderr.contains("acquired"));
+    }
+    run("False").args([&key(), "true"]).run().code(0).silent();
+}
+
+#[test]
 fn an_option_precedes_a_default_that_contradicts_it() {
     let (_directory, run) = with_file("quiet = true\nverbose = true\nwait = 60\n");
     let run = || run().server(shared());
