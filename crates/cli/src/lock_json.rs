@@ -110,6 +110,7 @@ pub(crate) fn with_inspection(
         .text("source", Some(source))
         .number("waiting", *waiting)
         .objects_or_null("waiters", waiters);
+    let object = if inspection.has_leader { object.flag("leader", true) } else { object };
     match &inspection.shares {
         Some(shares) => with_shares(object, shares),
         None => object,

@@ -114,6 +114,9 @@ var patterns = []pattern{
 	{name: "one failed call", event: shop.failCall, perHour: once},
 	{name: "a cron job on many hosts", event: sale(20), perHour: 60},
 	{name: "the cache recipe", class: "cache", event: sale(200), perHour: 600},
+	{name: "six pollers of an outbox", class: "poller", event: sale(5), perHour: 3600},
+	{name: "a cool-down that refuses every call", class: "cooldown", isHeld: true, event: shop.refuse, perHour: often},
+	{name: "a waiter behind a minimum hold", class: "cooldown", event: sale(0), perHour: 10, wait: 360, hold: 360},
 	{name: "a long job that other hosts ask for", class: "job", isHeld: true, event: shop.refuse, perHour: 600},
 	{name: "the followers of gocron's leader", class: "leader", isHeld: true, event: shop.refuse, perHour: often},
 	{name: "the end of a long term", event: sale(0), perHour: once, wait: 86_400, hold: 86_400},
@@ -170,7 +173,9 @@ func TestTheFirstLossOfAProcessRaisesTheAlert(t *testing.T) {
 
 func TestEachAlertHasAnIncidentAndIsInTheManual(t *testing.T) {
 	emitted := clientSamples(t)
-	for _, rule := range strings.Split(read(t, alertsFile), "- alert: ")[1:] {
+	// The tests of the command have the second group.
+	ofClients, _, _ := strings.Cut(read(t, alertsFile), "- name: tenure\n")
+	for _, rule := range strings.Split(ofClients, "- alert: ")[1:] {
 		name, rest, _ := strings.Cut(rule, "\n")
 		checkNames(t, emitted, rest)
 		if !slices.ContainsFunc(patterns, func(p pattern) bool { return slices.Contains(p.alerts, name) }) {

@@ -90,7 +90,7 @@ pub(super) fn command() -> Command {
 pub(super) fn retire() -> Command {
     script::described(
         "retire",
-        "End the alerts of a job that you have removed",
+        "End the alerts of a job or election that you have removed",
         "Records a successful run in the period \"retired\", which has no schedule. Nothing is deleted.\n\
          tenure list shows the job as retired for a week. If a host runs it again, it is monitored again.\n",
     )

@@ -110,7 +110,7 @@ fn of_row((name, lock): Row<'_>, now: Instant) -> Object {
         .text("kind", Some(lock.sample.kind.as_str()))
         .text("state", Some(lock.lasting_state().map_or("in_use", LockState::id)))
         .text("reason", lock.sample.judgement.holding.reason());
-    let object = with_activity(object, lock.activity());
+    let object = with_activity(object, lock.activity()).flag_or_null("leader", lock.has_leader());
     let object = with_holders(object, holder, share_count)
         .number("held_ms", lock.held_for(now).map(ms))
         .number("ttl_ms", lock.ttl_left(now).map(ms))

@@ -16,7 +16,7 @@ use super::{
     timeline::{self, Span, Timeline},
     watched::{Sample, Watched},
 };
-use crate::{args::Selection, messages::print_message};
+use crate::{args::Selection, judgement::Job, messages::print_message};
 
 /// A handle to the board.
 #[derive(Clone, Debug)]
@@ -154,6 +154,16 @@ impl Board {
         (unread.into_iter().map(|(key, _)| key.clone()).collect(), read.is_empty())
     }
 
+    /// The jobs whose end must be seen between two scrapes. With an open page, the rounds see it.
+    pub(super) fn running_jobs(&self, now: Instant) -> Vec<LockKey> {
+        let is_scraped = self.demand.scan.wanted.is_some_and(|it| now < it + MAX_SCRAPE_INTERVAL);
+        if !is_scraped || self.demand.has_page() {
+            return Vec::new();
+        }
+        let running = self.locks.iter().filter(|(_, lock)| lock.is_running());
+        running.map(|(key, _)| key.clone()).take(MAX_RUNNING_JOBS).collect()
+    }
+
     /// Takes the result of a round that asked for these keys. Those without a sample are free.
     /// `error` says why some samples are unknown.
     pub(super) fn record_round(
@@ -226,7 +236,12 @@ impl Board {
         let capacity = timeline::capacity(self.locks.len());
         let before = self.locks.remove(&key);
         let was_reported = before.as_ref().is_some_and(Watched::has_vanished);
+        let was_running = before.as_ref().is_some_and(Watched::is_running);
         let lock = Watched::after(before, sample, capacity);
+        // The next run replaces the record, so this line may be the only trace.
+        if was_running && lock.job().and_then(Job::has_failed) == Some(true) {
+            print_message(&format!("the job {} has failed", Shown::quoted(key.as_bytes())));
+        }
         if lock.has_vanished() && !was_reported {
             let key = Shown::quoted(key.as_bytes());
             print_message(&format!(
@@ -362,6 +377,9 @@ const MAX_SCRAPE_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// Bounds the memory, and the work of a round.
 const MAX_LOCKS: usize = 50_000;
+
+/// Bounds the work between two scrapes.
+const MAX_RUNNING_JOBS: usize = 1_000;
 
 /// How long the timeline of a free lock is kept, as long as there is room.
 const MEMORY: Duration = Duration::from_secs(3_600);

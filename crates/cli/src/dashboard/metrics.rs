@@ -1,15 +1,14 @@
-//! The metrics, in the text format of Prometheus. Each label has a fixed set of values.
+//! The metrics that count locks, jobs and servers. Each label has a fixed set of values.
 
-use std::{
-    fmt::{Display, Write as _},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use tenure::doctor::{Report, Severity};
 
 use super::{
     board::{Board, Current},
+    gauges::Gauges,
     hold::LockState,
+    metrics_by_key,
     table::Counts,
     watched::Watched,
 };
@@ -34,12 +33,13 @@ pub(super) fn text(board: &Board, now: Instant) -> String {
             let counted = Counted { current, counts: Counts::of(current.rows()), is_complete, now };
             counted.locks(&mut gauges);
             counted.jobs(&mut gauges);
+            metrics_by_key::append(&mut gauges, current, now);
         }
         if let Some(Ok(report)) = current.checkup().map(|checkup| &checkup.report) {
             of_servers(&mut gauges, report);
         }
     }
-    gauges.0
+    gauges.into_text()
 }
 
 /// The locks that the dashboard has read.
@@ -146,38 +146,4 @@ fn of_servers(gauges: &mut Gauges, report: &Report) {
         (severity.id(), findings.filter(|finding| finding.severity == severity).count())
     });
     gauges.by("tenure_doctor_findings", "Findings of tenure doctor.", "severity", by_severity);
-}
-
-/// Text to which gauges are appended. Writing into a `String` cannot fail.
-#[derive(Debug, Default)]
-struct Gauges(String);
-
-impl Gauges {
-    fn one(&mut self, name: &str, help: &str, value: impl Display) {
-        self.declare(name, help);
-        _ = writeln!(self.0, "{name} {value}");
-    }
-
-    fn if_known(&mut self, name: &str, help: &str, value: Option<impl Display>) {
-        if let Some(value) = value {
-            self.one(name, help, value);
-        }
-    }
-
-    fn by(
-        &mut self,
-        name: &str,
-        help: &str,
-        label: &str,
-        values: impl IntoIterator<Item = (&'static str, impl Display)>,
-    ) {
-        self.declare(name, help);
-        for (id, value) in values {
-            _ = writeln!(self.0, "{name}{{{label}=\"{id}\"}} {value}");
-        }
-    }
-
-    fn declare(&mut self, name: &str, help: &str) {
-        _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} gauge");
-    }
 }

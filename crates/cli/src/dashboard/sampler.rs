@@ -1,8 +1,9 @@
 //! Reads the servers for all pages and scrapes, which share its samples.
 //!
-//! Three loops run at their own pace. Scans find locks, and are rare if there are many keys. Rounds
+//! Four loops run at their own pace. Scans find locks, and are rare if there are many keys. Rounds
 //! read the locks that scans have found, so a release shows soon however many other keys there are.
-//! Checkups run `doctor`. Scans and rounds rest while nobody needs them.
+//! One loop follows running jobs between scrapes. Checkups run `doctor`. The others rest while
+//! nobody needs them.
 
 use std::{
     collections::HashMap,
@@ -45,6 +46,7 @@ impl Sampler {
         tokio::select! {
             never = self.scans() => never,
             never = self.rounds() => never,
+            never = self.running_jobs() => never,
             never = self.checkups() => never,
         }
     }
@@ -108,6 +110,24 @@ impl Sampler {
             }
             self.board.change_demand(|demand| demand.round.tried = Some(began));
             sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    /// The next run replaces the record of a run, perhaps long before the next scrape.
+    async fn running_jobs(&self) -> Infallible {
+        loop {
+            sleep(JOB_PAUSE).await;
+            let keys = self.board.lock().running_jobs(Instant::now());
+            if keys.is_empty() {
+                continue;
+            }
+            let take = |key, sample: Sample| {
+                if sample.is_known() {
+                    self.board.lock().discover(key, sample);
+                }
+            };
+            // The next scrape reports an outage.
+            _ = self.list(self.options.clone().only(keys), take).await;
         }
     }
 
@@ -178,6 +198,9 @@ const MIN_SCAN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Short enough for a page to show a release within 2 s. A listing also paces itself.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
+
+/// A result that lasts for less time than this may go unseen.
+const JOB_PAUSE: Duration = Duration::from_secs(1);
 
 /// How much longer than the last one a round may take before the samples count as old.
 const PATIENCE: Duration = Duration::from_secs(2);

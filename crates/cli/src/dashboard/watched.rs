@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use tenure::{Holder, HolderLabel, Inspection, ListedLock, LockKey, LockKind, TtlLeft};
 
 use super::{
+    election::Election,
     hold::{Hold, LockState, TtlSample},
+    job_results::JobResults,
     timeline::{MAX_SAMPLE_DISTANCE, Occupancy, Span, Timeline},
 };
 use crate::{
@@ -88,6 +90,8 @@ pub(super) struct Watched {
     pub(super) sample: Sample,
     pub(super) state: LockState,
     pub(super) timeline: Timeline,
+    pub(super) results: JobResults,
+    election: Option<Election>,
     hold: Option<Hold>,
     /// How many successive samples have found a new grant.
     new_grants: u8,
@@ -106,6 +110,11 @@ impl Watched {
         sample.judgement.activity.is_changing_hands = new_grants >= CHANGING_HANDS;
         let Sample { asked, answered, .. } = sample;
         let recurs = sample.recurs().unwrap_or_else(|| before.as_ref().is_some_and(|it| it.recurs));
+        let Sample { inspection, judgement, .. } = &sample;
+        let results = before.as_ref().map(|before| before.results).unwrap_or_default();
+        let results = results.after(judgement.job.as_ref());
+        let election = before.as_ref().and_then(|before| before.election);
+        let election = Election::after(election, inspection, judgement, answered);
         let (mut timeline, hold, last_used) = match before {
             Some(before) if before.age(asked) > MAX_GAP => {
                 (before.timeline, None, before.last_used)
@@ -132,8 +141,9 @@ impl Watched {
                 }
             },
         };
-        let last_used = if sample.is_in_use() || recurs { answered } else { last_used };
-        Self { sample, state, timeline, hold, new_grants, last_used, recurs }
+        let is_expected_back = recurs || election.is_some();
+        let last_used = if sample.is_in_use() || is_expected_back { answered } else { last_used };
+        Self { sample, state, timeline, results, election, hold, new_grants, last_used, recurs }
     }
 
     fn new_grants_with(&self, next: &Sample) -> u8 {
@@ -197,7 +207,7 @@ impl Watched {
 
     /// The hold, unless it is meant to be long.
     pub(super) fn ordinary_hold(&self, now: Instant) -> Option<Duration> {
-        if self.has_long_work() || self.state == LockState::CoolingDown {
+        if self.is_held_long_on_purpose() {
             return None;
         }
         self.held_for(now)
@@ -205,16 +215,35 @@ impl Watched {
 
     /// The longest wait, unless it is expected to be long.
     pub(super) fn ordinary_wait(&self, now: Instant) -> Option<Duration> {
-        if self.has_long_work() {
+        if self.is_held_long_on_purpose() {
             return None;
         }
         self.longest_wait(now)
     }
 
-    /// Whether a leader or a job holds the lock. Jobs that hang have a gauge of their own.
-    fn has_long_work(&self) -> bool {
+    /// Jobs that hang have a gauge of their own.
+    fn is_held_long_on_purpose(&self) -> bool {
         self.sample.inspection.has_leader
-            || self.job().is_some_and(|job| job.outcome == Outcome::Running)
+            || self.is_running()
+            || self.state == LockState::CoolingDown
+    }
+
+    /// Whether a run of its job holds the lock.
+    pub(super) fn is_running(&self) -> bool {
+        self.job().is_some_and(|job| job.outcome == Outcome::Running)
+    }
+
+    /// `None` if the lock is unknown, or is no election.
+    pub(super) fn has_leader(&self) -> Option<bool> {
+        Some(self.election.filter(|_| self.sample.is_known())?.has_leader)
+    }
+
+    /// When the current term began, since the epoch.
+    pub(super) fn leader_since(&self) -> Option<Duration> {
+        let inspection = &self.sample.inspection;
+        // A hold has a length only if its fencing token is a time of the server's clock.
+        inspection.held_for().filter(|_| self.has_leader() == Some(true))?;
+        Some(Duration::from_micros(inspection.last_number?.get()))
     }
 
     pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {

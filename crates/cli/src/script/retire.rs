@@ -36,7 +36,9 @@ pub(crate) fn retire(wanted: &LockArgs) -> Result<u8, Failure> {
     run.succeed().map_err(|error| indeterminate(&what, &error))?;
     // Not an error: a job whose record has vanished must be retired too.
     if last_run.is_none() {
-        print_message(&format!("the job {key} is retired, but had no record; is the key right?"));
+        print_message(&format!(
+            "{key} is retired, but had no record of a run; unless it is an election, check the key"
+        ));
     }
     Ok(0)
 }

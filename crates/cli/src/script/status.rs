@@ -199,6 +199,9 @@ fn words(judgement: &Judgement, inspection: &Inspection) -> String {
         _ => ", unverified: this user has no write permission, so the server may be a replica",
     };
     text.push('\n');
+    if inspection.has_leader {
+        text += "leader: the holder has won an election, and keeps the lock for its whole term\n";
+    }
     if activity.is_overloaded() {
         text += "overloaded: many callers time out, and those that wait in clients are not shown\n";
     }

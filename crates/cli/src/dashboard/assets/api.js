@@ -61,6 +61,7 @@
  *   state: State | "in_use",
  *   overloaded: boolean | null,
  *   changing_hands: boolean,
+ *   leader: boolean | null,
  *   reason: string | null,
  *   held_ms: number | null,
  *   ttl_ms: number | null,

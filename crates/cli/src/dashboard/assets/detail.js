@@ -2,7 +2,18 @@
 
 import { commands } from "./commands.js";
 import { facts, html } from "./dom.js";
-import { NONE, badge, count, duration, holder, isHeld, kind, name, ttl } from "./format.js";
+import {
+  NONE,
+  badge,
+  count,
+  duration,
+  holder,
+  isHeld,
+  kind,
+  leadership,
+  name,
+  ttl,
+} from "./format.js";
 import { lastRunFacts, scheduleFacts } from "./jobs.js";
 import { texts } from "./preferences.js";
 import { link } from "./route.js";
@@ -40,7 +51,15 @@ function present(lock) {
   const byLabel = [...lock.shares].sort((a, b) => (a.holder ?? "").localeCompare(b.holder ?? ""));
   const shares = byLabel.map((share) => claim(share, texts.left(duration(share.ttl_ms))));
   const waiters = lock.waiters.map((waiter) => claim(waiter, duration(waiter.waiting_ms)));
+  const lead = leadership(lock);
   return [
+    lead !== null &&
+      html(
+        "p",
+        { id: "leadership", "data-tone": lead },
+        badge(lead, texts.states[lead]),
+        texts.stateMeanings[lead],
+      ),
     lock.overloaded === true &&
       html(
         "p",

@@ -71,6 +71,8 @@ export const en = {
   states: {
     overloaded: "Overloaded",
     changing_hands: "Changing hands",
+    leader: "Leader",
+    no_leader: "No leader",
     in_use: "In use",
     waited: "Waited for",
     renewing: "Renewing",
@@ -87,6 +89,8 @@ export const en = {
   stateMeanings: {
     overloaded:
       "Many callers time out. Most of them wait in their clients, so the queue shows only a few.",
+    leader: "The holder has won an election, and keeps the lock for its whole term.",
+    no_leader: "This election has no leader. If it is no longer in use, run “tenure retire”.",
     in_use: "The lock changes hands faster than it is sampled. The details show only one moment.",
     renewing: "The holder is alive and renews its lease.",
     expiring: "No renewal came: the holder is dead, or does not renew. The lock ends with its TTL.",

@@ -98,6 +98,17 @@ export function activity(lock) {
   return lock.changing_hands ? "changing_hands" : null;
 }
 
+/**
+ * Whether an election has a leader. Other locks have no such mark.
+ * @param {Lock} lock
+ */
+export function leadership(lock) {
+  if (lock.leader === null) {
+    return null;
+  }
+  return lock.leader ? "leader" : "no_leader";
+}
+
 /** @param {Lock} lock */
 export function kind(lock) {
   return texts.kinds[lock.kind] ?? lock.kind;

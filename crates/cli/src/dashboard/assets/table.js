@@ -11,6 +11,7 @@ import {
   holder,
   interval,
   kind,
+  leadership,
   name,
   ttl,
 } from "./format.js";
@@ -167,9 +168,9 @@ function row(route, lock, isFirst) {
 
 /** @param {Lock} lock */
 function lockCells(lock) {
-  const demand = activity(lock);
+  const mark = activity(lock) ?? leadership(lock);
   return {
-    activity: demand && badge(demand, texts.states[demand]),
+    activity: mark && badge(mark, texts.states[mark]),
     kind: kind(lock),
     state: badge(lock.state, texts.states[lock.state]),
     holder: holder(lock, lock.kind) ?? jobSummary(lock),

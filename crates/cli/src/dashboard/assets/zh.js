@@ -62,6 +62,8 @@ export const zh = {
   states: {
     overloaded: "过载",
     changing_hands: "频繁易手",
+    leader: "Leader",
+    no_leader: "没有 leader",
     in_use: "使用中",
     waited: "有人等待",
     renewing: "续期中",
@@ -77,6 +79,8 @@ export const zh = {
   },
   stateMeanings: {
     overloaded: "大量调用者超时。它们大多在各自的客户端内等待，队列中只显示其中几个。",
+    leader: "持有者赢得了选举，会在整个任期内持有这把锁。",
+    no_leader: "这个选举当前没有 leader。如果它已不再使用，请运行 tenure retire。",
     in_use: "这把锁易手的速度比采样还快，以下详情只反映某一瞬间。",
     renewing: "持有者仍在运行，并且在按时续期。",
     expiring: "没有观察到续期：持有者已经退出，或者本来就不续期。TTL 耗尽后，锁会自动释放。",

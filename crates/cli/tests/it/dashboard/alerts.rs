@@ -1,158 +1,212 @@
-//! The alert rules of the manual, and the gauges that they read. No page is open here.
+//! The alert rules, and the gauges that they read. No page is open here.
 
-use std::{collections::BTreeMap, fs, process::Command};
+use std::fs;
 
-use serde_json::{Value, json};
-use tenure_testkit::cli::{PATIENCE, assert_has, at};
-use tenure_testkit::{Clock, Server, ServerKind, TempDir, eventually};
+use rustix::process::Signal;
+use tenure_testkit::cli::{assert_has, at, until_status};
+use tenure_testkit::{Clock, Process, Server, ServerKind, workspace_dir};
 
-use super::Dashboard;
+use super::{
+    Dashboard, details,
+    promtool::{RULES, Samples, assert_firing, assert_quiet, scrape},
+};
 
 /// An alert, a series that it reads, and its value in health and in trouble.
-const CASES: [(&str, &str, &str, &str); 15] = [
+const CASES: [(&str, &str, &str, &str); 10] = [
     ("TenureLocksUnknown", "up{job=\"tenure\"}", "1", "0"),
     ("TenureLocksUnknown", "tenure_dashboard_up", "1", "0"),
     ("TenureTooManyLocks", "tenure_dashboard_truncated", "0", "1"),
     ("TenureServerGrantsNoLocks", "tenure_voting_servers", "3", "2"),
     ("TenureSetupUnsafe", "tenure_doctor_findings{severity=\"critical\"}", "0", "1"),
-    ("TenureLockStuck", "tenure_longest_ordinary_hold_seconds", "900", "901"),
+    ("TenureLockStuck k", "tenure_long_hold_seconds{key=\"k\"}", "900", "901"),
     ("TenureLockBlocked", "tenure_locks{state=\"blocked\"}", "0", "1"),
-    ("TenureLongWait", "tenure_longest_ordinary_wait_seconds", "300", "301"),
     ("TenureLockNeverExpires", "tenure_locks{state=\"no_expiry\"}", "0", "1"),
-    ("TenureJobFailed", "tenure_failed_jobs", "0", "1"),
-    ("TenureJobMissed", "tenure_missed_jobs", "0", "1"),
-    ("TenureJobOverdue", "tenure_overdue_jobs", "0", "1"),
-    ("TenureJobHangs", "tenure_longest_run_seconds", "3600", "3601"),
-    ("TenureJobVanished", "tenure_vanished_jobs", "0", "1"),
+    ("TenureJobHangs k", "tenure_job_running_seconds{key=\"k\"}", "3600", "3601"),
     ("TenureScheduleUnknown", "tenure_missed_jobs", "0", "stale"),
 ];
 
-/// A test for promtool: a quarter of an hour each of health, of this trouble, and of health.
-fn rule_test(alert: &str, troubled: &str, bad: &str) -> Value {
-    let mut healthy = BTreeMap::from(CASES.map(|(_, series, good, _)| (series, good)));
-    healthy.insert("tenure_servers", "3");
-    let input = healthy.into_iter().map(|(series, good)| {
-        let middle = if series == troubled { bad } else { good };
-        let values = [[good; 15], [middle; 15], [good; 15]].concat().join(" ");
-        json!({ "series": series, "values": values })
-    });
-    let firing =
-        |time, samples| json!({ "expr": FIRING, "eval_time": time, "exp_samples": samples });
-    let only = json!([{ "labels": format!("{{alertname=\"{alert}\"}}"), "value": 1 }]);
-    json!({
-        "interval": "1m",
-        "input_series": input.collect::<Value>(),
-        "promql_expr_test": [firing("14m", json!([])), firing("29m", only), firing("31m", json!([]))],
-    })
+const HOUR_MS: i64 = 3_600_000;
+
+fn start_server() -> Server {
+    Server::builder(ServerKind::Redis70).clock(Clock::new()).start()
 }
 
-/// The rules of the manual, in each language.
-fn rules() -> [&'static str; 2] {
-    let pages = [
-        include_str!("../../../../../docs/operating.md"),
-        include_str!("../../../../../docs/zh-CN/operating.md"),
-    ];
-    pages.map(|page| {
-        let mut blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
-        blocks.find(|block| block.starts_with("groups:")).unwrap()
-    })
+/// Starts a command that never ends under a lock, and waits until it runs.
+fn hold(server: &Server, line: &str) -> Process {
+    let holder = at(&server.url(), line).sh("echo; exec sleep 600").start();
+    holder.lines(1);
+    holder
 }
 
-#[track_caller]
-fn run_promtool(tests: &[Value]) {
-    let dir = TempDir::new();
-    let tests = json!({ "rule_files": ["rules.yml"], "tests": tests });
-    fs::write(dir.path().join("tests.yml"), tests.to_string()).unwrap();
-    for rules in rules() {
-        fs::write(dir.path().join("rules.yml"), rules).unwrap();
-        let mut promtool = Command::new("promtool");
-        promtool.args(["test", "rules", "tests.yml"]).current_dir(dir.path());
-        let ran = promtool.output().unwrap();
-        assert!(ran.status.success(), "{ran:?}");
-    }
+/// Starts a call, and waits until it is in the queue. The key is the last word.
+fn queue(server: &Server, line: &str) -> Process {
+    let waiter = at(&server.url(), line).sh("echo; exec sleep 600").start();
+    until_status(&server.url(), line.rsplit(' ').next().unwrap(), " waits");
+    waiter
+}
+
+fn stop(process: Process) {
+    process.signal(Signal::TERM);
+    process.wait().code(143);
 }
 
 #[test]
-#[ignore = "needs promtool"]
-fn each_documented_alert_fires_and_resolves() {
-    for line in rules().into_iter().flat_map(str::lines) {
-        if let Some((_, alert)) = line.split_once("alert: ") {
-            assert!(CASES.iter().any(|case| case.0 == alert), "{alert} has no test");
+fn each_alert_has_a_test_and_is_in_the_manual() {
+    let read = |path: &str| fs::read_to_string(workspace_dir().join(path)).unwrap();
+    let rules = read(RULES);
+    let (_, of_dashboard) = rules.split_once("- name: tenure\n").unwrap();
+    for (_, alert) in of_dashboard.lines().filter_map(|line| line.split_once("alert: ")) {
+        assert!(include_str!("alerts.rs").contains(&format!("\"{alert}")), "{alert} has no test");
+        for page in ["docs/monitoring.md", "docs/zh-CN/monitoring.md"] {
+            assert!(read(page).contains(&format!("`{alert}`")), "{page} lacks {alert}");
         }
     }
-    run_promtool(&CASES.map(|(alert, series, _, bad)| rule_test(alert, series, bad)));
 }
-
-/// Checks which alerts a new dashboard raises, if its gauges stay as they are for half an hour.
-#[track_caller]
-fn assert_alerts(server: &Server, expected: &[&str]) {
-    let dashboard = Dashboard::start(server);
-    let mut metrics = String::new();
-    eventually(PATIENCE, "the dashboard has read all locks", || {
-        metrics = dashboard.text("metrics");
-        metrics.contains("\ntenure_dashboard_up 1\n") && metrics.contains("\ntenure_waiters ")
-    });
-    // The findings are about the test's server.
-    let is_sample = |line: &&str| line.starts_with("tenure_") && !line.starts_with("tenure_doctor");
-    let samples = metrics.lines().filter(is_sample).filter_map(|line| line.split_once(' '));
-    let input =
-        samples.map(|(series, value)| json!({ "series": series, "values": format!("{value}x30") }));
-    let firing = |name| json!({ "labels": format!("{{alertname=\"{name}\"}}"), "value": 1 });
-    run_promtool(&[json!({
-        "interval": "1m",
-        "input_series": input.collect::<Value>(),
-        "promql_expr_test": [{
-            "expr": FIRING,
-            "eval_time": "30m",
-            "exp_samples": expected.iter().map(firing).collect::<Value>(),
-        }],
-    })]);
-}
-
-const FIRING: &str = "count by (alertname) (ALERTS{alertstate=\"firing\"})";
 
 #[test]
 #[ignore = "needs promtool"]
-fn a_hung_holder_raises_an_alert_but_a_leader_a_job_and_a_minimum_hold_do_not() {
-    let server = Server::builder(ServerKind::Redis70).clock(Clock::new()).start();
-    let tenure = |line| at(&server.url(), line);
-    let start = |line| tenure(line).sh("echo; exec sleep 600").start();
-    let has_waiter = |line| tenure(line).run().stdout.contains("\"waiting\":1");
-    let leader = start("elect --ttl 5h scheduler");
-    let job = start("once --every 1w --ttl 5h backup");
-    leader.lines(1);
-    job.lines(1);
-    let _candidate = start("elect --ttl 5h scheduler");
-    eventually(PATIENCE, "the candidate waits", || has_waiter("status --json scheduler"));
-    let _late_host = start("once --every 1w --ttl 5h --wait 5h backup");
-    eventually(PATIENCE, "the late host waits", || has_waiter("status --json backup"));
-    tenure("run --min-hold 5h report true").run().code(0);
-    server.clock().step_ms(HOUR_MS / 2);
-    assert_alerts(&server, &[]);
+fn each_threshold_fires_and_resolves() {
+    let mut healthy = Samples::from(CASES.map(|(_, series, good, _)| (series.into(), good.into())));
+    healthy.insert("tenure_servers".into(), "3".into());
+    assert_quiet(&[(&healthy, 15)]);
+    for (alert, series, _, bad) in CASES {
+        let mut troubled = healthy.clone();
+        troubled.insert(series.into(), bad.into());
+        assert_firing(&[(&healthy, 5), (&troubled, 15)], &[alert]);
+        assert_firing(&[(&troubled, 15), (&healthy, 2)], &[]);
+    }
+}
 
-    let hung = start("run --ttl 5h sync");
-    hung.lines(1);
+#[test]
+#[ignore = "needs promtool"]
+fn a_hung_holder_raises_an_alert_but_no_pattern_of_the_manual_does() {
+    let server = start_server();
+    let tenure = |line| at(&server.url(), line).run();
+    tenure("run --min-hold 5h report true").code(0);
+    tenure("acquire --ttl 5h long:cool-down").code(0);
+    let _healthy = [
+        hold(&server, "elect --ttl 5h scheduler"),
+        queue(&server, "elect --ttl 5h scheduler"),
+        hold(&server, "once --every 1w --ttl 5h backup"),
+        queue(&server, "once --every 1w --ttl 5h --wait 5h backup"),
+        hold(&server, "run --ttl 5h app:long:second-lock"),
+        queue(&server, "run --ttl 5h app:long:second-lock"),
+        queue(&server, "run --ttl 5h report"),
+    ];
+    server.clock().step_ms(HOUR_MS / 2);
+    let dashboard = Dashboard::start(&server);
+    assert_quiet(&[(&scrape(&dashboard, &["tenure_waiters 4"]), 30)]);
+
+    let _hung = [hold(&server, "run --ttl 5h sync"), queue(&server, "run --ttl 5h sync")];
     server.clock().step_ms(HOUR_MS / 3);
-    assert_alerts(&server, &["TenureLockStuck"]);
-    let list = tenure("list").run().stdout;
+    let stuck = scrape(&dashboard, &["tenure_long_wait_seconds{key=\"sync\"}"]);
+    assert_firing(&[(&stuck, 30)], &["TenureLockStuck sync", "TenureLongWait sync"]);
+    let list = tenure("list").stdout;
     let row = |key| list.lines().find(|line| line.starts_with(key)).unwrap();
     assert_has(row("sync"), &["20 min"]);
     assert!(row("scheduler").ends_with("leader") && !row("sync").ends_with("leader"), "{list}");
 }
 
-/// Scrapes until the metrics have all these lines.
-fn until_scraped(dashboard: &Dashboard, lines: &[&str]) {
-    eventually(PATIENCE, &lines.join(", "), || {
-        let metrics = dashboard.text("metrics");
-        lines.iter().all(|line| metrics.lines().any(|found| found == *line))
+#[test]
+#[ignore = "needs promtool"]
+fn a_missing_a_crashing_and_a_flapping_leader_raise_alerts_but_a_rolling_restart_does_not() {
+    let server = start_server();
+    let dashboard = Dashboard::start(&server);
+    let [first, second, third, fourth] = [(); 4].map(|()| {
+        let leader = hold(&server, "elect --ttl 5h w");
+        let led = scrape(&dashboard, &["tenure_election_has_leader{key=\"w\"} 1"]);
+        stop(leader);
+        led
     });
+    let nobody = scrape(&dashboard, &["tenure_election_has_leader{key=\"w\"} 0"]);
+    assert_firing(&[(&first, 10), (&nobody, 5)], &["TenureLeaderMissing w"]);
+    assert_firing(&[(&first, 10), (&nobody, 30), (&second, 5)], &[]);
+    let crash_loop = [(&first, 1), (&nobody, 4), (&second, 1), (&nobody, 4)];
+    assert_firing(&crash_loop, &["TenureLeaderMissing w"]);
+    let losses = [(&first, 1), (&second, 1), (&third, 1), (&fourth, 1)].repeat(5);
+    assert_firing(&losses, &["TenureLeaderFlapping w"]);
+    assert_quiet(&[(&first, 10), (&second, 1), (&nobody, 1), (&third, 2), (&fourth, 30)]);
+
+    at(&server.url(), "retire w").run().code(0);
+    let retired = scrape(&dashboard, &["tenure_retired_jobs 1"]);
+    assert_firing(&[(&nobody, 10), (&retired, 2)], &[]);
 }
 
-const HOUR_MS: i64 = 3_600_000;
+#[test]
+fn status_and_the_page_mark_a_leader() {
+    let server = start_server();
+    let status = |line| at(&server.url(), line).run().stdout;
+    let leader = hold(&server, "elect --ttl 5h w");
+    let _holder = hold(&server, "run --ttl 5h k");
+    assert_has(&status("status w"), &["\nleader: "]);
+    assert_has(&status("status --json w"), &["\"leader\":true"]);
+    assert!(!status("status --json k").contains("\"leader\""));
+    let dashboard = Dashboard::start(&server);
+    dashboard.until_complete();
+    assert_eq!(dashboard.json(&details("w"))["lock"]["leader"], true);
+    assert!(dashboard.json(&details("k"))["lock"]["leader"].is_null());
+    stop(leader);
+    dashboard.until(&details("w"), "nobody leads", |lock| lock["lock"]["leader"] == false);
+}
 
 #[test]
+#[ignore = "needs promtool"]
+fn the_alert_of_each_failed_job_lasts_until_a_success() {
+    let server = start_server();
+    let tenure = |line| at(&server.url(), line).run();
+    tenure("once --every 1d a false").code(1);
+    tenure("once --every 1d b false").code(1);
+    let dashboard = Dashboard::start(&server);
+    scrape(&dashboard, &["tenure_failed_jobs 2"]);
+    let next_run = hold(&server, "once --every 1d --force --ttl 5h a");
+    let running = scrape(&dashboard, &["tenure_job_running_seconds{key=\"a\"}"]);
+    assert_firing(&[(&running, 30)], &["TenureJobFailed a", "TenureJobFailed b"]);
+
+    stop(next_run);
+    tenure("once --every 1d --force a true").code(0);
+    let success = "tenure_job_last_success_timestamp_seconds{key=\"a\"}";
+    let succeeded = scrape(&dashboard, &[success]);
+    assert_firing(&[(&running, 5), (&succeeded, 2)], &["TenureJobFailed b"]);
+    let at_us = succeeded[success].parse::<f64>().unwrap() * 1e6;
+    assert!((at_us as i64 - server.clock().now_us()).abs() < HOUR_MS * 1_000, "{at_us}");
+}
+
+#[test]
+fn a_run_that_fails_between_two_scrapes_is_not_hidden_by_the_next() {
+    let server = start_server();
+    let first = hold(&server, "once --every 1d --ttl 5h k");
+    let dashboard = Dashboard::start(&server);
+    let running = scrape(&dashboard, &["tenure_job_running_seconds{key=\"k\"}"]);
+    assert!(!running.contains_key("tenure_job_failed{key=\"k\"}"), "no run has ended");
+    // The dashboard reads on until it has seen the end, which it then logs.
+    stop(first);
+    dashboard.running.until_it_says("the job \"k\" has failed");
+    let _second = hold(&server, "once --every 1d --force --ttl 5h k");
+    scrape(
+        &dashboard,
+        &["tenure_job_running_seconds{key=\"k\"}", "tenure_job_failed{key=\"k\"} 1"],
+    );
+}
+
+#[test]
+#[ignore = "needs promtool"]
+#[cfg(feature = "cron")]
+fn a_missed_run_names_its_job() {
+    let server = start_server();
+    at(&server.url(), "once --cron @daily --tolerance 0 --tz UTC k true").run().code(0);
+    // Whatever the time of day is, the grace period has passed at one of the two times.
+    server.clock().step_ms(48 * HOUR_MS);
+    if !at(&server.url(), "status k").run().stdout.contains("missed run") {
+        server.clock().step_ms(HOUR_MS);
+    }
+    let missed = scrape(&Dashboard::start(&server), &["tenure_missed_jobs 1"]);
+    assert_firing(&[(&missed, 2)], &["TenureJobMissed k"]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
 fn a_stopped_job_is_overdue_and_then_vanished_until_it_is_retired() {
-    let server = Server::builder(ServerKind::Redis70).clock(Clock::new()).start();
+    let server = start_server();
     let tenure = |line| at(&server.url(), line).run();
     tenure("once --every 1d daily true").code(0);
     tenure("once --period v1 migration true").code(0);
@@ -161,29 +215,28 @@ fn a_stopped_job_is_overdue_and_then_vanished_until_it_is_retired() {
 
     server.clock().step_ms(2 * HOUR_MS);
     let dashboard = Dashboard::start(&server);
-    until_scraped(&dashboard, &["tenure_overdue_jobs 1", "tenure_vanished_jobs 0"]);
+    let overdue = scrape(&dashboard, &["tenure_overdue_jobs 1", "tenure_vanished_jobs 0"]);
+    assert_firing(&[(&overdue, 2)], &["TenureJobOverdue daily"]);
     assert_has(&tenure("status daily").stdout, &["overdue"]);
     assert_has(&tenure("list").stdout, &["overdue"]);
 
     // Both records expire, but nobody expects another run of the migration.
     server.clock().step_ms(7 * 24 * HOUR_MS);
-    until_scraped(&dashboard, &["tenure_overdue_jobs 0", "tenure_vanished_jobs 1"]);
+    let vanished = scrape(&dashboard, &["tenure_overdue_jobs 0", "tenure_vanished_jobs 1"]);
+    assert_firing(&[(&vanished, 2)], &["TenureJobVanished daily"]);
     dashboard.running.until_it_says("daily");
     tenure("retire daily").code(0).mentions(&["had no record"]);
-    until_scraped(&dashboard, &["tenure_overdue_jobs 0", "tenure_vanished_jobs 0"]);
+    assert_quiet(&[(&scrape(&dashboard, &["tenure_overdue_jobs 0", "tenure_vanished_jobs 0"]), 2)]);
 }
 
 #[test]
 fn a_run_that_hangs_is_measured_and_cannot_be_retired() {
-    let server = Server::builder(ServerKind::Redis70).clock(Clock::new()).start();
-    let job = at(&server.url(), "once --every 1d --ttl 5h k").sh("echo; exec sleep 600").start();
-    job.lines(1);
+    let server = start_server();
+    let _job = hold(&server, "once --every 1d --ttl 5h k");
     server.clock().step_ms(2 * HOUR_MS);
-    let dashboard = Dashboard::start(&server);
-    eventually(PATIENCE, "the run has lasted for two hours", || {
-        let metrics = dashboard.text("metrics");
-        let run = metrics.lines().find_map(|line| line.strip_prefix("tenure_longest_run_seconds "));
-        run.is_some_and(|seconds| seconds.parse::<f64>().unwrap() >= 7_200.0)
-    });
+    let samples = scrape(&Dashboard::start(&server), &["tenure_job_running_seconds{"]);
+    for series in ["tenure_longest_run_seconds", "tenure_job_running_seconds{key=\"k\"}"] {
+        assert!(samples[series].parse::<f64>().unwrap() >= 7_200.0, "{samples:?}");
+    }
     at(&server.url(), "retire k").run().code(75);
 }

@@ -71,7 +71,7 @@ fn the_table_is_filtered_sorted_and_paged() {
 }
 
 #[test]
-fn metrics_count_locks_jobs_and_findings_but_name_no_key() {
+fn metrics_count_locks_jobs_and_findings_and_name_no_ordinary_lock() {
     let server = Server::start(ServerKind::Redis70);
     server.cmd(&["CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru"]);
     acquire(&server, "private-key", "private-label", "1h");
@@ -94,7 +94,7 @@ fn metrics_count_locks_jobs_and_findings_but_name_no_key() {
     ] {
         assert!(metrics.lines().any(|found| found == line), "no {line} in {metrics}");
     }
-    assert!(!metrics.contains("private"), "{metrics}");
+    assert!(!metrics.contains("private-key") && !metrics.contains("private-label"), "{metrics}");
 }
 
 #[test]

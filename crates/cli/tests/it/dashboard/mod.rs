@@ -6,6 +6,7 @@ mod alerts;
 mod locks;
 mod outage;
 mod process;
+mod promtool;
 mod read_only;
 #[cfg(feature = "cron")]
 mod views;

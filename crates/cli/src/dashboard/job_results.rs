@@ -1,0 +1,37 @@
+//! Remembers how the runs of a job have ended. The servers keep only the run that began last.
+
+use std::time::Duration;
+
+use tenure::{JobState, PastRun};
+
+use crate::judgement::{Job, Outcome};
+
+/// What the samples of a job have shown. Each part is `None` until one has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct JobResults {
+    /// Whether the last run that has ended was no success.
+    pub(super) has_failed: Option<bool>,
+    /// When the last successful run ended, since the epoch.
+    pub(super) last_success: Option<Duration>,
+}
+
+impl JobResults {
+    /// The results after another sample.
+    pub(super) fn after(self, job: Option<&Job>) -> Self {
+        let Some(job) = job else { return self };
+        let Some(run) = &job.last_run else { return self };
+        match job.outcome {
+            Outcome::Succeeded if job.is_retired() => Self::default(),
+            Outcome::Succeeded => Self { has_failed: Some(false), last_success: end_of(run) },
+            Outcome::Failed | Outcome::DidNotFinish => Self { has_failed: Some(true), ..self },
+            Outcome::Running | Outcome::Unknown => self,
+        }
+    }
+}
+
+fn end_of(run: &PastRun) -> Option<Duration> {
+    let JobState::Succeeded { took } = run.state else { return None };
+    // A run has an age only if its fencing token is a time of the server's clock.
+    run.began_ago?;
+    Duration::from_micros(run.fencing_token.get()).checked_add(took)
+}
