@@ -18,12 +18,47 @@ import (
 // Open creates a client, and sends nothing. Give one address for one primary, MasterName for
 // Sentinel, or IsClusterMode for a cluster.
 //
-// It obeys the options for the login, TLS, dialing, the client's name, buffers and the age of connections.
-// MaxActiveConns and PoolSize limit the connections that carry requests to a primary; waiters have one
-// more. With fewer than three, or four in a cluster, acquisitions can delay releases or renewals. The other
-// options for pools, and those for timeouts, retries, the protocol, caching and replicas have no effect.
-//
 // It returns [ErrInvalid] for several addresses without either, since those would be a quorum.
+//
+// # Options
+//
+// The client has connections of its own, so only these options have an effect:
+//
+//   - The addresses, Network, DB, Dialer, TLSConfig and OnConnect.
+//   - Users and passwords, also for sentinels, and the three credentials providers. As in go-redis, a
+//     user without a password is not sent.
+//   - ClientName, which needs no permission, ReadBufferSize, WriteBufferSize, ConnMaxIdleTime,
+//     ConnMaxLifetime with its jitter, and OTelRecorder.
+//   - MaxActiveConns and PoolSize, which limit the connections that carry requests to a primary;
+//     waiters have one more. With fewer than three, or four in a cluster, acquisitions can delay
+//     releases or renewals. [OpenLike] and [OpenURL] ignore both, since they describe your own pool.
+//
+// It ignores the other options for pools and pipelines. It ignores timeouts, retries and Limiter, since
+// the TTL sets each request's timeout, and the client decides what to retry. It finds the primaries
+// itself, and so ignores ReadOnly, routing, redirects and the reloading of slots. It uses RESP2, without
+// push notifications or client-side caching.
+//
+// If a name has several addresses, the client tries the next one after 250 ms. A Dialer chooses by
+// itself, and so does the dialer that [OpenLike] copies from a single server's client.
+// redisotel.InstrumentMetrics in [WithHooks] measures commands, but shows an empty pool.
+//
+// # Failed logins
+//
+// The error matches [ErrUnavailable], and names the server, the cause and the option to correct.
+// A call that waits for the lock:
+//
+//   - Ends after a missing or wrong password, a missing permission or database, protected mode, or TLS
+//     on only one side. With a Dialer, that last cause can look like an outage.
+//   - Ends after a refused certificate, unless these options have worked before. Then it goes on, with
+//     one warning in the log.
+//   - Goes on with one warning if a credentials provider fails, its token is refused, or the client does
+//     not know the refusal.
+//   - Goes on if the server has too many clients or is loading, or if a cloud's login service is
+//     unavailable or throttled.
+//
+// Each new connection calls the credentials provider. If that takes over 20 ms, the connection uses the
+// last login that worked, and waits for the provider only if the server refuses that login. A
+// StreamingCredentialsProvider is always awaited. A slow first token ends no wait.
 func Open(options redis.UniversalOptions, more ...ClientOption) (*Client, error) {
 	c := &Client{settings: newSettings(options)}
 	for _, option := range more {
@@ -119,7 +154,7 @@ func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 // Network, and takes the options of each node from the client that a cluster's NewClient returns. It uses
 // neither the model's connections nor its hooks, so the size of that pool and its Limiter have no effect.
 //
-// It returns [ErrInvalid] for a [redis.Ring], and for a client of Sentinel, which hides its settings.
+// It returns [ErrInvalid] for a [redis.Ring], for ClusterSlots, and for a client of Sentinel, which hides its settings.
 func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error) {
 	switch model := model.(type) {
 	case *redis.Client:

@@ -1,4 +1,4 @@
-// The recipes of docs/fencing.md, as they are printed.
+// The recipes of the manual, as they are printed.
 package user
 
 import (
@@ -69,12 +69,12 @@ func deductInSQL(ctx context.Context, client *tenure.Client, db *sql.DB, orderID
 func TestTheManualPrintsTheseRecipes(t *testing.T) {
 	own, err := os.ReadFile("recipes_test.go")
 	expect(t, err, nil)
-	for _, page := range []string{"../../docs/fencing.md", "../../docs/zh-CN/fencing.md"} {
-		text, err := os.ReadFile(page)
+	for _, page := range []string{"go.md", "go-reference.md", "zh-CN/go.md", "zh-CN/go-reference.md"} {
+		text, err := os.ReadFile("../../docs/" + page)
 		expect(t, err, nil)
 		recipes := regexp.MustCompile(`(?ms)^func deductIn.*?^}$`).FindAllString(string(text), -1)
-		if len(recipes) != 2 || !strings.Contains(string(own), strings.Join(recipes, "\n\n")) {
-			t.Errorf("%s has other recipes", page)
+		if len(recipes) != 1 || !strings.Contains(string(own), recipes[0]) {
+			t.Errorf("%s has another recipe", page)
 		}
 	}
 }

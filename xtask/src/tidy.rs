@@ -127,10 +127,10 @@ mod tests {
     fn findings_come_in_order_and_the_marker_excuses_a_line() {
         let note = concat!("TO", "DO");
         let text = format!("//! Doc.\n// {note}\n// {note} {MARKER}\n// {note}\n");
-        let promise = source("SAFETY.md", "1. It holds.\n");
-        let tests = source("docs/contributing/promises.md", "1. `proof`\n");
+        let promise =
+            source("docs/contributing/promises.md", "* **1.1** Holds.\n  * Tests: `proof`");
         let proof = source("tests/a.rs", "fn proof() {}\n");
-        let sources = [promise, tests, source("b.rs", &text), proof, source("a.rs", &text)];
+        let sources = [promise, source("b.rs", &text), proof, source("a.rs", &text)];
         let findings = check(&sources);
         assert_eq!(lines(&findings), [2, 4, 2, 4]);
         assert_eq!(findings[0].to_string(), format!("a.rs:2: {note:?} is left over"));

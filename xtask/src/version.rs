@@ -140,7 +140,7 @@ mod tests {
         let changed = outdated(&files::sources().unwrap(), "0.1.999").unwrap();
         let has = |path: &str| changed.iter().any(|source| source.path == path);
         assert!(has("examples/service/Cargo.lock") && has("testing/drivers/seller/Cargo.lock"));
-        assert!(!has("docs/performance.md") && !has("examples/service/Cargo.toml"));
+        assert!(!has("docs/contributing/benchmarks.md") && !has("examples/service/Cargo.toml"));
     }
 
     #[test]

@@ -2,16 +2,14 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { transform } from "esbuild";
-import pg from "pg";
 
-import { addressOf, OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
+import { OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE } from "./support/waits.mjs";
 
 const PRINTED_ADDRESS = "redis://127.0.0.1:6379";
@@ -30,7 +28,7 @@ async function transpile(source) {
 }
 
 /** Returns what the source prints. It must end by itself, without a warning. */
-async function run(source, env = {}) {
+async function run(source) {
   assert.deepEqual(new Set(source.match(/redis[\w+-]*:\/\/[^"]*/g)), new Set([PRINTED_ADDRESS]));
   const code = await transpile(source.replaceAll(PRINTED_ADDRESS, url));
   const { stdout, stderr } = await promisify(execFile)(
@@ -39,25 +37,12 @@ async function run(source, env = {}) {
     {
       cwd: fileURLToPath(new URL(".", import.meta.url)),
       // With the variable of our own test runner, a test would report in a binary format.
-      env: { ...process.env, NODE_TEST_CONTEXT: undefined, FORCE_COLOR: "0", ...env },
+      env: { ...process.env, NODE_TEST_CONTEXT: undefined, FORCE_COLOR: "0" },
       timeout: 2 * PATIENCE,
     },
   );
   assert.equal(stderr, "");
   return stdout;
-}
-
-/** Returns the environment of a program that sees only a new schema. */
-async function newSchema(t) {
-  const schema = `guide_${randomUUID().replaceAll("-", "")}`;
-  const db = new pg.Client(addressOf("postgres"));
-  await db.connect();
-  t.after(async () => {
-    await db.query(`DROP SCHEMA ${schema} CASCADE`);
-    await db.end();
-  });
-  await db.query(`CREATE SCHEMA ${schema}`);
-  return { DATABASE_URL: addressOf("postgres"), PGOPTIONS: `-c search_path=${schema}` };
 }
 
 for (const page of ["docs/node.md", "bindings/node/README.md"]) {
@@ -68,25 +53,13 @@ for (const page of ["docs/node.md", "bindings/node/README.md"]) {
   });
 }
 
-test("the example of the README sells one item, and none that is not in stock", async () => {
-  const key = uniqueKey();
-  const example = snippets("README.md")[0].replaceAll("stock:7", key);
-  await server.set(key, 1);
-  await run(example);
-  assert.equal(await server.get(key), "0");
-  await run(example);
-  assert.equal(await server.get(key), "0");
-});
-
-test("the whole guide runs and reaches each log", async (t) => {
-  const key = uniqueKey();
-  const source = snippets("docs/node.md").join("\n").replaceAll("stock:7", key);
-  const printed = await run(source, await newSchema(t));
+test("the guide and the reference run and reach each log", async () => {
+  const source = ["docs/node.md", "docs/node-reference.md"].flatMap(snippets).join("\n");
+  const printed = await run(source);
   for (const [, words] of source.matchAll(/console\.log\("([^"]*)"/g)) {
     assert.ok(printed.includes(words), `"${words}" is missing from:\n${printed}`);
   }
-  assert.equal(await server.get(key), "9");
-  // The page ends with a test.
+  // The guide ends with a test.
   assert.match(printed, /^# pass 1$/m);
 });
 
@@ -120,7 +93,7 @@ test("the example for cloud logins keeps its lock while tokens expire", async (t
 for (const [english, chinese] of [
   ["docs/node.md", "docs/zh-CN/node.md"],
   ["docs/addresses.md", "docs/zh-CN/addresses.md"],
-  ["README.md", "README.zh-CN.md"],
+  ["docs/node-reference.md", "docs/zh-CN/node-reference.md"],
 ]) {
   test(`the code of ${chinese} differs only in its comments`, async () => {
     const codeOf = (page) => Promise.all(snippets(page).map(transpile));

@@ -46,9 +46,9 @@ def test_the_first_example_runs_alone_and_limits_its_hold(page, url, tmp_path):
     assert re.fullmatch(r"shipping with fencing token \d+\n", run(first, url, tmp_path))
 
 
-def test_the_whole_page_runs_and_reaches_each_print(url, tmp_path):
-    code = "\n".join(snippets("docs/python.md"))
-    # The page ends with a test.
+def test_the_guide_and_the_reference_run_and_reach_each_print(url, tmp_path):
+    code = "\n".join(snippets("docs/python.md") + snippets("docs/python-reference.md"))
+    # The guide ends with a test.
     (tmp_path / "conftest.py").write_text(LATE_LOG_THREAD)
     printed = run(code, url, tmp_path, "-m", "pytest", "--capture=no", "--quiet")
     for words in re.findall(r'print\("([^"]*)"', code):
@@ -58,7 +58,7 @@ def test_the_whole_page_runs_and_reaches_each_print(url, tmp_path):
 
 def test_the_recipe_for_owners_names(url, key):
     page = {}
-    exec(snippets("docs/migrating.md")[0].replace(PRINTED_ADDRESS, url), page)
+    exec(snippets("docs/migration-tables.md")[0].replace(PRINTED_ADDRESS, url), page)
     acquire, release = page["acquire"], page["release"]
     with page["client"], page["r"]:
         assert [acquire(key, owner, TTL) for owner in ["job-7_a", "other"]] == [True, False]
@@ -98,6 +98,9 @@ def test_a_holder_keeps_its_lock_while_cloud_tokens_expire(url, server, key):
         ("docs/python.md", "docs/zh-CN/python.md"),
         ("docs/addresses.md", "docs/zh-CN/addresses.md"),
         ("docs/fencing.md", "docs/zh-CN/fencing.md"),
+        ("docs/python-reference.md", "docs/zh-CN/python-reference.md"),
+        ("docs/recipes.md", "docs/zh-CN/recipes.md"),
+        ("docs/migration-tables.md", "docs/zh-CN/migration-tables.md"),
         ("README.md", "README.zh-CN.md"),
     ],
 )

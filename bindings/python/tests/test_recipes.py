@@ -1,4 +1,4 @@
-"""The recipes of docs/fencing.md do what the page says, with concurrent callers."""
+"""The recipes of the manual do what it says, with concurrent callers."""
 
 import asyncio
 import inspect
@@ -30,12 +30,16 @@ PRINTED_ADDRESS = "redis://127.0.0.1:6379"
 BUYERS = 4
 
 
-def snippet(containing, page="docs/fencing.md"):
+def snippets(*pages):
     """As printed, but patient enough for a host that stops at any moment."""
-    text = (ROOT / page).read_text(encoding="utf-8")
+    text = "".join((ROOT / page).read_text(encoding="utf-8") for page in pages)
     blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
-    (code,) = [block for block in blocks if containing in block]
-    return re.sub(r"wait=\d+", f"wait={PATIENCE}", code)
+    return [re.sub(r"wait=\d+", f"wait={PATIENCE}", code) for code in blocks]
+
+
+def snippet(containing):
+    (code,) = [code for code in snippets("docs/fencing.md", "docs/recipes.md") if containing in code]
+    return code
 
 
 def recipe(name, **names):
@@ -97,7 +101,7 @@ def test_the_printed_table_is_the_constant():
 
 
 def test_the_readme_deducts_stock_and_stops_at_zero(programs, url, r):
-    code = snippet("import", "README.md").replace(PRINTED_ADDRESS, url)
+    code = "\n".join(snippets("README.md")).replace(PRINTED_ADDRESS, url)
     r.set("stock:7", 2)
     for buyer in [programs.python("-c", code) for _ in range(3)]:
         buyer.finish()
@@ -248,7 +252,7 @@ def test_the_clean_up_for_mysql_passes_an_open_transaction(blocking, key, tmp_pa
     database = Database("mysql", tmp_path)
     database.reset()
     database.run("INSERT INTO tenure_fences VALUES ('old', 1, '', 0)")
-    page = (ROOT / "docs/fencing.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guarded-writes.md").read_text(encoding="utf-8")
     (statements,) = re.findall(
         r"^```sql\n(SET TRANSACTION.*?);\n```", page, re.DOTALL | re.MULTILINE
     )

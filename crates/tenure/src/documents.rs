@@ -1,4 +1,4 @@
-//! Compiles the Rust snippets of README and `docs/` as doc tests.
+//! Compiles the Rust snippets of the README and `docs/` as doc tests.
 
 macro_rules! compile {
     ($($(#[$condition:meta])* $name:ident: $path:literal,)*) => {
@@ -7,25 +7,23 @@ macro_rules! compile {
 }
 
 compile! {
-    #[cfg(feature = "redis-1-tokio")]
-    readme: "README.md",
-    #[cfg(feature = "redis-1-tokio")]
-    readme_in_chinese: "README.zh-CN.md",
     readme_of_package: "crates/tenure/README.md",
     addresses: "docs/addresses.md",
     addresses_in_chinese: "docs/zh-CN/addresses.md",
     #[cfg(feature = "redis-1-tokio")]
-    fencing: "docs/fencing.md",
+    guarded_writes: "docs/guarded-writes.md",
     #[cfg(feature = "redis-1-tokio")]
-    fencing_in_chinese: "docs/zh-CN/fencing.md",
+    guarded_writes_in_chinese: "docs/zh-CN/guarded-writes.md",
     keys: "docs/keys.md",
     keys_in_chinese: "docs/zh-CN/keys.md",
     leader: "docs/leader.md",
     leader_in_chinese: "docs/zh-CN/leader.md",
+    #[cfg(feature = "redis-1-tokio")]
     rust: "docs/rust.md",
+    #[cfg(feature = "redis-1-tokio")]
     rust_in_chinese: "docs/zh-CN/rust.md",
+    rust_reference: "docs/rust-reference.md",
+    rust_reference_in_chinese: "docs/zh-CN/rust-reference.md",
     shares: "docs/shares.md",
     shares_in_chinese: "docs/zh-CN/shares.md",
-    waiting: "docs/waiting.md",
-    waiting_in_chinese: "docs/zh-CN/waiting.md",
 }

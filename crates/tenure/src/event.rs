@@ -1,7 +1,7 @@
 //! All log events and metrics.
 //!
 //! Metrics are labelled with the class of a lock, never with its key, since the number of keys has
-//! no bound. The names are part of the public interface; `docs/monitoring.md` lists them.
+//! no bound. The names are part of the public interface; `docs/metrics.md` lists them.
 
 #[cfg(feature = "metrics")]
 use std::sync::atomic::{AtomicBool, Ordering};

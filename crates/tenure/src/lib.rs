@@ -144,7 +144,7 @@
 //! write. Only the resource can refuse that write. So use the lease's `read` and `commit` for data
 //! in Redis, and [`Lease::fence`] for data in SQL. Other resources can compare the
 //! [fencing token](Lease::fencing_token), since each acquisition gets a larger one.
-//! `SAFETY.md` in the repository lists each promise with its conditions.
+//! `SAFETY.md` in the repository has the promises and their conditions.
 //!
 //! # Features
 //!
@@ -233,7 +233,7 @@
 //! # Logs and metrics
 //!
 //! The library logs through [`tracing`](https://docs.rs/tracing), with the target `tenure::event`.
-//! In the repository, `docs/monitoring.md` lists the events, spans and metrics.
+//! In the repository, `docs/metrics.md` lists the events, spans and metrics.
 
 mod address;
 pub mod blocking;

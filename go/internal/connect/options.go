@@ -10,7 +10,7 @@ import (
 )
 
 // Ignored has the options of go-redis that never reach a link. They go by name, since each version of
-// go-redis has other fields. docs/go.md lists the groups.
+// go-redis has other fields. The documentation of Open lists the groups.
 var Ignored = []string{
 	// Each request has a time limit, and only tenure decides what to try again.
 	"DialTimeout", "ReadTimeout", "WriteTimeout", "ContextTimeoutEnabled", "MaxRetries", "MinRetryBackoff",

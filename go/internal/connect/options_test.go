@@ -31,7 +31,7 @@ var handled = []string{
 	"SentinelAuthEmptyPassword", "NewClient", "ClusterSlots",
 }
 
-// The tests also run with the newest go-redis. Classify a new option there, and in docs/go.md.
+// The tests also run with the newest go-redis. Classify a new option there, and in the documentation of Open.
 func TestEachOptionOfGoRedisIsClassified(t *testing.T) {
 	kinds := []reflect.Type{reflect.TypeFor[redis.Options](), reflect.TypeFor[options](), reflect.TypeFor[redis.ClusterOptions]()}
 	all := slices.Concat(passed, handled, connect.Ignored)

@@ -1,4 +1,4 @@
-// Package services_test runs the client at the emulated services of docs/servers.md.
+// Package services_test runs the client at the emulated services of docs/contributing/services.md.
 //
 // It is a package of its own, since these tests run on real time.
 package services_test

@@ -1,5 +1,5 @@
 // Package wire has the names, requests and answers that all clients of tenure agree on; see
-// docs/wire-format.md. It does no I/O. The head of each file in crates/core/src/script lists the
+// docs/contributing/wire-format.md. It does no I/O. The head of each file in crates/core/src/script lists the
 // arguments and replies of a script.
 package wire
 

@@ -181,7 +181,7 @@ func TestEachAlertHasAnIncidentAndIsInTheManual(t *testing.T) {
 		if !slices.ContainsFunc(patterns, func(p pattern) bool { return slices.Contains(p.alerts, name) }) {
 			t.Errorf("no pattern raises %s", name)
 		}
-		for _, manual := range manuals {
+		for _, manual := range manuals("monitoring.md") {
 			if !strings.Contains(read(t, manual), "| `"+name+"` |") {
 				t.Errorf("%s does not list %s", manual, name)
 			}
@@ -191,7 +191,7 @@ func TestEachAlertHasAnIncidentAndIsInTheManual(t *testing.T) {
 
 func TestTheRecipesHaveTheClassesThatTheRulesExcuse(t *testing.T) {
 	for _, directory := range []string{"docs/", "docs/zh-CN/"} {
-		for page, setting := range map[string]string{"fencing.md": `class_="cache"`, "go.md": `Class: "leader"`} {
+		for page, setting := range map[string]string{"recipes.md": `class_="cache"`, "go-reference.md": `Class: "leader"`} {
 			if !strings.Contains(read(t, root+directory+page), setting) {
 				t.Errorf("%s%s lacks %s", directory, page, setting)
 			}

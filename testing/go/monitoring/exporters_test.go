@@ -25,7 +25,10 @@ import (
 
 const root = "../../../"
 
-var manuals = []string{root + "docs/monitoring.md", root + "docs/zh-CN/monitoring.md"}
+// manuals returns the paths of a page in both languages.
+func manuals(page string) []string {
+	return []string{root + "docs/" + page, root + "docs/zh-CN/" + page}
+}
 
 func TestMain(m *testing.M) {
 	// The tests lose locks on purpose.
@@ -111,17 +114,6 @@ func parse(t *testing.T, scraped string) samples {
 	return found
 }
 
-func TestTheManualPrintsTheExporters(t *testing.T) {
-	for _, file := range []string{"prometheus.go", "opentelemetry.go"} {
-		_, code, _ := strings.Cut(read(t, file), "package monitoring\n\n")
-		for _, manual := range manuals {
-			if !strings.Contains(read(t, manual), "```go\n"+code+"```\n") {
-				t.Errorf("%s does not print %s", manual, file)
-			}
-		}
-	}
-}
-
 func TestPrometheusGetsTheDocumentedMetrics(t *testing.T) {
 	s := newShop(t)
 	s.sell("stock", 2)
@@ -148,7 +140,7 @@ func TestPrometheusGetsTheDocumentedMetrics(t *testing.T) {
 		return byName
 	}
 	emitted := types(`# TYPE (\w+) (\w+)`, scraped)
-	for _, manual := range manuals {
+	for _, manual := range manuals("metrics.md") {
 		documented := types("\\| `(tenure_\\w+)` \\| (counter|histogram) \\|", read(t, manual))
 		// Go restores no lease, and has no quorum.
 		delete(documented, "tenure_held_again_total")

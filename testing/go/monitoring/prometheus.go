@@ -1,4 +1,4 @@
-// Package monitoring has the exporters that docs/monitoring.md prints. Its tests also check the Grafana
+// Package monitoring has the exporters for users to copy. Its tests also check the Grafana
 // dashboard and the alert rules.
 package monitoring
 

@@ -1,6 +1,6 @@
 package main
 
-// The recipes of docs/migrating.md, which open a client with the settings of another library.
+// The recipes of docs/go-reference.md, which open a client with the settings of another library.
 
 import (
 	"context"

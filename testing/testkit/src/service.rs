@@ -1,4 +1,4 @@
-//! The services of `docs/servers.md`, each as a proxy in front of a real server.
+//! The services of `docs/contributing/services.md`, each as a proxy in front of a real server.
 //!
 //! That page cites the source of each. Change an emulation only together with its row.
 

@@ -54,12 +54,11 @@ fn outdated(sources: &[SourceFile], repository: &Repository) -> Vec<SourceFile> 
 
 /// Whether a file is about the placeholders themselves.
 fn is_exempt(source: &SourceFile) -> bool {
-    const PATHS: [&str; 5] = [
+    const PATHS: [&str; 4] = [
         "xtask/src/address/",
         "xtask/src/stacks/installers.rs",
         "docs/contributing/publishing.md",
-        "docs/upgrading.md",
-        "docs/zh-CN/upgrading.md",
+        "docs/contributing/early-releases.md",
     ];
     PATHS.iter().any(|path| source.path.starts_with(path))
 }

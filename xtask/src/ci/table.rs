@@ -33,14 +33,14 @@ pub(super) const SUITES: &[Suite] = &[
     // Tests in real time.
     Suite { name: "python:test", seconds: 69, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
     Suite { name: "go:test", seconds: 94, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
-    Suite { name: "rust:library", seconds: 82, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:library", seconds: 82, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
     Suite { name: "rust:alone", seconds: 20, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
     Suite { name: "rust:command", seconds: 38, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
     Suite { name: "rust:lua", seconds: 107, needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::run(Part::Lua, it) },
     Suite { name: "compat:command", seconds: 66, needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
     Suite { name: "node:test", seconds: 45, needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
     Suite { name: "clients", seconds: 42, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", seconds: 24, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "rust:unit", seconds: 24, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL, FIGURES], load: Waits, run: |it| built::run(Part::Unit, it) },
     Suite { name: "compat:python", seconds: 9, needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
     Suite { name: "compat:go", seconds: 19, needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
     Suite { name: "compat:node", seconds: 7, needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
@@ -149,6 +149,8 @@ const ALL_RUST: &[Paths] = &[
 // Documents. Tests run the programs in the manual, and compare its tables with the code.
 const README: Paths = &["README.md"];
 const MANUAL: Paths = &["README.", "docs/", "!docs/contributing/"];
+const FIGURES: Paths = &["docs/contributing/benchmarks."];
+const SERVICES: Paths = &["docs/contributing/services.md"];
 const MONITORING: Paths = &["examples/monitoring/"];
 const EXAMPLES: Paths = &["examples/postgres/", "examples/service/"];
 const FOR_CONTRIBUTORS: Paths = &[
@@ -156,7 +158,7 @@ const FOR_CONTRIBUTORS: Paths = &[
     "CHANGELOG.md",
     "CONTRIBUTING.md",
     "GLOSSARY.md",
-    "SAFETY.md",
+    "SAFETY.",
     "SECURITY.md",
     "docs/contributing/",
     "testing/drivers/README.md",

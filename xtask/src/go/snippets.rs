@@ -24,7 +24,7 @@ pub(super) fn write_module() -> Result<PathBuf, CommandFailure> {
                 if snippet.contains("\npackage ") {
                     programs += 1;
                     write(&module.join(format!("{language}{programs}/main.go")), &snippet)?;
-                } else {
+                } else if !snippet.contains(FOR_FRAMEWORKS) {
                     declarations.push_str(&snippet);
                 }
             }
@@ -57,10 +57,13 @@ fn snippets(page: &Path, text: &str) -> Vec<String> {
 
 const WORKSPACE: &str = "go 1.26.0\n\nuse (\n.\n../../go\n../../go/gocron\n../../testing/go\n)\n";
 
-const PAGES: [(&str, [&str; 3]); 2] = [
-    ("english", ["docs/go.md", "docs/fencing.md", "README.md"]),
-    ("chinese", ["docs/zh-CN/go.md", "docs/zh-CN/fencing.md", "README.zh-CN.md"]),
+const PAGES: [(&str, [&str; 2]); 2] = [
+    ("english", ["docs/go.md", "docs/go-reference.md"]),
+    ("chinese", ["docs/zh-CN/go.md", "docs/zh-CN/go-reference.md"]),
 ];
+
+/// Marks the snippet that needs other frameworks. The suite `stacks` has them, and runs it.
+const FOR_FRAMEWORKS: &str = "func openForGoZero(";
 
 /// What the declarations import. Go refuses an import that none of them uses.
 const HEAD: &str = r#"package snippets

@@ -1,4 +1,4 @@
-//! Runs the install lines of `docs/node.md` with several versions of npm and pnpm.
+//! Runs the install lines of the manual for Node.js with several versions of npm and pnpm.
 
 use std::env;
 use std::fs;
@@ -93,10 +93,11 @@ fn lines_of(name: &str) -> Result<Vec<String>, CommandFailure> {
     if lines.iter().any(|line| line.contains("git+URL")) {
         return Ok(lines);
     }
-    Err(CommandFailure::new(format!("docs/node.md has no line that installs by {name}")))
+    Err(CommandFailure::new(format!("the manual has no line that installs by {name}")))
 }
 
-const GUIDE: &str = include_str!("../../../docs/node.md");
+const GUIDE: &str =
+    concat!(include_str!("../../../docs/node.md"), include_str!("../../../docs/node-reference.md"));
 
 /// The beginning of the line that makes an archive in a clone.
 const PACKING: &str = "cd bindings/node ";
@@ -165,7 +166,10 @@ mod tests {
 
     #[test]
     fn the_other_install_lines_for_node_are_those_of_the_guide() {
-        let chinese = include_str!("../../../docs/zh-CN/node.md");
+        let chinese = concat!(
+            include_str!("../../../docs/zh-CN/node.md"),
+            include_str!("../../../docs/zh-CN/node-reference.md")
+        );
         assert_eq!(readme::shell_lines(chinese), readme::shell_lines(GUIDE));
         let line = readme::command(readme::NODE).unwrap();
         assert_eq!(lines_of("npm").unwrap()[0], line);

@@ -28,7 +28,7 @@ pub(super) fn dangling(sources: &[SourceFile]) -> Vec<Finding> {
 }
 
 /// These documents explain functions of other libraries.
-const EXCUSED: [&str; 2] = ["docs/migrating.md", "docs/zh-CN/migrating.md"];
+const EXCUSED: [&str; 2] = ["docs/migration-tables.md", "docs/zh-CN/migration-tables.md"];
 
 /// Paths in diagrams, that is, in Markdown code blocks without a language.
 fn drawn_paths(source: &SourceFile) -> Vec<(usize, &str)> {

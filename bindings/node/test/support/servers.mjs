@@ -66,7 +66,7 @@ export function connectRival(t) {
 const TOMBSTONE = "!";
 const TURN_OF_OTHERS = "0".repeat(32);
 
-/** Looks at locks without tenure, by docs/wire-format.md. */
+/** Looks at locks without tenure, by docs/contributing/wire-format.md. */
 class Server extends Redis {
   async waiters(key) {
     const members = await this.zrange(`{${key}}:tenure.queue`, 0, -1);

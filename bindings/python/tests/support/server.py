@@ -1,4 +1,4 @@
-"""Looks at locks without tenure, by docs/wire-format.md."""
+"""Looks at locks without tenure, by docs/contributing/wire-format.md."""
 
 import redis
 

@@ -50,7 +50,7 @@ pub(super) fn recorded_counts() -> Result<Counts, Trouble> {
 /// The documents that have generated parts.
 const DOCUMENTS: [Bilingual; 2] = [
     Bilingual("README.md", "README.zh-CN.md"),
-    Bilingual("docs/performance.md", "docs/zh-CN/performance.md"),
+    Bilingual("docs/contributing/benchmarks.md", "docs/contributing/benchmarks.zh-CN.md"),
 ];
 
 /// The paths and texts of all charts, and of the documents with generated parts.
@@ -105,7 +105,7 @@ fn part(name: &str, record: &Record, language: Language) -> Result<String, Troub
     let titles = row.measures().iter().filter(|measure| measure.is_in_chart);
     let titles: Vec<&str> = titles.map(|measure| language.of(measure.title)).collect();
     let titles = titles.join(language.of(Bilingual("; ", "；")));
-    let path = chart_path(language.of(Bilingual("", "../")), row, language);
+    let path = chart_path("../", row, language);
     Ok(format!("![{titles}]({path})\n\n{}", table(row, figures, language)))
 }
 

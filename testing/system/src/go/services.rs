@@ -1,4 +1,4 @@
-//! The services of `docs/servers.md`, for the Go client's test of them.
+//! The services of `docs/contributing/services.md`, for the Go client's test of them.
 
 use std::fmt::Write as _;
 

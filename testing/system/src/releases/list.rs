@@ -10,7 +10,7 @@ pub(crate) const RELEASES: [Release; 7] = [
     Release {
         commit: "7f74ce7",
         store_layout: 1,
-        // docs/upgrading.md has an upgrade step for each of these.
+        // docs/contributing/early-releases.md has an upgrade step for each of these.
         withdrawn: &[
             // Variants that name the key now, or have a `Loss` in place of a `LossReason`.
             "AcquireError::Config",

@@ -179,7 +179,7 @@ pub(super) fn crashed_voter(run: &mut Run<'_>) {
 /// A slow server must permit a third of the holds that a dead one does. Each client is closer to
 /// one of the other two servers, so that votes split.
 pub(super) fn slow_voter(run: &mut Run<'_>) {
-    // A lease that has just begun on a bare majority may depend on that server (SAFETY 8.2).
+    // A lease that has just begun on a bare majority may depend on that server (promise 8.2).
     run.fault("slow voter", Effect::Errors, |run| {
         for seat in &run.holders {
             let delays = if seat.number % 2 == 0 { [1, 3, 350] } else { [3, 1, 350] };

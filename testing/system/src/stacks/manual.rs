@@ -12,7 +12,7 @@ pub(super) fn ensure_lines_are_run() -> Result<(), Trouble> {
         programs +=
             &compact(&fs::read_to_string(workspace_dir().join("testing/stacks").join(file))?);
     }
-    for page in ["docs/fencing.md", "docs/zh-CN/fencing.md"] {
+    for page in ["docs/guarded-writes.md", "docs/zh-CN/guarded-writes.md"] {
         let text = fs::read_to_string(workspace_dir().join(page))?;
         let rows = text.lines().filter(|line| line.starts_with('|'));
         let code = rows.flat_map(|row| row.split('`').skip(1).step_by(2));
@@ -26,9 +26,10 @@ pub(super) fn ensure_lines_are_run() -> Result<(), Trouble> {
             );
         }
     }
-    for page in ["docs/migrating.md", "docs/zh-CN/migrating.md"] {
+    for page in ["docs/go-reference.md", "docs/zh-CN/go-reference.md"] {
         let text = fs::read_to_string(workspace_dir().join(page))?;
-        let recipes = text.split("```go").nth(1).and_then(|rest| rest.split("```").next());
+        let mut blocks = text.split("```").filter_map(|block| block.strip_prefix("go\n"));
+        let recipes = blocks.find(|block| block.contains("openForGoZero"));
         if recipes.is_none_or(|recipes| !programs.contains(&compact(recipes))) {
             return Err(format!("testing/stacks/go/clients.go lacks the recipes of {page}").into());
         }

@@ -1,6 +1,6 @@
 //! Plans in which clients contend at a quorum, and only a minority of its servers fails.
 //!
-//! That must cost no lease and little throughput (SAFETY 8.2).
+//! That must cost no lease and little throughput (promise 8.2).
 
 use super::{
     impairment::Impairment,

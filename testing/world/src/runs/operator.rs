@@ -156,7 +156,7 @@ impl Operator {
         }
     }
 
-    /// SAFETY.md lets a script that loses a permission leave a group's key until its TTL ends. That
+    /// The promises let a script that loses a permission leave a group's key until its TTL ends. That
     /// would outlast the plan, so the key ends now, and its waiters get the time for one poll.
     async fn expire_empty_groups(&self, server: &Server) {
         const POLL_MS: u64 = 60_000;

@@ -35,7 +35,7 @@ pub(super) fn key_name(key: usize) -> String {
     format!("job{key}")
 }
 
-/// Whether the user lacks a permission. That ends even an unlimited wait (SAFETY 5.5).
+/// Whether the user lacks a permission. That ends even an unlimited wait (promise 5.5).
 pub(super) fn is_denial(error: &AcquireError) -> bool {
     let AcquireError::NoQuorum(unavailable) = error else { return false };
     unavailable.failed.iter().any(|it| it.kind() == NodeErrorKind::NoPermission)

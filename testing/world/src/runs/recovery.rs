@@ -99,7 +99,7 @@ impl Examination<'_> {
         Err(Breach::new(FIRST_TRY, format!("client{client} has tried {key}: {words}")))
     }
 
-    /// SAFETY 1.4, where servers track keys.
+    /// Promise 1.4, where servers track keys.
     async fn check_deletion(&self, client: usize, guard: LockGuard) -> Result<(), Breach> {
         if matches!(self.deployment.setup(), Setup::Proxy | Setup::OldProtocol | Setup::Quorum(_)) {
             return Ok(());
@@ -141,7 +141,7 @@ impl Examination<'_> {
         client: usize,
         waiter: Waiter,
     ) -> Result<Duration, Breach> {
-        /// Behind a proxy, waiters poll (SAFETY 6.2).
+        /// Behind a proxy, waiters poll (promise 6.2).
         const NEXT_POLL: Duration = Duration::from_secs(1);
         let key = guard.key().to_string();
         if let Err(error) = guard.release().await {

@@ -16,6 +16,7 @@ use tenure_testkit::{
 use crate::TENURE;
 
 const DOCUMENT: &str = include_str!("../../../../../docs/jobs.md");
+const REFERENCE: &str = include_str!("../../../../../docs/schedules.md");
 const PERMISSIONS: &str = include_str!("../../../../../docs/acl.md");
 
 /// The code blocks in this language.
@@ -102,7 +103,7 @@ impl Host {
 fn the_pages_on_permissions_and_jobs_work_in_order_across_restarts() {
     let host = Host::new();
     let login = blocks(PERMISSIONS, "sh")[0];
-    let examples = blocks(DOCUMENT, "sh");
+    let examples = [blocks(DOCUMENT, "sh"), blocks(REFERENCE, "sh")].concat();
     let migration = examples.iter().find(|example| example.contains("migrate.sh")).unwrap();
     for example in examples.iter().chain([migration]) {
         host.follow(&format!("{login}{example}"));

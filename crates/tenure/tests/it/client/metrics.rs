@@ -1,4 +1,4 @@
-//! The metrics have the names of docs/monitoring.md.
+//! The metrics have the names of docs/metrics.md.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -194,7 +194,7 @@ fn check_counts(facade: &str) {
     ];
     assert_eq!(counted, expected, "a lease that is resumed by its token counts as acquired");
 
-    let document = include_str!("../../../../../docs/monitoring.md");
+    let document = include_str!("../../../../../docs/metrics.md");
     let promised = document.split('`').filter(|word| word.starts_with("tenure_"));
     let name = |line: &String| line.split(' ').next().unwrap().to_owned();
     let reported: BTreeSet<_> = counted.iter().chain(&failed).map(name).collect();

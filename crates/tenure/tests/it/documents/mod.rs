@@ -28,7 +28,7 @@ fn every_document_with_rust_is_compiled() {
 fn every_event_and_metric_is_documented() {
     let code = include_str!("../../../src/event.rs");
     let (code, _tests) = code.split_once("#[cfg(test)]").expect("the code, and then its tests");
-    let document = include_str!("../../../../../docs/monitoring.md");
+    let document = include_str!("../../../../../docs/metrics.md");
     let lines = code.lines().filter(|line| !line.trim_start().starts_with(['/', '#']));
     let texts = lines.flat_map(|line| line.split('"').skip(1).step_by(2));
     for text in texts.filter(|text| !text.contains('{')) {

@@ -1,4 +1,4 @@
-//! The services of `docs/servers.md`, and what works there: `cargo xtask services` prints it.
+//! The services of `docs/contributing/services.md`, and what works there: `cargo xtask services` prints it.
 
 use std::{any::Any, error::Error, fs, iter, thread, time::Instant};
 
@@ -198,7 +198,8 @@ fn each_service_keeps_its_promises() {
 
 #[test]
 fn the_document_names_each_service_with_its_level_and_its_source() {
-    let document = fs::read_to_string(workspace_dir().join("docs/servers.md")).unwrap();
+    let document =
+        fs::read_to_string(workspace_dir().join("docs/contributing/services.md")).unwrap();
     for Service { name, level, .. } in Service::ALL {
         let row = document.lines().find(|line| line.starts_with(&format!("| {name} |")));
         let cells: Vec<_> = row.expect(name).split('|').map(str::trim).collect();

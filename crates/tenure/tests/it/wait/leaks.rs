@@ -136,7 +136,7 @@ fn resident_kib() -> i64 {
     line.trim().strip_suffix(" kB").unwrap().parse().unwrap()
 }
 
-/// `docs/performance.md` promises this.
+/// `docs/contributing/benchmarks.md` promises this.
 #[test]
 fn a_held_lease_takes_at_most_a_kibibyte() {
     let server = Server::start(ServerKind::Redis88);

@@ -76,7 +76,7 @@ fn a_reset_of_the_statistics_hides_a_promotion_from_the_count_of_bytes() {
     refuted(Rule::BytesAlone, Kind::TwoBelieve, &config);
 }
 
-/// The limit of the rule, which SAFETY.md names: such a server shows what one shows after a backup.
+/// The limit of the rule, which the promises name: such a server shows what one shows after a backup.
 #[test]
 fn both_together_hide_a_promotion() {
     let config = at_one_server(&[Fault::FailedBack, Fault::Renamed, Fault::StatsReset], 3);

@@ -61,7 +61,7 @@ fn grants_that_the_promoted_replica_acknowledged_exclude_each_other() {
     }
 }
 
-/// The limit that `docs/failover.md` states, and the control of the two scenarios above.
+/// The limit that `docs/production.md` states, and the control of the two scenarios above.
 #[test]
 fn without_all_replicas_a_failover_can_make_two_holders() {
     for replicas in [0, 1] {
