@@ -38,7 +38,9 @@ def snippets(*pages):
 
 
 def snippet(containing):
-    (code,) = [code for code in snippets("docs/fencing.md", "docs/recipes.md") if containing in code]
+    (code,) = [
+        code for code in snippets("docs/fencing.md", "docs/recipes.md") if containing in code
+    ]
     return code
 
 
