@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure::{JobState, PastRun};
+use tenure::{FencingToken, JobState, PastRun};
 
 use crate::judgement::{Job, Outcome};
 
@@ -13,6 +13,8 @@ pub(super) struct JobResults {
     pub(super) has_failed: Option<bool>,
     /// When the last successful run ended, since the epoch.
     pub(super) last_success: Option<Duration>,
+    /// The run whose end no sample has shown yet.
+    running: Option<FencingToken>,
 }
 
 impl JobResults {
@@ -22,10 +24,24 @@ impl JobResults {
         let Some(run) = &job.last_run else { return self };
         match job.outcome {
             Outcome::Succeeded if job.is_retired() => Self::default(),
-            Outcome::Succeeded => Self { has_failed: Some(false), last_success: end_of(run) },
-            Outcome::Failed | Outcome::DidNotFinish => Self { has_failed: Some(true), ..self },
-            Outcome::Running | Outcome::Unknown => self,
+            Outcome::Succeeded => {
+                Self { has_failed: Some(false), last_success: end_of(run), running: None }
+            }
+            Outcome::Failed | Outcome::DidNotFinish => {
+                Self { has_failed: Some(true), running: None, ..self }
+            }
+            Outcome::Running => self.during(run.fencing_token),
+            Outcome::Unknown => self,
         }
+    }
+
+    /// A run that has ended unseen may have failed. An earlier failure lasts until a known success.
+    fn during(mut self, run: FencingToken) -> Self {
+        let has_missed_an_end = self.running.is_some_and(|earlier| earlier != run);
+        if has_missed_an_end && self.has_failed == Some(false) {
+            self.has_failed = None;
+        }
+        Self { running: Some(run), ..self }
     }
 }
 

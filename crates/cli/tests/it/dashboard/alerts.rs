@@ -3,8 +3,8 @@
 use std::fs;
 
 use rustix::process::Signal;
-use tenure_testkit::cli::{assert_has, at, until_status};
-use tenure_testkit::{Clock, Process, Server, ServerKind, workspace_dir};
+use tenure_testkit::cli::{PATIENCE, assert_has, at, until_status};
+use tenure_testkit::{Clock, Process, Server, ServerKind, eventually, workspace_dir};
 
 use super::{
     Dashboard, details,
@@ -186,6 +186,26 @@ fn a_run_that_fails_between_two_scrapes_is_not_hidden_by_the_next() {
         &dashboard,
         &["tenure_job_running_seconds{key=\"k\"}", "tenure_job_failed{key=\"k\"} 1"],
     );
+}
+
+#[test]
+fn a_run_whose_end_no_sample_has_shown_is_no_success() {
+    let server = start_server();
+    at(&server.url(), "once --every 1d k true").run().code(0);
+    let dashboard = Dashboard::start(&server);
+    let success = "tenure_job_failed{key=\"k\"} 0";
+    scrape(&dashboard, &[success]);
+    let first = hold(&server, "once --every 1d --force --ttl 5h k");
+    scrape(&dashboard, &["tenure_job_running_seconds{key=\"k\"}", success]);
+
+    dashboard.running.signal(Signal::STOP);
+    stop(first);
+    let _second = hold(&server, "once --every 1d --force --ttl 5h k");
+    dashboard.running.signal(Signal::CONT);
+    eventually(PATIENCE, "the job no longer counts as successful", || {
+        let samples = scrape(&dashboard, &["tenure_job_running_seconds{key=\"k\"}"]);
+        samples.get("tenure_job_failed{key=\"k\"}").is_none_or(|value| value != "0")
+    });
 }
 
 #[test]
