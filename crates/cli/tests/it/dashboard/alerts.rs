@@ -167,8 +167,8 @@ fn the_alert_of_each_failed_job_lasts_until_a_success() {
     let success = "tenure_job_last_success_timestamp_seconds{key=\"a\"}";
     let succeeded = scrape(&dashboard, &[success]);
     assert_firing(&[(&running, 5), (&succeeded, 2)], &["TenureJobFailed b"]);
-    let at_us = succeeded[success].parse::<f64>().unwrap() * 1e6;
-    assert!((at_us as i64 - server.clock().now_us()).abs() < HOUR_MS * 1_000, "{at_us}");
+    let seconds: i64 = succeeded[success].split('.').next().unwrap().parse().unwrap();
+    assert!((seconds - server.clock().now_us() / 1_000_000).abs() < 3_600, "{seconds}");
 }
 
 #[test]
