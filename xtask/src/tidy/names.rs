@@ -272,7 +272,7 @@ mod tests {
         assert_eq!(check("A.md", &text.replace("// ", "").replace("let", "")), [2, 3, 4, 5]);
         assert!(check("A.md", "`/etc/a.sh` `.sh` `GET key.md`\n").is_empty());
         assert!(check("docs/migration-tables.md", "`go.sh`\n").is_empty());
-        assert!(check("docs/zh-CN/migrating.md", "`go.sh`\n").is_empty());
+        assert!(check("docs/zh-CN/migration-tables.md", "`go.sh`\n").is_empty());
     }
 
     #[test]
