@@ -18,6 +18,7 @@ use crate::TENURE;
 const DOCUMENT: &str = include_str!("../../../../../docs/jobs.md");
 const REFERENCE: &str = include_str!("../../../../../docs/schedules.md");
 const PERMISSIONS: &str = include_str!("../../../../../docs/acl.md");
+const CHECKLIST: &str = include_str!("../../../../../docs/production.md");
 
 /// The code blocks in this language.
 fn blocks<'a>(document: &'a str, language: &str) -> Vec<&'a str> {
@@ -102,7 +103,7 @@ impl Host {
 #[test]
 fn the_pages_on_permissions_and_jobs_work_in_order_across_restarts() {
     let host = Host::new();
-    let login = blocks(PERMISSIONS, "sh")[0];
+    let login = blocks(CHECKLIST, "sh")[0];
     let examples = [blocks(DOCUMENT, "sh"), blocks(REFERENCE, "sh")].concat();
     let migration = examples.iter().find(|example| example.contains("migrate.sh")).unwrap();
     for example in examples.iter().chain([migration]) {
