@@ -235,14 +235,20 @@ impl Watched {
 
     /// `None` if the lock is unknown, or is no election.
     pub(super) fn has_leader(&self) -> Option<bool> {
-        Some(self.election.filter(|_| self.sample.is_known())?.has_leader)
+        if !self.sample.is_known() {
+            return None;
+        }
+        Some(self.election?.has_leader)
     }
 
     /// When the current term began, since the epoch.
     pub(super) fn leader_since(&self) -> Option<Duration> {
+        if self.has_leader() != Some(true) {
+            return None;
+        }
         let inspection = &self.sample.inspection;
         // A hold has a length only if its fencing token is a time of the server's clock.
-        inspection.held_for().filter(|_| self.has_leader() == Some(true))?;
+        inspection.held_for()?;
         Some(Duration::from_micros(inspection.last_number?.get()))
     }
 
