@@ -69,6 +69,10 @@ impl Log {
         let mut buffer = locked(self.buffer.get());
         let service = buffer.service.upgrade().unwrap_or_else(|| Service::new(None));
         buffer.service = Arc::downgrade(&service);
+        // Only the first event in the buffer is announced, and it may be older than the service.
+        if !buffer.entries.is_empty() {
+            service.announce_work();
+        }
         service
     }
 
@@ -94,7 +98,7 @@ impl Log {
         if buffer.entries.len() == 1
             && let Some(service) = buffer.service.upgrade()
         {
-            service.ring();
+            service.announce_work();
         }
     }
 }
@@ -182,7 +186,33 @@ const MAX_ENTRIES: usize = 8_192;
 
 #[cfg(test)]
 mod tests {
+    use std::sync::{Arc, mpsc};
+
     use super::{Log, MAX_ENTRIES, WARNING};
+    use crate::{bell::Bell, service::Service};
+
+    fn warn(log: &Arc<Log>) {
+        tracing::dispatcher::with_default(&log.subscriber(), || tracing::warn!("kept"));
+    }
+
+    fn wakes_a_new_thread(service: &Service) -> bool {
+        let (ring, rings) = mpsc::channel();
+        service.assign(Some(Bell::new(move || _ = ring.send(()))));
+        rings.try_recv().is_ok()
+    }
+
+    #[test]
+    fn a_new_thread_is_woken_only_for_events_that_came_before_it() {
+        let log = Log::new(WARNING);
+        assert!(!wakes_a_new_thread(&log.service()));
+
+        let service = log.service();
+        warn(&log);
+        assert!(wakes_a_new_thread(&service));
+
+        drop(service);
+        assert!(wakes_a_new_thread(&log.service()), "the event is older than this service");
+    }
 
     #[test]
     fn events_that_the_host_does_not_take_are_dropped_and_counted() {

@@ -36,6 +36,9 @@ pub struct Service {
     questions: Mutex<Vec<oneshot::Sender<Answer>>>,
     /// Where its thread waits.
     bell: Mutex<Option<Arc<Bell>>>,
+    /// Until then, a new thread is not woken. If it waited for Python's GIL during a fork without
+    /// hooks, the child would hang.
+    has_had_work: AtomicBool,
     process: u32,
 }
 
@@ -45,6 +48,7 @@ impl Service {
             provider,
             questions: Mutex::default(),
             bell: Mutex::default(),
+            has_had_work: AtomicBool::new(false),
             process: process::id(),
         });
         let mut services = locked(SERVICES.get());
@@ -70,8 +74,9 @@ impl Service {
     pub fn assign(&self, bell: Option<Arc<Bell>>) {
         self.ring();
         *locked(&self.bell) = bell;
-        // For the work so far.
-        self.ring();
+        if self.has_had_work.load(Ordering::SeqCst) {
+            self.ring();
+        }
         MAY_LACK_THREAD.store(true, Ordering::Relaxed);
     }
 
@@ -83,7 +88,13 @@ impl Service {
         self.process != process::id()
     }
 
-    pub(crate) fn ring(&self) {
+    /// Wakes the thread, or the next one that is assigned.
+    pub(crate) fn announce_work(&self) {
+        self.has_had_work.store(true, Ordering::SeqCst);
+        self.ring();
+    }
+
+    fn ring(&self) {
         if let Some(bell) = &*locked(&self.bell) {
             bell.ring(None);
         }
@@ -100,7 +111,7 @@ impl Service {
         let mut questions = locked(&self.questions);
         questions.retain(|earlier| !earlier.is_closed());
         questions.push(question);
-        self.ring();
+        self.announce_work();
     }
 
     pub fn is_asked(&self) -> bool {

@@ -52,8 +52,12 @@ class Bell:
                 raise
 
     def move_to_this_thread(self) -> None:
-        """Lets another thread than the creator wait: gevent ties a socket to its thread."""
-        if not self.is_inherited:
+        """Lets another thread than the creator wait: gevent ties a socket to its thread.
+
+        A plain socket is left alone. Moving it would release the GIL, and a fork without Python's
+        hooks must not find this thread asking for the GIL.
+        """
+        if type(self.socket).__module__ != "socket" and not self.is_inherited:
             self.socket = socket.socket(fileno=self.socket.detach())
             self.socket.settimeout(None)
 

@@ -5,6 +5,7 @@ import ctypes
 import logging
 import multiprocessing
 import os
+import socket
 import sys
 import threading
 
@@ -97,9 +98,28 @@ def test_a_child_has_its_own_label_events_and_exit(programs, url, server, key):
     assert server.is_clean(key)
 
 
+def test_without_events_the_log_thread_never_asks_for_the_gil(programs, url, key):
+    """A thread that waits for the GIL during a fork without hooks hangs the child."""
+
+    def program(url, key):
+        sys.setswitchinterval(600)
+        calls = []
+
+        def record(_frame, event, function):
+            if event == "c_call" and isinstance(function.__self__, socket.socket):
+                calls.append(function.__name__)
+
+        threading.setprofile(record)
+        client = tenure.Client(url, **OPTIONS)
+        client.lock(key).acquire().release()
+        print(calls)
+
+    assert programs.run(program, url, key) == ["['recv']"]
+
+
 def test_workers_of_a_fork_without_hooks_share_no_bell(programs, url, key):
     def program(url, key):
-        # Such a fork must not find another thread asking for the GIL.
+        # The log thread then keeps the GIL from its start until it is idle, even on a busy host.
         sys.setswitchinterval(600)
         client = tenure.Client(url, **OPTIONS)
         client.lock(key).acquire().release()
