@@ -103,8 +103,8 @@ pub(super) fn migration(
     let finding = match &readings.migration_barrier {
         Ok(Some(barrier)) if *barrier < shard.replica_count() => Finding::warning(
             "replica_migration",
-            "the cluster may move a replica to another shard for good, and the shard that loses it \
-             then has too few for ?replicas=N, and grants no locks",
+            "the cluster may permanently move a replica to another shard, and the shard that loses \
+             it then has too few for ?replicas=N, and grants no locks",
             settings::set(readings, "cluster-allow-replica-migration no"),
         ),
         Ok(_) => return None,
