@@ -37,8 +37,10 @@ fn a_forwarded_signal_reaches_the_children_of_the_command() {
         let dir = TempDir::new();
         let pid = dir.path().join("pid");
         let grandchild = format!("echo $$ > {}; exec sleep 300", pid.display());
-        // The shell outlives its child only to report that it got the signal, too.
-        let script = format!("trap 'exit 7' {name}; sh -c '{grandchild}' & while :; do wait; done");
+        // The shell reports that it got the signal, too. It first reaps its child, since the tool
+        // would announce its wait for an orphan that is slow to disappear.
+        let trap = format!("trap 'wait; exit 7' {name}");
+        let script = format!("{trap}; sh -c '{grandchild}' & while :; do wait; done");
         let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
         let grandchild = pid_in(&pid);
         running.signal(signal);
