@@ -109,11 +109,14 @@ func (l leases) send(ctx context.Context, rdb redis.UniversalClient, call *wire.
 	for _, guard := range l {
 		limit = min(limit, max(guard.lock.options.TTL, minDataLimit))
 	}
-	limited, cancel := context.WithTimeout(ctx, limit)
+	deadline := time.Now().Add(limit)
+	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	value, err := sendGuarded(limited, rdb, call)
+	// The socket's deadline can fire before the context's timer, so limited.Err may still be nil.
+	hasExpired := !time.Now().Before(deadline)
 	// The error of this deadline must not pass for that of the caller's context.
-	if errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil && ctx.Err() == nil {
+	if errors.Is(err, context.DeadlineExceeded) && hasExpired && ctx.Err() == nil {
 		cause := fmt.Errorf("the Redis client got no answer within %v, so its connection may be dead", limit)
 		return nil, &transport.Failure{Outcome: transport.OutcomeOf(err), Cause: cause}
 	}
