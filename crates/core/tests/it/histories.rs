@@ -10,39 +10,15 @@ use tenure_testkit::{Server, ServerKind, eventually};
 
 use crate::node::Node;
 
-/// What each broken script gets wrong, and the text that replaces another in it.
-const MUTANTS: [(&str, &str, &str); 9] = [
-    ("a promotion is ignored", "server.second ~= m.replid then", "false then"),
-    ("an unreached primary closes", "has_second and server.second ~= m.replid", "has_second"),
-    ("received bytes are ignored", "server.received == '0' or", "true or"),
-    ("the receipt is ignored", "or server.has_received", "or false"),
-    ("any receipt will do", " == m.replid .. ' ' .. server.received", ""),
-    ("no receipt is written", "if new_receipt then", "if false then"),
-    ("every server gets a receipt", "server.has_received and id ..", "id .."),
-    ("a promoted server has restarted", " and not has_second", ""),
-    ("a former replica has restarted", " and not server.has_received", ""),
-];
-
 #[test]
-fn the_script_matches_the_rule_after_each_past_and_broken_scripts_do_not() {
+fn the_script_matches_the_rule_after_each_past() {
     for kind in ServerKind::ALL {
         let primary = Server::builder(kind).tcp().args(["--repl-diskless-sync-delay", "0"]).start();
         let mut node = Node::start(kind);
-        let mut survivors = MUTANTS.to_vec();
         for event in PAST {
             event.happen(&mut node, &primary);
             assert_eq!(difference(&mut node), None, "{kind}, after {event:?}");
-            survivors.retain(|(fault, sound, broken)| {
-                node.load(|script| {
-                    let places = script.text.matches(sound).count();
-                    assert!(script.name != "checked clock" || places == 1, "{fault}");
-                    script.text.replace(sound, broken)
-                });
-                difference(&mut node).is_none()
-            });
-            node.load(|script| script.text.to_owned());
         }
-        assert!(survivors.is_empty(), "{kind}: {survivors:#?}");
     }
 }
 

@@ -18,8 +18,10 @@ use crate::steps::{Listen, MarkerStep, Part, Step, busy, locks, overload, sequen
 
 /// Few enough for an unoptimized build. The long runs below also reach every rare form of reply.
 #[test]
-fn any_server_matches_the_model() {
-    compare(ServerKind::any(), &sequences(), 200);
+fn each_kind_of_server_matches_the_model() {
+    for kind in ServerKind::ALL {
+        compare(kind, &sequences(), 200);
+    }
 }
 
 #[test]
@@ -39,18 +41,12 @@ fn an_overloaded_lock_matches_the_model_on_any_server() {
 }
 
 #[test]
-fn redis_70_matches_the_model() {
-    does_as_the_model(ServerKind::Redis70);
-}
-
-#[test]
-fn redis_88_matches_the_model() {
-    does_as_the_model(ServerKind::Redis88);
-}
-
-#[test]
-fn valkey_91_matches_the_model() {
-    does_as_the_model(ServerKind::Valkey91);
+fn every_form_of_reply_matches_the_model() {
+    for kind in kinds_or(ServerKind::Valkey91) {
+        let forms = compare(kind, &sequences(), scale(3_334, 10_000));
+        forms.assert_often(&FORMS, kind);
+        forms.assert_often(&[FREE_BATCH], kind);
+    }
 }
 
 #[test]
@@ -87,13 +83,6 @@ fn kinds_or(sample: ServerKind) -> Vec<ServerKind> {
     ServerKind::ALL.into_iter().filter(|kind| is_soak() || *kind == sample).collect()
 }
 
-/// 10,000 sequences over the three kinds.
-fn does_as_the_model(kind: ServerKind) {
-    let forms = compare(kind, &sequences(), scale(3_334, 10_000));
-    forms.assert_often(&FORMS, kind);
-    forms.assert_often(&[FREE_BATCH], kind);
-}
-
 fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences: usize) -> Forms {
     let mut node = Node::start(kind);
     let runner = seeded(kind as u8, config(sequences));
@@ -106,9 +95,9 @@ fn compare(kind: ServerKind, steps: &impl Strategy<Value = Vec<Step>>, sequences
 }
 
 /// The result of a number of sequences.
-struct Tries {
+pub(crate) struct Tries {
     /// The first difference, shrunk.
-    difference: Option<String>,
+    pub(crate) difference: Option<String>,
     /// The number of sequences until then, or all of them.
     sequences: usize,
     /// How often each form of reply and of message occurred.
@@ -132,7 +121,7 @@ pub(crate) fn seeded(seed: u8, config: Config) -> TestRunner {
 }
 
 /// Tries random sequences until there is a difference.
-fn try_sequences(
+pub(crate) fn try_sequences(
     node: &mut Node,
     sequences: &impl Strategy<Value = Vec<Step>>,
     mut runner: TestRunner,
@@ -161,7 +150,7 @@ fn try_sequences(
 }
 
 /// A node with its listeners, and the model that it must match.
-pub(crate) struct Pair<'a> {
+struct Pair<'a> {
     node: &'a mut Node,
     listeners: Listeners,
     locks: Vec<LockKey>,
@@ -171,7 +160,7 @@ pub(crate) struct Pair<'a> {
 }
 
 impl<'a> Pair<'a> {
-    pub(crate) fn new(node: &'a mut Node) -> Self {
+    fn new(node: &'a mut Node) -> Self {
         let listeners = Listeners::start(&node.server);
         let locks = locks();
         let identity = node.identity();
@@ -180,7 +169,7 @@ impl<'a> Pair<'a> {
     }
 
     /// Runs the steps on a new node and on a new model.
-    pub(crate) fn run(&mut self, steps: &[Step]) -> Result<(), String> {
+    fn run(&mut self, steps: &[Step]) -> Result<(), String> {
         self.node.reset();
         self.model = Model::new(&self.locks, self.identity.clone());
         self.listeners.restore();

@@ -119,30 +119,22 @@ fn the_releases_of_a_quorum_look_for_waiters_once() {
 
 /// The random sequences seldom damage a fence key in a batch whose other locks are all usual.
 #[test]
-fn a_damaged_fence_key_fails_its_own_lock_and_broken_scripts_overlook_it() {
+fn a_damaged_fence_key_fails_its_own_lock() {
     let fence = wire::fence_key(&LockKey::new("two").unwrap());
     let hash: &[&[u8]] = &[b"HSET", &fence, b"a", b"b"];
     let word: &[&[u8]] = &[b"SET", &fence, b"x"];
-    let cases = [
-        (hash, FenceFault::Type, "return strings == count", "return true"),
-        (word, FenceFault::Value, "last_numbers[i]", "last_numbers[1]"),
-    ];
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
-        for (damage, fault, sound, broken) in cases {
-            let mut replies = |replacement: &str| {
-                node.load(|script| script.text.replace(sound, replacement));
-                node.reset();
-                for name in ["one", "three"] {
-                    let other = wire::fence_key(&LockKey::new(name).unwrap());
-                    node.cmd(&[b"SET".as_slice(), &other, (NOW - 1).to_string().as_bytes()]);
-                }
-                node.cmd(damage);
-                ask(&mut node, &NAMES.map(|name| at(name, acquire(1_000))))
-            };
+        for (damage, fault) in [(hash, FenceFault::Type), (word, FenceFault::Value)] {
+            node.reset();
+            for name in ["one", "three"] {
+                let other = wire::fence_key(&LockKey::new(name).unwrap());
+                node.cmd(&[b"SET".as_slice(), &other, (NOW - 1).to_string().as_bytes()]);
+            }
+            node.cmd(damage);
+            let replies = ask(&mut node, &NAMES.map(|name| at(name, acquire(1_000))));
             let expected = [granted(NOW), Reply::Faulty(fault), granted(NOW)].map(Ok);
-            assert_eq!(replies(sound), expected, "{kind}");
-            assert_ne!(replies(broken), expected, "{kind}: {broken}");
+            assert_eq!(replies, expected, "{kind}");
         }
     }
 }

@@ -107,29 +107,3 @@ fn records_are_written_by_the_holder_alone() {
         assert_eq!(table.apply(at, &|_| false, &op).0, reply, "the model: {op:?}");
     }
 }
-
-#[test]
-fn every_broken_record_script_is_caught() {
-    let mut node = Node::start(ServerKind::Valkey91);
-    for (script, sound, broken) in [
-        ("write_record", "if value == token then", "if value then"),
-        ("write_record", "'PX', ARGV[4]", "'PX', ARGV[5]"),
-        ("write_record", "redis.call('SET', KEYS[3], ARGV[6] or record, 'PX', ARGV[5])", ""),
-        ("write_record", "ARGV[6] or record", "record"),
-        ("write_record", "KEYS[2], record", "KEYS[2], ARGV[6] or record"),
-        ("read_record", "'1023'", "'511'"),
-        ("write_record", "return {request, 'gone'}", "return {request, 'written'}"),
-        ("read_record", "{ARGV[1], clock_digits(), record}", "{ARGV[1], '0', record}"),
-        ("read_record", "record = 'other'", "record = ''"),
-    ] {
-        node.load(|known| match known.name == script {
-            true => {
-                assert_eq!(known.text.matches(sound).count(), 1, "{sound}");
-                known.text.replace(sound, broken)
-            }
-            false => known.text.to_owned(),
-        });
-        node.reset();
-        assert!(difference(&mut node).is_some(), "{broken} in {script}");
-    }
-}

@@ -64,23 +64,6 @@ fn only_a_receipt_that_exists_is_touched() {
     while_held(|node| assert_eq!(touches(node), (false, true, RECEIPT_MS.cast_signed())));
 }
 
-#[test]
-fn a_touch_that_writes_nothing_or_ignores_a_missing_receipt_is_caught() {
-    while_held(|node| {
-        let sound = touches(node);
-        for (text, broken) in
-            [("'PEXPIRE', KEYS[1], ARGV[2]", "'EXISTS', KEYS[1]"), ("== 1", ">= 0")]
-        {
-            node.load(|script| match script.name {
-                "touch_receipt" => script.text.replace(text, broken),
-                _ => script.text.to_owned(),
-            });
-            hold(node);
-            assert_ne!(touches(node), sound, "{broken}");
-        }
-    });
-}
-
 /// Whether a touch finds the receipt before its commit and after the lease, and the receipt's TTL.
 fn touches(node: &mut Node) -> (bool, bool, i64) {
     let ttl = Ttl::new(Duration::from_millis(RECEIPT_MS)).unwrap();

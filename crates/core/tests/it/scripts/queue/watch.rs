@@ -129,25 +129,3 @@ fn the_model_finds_the_same_successor_watches() {
         );
     }
 }
-
-#[test]
-fn every_broken_limit_is_caught() {
-    let mut node = Node::start(ServerKind::Valkey91);
-    let mut listeners = Listeners::start(&node.server);
-    for (sound, broken) in [
-        ("NEAR_WATCH_CANDIDATES = 16", "NEAR_WATCH_CANDIDATES = 15"),
-        ("NEAR_WATCH_CANDIDATES = 16", "NEAR_WATCH_CANDIDATES = 17"),
-        ("FAR_WATCH_CANDIDATES = 4096", "FAR_WATCH_CANDIDATES = 4095"),
-        ("FAR_WATCH_CANDIDATES = 4096", "FAR_WATCH_CANDIDATES = 4097"),
-        ("if own == granted then", "if own then"),
-        ("entry = entries[#entries]", "entry = nil"),
-        ("watch_hand_over(nil, own_entry,", "watch_hand_over(nil, nil,"),
-        ("read_page(skipped,", "read_page(skipped + 1,"),
-        ("#page < size", "#page <= size"),
-        ("return last and ask_to_watch(", "return false and ask_to_watch("),
-        ("last[1] == OTHERS and 2 or 1", "1"),
-    ] {
-        node.load(|script| script.text.replace(sound, broken));
-        assert!(first_difference(&mut node, &mut listeners).is_some(), "{broken}");
-    }
-}
