@@ -181,11 +181,10 @@ pub fn named(names: &[String]) -> Result<Vec<Peer>, Trouble> {
     names.iter().map(find).collect()
 }
 
-/// Builds the programs, and leaves out the peers that cannot run. If `CI` is set, only a missing
-/// tool is an excuse.
+/// Builds the programs, and names the peers that it leaves out because they cannot run.
 ///
 /// # Errors
-/// If no peer can run.
+/// If no peer can run, or if `CI` is set and one cannot.
 pub fn built(mut peers: Vec<Peer>) -> Result<Vec<Peer>, Trouble> {
     let mut needed = Toolchain::ALL.to_vec();
     needed.retain(|toolchain| peers.iter().any(|peer| peer.toolchain == *toolchain));
@@ -194,15 +193,14 @@ pub fn built(mut peers: Vec<Peer>) -> Result<Vec<Peer>, Trouble> {
         builds.into_iter().map(ScopedJoinHandle::join).collect()
     });
     for (toolchain, built) in needed.into_iter().zip(built) {
-        let why = match built.map_err(|_| "the harness panicked")? {
-            Ok(None) => continue,
-            Ok(Some(tool)) => format!("{tool} is not installed"),
-            Err(failure) if env::var_os("CI").is_some() => return Err(failure),
-            Err(failure) => failure.to_string(),
-        };
+        let Err(why) = built.map_err(|_| "the harness panicked")? else { continue };
         let left_out = peers.extract_if(.., |peer| peer.toolchain == toolchain);
-        let names: Vec<&str> = left_out.map(|peer| peer.name).collect();
-        println!("left out: {}: {why}", names.join(", "));
+        let names = Vec::from_iter(left_out.map(|peer| peer.name)).join(", ");
+        if env::var_os("CI").is_some() {
+            return Err(format!("cannot run {names}: {why}").into());
+        }
+        // The summary of `cargo xtask ci` repeats such a line.
+        println!("NOT CHECKED: {names}: {why}");
     }
     if peers.is_empty() { Err("no peer can run".into()) } else { Ok(peers) }
 }

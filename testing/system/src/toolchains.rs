@@ -66,8 +66,7 @@ impl Toolchain {
         Ok(after.chars().take_while(|c| is_in_version(*c)).collect())
     }
 
-    /// Builds the program. Returns the name of the tool if it is not installed.
-    pub(crate) fn build(self) -> Result<Option<&'static str>, Trouble> {
+    pub(crate) fn build(self) -> Result<(), Trouble> {
         let line = self.build_command();
         let dir = format!("testing/drivers/{self:?}").to_lowercase();
         let built = Command::new("sh")
@@ -75,8 +74,11 @@ impl Toolchain {
             .current_dir(workspace_dir().join(dir))
             .output()?;
         match built.status.code() {
-            Some(0) => Ok(None),
-            Some(NOT_FOUND) => Ok(line.split(' ').next()),
+            Some(0) => Ok(()),
+            Some(NOT_FOUND) => {
+                let tool = line.split(' ').next().unwrap_or(line);
+                Err(format!("{tool} is not installed").into())
+            }
             _ => {
                 let output = [built.stdout, built.stderr].concat();
                 Err(format!("`{line}` failed:\n{}", String::from_utf8_lossy(&output)).into())

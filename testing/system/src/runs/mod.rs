@@ -54,7 +54,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
             word => words.push(word),
         }
     }
-    let usual_storm = if selection.is_full() { FULL_STORM } else { storms::BURST };
+    let usual_storm = if selection.is_long() { LONG_STORM } else { storms::BURST };
     let storm = storm.unwrap_or(usual_storm);
     let seed = match env::var("TENURE_SEED") {
         Ok(seed) => seed.parse().map_err(|e| format!("TENURE_SEED={seed}: {e}"))?,
@@ -96,7 +96,7 @@ pub fn run(args: &[String]) -> Result<bool, Trouble> {
     Ok(have_passed)
 }
 
-const FULL_STORM: Duration = secs(120);
+const LONG_STORM: Duration = secs(120);
 
 /// How much processor time a plan takes. Plans of different loads never run together: a host
 /// without time to spare would be a fault that no run has planned.
@@ -130,7 +130,7 @@ struct Case {
     plan: Plan,
     client: Client,
     kind: ServerKind,
-    is_full: bool,
+    selection: Selection,
     seed: u64,
     /// How long random faults go on.
     storm: Duration,
@@ -138,17 +138,16 @@ struct Case {
 
 impl Case {
     fn all(selection: Selection, seed: u64, storm: Duration) -> Vec<Self> {
-        let is_full = selection.is_full();
         let mut cases = Vec::new();
         let mut turn = seed;
         for mut plan in plans::all() {
-            if !is_full {
+            if !selection.is_full() {
                 // Unlike the full run, CI may share its host.
                 plan.limits.delay = secs(2);
             }
             for client in selection.clients(&plan) {
                 for kind in selection.kinds(plan.kinds, turn) {
-                    cases.push(Self { plan: plan.clone(), client, kind, is_full, seed, storm });
+                    cases.push(Self { plan: plan.clone(), client, kind, selection, seed, storm });
                 }
                 turn = turn.wrapping_add(1);
             }
@@ -167,7 +166,7 @@ impl Case {
         fs::create_dir_all(&directory)?;
         let path = directory.join(name.replace("::", "-") + ".jsonl");
         let history = Run::record(self, &path);
-        if self.is_full {
+        if self.selection.is_full() {
             println!("{name}: {}", history.figures());
         }
         let verdict = judge(history.check(&self.plan.rules));

@@ -17,9 +17,14 @@ pub(super) enum Selection {
 }
 
 impl Selection {
-    /// Whether the cases run at their full length.
+    /// Whether the cases have all their faults and checks.
     pub(super) fn is_full(self) -> bool {
         self != Self::Ci
+    }
+
+    /// Whether storms, crowds and other repetitions go on for minutes.
+    pub(super) fn is_long(self) -> bool {
+        self == Self::All
     }
 
     pub(super) fn clients(self, plan: &Plan) -> Vec<Client> {

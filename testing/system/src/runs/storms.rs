@@ -34,7 +34,7 @@ pub(super) fn quorum_storm(run: &mut Run<'_>) {
     let of_process = [Restart, Freeze, PauseWrites, FlushScripts, RaiseTokens];
     let of_network = [BlackHole, Refuse, DelayReplies, DropReplies, HalfOpen];
     storm(run, &[Kill, Pause, Partition, Slow], &[of_process, of_network].concat());
-    if !run.case.is_full {
+    if !run.case.selection.is_full() {
         return;
     }
     // A majority always works, so no fault excuses more: a holder dies after a renewal, and a delayed
@@ -71,7 +71,7 @@ pub(super) fn check_leftovers(run: &mut Run<'_>) {
 
 /// No fault: the holders only contend.
 pub(super) fn contend(run: &mut Run<'_>) {
-    let holds = if run.case.is_full { 20_000 } else { 256 };
+    let holds = if run.case.selection.is_long() { 20_000 } else { 256 };
     while run.history().holds.len() < holds {
         assert!(run.holds_within(run.plan.limits.recovery) > 0, "nobody gets the lock");
     }
@@ -85,8 +85,8 @@ pub(super) fn overload(run: &mut Run<'_>) {
     }
     run.wait_for_holders();
     let least = if run.plan.workload == Workload::LimitOnWork { 300 } else { 600 };
-    // The full run goes on beyond the first time that the draws rest.
-    let holds = if run.case.is_full { 7 * least } else { least };
+    // A long run goes on beyond the first time that the draws rest.
+    let holds = if run.case.selection.is_long() { 7 * least } else { least };
     let first = run.count_holds();
     wait_until("the lock is granted often enough", || run.count_holds() >= first + holds);
 }
@@ -103,7 +103,7 @@ pub(super) fn depose_leaders(run: &mut Run<'_>) {
         term.expect("the wait has ended")
     };
     let mut term = observed_after(None);
-    for round in 0..if run.case.is_full { 90 } else { 3 } {
+    for round in 0..if run.case.selection.is_long() { 90 } else { 3 } {
         let seat = seats.iter_mut().find(|seat| seat.number == term.worker.0);
         let Seat { number, process, url, .. } = seat.expect("the leader is a candidate");
         match round % 3 {

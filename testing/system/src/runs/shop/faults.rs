@@ -15,7 +15,7 @@ use crate::runs::stage::{DETECTION, Site, info};
 
 /// Stops each seller in each way, and loses a reply of each.
 pub(super) fn disturb_sellers(shop: &Shop<'_>) {
-    let rounds = if shop.case.is_full { 3 } else { 1 };
+    let rounds = if shop.case.selection.is_long() { 3 } else { 1 };
     for seller in (0..rounds).flat_map(|_| &shop.sellers) {
         for at in [Reading, Writing] {
             stop(shop, seller, at);
@@ -39,7 +39,7 @@ pub(super) fn disturb_servers(shop: &Shop<'_>) {
     };
     let mut all: Vec<_> =
         shop.sellers.iter().flat_map(|seller| faults.iter().map(move |it| (it, seller))).collect();
-    if !shop.case.is_full {
+    if !shop.case.selection.is_full() {
         all.dedup_by_key(|(_, seller)| seller.language);
         let has_go = shop.case.writes == Writes::Replicated;
         all.retain(|(_, it)| {

@@ -123,7 +123,7 @@ pub(super) struct Case {
     setting: Setting,
     writes: Writes,
     kind: ServerKind,
-    is_full: bool,
+    selection: Selection,
 }
 
 impl Case {
@@ -132,7 +132,7 @@ impl Case {
         let mut cases = Vec::new();
         for (offset, setting) in (0..).zip(Setting::ALL) {
             for kind in selection.kinds(setting.kinds(), seed.wrapping_add(offset)) {
-                let mut add = |writes| cases.push(Self { setting, writes, kind, is_full });
+                let mut add = |writes| cases.push(Self { setting, writes, kind, selection });
                 // In CI, one control for each kind of data is enough.
                 if is_full || setting.stage() == Stage::Server {
                     add(Writes::LockAlone);
@@ -155,7 +155,7 @@ impl Case {
         if matches!(self.setting, Setting::Sql(_)) {
             languages.retain(|language| *language != Language::Rust);
             // Its build takes minutes, and Python's seller gets its statements from the same code.
-            if self.is_full {
+            if self.selection.is_full() {
                 languages.push(Language::RustWithSqlx);
             }
         }
