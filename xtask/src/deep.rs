@@ -1,4 +1,4 @@
-//! The suites of `--full` that have no module of their own.
+//! The suites of the release gate that have no module of their own.
 
 use std::process::Command;
 

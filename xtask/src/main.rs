@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     let outcome = match task {
         "quick" => quick::run(rest),
         "ci" => ci::run(rest),
-        "soak" => soak::run(rest),
+        "soak" => programs::soak(rest),
         "compat" if rest.first().is_some_and(|verb| verb == "freeze") => programs::freeze(rest),
         "write-scripts" => programs::system_tool(rest, &["go", "write-scripts"]),
         "fuzz" => fuzz::run(rest),
@@ -85,7 +85,7 @@ usage: cargo xtask TASK
                                  target/; ARGS are for the tests, such as a filter
   ci [--install] [SUITE...]      run all suites that a change must pass, or these, side by side
   ci --since COMMIT              only those that the changes since a commit can affect
-  ci --full                      also the deep suites, whose names begin with `full:`
+  ci --full                      also the release gate; `ci gate` runs only that
   ci --list                      print the names of the suites instead, also with these options
   soak [--install] [--minutes N] [--seed N] [JOB...]
                                  run the random tests and the large searches, or only these jobs,

@@ -13,16 +13,20 @@ pub(crate) fn install_tools(_: Invocation<'_>) -> Result<(), CommandFailure> {
     install::npm_packages(&root().join(PACKAGE))
 }
 
-pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    let directories = [PACKAGE, "testing/drivers/node", "testing/stacks/node"];
-    let frozen = "testing/system/frozen/**/*.mjs";
+pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let mut prettier = tool("prettier");
-    prettier.args(["--print-width=100", "--check", frozen, "testing/system/frozen/**/*.mts"]);
-    run(prettier.args(directories))?;
+    prettier.args(["--print-width=100", "--check", "testing/system/frozen/**/*.mts"]);
+    run(prettier.args(SOURCES))
+}
+
+pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("tsc").args(["--noEmit", "--project", PACKAGE]))?;
     let settings = format!("{PACKAGE}/eslint.config.mjs");
-    run(tool("eslint").args(["--max-warnings=0", "--config", &settings, frozen]).args(directories))
+    run(tool("eslint").args(["--max-warnings=0", "--config", &settings]).args(SOURCES))
 }
+
+const SOURCES: [&str; 4] =
+    [PACKAGE, "testing/drivers/node", "testing/stacks/node", "testing/system/frozen/**/*.mjs"];
 
 /// The arguments are for `node --test`.
 pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::command::{self, CommandFailure, cargo, root};
 use crate::install::{self, InstallOptions};
-use crate::{ci, system};
+use crate::{ci, soak, system};
 
 /// Runs a benchmark with these arguments, except a leading `--install`.
 pub(crate) fn bench(args: &[String]) -> Result<(), CommandFailure> {
@@ -31,6 +31,16 @@ pub(crate) fn services(args: &[String]) -> Result<(), CommandFailure> {
     let mut go = Command::new("go");
     go.args(["test", "-count=1", "-v", "./internal/services"]).current_dir(root().join("go"));
     command::run(&mut system::with_servers(&[], &go))
+}
+
+/// Builds the tests, and runs the soak with these arguments, except a leading `--install`.
+pub(crate) fn soak(args: &[String]) -> Result<(), CommandFailure> {
+    let (_, rest) = InstallOptions::leading(args);
+    let request = soak::Request::parse(rest)?;
+    for build in request.builds() {
+        ci::run_suite(build, args.strip_suffix(rest).unwrap_or_default())?;
+    }
+    soak::run(request)
 }
 
 /// Runs the simulator with these arguments.

@@ -6,11 +6,20 @@ use std::process::Command;
 use crate::command::{CommandFailure, root, run};
 use crate::installed::PYTHON_ENVIRONMENT;
 use crate::invocation::Invocation;
-use crate::system;
+use crate::{install, system};
+
+/// Has an environment of its own, since that of the other suites needs a build of the package.
+pub(crate) fn fmt(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    install::python(invocation.options)?;
+    let environment = root().join("target/tools/ruff");
+    run(Command::new("python3").args(["-m", "venv"]).arg(&environment))?;
+    let pinned = ["--constraint", "bindings/python/requirements-dev.txt"];
+    run(tool(&environment, "pip").args(["install", "--quiet", "ruff"]).args(pinned))?;
+    run(tool(&environment, "ruff").args(["format", "--check"]))
+}
 
 pub(crate) fn lint(_: Invocation<'_>) -> Result<(), CommandFailure> {
     let tool = |name| tool(&root().join(PYTHON_ENVIRONMENT), name);
-    run(tool("ruff").args(["format", "--check"]))?;
     run(tool("ruff").arg("check"))?;
     // This also checks the types in the frozen programs of the releases.
     run(&mut tool("mypy"))?;

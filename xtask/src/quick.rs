@@ -23,7 +23,6 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
     report.finish(LEFT_OUT)
 }
 
-/// With the profile and the features of the `rust` suites, so that both use one build.
 const TESTS: [&str; 7] =
     ["test", "--workspace", "--all-features", "--lib", "--bins", "--test", "scenarios"];
 

@@ -43,10 +43,13 @@ fn run_selected(
     }
 }
 
-/// What takes minutes to compile: ent, the libraries for Rust, and the real package in each install.
+/// What takes minutes to compile: ent, the libraries for Rust, and the real package under pnpm.
+/// `install:node` has the real package under npm.
 pub(crate) fn with_slow_builds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let all = [installers::CURRENT, installers::EARLIER].concat();
-    let install = || installers::with_package(&all, "target/stacks-installers-full");
+    let install = || {
+        installers::with_stand_in(&installers::EARLIER, "target/stacks-installers-earlier")?;
+        installers::with_package("target/stacks-installers-full")
+    };
     run_selected(invocation, install, || fence_with_slow_builds(invocation))
 }
 

@@ -11,7 +11,7 @@ use crate::test::built;
 pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
     // With an example, cargo turns on the features of dev-dependencies, so the libraries serve for
     // the tests too.
-    run(&mut built::cargo_build(&["--bin", "tenure-system", "--example", "threads"]))
+    run(&mut built::ordinary_cargo(&["build", "--bin", "tenure-system", "--example", "threads"]))
 }
 
 pub(crate) fn build_releases(_: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -43,12 +43,12 @@ pub(crate) fn migration(invocation: Invocation<'_>) -> Result<(), CommandFailure
 
 /// Takes `[--seconds N] [WORD…]`.
 pub(crate) fn faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(command(&["faults"]).args(invocation.args))
+    run(program(built::OPTIMIZED_SYSTEM, &["faults"]).args(invocation.args))
 }
 
-/// Runs each plan at its full length. Takes `[--all] [--seconds N] [WORD…]`.
+/// Runs each plan once for each engine. Takes `[--all] [--seconds N] [WORD…]`.
 pub(crate) fn all_faults(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    run(command(&["faults", "--full"]).args(invocation.args))
+    run(program(built::OPTIMIZED_SYSTEM, &["faults", "--full"]).args(invocation.args))
 }
 
 /// A command that starts servers of every setup, and runs `tests` with their addresses in its
@@ -61,9 +61,13 @@ pub(crate) fn with_servers(options: &[&str], tests: &Command) -> Command {
     system
 }
 
-/// The program gets the installed packages, unless the caller's environment names others.
 pub(crate) fn command(args: &[&str]) -> Command {
-    let mut system = Command::new(root().join("target/debug/tenure-system"));
+    program("target/debug/tenure-system", args)
+}
+
+/// The program gets the installed packages, unless the caller's environment names others.
+fn program(path: &str, args: &[&str]) -> Command {
+    let mut system = Command::new(root().join(path));
     system.args(args).current_dir(root());
     for (variable, path) in installed::VARIABLES {
         if env::var_os(variable).is_none() {

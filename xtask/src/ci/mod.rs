@@ -1,6 +1,5 @@
 //! `cargo xtask ci` runs the suites of [`table`] side by side, and `cargo xtask SUITE` runs one.
 
-mod budget;
 mod runner;
 mod schedule;
 mod selection;
@@ -32,13 +31,7 @@ pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
         suites.iter().for_each(|suite| println!("{}", suite.name));
         return Ok(());
     }
-    let suites = selection::with_needs(&suites);
-    let minutes = budget::sum(&suites).as_secs().div_ceil(60);
-    println!(
-        "{} suites, for which two cores need about {minutes} min in a fresh clone",
-        suites.len()
-    );
-    runner::run(&suites, request.options)
+    runner::run(&selection::with_needs(&suites), request.options)
 }
 
 /// Whether a suite or a group has this name.
@@ -157,6 +150,10 @@ mod tests {
     fn no_argument_is_ignored() {
         assert!(arguments("test", "--all").unwrap_err().starts_with("unknown option --all"));
         assert!(arguments("check:fmt", "-- a").unwrap_err().contains("takes no arguments"));
-        assert!(arguments("go", "-- -run Close").unwrap_err().ends_with("its suites: go:test"));
+        assert!(
+            arguments("go", "-- -run Close")
+                .unwrap_err()
+                .ends_with("its suites: go:test, go:crowds")
+        );
     }
 }

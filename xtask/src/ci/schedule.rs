@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::suite::{Load, Suite};
+use super::suite::{Load, Suite, Tier};
 
 /// The suites of a run, in the order of the table.
 #[derive(Debug)]
@@ -19,16 +19,6 @@ pub(super) enum Progress {
     Failed(Duration),
     /// This suite, which it needs, has failed or was skipped.
     Skipped(&'static str),
-}
-
-impl Progress {
-    /// How long the suite ran, if it has ended.
-    pub(super) fn time(self) -> Option<Duration> {
-        match self {
-            Self::Passed(time) | Self::Failed(time) => Some(time),
-            Self::Pending | Self::Running | Self::Skipped(_) => None,
-        }
-    }
 }
 
 impl<'a> Schedule<'a> {
@@ -61,7 +51,8 @@ impl<'a> Schedule<'a> {
             return;
         }
         let pending = self.with(Progress::Pending);
-        let dependants: Vec<_> = pending.filter(|suite| suite.needs.contains(&name)).collect();
+        let dependants: Vec<_> =
+            pending.filter(|suite| self.needs(suite).contains(&name)).collect();
         for suite in dependants {
             self.finish(suite.name, Progress::Skipped(name));
         }
@@ -76,7 +67,19 @@ impl<'a> Schedule<'a> {
             suite.name == name && !matches!(progress, Progress::Passed(_))
         };
         let waits_for = |name: &&str| self.rows.iter().any(|row| is_open(row, name));
-        self.with(Progress::Pending).filter(|suite| !suite.needs.iter().any(waits_for)).collect()
+        self.with(Progress::Pending)
+            .filter(|suite| !self.needs(suite).iter().any(waits_for))
+            .collect()
+    }
+
+    /// The suites that must have passed before this one starts.
+    fn needs(&self, suite: &Suite) -> Vec<&'static str> {
+        let mut needs = suite.needs.to_vec();
+        if suite.tier != Tier::First {
+            let first = self.rows.iter().filter(|(other, _)| other.tier == Tier::First);
+            needs.extend(first.map(|(other, _)| other.name));
+        }
+        needs
     }
 
     fn has_room_for(&self, load: Load) -> bool {
@@ -114,13 +117,13 @@ pub(super) mod tests {
     use std::time::Duration;
 
     use super::{Progress, Schedule};
-    use crate::ci::suite::{Load, Suite};
+    use crate::ci::suite::{Load, Suite, Tier};
 
     const PASSED: Progress = Progress::Passed(Duration::ZERO);
     const FAILED: Progress = Progress::Failed(Duration::ZERO);
 
     pub(in crate::ci) fn suite(name: &'static str, load: Load) -> Suite {
-        Suite { name, seconds: 0, needs: &[], reads: &[], load, run: |_| Ok(()) }
+        Suite { name, tier: Tier::Ordinary, needs: &[], reads: &[], load, run: |_| Ok(()) }
     }
 
     fn started(schedule: &mut Schedule<'_>) -> Vec<&'static str> {
@@ -154,6 +157,20 @@ pub(super) mod tests {
         assert_eq!(started(&mut schedule), ["a"]);
         schedule.finish("a", PASSED);
         assert_eq!(started(&mut schedule), ["b"]);
+    }
+
+    #[test]
+    fn nothing_else_starts_until_the_first_suites_have_passed() {
+        let first = |name| Suite { tier: Tier::First, ..suite(name, Load::Busy) };
+        let suites = [first("a"), first("b"), suite("c", Load::Waits)];
+        for (result, next) in [(PASSED, vec!["c"]), (FAILED, vec![])] {
+            let mut schedule = Schedule::new(&suites.each_ref(), 2);
+            assert_eq!(started(&mut schedule), ["a", "b"]);
+            schedule.finish("a", result);
+            assert!(started(&mut schedule).is_empty());
+            schedule.finish("b", PASSED);
+            assert_eq!(started(&mut schedule), next);
+        }
     }
 
     #[test]

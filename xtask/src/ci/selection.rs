@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use super::suite::Suite;
+use super::suite::{Suite, Tier};
 use super::table::{READ_EVERY_FILE, SUITES, WITHOUT_ARGUMENTS};
 use crate::command::{CommandFailure, root, run_quietly};
 
-/// The suites of the ordinary run, and with `is_full` also the deep ones.
+/// The suites of the ordinary run, and with `is_full` also those of the gate.
 pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
-    let wanted = |suite: &&Suite| {
-        !suite.is_preparation() && !suite.is_scheduled() && (is_full || !suite.is_deep())
+    let wanted = |suite: &&Suite| match suite.tier {
+        Tier::First | Tier::Ordinary => true,
+        Tier::Gate => is_full,
+        Tier::Build | Tier::Weekly => false,
     };
     SUITES.iter().filter(wanted).collect()
 }
@@ -18,7 +20,7 @@ pub(super) fn all(is_full: bool) -> Vec<&'static Suite> {
 /// The suites and groups with these names.
 pub(super) fn named(names: &[&str]) -> Result<Vec<&'static Suite>, CommandFailure> {
     if let Some(name) = names.iter().find(|name| !is_known(name)) {
-        let advice = "`cargo xtask ci --full --list` has all names except those of `newest`";
+        let advice = "`cargo xtask ci --list` prints the names, also with `gate` or `weekly`";
         return Err(CommandFailure::new(format!("there is no suite {name:?}; {advice}")));
     }
     Ok(SUITES.iter().filter(|suite| names.iter().any(|name| suite.answers_to(name))).collect())
@@ -98,30 +100,22 @@ mod tests {
         for name in ["rust:doc", "python:test", "node:test", "go:test"] {
             assert!(affected.contains(&name), "{name} is not in {affected:?}");
         }
-        assert!(!affected.contains(&"faults"));
+        assert!(!affected.contains(&"clients"));
     }
 
     #[test]
     fn the_go_client_affects_no_suite_of_another_language() {
         let mut affected = affected_by("go/lock.go");
         affected.sort_unstable();
-        let expected = [
-            "check:tidy",
-            "clients",
-            "compat:go",
-            "faults",
-            "go:lint",
-            "go:test",
-            "rust:xtask",
-            "stacks",
-        ];
+        let expected =
+            ["check:tidy", "clients", "compat:go", "go:fmt", "go:lint", "go:test", "rust:xtask"];
         assert_eq!(affected, expected);
     }
 
     #[test]
     fn the_lua_affects_the_suites_that_only_need_an_installed_package() {
         let affected = affected_by("crates/core/src/script/lib/queue.lua");
-        for name in ["rust:lua", "rust:world", "python:test", "node:test", "go:test", "faults"] {
+        for name in ["rust:lua", "test", "python:test", "node:test", "go:test", "clients"] {
             assert!(affected.contains(&name), "{name} is not in {affected:?}");
         }
     }

@@ -8,9 +8,7 @@ use crate::invocation::Invocation;
 pub(super) struct Suite {
     /// `GROUP:NAME`, or one word.
     pub(super) name: &'static str,
-    /// Its cost in a fresh clone on two cores, as the summary of `.ci/run` prints it. The
-    /// sums have budgets.
-    pub(super) seconds: u64,
+    pub(super) tier: Tier,
     /// The suites that must have passed. They stand earlier in the table.
     pub(super) needs: &'static [&'static str],
     /// The files whose change can affect it, besides those of the suites that it needs.
@@ -21,6 +19,21 @@ pub(super) struct Suite {
 
 /// Beginnings of paths. One that starts with `!` takes files out of this list.
 pub(super) type Paths = &'static [&'static str];
+
+/// Which runs include a suite. Any suite also runs by its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tier {
+    /// Every run begins with these, and ends if one fails.
+    First,
+    /// Every run.
+    Ordinary,
+    /// Only a run in which another suite needs it.
+    Build,
+    /// `--full`, which a release must pass.
+    Gate,
+    /// Only the scheduled workflow.
+    Weekly,
+}
 
 /// How a suite uses the host, and so what may run beside it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,25 +51,13 @@ pub(super) enum Load {
 }
 
 impl Suite {
-    /// Whether `name` is that of the suite, or of its group.
+    /// Whether `name` is that of the suite, of its group, or of its tier.
     pub(super) fn answers_to(&self, name: &str) -> bool {
-        self.name == name || self.name.split_once(':').is_some_and(|(group, _)| group == name)
-    }
-
-    /// Whether it only prepares other suites, and so runs only if they need it.
-    pub(super) fn is_preparation(&self) -> bool {
-        self.answers_to("build")
-    }
-
-    /// Whether only `--full` includes it.
-    pub(super) fn is_deep(&self) -> bool {
-        self.answers_to("full")
-    }
-
-    /// Whether it tests other people's newest packages. A release of theirs can fail it at any
-    /// time, so no run includes it, and only the weekly workflow names it.
-    pub(super) fn is_scheduled(&self) -> bool {
-        self.answers_to("newest")
+        match name {
+            "gate" => self.tier == Tier::Gate,
+            "weekly" => self.tier == Tier::Weekly,
+            _ => self.name == name || self.name.split(':').next() == Some(name),
+        }
     }
 
     pub(super) fn claims(&self, path: &str) -> bool {

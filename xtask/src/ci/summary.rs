@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use super::schedule::Progress;
-use super::suite::{Load, Suite};
+use super::suite::Suite;
 use crate::command::NOT_CHECKED;
-use crate::watchdog::processor_time;
 
 /// An excerpt of each failed suite's log, and then a line for each suite.
 pub(super) fn of(
@@ -17,10 +16,9 @@ pub(super) fn of(
     let mut table = vec!["=== suites".to_owned()];
     let mut passed = 0;
     let mut failed = 0;
-    for ((suite, result), cost) in rows.iter().zip(costs(rows, total, &log_of)) {
+    for (suite, result) in rows {
         let name = suite.name;
-        let cost = cost.map(|cost| format!(", cost{:>6.0} s", cost.as_secs_f64()));
-        table.push(format!("{name:<20}{}{}", verdict(*result), cost.unwrap_or_default()));
+        table.push(format!("{name:<20}{}", verdict(*result)));
         if let Progress::Failed(_) = result {
             failed += 1;
             excerpts.push(format!("=== from the log of {name}"));
@@ -37,39 +35,6 @@ pub(super) fn of(
     table.push(format!("{:<26}{:>6} s", "in total", total.as_secs()));
     table.push(format!("suites: {passed} passed, {failed} failed, {skipped} skipped"));
     [excerpts, table].concat().join("\n")
-}
-
-/// Divides the time of a run among the suites that have ended, for the table of suites.
-///
-/// Suites overlap, and slow each other down, so their own times add up to several runs. One that
-/// runs alone has its own time. The others divide the rest by the processor time that they used.
-fn costs(
-    rows: &[(&Suite, Progress)],
-    total: Duration,
-    log_of: impl Fn(&str) -> String,
-) -> Vec<Option<Duration>> {
-    let mut rest = total;
-    let mut all_used = Duration::ZERO;
-    for (suite, result) in rows {
-        let Some(time) = result.time() else { continue };
-        if suite.load == Load::Alone {
-            rest = rest.saturating_sub(time);
-        } else {
-            all_used += processor_time(&log_of(suite.name));
-        }
-    }
-    let cost = |(suite, result): &(&Suite, Progress)| {
-        let time = result.time()?;
-        if suite.load == Load::Alone {
-            return Some(time);
-        }
-        let used = processor_time(&log_of(suite.name));
-        if used.is_zero() {
-            return Some(used);
-        }
-        Some(rest.mul_f64(used.div_duration_f64(all_used)))
-    };
-    rows.iter().map(cost).collect()
 }
 
 pub(super) fn verdict(result: Progress) -> String {
@@ -104,7 +69,7 @@ const COLUMNS: usize = 400;
 mod tests {
     use std::time::Duration;
 
-    use super::{LINES, costs, excerpt, of};
+    use super::{LINES, excerpt, of};
     use crate::ci::schedule::Progress;
     use crate::ci::schedule::tests::suite;
     use crate::ci::suite::Load;
@@ -120,7 +85,7 @@ mod tests {
             (&d, Progress::Failed(minute)),
         ];
         let log_of = |name: &str| match name {
-            "b" => "fine\nNOT CHECKED: advisories\n0m9s 0m1s".to_owned(),
+            "b" => "fine\nNOT CHECKED: advisories".to_owned(),
             _ => format!("{name} is broken"),
         };
         let lines = [
@@ -129,25 +94,15 @@ mod tests {
             "=== from the log of d",
             "d is broken",
             "=== suites",
-            "a                   FAILED    60 s, cost     0 s",
-            "b                   passed   120 s, cost   180 s",
+            "a                   FAILED    60 s",
+            "b                   passed   120 s",
             "    NOT CHECKED: advisories",
             "c                   SKIPPED, since it needs a",
-            "d                   FAILED    60 s, cost     0 s",
+            "d                   FAILED    60 s",
             "in total                     180 s",
             "suites: 1 passed, 2 failed, 1 skipped",
         ];
         assert_eq!(of(&rows, 3 * minute, log_of).lines().collect::<Vec<_>>(), lines);
-    }
-
-    #[test]
-    fn the_costs_add_up_to_the_run() {
-        let [a, b, c] = [("a", Load::Busy), ("b", Load::Waits), ("c", Load::Alone)]
-            .map(|(name, load)| suite(name, load));
-        let secs = Duration::from_secs;
-        let rows = [&a, &b, &c].map(|suite| (suite, Progress::Passed(secs(40))));
-        let log_of = |name: &str| if name == "a" { "1m0s 0m30s" } else { "0m30s 0m0s" }.to_owned();
-        assert_eq!(costs(&rows, secs(100), log_of), [45, 15, 40].map(|time| Some(secs(time))));
     }
 
     #[test]

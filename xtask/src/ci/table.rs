@@ -2,87 +2,98 @@
 //!
 //! Of the suites that may start, the earliest in the table does. So builds stand before their
 //! users, and long suites before short ones.
-//!
-//! `budget.rs` limits the sums of the seconds, and CONTRIBUTING.md has the method.
 
 use super::suite::Load::{Alone, Builds, Busy, Crowds, Waits};
+use super::suite::Tier::{Build, First, Gate, Ordinary, Weekly};
 use super::suite::{Paths, Suite};
 use crate::test::built::{self, Part};
 use crate::{checks, cross, deep, dependencies, go, install, installed, newest, node, page};
-use crate::{frozen, python, stacks, system, test};
+use crate::{frozen, python, soak, stacks, system, test};
 
 // One row a suite reads better than the five lines that rustfmt would give it.
 #[rustfmt::skip]
 pub(super) const SUITES: &[Suite] = &[
+    // These take seconds, and find the most frequent mistakes.
+    Suite { name: "check:fmt", tier: First, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
+    Suite { name: "check:tidy", tier: First, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
+    Suite { name: "rust:xtask", tier: First, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
+    Suite { name: "go:fmt", tier: First, needs: &[], reads: &[GO, GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: go::fmt },
+    Suite { name: "python:fmt", tier: First, needs: &[], reads: &[PYTHON, PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::fmt },
+    Suite { name: "build:node", tier: First, needs: &[], reads: &[NODE], load: Busy, run: node::install_tools },
+    Suite { name: "node:fmt", tier: First, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::fmt },
+    Suite { name: "check:page", tier: First, needs: &[], reads: &[COMMAND], load: Busy, run: page::check },
+
     // The README's test command needs no preparation, as on a newcomer's host.
-    Suite { name: "test", seconds: 239, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
+    Suite { name: "test", tier: Ordinary, needs: &[], reads: &[COMMAND, LIBRARY, TESTKIT, WORLD, COMMAND_TESTS, LIBRARY_TESTS, MANUAL], load: Waits, run: test::basic::run },
 
     // Builds. Those named `install` run the README's lines, and the later suites test the results.
-    Suite { name: "build:servers", seconds: 3, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
-    Suite { name: "build:system", seconds: 266, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
-    Suite { name: "install:command", seconds: 54, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
-    Suite { name: "install:python", seconds: 68, needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
-    Suite { name: "build:rust", seconds: 169, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
-    Suite { name: "build:node", seconds: 7, needs: SERVERS, reads: &[NODE], load: Busy, run: node::install_tools },
-    Suite { name: "install:node", seconds: 72, needs: &["build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
-    Suite { name: "build:releases", seconds: 64, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
-    Suite { name: "install:git", seconds: 4, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
-    Suite { name: "build:go", seconds: 38, needs: &[], reads: &[GO], load: Busy, run: go::build },
-    Suite { name: "build:stacks", seconds: 35, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
+    Suite { name: "build:servers", tier: Build, needs: &[], reads: &[], load: Waits, run: |it| install::all(it.options) },
+    Suite { name: "build:system", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: system::build },
+    Suite { name: "install:command", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command },
+    Suite { name: "install:python", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, BRIDGE, PYTHON, README], load: Builds, run: installed::python },
+    Suite { name: "build:rust", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT], load: Builds, run: built::build },
+    Suite { name: "install:node", tier: Ordinary, needs: &["build:servers", "build:node"], reads: &[LIBRARY, BRIDGE, README], load: Builds, run: installed::node },
+    Suite { name: "build:releases", tier: Build, needs: &["build:system"], reads: &[], load: Builds, run: system::build_releases },
+    Suite { name: "install:git", tier: Ordinary, needs: SERVERS, reads: &[LIBRARY, COMMAND, README], load: Builds, run: installed::command_from_git },
+    Suite { name: "build:go", tier: Build, needs: &[], reads: &[GO], load: Busy, run: go::build },
+    Suite { name: "build:optimized", tier: Build, needs: SERVERS, reads: &[LIBRARY, TESTKIT, SYSTEM], load: Builds, run: built::build_optimized },
+    Suite { name: "build:stacks", tier: Build, needs: &["build:servers", "build:go"], reads: &[STACKS], load: Busy, run: stacks::build },
 
     // Tests in real time.
-    Suite { name: "python:test", seconds: 69, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
-    Suite { name: "go:test", seconds: 94, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
-    Suite { name: "rust:library", seconds: 82, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
-    Suite { name: "rust:alone", seconds: 20, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
-    Suite { name: "rust:command", seconds: 38, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
-    Suite { name: "rust:lua", seconds: 107, needs: RUST, reads: &[CORE_TESTS, WORLD], load: Waits, run: |it| built::run(Part::Lua, it) },
-    Suite { name: "compat:command", seconds: 66, needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
-    Suite { name: "node:test", seconds: 45, needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
-    Suite { name: "clients", seconds: 42, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
-    Suite { name: "rust:unit", seconds: 24, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, BENCH, CASES, SEEDS, MANUAL, FIGURES], load: Waits, run: |it| built::run(Part::Unit, it) },
-    Suite { name: "compat:python", seconds: 9, needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
-    Suite { name: "compat:go", seconds: 19, needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
-    Suite { name: "compat:node", seconds: 7, needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
-    Suite { name: "stacks", seconds: 97, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
-    Suite { name: "faults", seconds: 225, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::faults },
+    Suite { name: "python:test", tier: Ordinary, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS, MANUAL], load: Waits, run: python::test },
+    Suite { name: "go:test", tier: Ordinary, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES, MONITORING, MANUAL], load: Waits, run: go::test },
+    Suite { name: "rust:library", tier: Ordinary, needs: RUST, reads: &[LIBRARY_TESTS, MANUAL, SERVICES], load: Crowds, run: |it| built::run(Part::Library, it) },
+    Suite { name: "rust:alone", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS], load: Crowds, run: |it| built::run(Part::Alone, it) },
+    Suite { name: "rust:command", tier: Ordinary, needs: RUST, reads: &[COMMAND, COMMAND_TESTS, MANUAL], load: Waits, run: |it| built::run(Part::Command, it) },
+    Suite { name: "rust:lua", tier: Ordinary, needs: RUST, reads: &[CORE_TESTS], load: Waits, run: |it| built::run(Part::Lua, it) },
+    Suite { name: "compat:command", tier: Ordinary, needs: &["build:releases", "install:command"], reads: &[], load: Waits, run: system::compat },
+    Suite { name: "node:test", tier: Ordinary, needs: &["build:system", "install:node"], reads: &[NODE_TESTS, MANUAL], load: Waits, run: node::test },
+    Suite { name: "clients", tier: Ordinary, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::clients },
+    Suite { name: "rust:unit", tier: Ordinary, needs: RUST, reads: &[COMMAND, BRIDGE, SYSTEM, CASES, SEEDS, MANUAL], load: Waits, run: |it| built::run(Part::Unit, it) },
+    Suite { name: "compat:python", tier: Ordinary, needs: &["build:system", "install:python"], reads: &[FROZEN], load: Waits, run: frozen::python },
+    Suite { name: "compat:go", tier: Ordinary, needs: &["build:system", "build:go"], reads: &[FROZEN, GO_TESTS], load: Waits, run: frozen::go },
+    Suite { name: "compat:node", tier: Ordinary, needs: &["build:system", "install:node"], reads: &[FROZEN], load: Waits, run: frozen::node },
 
-    // Checks, and tests that do not depend on the clock. The quick checks come first.
-    Suite { name: "check:tidy", seconds: 7, needs: &[], reads: &[FOR_CONTRIBUTORS], load: Busy, run: checks::tidy },
-    Suite { name: "check:fmt", seconds: 4, needs: &[], reads: ALL_RUST, load: Busy, run: checks::fmt },
-    Suite { name: "check:clippy", seconds: 209, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
-    Suite { name: "go:lint", seconds: 115, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
-    Suite { name: "rust:models", seconds: 87, needs: RUST, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
-    Suite { name: "rust:world", seconds: 141, needs: RUST, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
-    Suite { name: "rust:doc", seconds: 8, needs: RUST, reads: &[WORLD, MANUAL], load: Builds, run: built::doc_tests },
-    Suite { name: "rust:xtask", seconds: 7, needs: &[], reads: &[], load: Builds, run: built::of_xtask },
-    Suite { name: "check:plain", seconds: 33, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
-    Suite { name: "python:lint", seconds: 22, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
-    Suite { name: "node:lint", seconds: 19, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
-    Suite { name: "check:page", seconds: 11, needs: SERVERS, reads: &[COMMAND], load: Busy, run: page::check },
-    Suite { name: "check:doc", seconds: 35, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
-    Suite { name: "compat:rust", seconds: 32, needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
-    Suite { name: "check:deny", seconds: 2, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
+    // Checks, and tests that do not depend on the clock.
+    Suite { name: "check:clippy", tier: Ordinary, needs: &[], reads: ALL_RUST, load: Busy, run: checks::clippy },
+    Suite { name: "go:lint", tier: Ordinary, needs: &["build:go"], reads: &[GO_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: |it| go::lint(it).and_then(|()| frozen::lint_go(it)) },
+    Suite { name: "rust:doc", tier: Ordinary, needs: RUST, reads: &[MANUAL], load: Builds, run: built::doc_tests },
+    Suite { name: "python:lint", tier: Ordinary, needs: &["install:python"], reads: &[PYTHON_TESTS, DRIVERS, FROZEN, STACKS, MANUAL], load: Busy, run: python::lint },
+    Suite { name: "node:lint", tier: Ordinary, needs: &["build:node"], reads: &[NODE_TESTS, DRIVERS, FROZEN, STACKS], load: Busy, run: node::lint },
+    Suite { name: "compat:rust", tier: Ordinary, needs: &["build:releases"], reads: &[FROZEN], load: Busy, run: frozen::rust },
+    Suite { name: "check:deny", tier: Ordinary, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON, NODE, TOOLS, &["deny.toml"]], load: Busy, run: dependencies::deny },
 
-    // The deep run: what takes too long for each change.
-    Suite { name: "full:compat", seconds: 563, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
-    Suite { name: "full:go", seconds: 126, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
-    Suite { name: "full:examples", seconds: 217, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
-    Suite { name: "full:stacks", seconds: 1080, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
-    Suite { name: "full:migration", seconds: 178, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
-    Suite { name: "full:first-run", seconds: 104, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
-    Suite { name: "full:oldest", seconds: 145, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
-    Suite { name: "full:cross", seconds: 185, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
-    Suite { name: "full:portable", seconds: 600, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
-    Suite { name: "full:wine", seconds: 600, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
-    Suite { name: "full:faults", seconds: 1530, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::all_faults },
+    // The release gate.
+    Suite { name: "stacks", tier: Gate, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::test },
+    Suite { name: "full:go", tier: Gate, needs: &["build:system", "install:command", "build:go"], reads: &[GO_TESTS, CASES], load: Waits, run: go::test_with_recent_go_redis },
+    Suite { name: "go:crowds", tier: Gate, needs: &["build:system", "build:go"], reads: &[CASES], load: Waits, run: go::test_crowds },
+    Suite { name: "rust:real", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Waits, run: |it| built::run(Part::Real, it) },
+    Suite { name: "full:examples", tier: Gate, needs: &["build:system"], reads: &[EXAMPLES, DRIVERS, FROZEN], load: Busy, run: deep::examples },
+    Suite { name: "full:stacks", tier: Gate, needs: &["build:system", "build:stacks"], reads: &[MANUAL, NODE, BRIDGE], load: Builds, run: stacks::with_slow_builds },
+    Suite { name: "rust:models", tier: Gate, needs: OPTIMIZED, reads: &[MODELS], load: Busy, run: |it| built::run(Part::Models, it) },
+    Suite { name: "rust:world", tier: Gate, needs: OPTIMIZED, reads: &[WORLD, MANUAL], load: Busy, run: |it| built::run(Part::World, it) },
+    Suite { name: "rust:bench", tier: Gate, needs: OPTIMIZED, reads: &[BENCH, MANUAL, FIGURES], load: Busy, run: |it| built::run(Part::Bench, it) },
+    Suite { name: "check:plain", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: checks::without_features },
+    Suite { name: "check:doc", tier: Gate, needs: &[], reads: &[LIBRARY], load: Busy, run: checks::doc },
+    Suite { name: "full:first-run", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, README], load: Busy, run: deep::first_command },
+    Suite { name: "full:oldest", tier: Gate, needs: &[], reads: &[LIBRARY, COMMAND, BRIDGE, PYTHON], load: Busy, run: dependencies::oldest_rust },
+    Suite { name: "full:cross", tier: Gate, needs: &[], reads: ALL_RUST, load: Busy, run: cross::all },
+    Suite { name: "full:plans", tier: Gate, needs: OPTIMIZED, reads: &[WORLD], load: Busy, run: soak::plans },
+    Suite { name: "faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::faults },
+    Suite { name: "full:migration", tier: Gate, needs: CLIENTS, reads: &[DRIVERS], load: Alone, run: system::migration },
+    Suite { name: "full:faults", tier: Gate, needs: WITH_OPTIMIZED, reads: &[DRIVERS], load: Alone, run: system::all_faults },
 
-    // Scheduled, and part of no run.
-    Suite { name: "newest:rust", seconds: 152, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
-    Suite { name: "newest:python", seconds: 241, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
-    Suite { name: "newest:node", seconds: 99, needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
-    Suite { name: "newest:go", seconds: 76, needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
-    Suite { name: "newest:stacks", seconds: 182, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
+    // Only a change of a format or of a platform's code is likely to affect these.
+    Suite { name: "full:compat", tier: Weekly, needs: WITH_RELEASES, reads: &[DRIVERS], load: Waits, run: system::all_releases },
+    Suite { name: "full:portable", tier: Weekly, needs: SERVERS, reads: ALL_RUST, load: Crowds, run: test::portable::run },
+    Suite { name: "full:wine", tier: Weekly, needs: SERVERS, reads: &[LIBRARY, LIBRARY_TESTS, TESTKIT], load: Crowds, run: test::windows::run },
+
+    // Other people's releases can fail these at any time.
+    Suite { name: "newest:rust", tier: Weekly, needs: &[], reads: &[LIBRARY, COMMAND], load: Busy, run: newest::rust },
+    Suite { name: "newest:python", tier: Weekly, needs: &["build:system", "install:command", "install:python"], reads: &[PYTHON_TESTS], load: Waits, run: newest::python },
+    Suite { name: "newest:node", tier: Weekly, needs: &["build:system", "install:node"], reads: &[NODE_TESTS], load: Waits, run: newest::node },
+    Suite { name: "newest:go", tier: Weekly, needs: &["build:system", "install:command"], reads: &[GO, GO_TESTS], load: Waits, run: newest::go },
+    Suite { name: "newest:stacks", tier: Weekly, needs: WITH_STACKS, reads: &[MANUAL], load: Waits, run: stacks::with_newest },
 ];
 
 /// Any change affects these suites. That is no claim to know what else a file affects.
@@ -90,16 +101,20 @@ pub(super) const READ_EVERY_FILE: [&str; 2] = ["check:tidy", "rust:xtask"];
 
 /// The beginnings of the names of the suites that have no use for arguments.
 #[rustfmt::skip]
-pub(super) const WITHOUT_ARGUMENTS: [&str; 13] = [
-    "build:", "check:", "install:", "go:lint", "node:lint", "python:lint", "compat:rust",
-    "full:compat", "full:cross", "full:examples", "full:first-run", "full:oldest", "newest:rust",
+pub(super) const WITHOUT_ARGUMENTS: &[&str] = &[
+    "build:", "check:", "install:", "go:fmt", "go:lint", "node:fmt", "node:lint", "python:fmt",
+    "python:lint", "compat:rust", "full:compat", "full:cross", "full:examples", "full:first-run",
+    "full:oldest", "newest:rust",
 ];
 
 // What several suites need.
 const SERVERS: &[&str] = &["build:servers"];
 const RUST: &[&str] = &["build:rust"];
+const OPTIMIZED: &[&str] = &["build:optimized"];
 const CLIENTS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:go"];
+const WITH_OPTIMIZED: &[&str] =
+    &["build:optimized", "install:command", "install:python", "install:node", "build:go"];
 const WITH_STACKS: &[&str] =
     &["build:system", "install:command", "install:python", "install:node", "build:stacks"];
 const WITH_RELEASES: &[&str] =
@@ -167,7 +182,7 @@ const FOR_CONTRIBUTORS: Paths = &[
 
 #[cfg(test)]
 mod tests {
-    use super::SUITES;
+    use super::{First, SUITES};
     use crate::command::root;
 
     #[test]
@@ -180,6 +195,12 @@ mod tests {
             }
             earlier.push(suite.name);
         }
+    }
+
+    /// Otherwise one of them could need a suite that waits for it.
+    #[test]
+    fn the_first_suites_stand_first() {
+        assert!(SUITES.is_sorted_by_key(|suite| suite.tier != First));
     }
 
     #[test]

@@ -23,7 +23,6 @@ pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
 
 pub(crate) fn lint(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     let staticcheck = staticcheck(invocation.options)?;
-    check_format()?;
     for module in MODULES {
         let directory = root().join(module);
         run(tool("go", &directory).args(["vet", "./..."]))?;
@@ -39,12 +38,22 @@ pub(crate) fn test(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
     run(tool("go", &snippets).args(["vet", "./..."]))?;
     run(tool("go", &snippets).args(["test", "-vet=off", "./..."]))?;
     let mut tests = with_race_detector(&TEST);
+    tests.args(["-skip", CROWDS]);
     let of_client = run(&mut system::with_servers(&[], tests.args(invocation.args)));
     let with_other_libraries = test_in_user(&["./..."], invocation.args);
     // It fails unless the first version oversells, and the second is exact.
     let shop = run(tool("go", root()).args(["run", "-C", SHOP, "."]));
     of_client.and(with_other_libraries).and(shop)
 }
+
+/// Runs the tests that [`test`] skips.
+pub(crate) fn test_crowds(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let mut tests = with_race_detector(&TEST);
+    run(&mut system::with_servers(&[], tests.args(["-run", CROWDS]).args(invocation.args)))
+}
+
+/// Matches the tests with thousands of callers, which are slow under the race detector.
+const CROWDS: &str = "Crowd";
 
 /// Repeats the client's own tests with a recent go-redis, in place of the oldest.
 pub(crate) fn test_with_recent_go_redis(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
@@ -78,7 +87,8 @@ const CLIENT: &str = "example.com/tenure/...";
 const WITH_THE_CLIENT: [&str; 2] = ["./...", CLIENT];
 
 /// gofmt lists the files that it would change, and succeeds even so.
-fn check_format() -> Result<(), CommandFailure> {
+pub(crate) fn fmt(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    install::go()?;
     let unformatted =
         run_quietly(tool("gofmt", root()).args(["-l", "testing/system/frozen"]).args(MODULES))?;
     if unformatted.is_empty() {

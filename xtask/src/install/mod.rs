@@ -58,13 +58,11 @@ const MARIADB: Program = Program { name: "mariadb-install-db", packages: &["mari
 const PGBOUNCER: Program = Program { name: "pgbouncer", packages: &["pgbouncer"] };
 const UWSGI: Program =
     Program { name: "uwsgi_python3", packages: &["uwsgi-core", "uwsgi-plugin-python3"] };
-const NPM: Program = Program { name: "npm", packages: &["npm"] };
 
 /// Checks that the host has all servers and programs that the suites use. Two calls of `apt-get`
 /// cannot run at once, so one suite installs for all.
 pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
-    let all =
-        [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, UWSGI, NPM];
+    let all = [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, UWSGI];
     programs(options, &all)?;
     servers::all(options)?;
     python(options)?;
@@ -109,7 +107,7 @@ pub(crate) fn npm_packages(dir: &Path) -> Result<(), CommandFailure> {
 }
 
 /// Checks that Python can make virtual environments, for which Debian has a separate package.
-fn python(options: InstallOptions) -> Result<(), CommandFailure> {
+pub(crate) fn python(options: InstallOptions) -> Result<(), CommandFailure> {
     let probe = "import ensurepip, sys; sys.exit(sys.version_info < (3, 10))";
     if run_quietly(Command::new("python3").args(["-c", probe])).is_ok() {
         return Ok(());

@@ -4,21 +4,25 @@
 
 mod jobs;
 
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use self::jobs::{JOBS, Job};
-use crate::ci;
 use crate::command::{CommandFailure, run_quietly};
-use crate::install::InstallOptions;
+use crate::invocation::Invocation;
 use crate::test::{built, many_at_once};
 use crate::watchdog::{self, Outcome};
 
-/// Takes `[--install] [--minutes N] [--seed N] [JOB…]`. The time begins after the build.
-pub(crate) fn run(args: &[String]) -> Result<(), CommandFailure> {
-    let (_, rest) = InstallOptions::leading(args);
-    let Request { mut jobs, limit, mut seed } = Request::parse(rest)?;
-    ci::run_suite("build:rust", args.strip_suffix(rest).unwrap_or_default())?;
+/// The gate's share of the soak: five minutes of random plans with new seeds. Takes `[--seed N]`.
+pub(crate) fn plans(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
+    let args = ["--minutes", "5", "plans"].map(str::to_owned);
+    run(Request::parse(&[&args, invocation.args].concat())?)
+}
+
+/// Needs the [builds](Request::builds) of the request.
+pub(crate) fn run(request: Request) -> Result<(), CommandFailure> {
+    let Request { mut jobs, limit, mut seed } = request;
     jobs.iter().try_for_each(|job| check_filters(job))?;
     let began = Instant::now();
     let mut lines = vec!["=== soak".to_owned()];
@@ -115,14 +119,20 @@ const SEED: &str = "TENURE_SOAK_SEED";
 
 /// The command line.
 #[derive(Debug)]
-struct Request {
+pub(crate) struct Request {
     jobs: Vec<&'static Job>,
     limit: Duration,
     seed: u64,
 }
 
 impl Request {
-    fn parse(args: &[String]) -> Result<Self, CommandFailure> {
+    /// The suites that compile the jobs' programs.
+    pub(crate) fn builds(&self) -> BTreeSet<&'static str> {
+        self.jobs.iter().map(|job| built::suite_that_builds(job.program)).collect()
+    }
+
+    /// Takes `[--minutes N] [--seed N] [JOB…]`.
+    pub(crate) fn parse(args: &[String]) -> Result<Self, CommandFailure> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut seed = now.as_secs() % MOST_SEEDS;
         let mut minutes = 60;

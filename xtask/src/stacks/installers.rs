@@ -15,7 +15,9 @@ use crate::installed::{self, readme};
 /// The name of a package manager, and its version.
 pub(super) type Installer = (&'static str, &'static str);
 
-pub(super) const CURRENT: [Installer; 2] = [("npm", "12.2.3"), ("pnpm", "12.31.0")];
+pub(super) const CURRENT: [Installer; 2] = [("npm", "12.2.3"), PNPM];
+
+const PNPM: Installer = ("pnpm", "12.31.0");
 
 /// Node.js 20 and 22 come with npm 10, and Node.js 24 with npm 11.
 pub(super) const EARLIER: [Installer; 2] = [("npm", "10.9.11"), ("npm", "11.21.3")];
@@ -44,43 +46,44 @@ pub(super) fn with_stand_in(
 ) -> Result<(), CommandFailure> {
     let directory = installed::emptied(directory);
     let repository = stand_in::create(&directory)?;
-    try_each(installers, &repository, stand_in::check)
+    for &installer in installers {
+        try_lines(installer, &lines_of(installer.0)?, &repository, stand_in::check)?;
+    }
+    Ok(())
 }
 
-/// Builds the working tree in each install, and holds a lock with the result.
-pub(super) fn with_package(
-    installers: &[Installer],
-    directory: &str,
-) -> Result<(), CommandFailure> {
+/// Builds the working tree by pnpm's first line, and holds a lock with the result.
+pub(super) fn with_package(directory: &str) -> Result<(), CommandFailure> {
     let repository = installed::snapshot(&installed::emptied(directory))?;
-    try_each(installers, &repository, installed::check_node)
+    let mut lines = lines_of(PNPM.0)?;
+    lines.truncate(1);
+    try_lines(PNPM, &lines, &repository, installed::check_node)
 }
 
 /// Gets the command `node` in an application, and fails unless the package works there.
 type Check = fn(Command) -> Result<(), CommandFailure>;
 
-fn try_each(
-    installers: &[Installer],
+fn try_lines(
+    (name, version): Installer,
+    lines: &[String],
     repository: &Path,
     check: Check,
 ) -> Result<(), CommandFailure> {
     // git finds the repository with and without this ending, as at a host.
     let url = format!("file://{}", repository.with_extension("").display()).replace(' ', "%20");
-    for &(name, version) in installers {
-        let place = Place::new(repository.with_file_name(format!("{name}-{version}")))?;
-        place.install(name, version)?;
-        for line in lines_of(name)? {
-            println!("{name} {version}: {line}");
-            if line.starts_with(PACKING) {
-                place.pack(&line, repository)?;
-                continue;
-            }
-            // As on another host. Otherwise a line that builds nothing would pass.
-            drop(fs::remove_dir_all(place.application().join("node_modules")));
-            drop(fs::remove_dir_all(place.0.join("store")));
-            run_quietly(&mut place.shell(&line.replace("URL", &url)))?;
-            check(place.command("node"))?;
+    let place = Place::new(repository.with_file_name(format!("{name}-{version}")))?;
+    place.install(name, version)?;
+    for line in lines {
+        println!("{name} {version}: {line}");
+        if line.starts_with(PACKING) {
+            place.pack(line, repository)?;
+            continue;
         }
+        // As on another host. Otherwise a line that builds nothing would pass.
+        drop(fs::remove_dir_all(place.application().join("node_modules")));
+        drop(fs::remove_dir_all(place.0.join("store")));
+        run_quietly(&mut place.shell(&line.replace("URL", &url)))?;
+        check(place.command("node"))?;
     }
     Ok(())
 }

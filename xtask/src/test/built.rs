@@ -1,4 +1,4 @@
-//! Builds the Rust tests once, with one profile and all features, and runs their programs in parts.
+//! Builds the Rust tests, and runs their programs in parts.
 //!
 //! Cargo would wait for its lock while another suite compiles, and would change the features for a
 //! selection of packages. So the programs run without it.
@@ -17,10 +17,13 @@ use crate::invocation::Invocation;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     Alone,
+    Bench,
     Command,
     Library,
     Lua,
     Models,
+    /// Compares the world's servers with real ones.
+    Real,
     /// All others, so that a new program cannot be forgotten.
     Unit,
     World,
@@ -34,38 +37,78 @@ impl Part {
         let found = PARTS.iter().find(|(directory, _)| source.starts_with(directory));
         found.map_or(Self::Unit, |(_, part)| *part)
     }
+
+    /// The suite that compiles its programs.
+    fn build(self) -> &'static str {
+        match self {
+            Self::Bench | Self::Models | Self::Real | Self::World => OPTIMIZED,
+            _ => ORDINARY,
+        }
+    }
 }
 
 /// The first row that fits decides.
-const PARTS: [(&str, Part); 8] = [
+const PARTS: [(&str, Part); 9] = [
     ("crates/cli/tests/alone", Part::Alone),
     ("crates/cli/tests", Part::Command),
     ("crates/core/tests", Part::Lua),
     ("crates/tenure/tests", Part::Library),
+    ("testing/bench", Part::Bench),
     ("testing/models", Part::Models),
-    ("testing/world/tests/real", Part::Lua),
+    ("testing/world/tests/real", Part::Real),
     ("testing/world", Part::World),
     ("xtask", Part::Xtask),
 ];
 
-/// `cargo build` for these targets, with the profile and the features of the tests.
-pub(crate) fn cargo_build(targets: &[&str]) -> Command {
-    let mut build = cargo(&["build", "--profile", "test", "--workspace", "--all-features"]);
-    build.args(targets);
-    build
+const ORDINARY: &str = "build:rust";
+const OPTIMIZED: &str = "build:optimized";
+
+/// The packages that the ordinary build leaves to the optimized one.
+const FOR_THE_GATE: [&str; 3] = ["tenure-bench", "tenure-models", "tenure-world"];
+
+/// The `tenure-system` of the optimized build, from the root of the workspace.
+pub(crate) const OPTIMIZED_SYSTEM: &str = "target/optimized/debug/tenure-system";
+
+/// A command of cargo with the packages and settings of the ordinary build.
+pub(crate) fn ordinary_cargo(args: &[&str]) -> Command {
+    let mut command = cargo(args);
+    command.args(["--profile", "test", "--workspace", "--all-features"]);
+    command.args(FOR_THE_GATE.iter().flat_map(|package| ["--exclude", package]));
+    // Optimizing the library takes minutes, and these tests mostly wait for servers.
+    command.args(["--config", "profile.test.package.tenure.opt-level=0"]);
+    command
 }
 
-/// Compiles the tests and the examples, and keeps cargo's list of the results.
 pub(crate) fn build(_: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut build = cargo_build(&["--tests", "--examples"]);
+    compile(ORDINARY, ordinary_cargo(&["build", "--tests", "--examples"]))
+}
+
+/// Compiles what needs a fast library: the simulations, and the crowds of the runs under faults.
+pub(crate) fn build_optimized(_: Invocation<'_>) -> Result<(), CommandFailure> {
+    let mut build = cargo(&["build", "--profile", "test", "--tests"]);
+    build.args(FOR_THE_GATE.iter().flat_map(|package| ["--package", package]));
+    build.args(["--package", "tenure-system", "--bin", "tenure-system"]);
+    // The builds share their dependencies, but a suite may be using the ordinary `tenure-system`.
+    build.args(["--target-dir", "target/optimized"]);
+    build.env("CARGO_BUILD_BUILD_DIR", root().join("target"));
+    compile(OPTIMIZED, build)
+}
+
+/// Keeps cargo's list of the results.
+fn compile(suite: &str, mut build: Command) -> Result<(), CommandFailure> {
     build.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
     let messages = run_quietly(&mut build)?;
-    files::write(&list(), &messages)
+    files::write(&list(suite), &messages)
+}
+
+/// The suite that compiles the test program whose first file this is.
+pub(crate) fn suite_that_builds(source: &str) -> &'static str {
+    Part::of(Path::new(source)).build()
 }
 
 /// Runs all tests of a part, including those that need more than a newcomer's host has.
 pub(crate) fn run(part: Part, invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut programs = programs(|source| Part::of(source) == part)?;
+    let mut programs = programs(part.build(), |source| Part::of(source) == part)?;
     for program in &mut programs {
         program.arg("--include-ignored");
     }
@@ -74,12 +117,13 @@ pub(crate) fn run(part: Part, invocation: Invocation<'_>) -> Result<(), CommandF
 
 /// The command that starts the test program whose first file this is.
 pub(crate) fn program(source: &str) -> Result<Command, CommandFailure> {
-    let program = programs(|first_file| first_file == Path::new(source))?.pop();
+    let build = suite_that_builds(source);
+    let program = programs(build, |first_file| first_file == Path::new(source))?.pop();
     program.ok_or_else(|| CommandFailure::new(format!("cargo has built no tests of {source}")))
 }
 
 pub(crate) fn doc_tests(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
-    let mut tests = cargo(&["test", "--workspace", "--all-features", "--no-fail-fast", "--doc"]);
+    let mut tests = ordinary_cargo(&["test", "--no-fail-fast", "--doc"]);
     // `--doc` overrides the testkit's `doctest = false`.
     tests.args(["--", "--skip", "testkit"]);
     run_all(vec![tests], invocation)
@@ -90,9 +134,12 @@ pub(crate) fn of_xtask(invocation: Invocation<'_>) -> Result<(), CommandFailure>
 }
 
 /// The commands that start test programs, which are selected by their first file.
-fn programs(is_wanted: impl Fn(&Path) -> bool) -> Result<Vec<Command>, CommandFailure> {
-    let messages = fs::read_to_string(list());
-    let messages = messages.map_err(|error| CommandFailure::at(&list(), &error))?;
+fn programs(
+    build: &str,
+    is_wanted: impl Fn(&Path) -> bool,
+) -> Result<Vec<Command>, CommandFailure> {
+    let list = list(build);
+    let messages = fs::read_to_string(&list).map_err(|error| CommandFailure::at(&list, &error))?;
     let mut programs: Vec<_> = messages.lines().filter_map(TestProgram::read).collect();
     programs.retain(|program| is_wanted(program.source));
     programs.sort_by_key(|program| program.source);
@@ -142,8 +189,8 @@ impl<'a> TestProgram<'a> {
     }
 }
 
-fn list() -> PathBuf {
-    root().join("target/test-programs.json")
+fn list(build: &str) -> PathBuf {
+    root().join(format!("target/{}.json", build.replace(':', "-")))
 }
 
 #[cfg(test)]

@@ -86,6 +86,10 @@ fn compile(release: &Release) -> Result<PathBuf, Trouble> {
 pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
     let mut tree = cargo(workspace_dir());
     tree.args(["tree", "--workspace", "--all-features", "--depth", "1", "--edges", "normal,dev"]);
+    // As in the ordinary build of the tests.
+    for package in ["tenure-bench", "tenure-models", "tenure-world"] {
+        tree.args(["--exclude", package]);
+    }
     let tree = output(tree.args(["--no-dedupe", "--prefix", "none", "--format", "{p} {f}"]))?;
     let mut manifest = format!("package = {{ name = {FEATURES:?}, edition = '2024' }}\n");
     for line in tree.lines().collect::<BTreeSet<_>>() {
