@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # These three also run the deep suites. release.yml calls this workflow, and waits for it.
+  # These three also run the release gate. release.yml calls this workflow, and waits for it.
   schedule:
     - cron: "17 3 * * 1"
   workflow_dispatch:
@@ -17,25 +17,29 @@ concurrency:
 env:
   CARGO_INCREMENTAL: 0
   CARGO_PROFILE_DEV_DEBUG: "false"
+  # A newer clippy has new lints, so only the scheduled run takes it. release.yml has the same version.
+  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.95.0' }}
 jobs:
-  # A job for each deep suite, so that they run at the same time.
+  # A job for each suite beyond the ordinary run, so that they run at the same time.
   plan:
     runs-on: ubuntu-latest
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
       - uses: actions/checkout@v7
+      - &rust
+        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --no-self-update --profile minimal --component clippy,rustfmt
+        shell: bash
       - id: list
         env:
           # A called workflow sees the event of its caller, which is the push of a tag.
           IS_FULL: ${{ github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-          # These can fail without any change to tenure, so a release does not wait for them.
           IS_WEEKLY: ${{ github.event_name == 'schedule' }}
         run: |
-          deep=
-          if "$IS_FULL"; then deep=$(cargo xtask ci --list full); fi
-          if "$IS_WEEKLY"; then deep=$(echo "$deep"; cargo xtask ci --list newest; echo soak); fi
-          echo "jobs=$(jq -cn --arg deep "$deep" '[""] + ($deep | split("\n"))')" >>"$GITHUB_OUTPUT"
+          more=
+          if "$IS_FULL"; then more=$(cargo xtask ci --list gate); fi
+          if "$IS_WEEKLY"; then more=$(echo "$more"; cargo xtask ci --list weekly; echo soak); fi
+          echo "jobs=$(jq -cn --arg more "$more" '[""] + ($more | split("\n"))')" >>"$GITHUB_OUTPUT"
 
   linux:
     name: ${{ matrix.suite || 'linux' }}
@@ -68,8 +72,11 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt
+      - *rust
       - run: apt-get update && apt-get install --yes python3-dev python3-venv
+      # For Redisson.
+      - if: matrix.suite == 'full:migration'
+        run: apt-get install --yes default-jdk-headless maven
       - if: matrix.suite != 'soak'
         run: .ci/run ${{ matrix.suite }}
       - if: matrix.suite == 'soak'
@@ -82,6 +89,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v7
+      - *rust
       - run: brew install valkey
       - run: cargo xtask test
       - name: the command holds a lock
@@ -91,11 +99,12 @@ jobs:
           until valkey-cli -p 7399 ping; do sleep 1; done
           TENURE_SERVERS=redis://127.0.0.1:7399 target/debug/tenure run demo -- true
 
-  # Redis has no build for Windows, so the job `wine` has the tests with servers.
+  # Redis has no build for Windows, so `full:wine` has the tests with servers.
   windows:
     runs-on: windows-latest
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v7
+      - *rust
       - name: the contract in memory, and what differs on Windows
         run: cargo test -p tenure --all-features --test contract -- memory_ windows::differences

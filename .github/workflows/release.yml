@@ -3,23 +3,30 @@ name: release
 on:
   push:
     tags: ["v*"]
+  # Only builds and checks the packages, even if it is started for a tag.
+  workflow_dispatch:
 permissions:
   contents: read
 defaults:
   run:
     shell: bash
 env:
+  # The version that ci.yml tests with.
+  RUSTUP_TOOLCHAIN: 1.95.0
   # Go finds the versions of a module by tags that begin with its directory.
   GO_TAG: HEAD:refs/tags/go/${{ github.ref_name }}
   GOCRON_TAG: HEAD:refs/tags/go/gocron/${{ github.ref_name }}
 jobs:
   tag:
+    if: github.event_name == 'push'
     runs-on: ubuntu-latest
     permissions:
       # Even a dry run of a push needs this.
       contents: write
     steps:
       - uses: actions/checkout@v7
+      - &rust
+        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --no-self-update --profile minimal --component rustfmt
       # For gofmt.
       - uses: actions/setup-go@v7
         with:
@@ -36,13 +43,14 @@ jobs:
       - name: no other commit has Go's tags
         run: git push --dry-run --atomic origin "$GO_TAG" "$GOCRON_TAG"
 
-  # For a tag, this includes the deep suites.
+  # For a tag, this includes the release gate.
   tests:
     needs: tag
     uses: ./.github/workflows/ci.yml
 
   dist:
     needs: tests
+    if: ${{ !cancelled() && (needs.tests.result == 'success' || github.event_name == 'workflow_dispatch') }}
     strategy:
       matrix:
         runner: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, windows-latest]
@@ -63,6 +71,7 @@ jobs:
       # The static command comes with glibc's source, which apt may have only for the newest version.
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install --yes libc6-dev
+      - *rust
       - run: cargo xtask dist --complete
       - uses: actions/upload-artifact@v7
         with:
@@ -74,6 +83,8 @@ jobs:
   # A registry never takes a version twice, so all packages are checked before the first upload.
   packages:
     needs: dist
+    # Without a condition, the skipped tests of a manual run would skip this job too.
+    if: ${{ !cancelled() && needs.dist.result == 'success' }}
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v7
@@ -81,8 +92,9 @@ jobs:
         with:
           pattern: dist-*
           path: target/platforms
+      - *rust
       - run: cargo xtask dist --merge target/platforms
-      - run: pipx run twine check --strict target/dist/*.whl "target/dist/tenure-${GITHUB_REF_NAME#v}.tar.gz"
+      - run: pipx run twine check --strict target/dist/*.whl "target/dist/tenure-$(cargo pkgid -p tenure-cli | sed 's/.*[#@]//').tar.gz"
       - run: cargo package --locked -p tenure-core -p tenure -p tenure-cli
       - uses: actions/upload-artifact@v7
         with:
@@ -93,6 +105,7 @@ jobs:
   # A registry trusts each package's own environment, so its token proves that the name is ours.
   check:
     needs: packages
+    if: github.event_name == 'push'
     strategy:
       fail-fast: false
       matrix:
@@ -116,6 +129,7 @@ jobs:
           node-version: 24
       - if: startsWith(matrix.package, 'rust-')
         uses: rust-lang/crates-io-auth-action@v1
+      - *rust
       - run: cargo xtask release check ${{ matrix.package }}
 
   # The remaining jobs run in turn: first what can be undone, and then what is most likely to fail.
@@ -127,6 +141,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - *download
+      - *rust
       - run: cargo xtask release draft
         env: &gh
           GH_REPO: ${{ github.repository }}
@@ -151,6 +166,7 @@ jobs:
       - uses: actions/checkout@v7
       - *download
       - *npm
+      - *rust
       - run: cargo xtask release upload node-tenure
 
   python:
@@ -181,6 +197,7 @@ jobs:
       - uses: actions/checkout@v7
       - id: login
         uses: rust-lang/crates-io-auth-action@v1
+      - *rust
       - run: cargo xtask release upload "$GITHUB_JOB"
         env:
           CARGO_REGISTRY_TOKEN: ${{ steps.login.outputs.token }}
