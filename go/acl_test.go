@@ -20,7 +20,8 @@ func (w *world) documentedRules(name string) string {
 	_, rest, isThere := strings.Cut(string(page), "ACL SETUSER "+name+" on >password")
 	w.check(isThere, "docs/acl.md has no user %s", name)
 	rules, _, _ := strings.Cut(rest, "```")
-	return rules
+	// The keys of these tests have another prefix than those of the manual.
+	return strings.ReplaceAll(rules, "lock:", "order:")
 }
 
 // account creates a user on all servers, and returns its login.

@@ -5,13 +5,19 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"io"
+	"net"
+	"net/http"
 	"os"
+	"os/signal"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"example.com/tenure"
+	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -66,15 +72,35 @@ func deductInSQL(ctx context.Context, client *tenure.Client, db *sql.DB, orderID
 	})
 }
 
+func serveUntilSignal(client *tenure.Client, server *http.Server, listener net.Listener) error {
+	defer client.Close()
+	stopping, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	defer cancel()
+
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(listener) }()
+	var err error
+	select {
+	case err = <-failed:
+	case <-stopping.Done():
+	}
+	return errors.Join(err, server.Shutdown(context.Background()))
+}
+
 func TestTheManualPrintsTheseRecipes(t *testing.T) {
 	own, err := os.ReadFile("recipes_test.go")
 	expect(t, err, nil)
-	for _, page := range []string{"go.md", "go-reference.md", "zh-CN/go.md", "zh-CN/go-reference.md"} {
+	for page, count := range map[string]int{"go.md": 2, "go-reference.md": 1, "zh-CN/go.md": 2, "zh-CN/go-reference.md": 1} {
 		text, err := os.ReadFile("../../docs/" + page)
 		expect(t, err, nil)
-		recipes := regexp.MustCompile(`(?ms)^func deductIn.*?^}$`).FindAllString(string(text), -1)
-		if len(recipes) != 1 || !strings.Contains(string(own), recipes[0]) {
-			t.Errorf("%s has another recipe", page)
+		recipes := regexp.MustCompile(`(?ms)^func (deductIn|serveUntil).*?^}$`).FindAllString(string(text), -1)
+		if len(recipes) != count {
+			t.Errorf("%s has %d recipes, want %d", page, len(recipes), count)
+		}
+		for _, recipe := range recipes {
+			if !strings.Contains(string(own), recipe) {
+				t.Errorf("%s has another recipe", page)
+			}
 		}
 	}
 }
@@ -99,4 +125,98 @@ func TestTheRecipesSellEachOrderOnce(t *testing.T) {
 	d.ok(rdb.Del(t.Context(), "{stock:7}:orders").Err())
 	d.ok(rdb.Set(t.Context(), "stock:7", 2, time.Hour).Err())
 	sellTwoPieces(t, func(order string) error { return deductInRedis(t.Context(), d.client, rdb, order) })
+}
+
+// afterCommand is a hook of go-redis that runs after each successful command, and can fail it.
+type afterCommand func() error
+
+func (afterCommand) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (afterCommand) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (after afterCommand) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, command redis.Cmder) error {
+		if err := next(ctx, command); err != nil {
+			return err
+		}
+		return after()
+	}
+}
+
+func TestAnErrorCanFollowAStoredOrderSoItsRetryNeedsTheID(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/go.md")
+	expect(t, err, nil)
+	for name, kind := range map[string]error{"ErrLost": tenure.ErrLost, "ErrUnavailable": tenure.ErrUnavailable} {
+		t.Run(name, func(t *testing.T) {
+			server := miniredis.RunT(t)
+			expect(t, server.Set("stock:7", "5"), nil)
+			client := open(t, server)
+			rdb := redis.NewClient(&redis.Options{Addr: server.Addr()})
+			defer rdb.Close()
+			isRetry := false
+			rdb.AddHook(afterCommand(func() error {
+				if isRetry || !server.Exists("{stock:7}:orders") {
+					return nil
+				}
+				if kind == tenure.ErrUnavailable {
+					return io.ErrUnexpectedEOF
+				}
+				server.Del("{stock:7}:lock")
+				return nil
+			}))
+			expect(t, deductInRedis(t.Context(), client, rdb, "a"), kind)
+
+			if !regexp.MustCompile("(?m)^. `" + name + "` .*only with an order ID").Match(guide) {
+				t.Error("the guide advises a retry without the order ID")
+			}
+			isRetry = true
+			expect(t, deductInRedis(t.Context(), client, rdb, "a"), nil)
+			server.CheckGet(t, "stock:7", "4")
+		})
+	}
+}
+
+func TestSIGTERMFinishesTheAcceptedRequestsAndRefusesNewOnes(t *testing.T) {
+	client := open(t, miniredis.RunT(t))
+	lock := client.Lock("order:7", tenure.Options{})
+	// One request holds the lock at the signal, and the other does not have it yet.
+	const requests = 2
+	accepted := make(chan struct{}, requests)
+	holding := make(chan struct{}, requests)
+	draining := make(chan struct{})
+	results := make(chan error, requests)
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		accepted <- struct{}{}
+		results <- lock.Run(r.Context(), func(ctx context.Context, _ *tenure.Guard) error {
+			holding <- struct{}{}
+			<-draining
+			return ctx.Err()
+		})
+	})}
+	server.RegisterOnShutdown(func() { close(draining) })
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	expect(t, err, nil)
+	served := make(chan error, 1)
+	go func() { served <- serveUntilSignal(client, server, listener) }()
+	for range requests {
+		connection, err := net.Dial("tcp", listener.Addr().String())
+		expect(t, err, nil)
+		defer connection.Close()
+		_, err = io.WriteString(connection, "GET / HTTP/1.0\r\n\r\n")
+		expect(t, err, nil)
+		<-accepted
+	}
+	<-holding
+
+	self, err := os.FindProcess(os.Getpid())
+	expect(t, err, nil)
+	expect(t, self.Signal(syscall.SIGTERM), nil)
+	expect(t, <-served, nil)
+	for range requests {
+		expect(t, <-results, nil)
+	}
+	expect(t, errorOf(listener.Accept()), net.ErrClosed)
+	expect(t, client.Ping(t.Context()), tenure.ErrClosed)
 }

@@ -40,22 +40,25 @@ async def book(request: Request, seat: str, guest: str) -> dict[str, str | int]:
     bookings: redis.asyncio.Redis = request.state.bookings
     locks: tenure.asyncio.Client = request.state.locks
     async with locks.lock(f"seat:{seat}", max_hold=30).acquire(wait=10) as guard:
-        if await guard.read(bookings, "EXISTS", f"booking:{seat}"):
+        booked_for = await guard.read(bookings, "GET", f"booking:{seat}")
+        if booked_for is None:
+            async with guard.commit(bookings) as tx:
+                tx.set(f"booking:{seat}", guest)
+        elif booked_for != guest.encode():
             raise HTTPException(409, "the seat is taken")
-        async with guard.commit(bookings) as tx:
-            tx.set(f"booking:{seat}", guest)
-        await charge(guest)
+        # An earlier try may have ended between the booking and the payment.
+        await charge(guest, idempotency_key=f"{seat}:{guest}")
         return {"seat": seat, "guest": guest, "fencing_token": guard.fencing_token}
 
 
-async def charge(guest: str) -> None:
-    """Stands for a call to a payment service."""
+async def charge(guest: str, idempotency_key: str) -> None:
+    """Stands for a call to a payment service, which charges once for each key."""
     await asyncio.sleep(0.05)
 
 
 @app.exception_handler(tenure.Busy)
-@app.exception_handler(tenure.Refused)
+@app.exception_handler(tenure.Lost)
 @app.exception_handler(tenure.Unavailable)
 async def try_again(request: Request, error: Exception) -> JSONResponse:
-    """Nothing has been charged, so the guest may retry. Unavailable may have booked the seat."""
+    """The seat may be booked already. A retry by the same guest completes that booking."""
     return JSONResponse({"detail": "please try again"}, 503, headers={"Retry-After": "1"})

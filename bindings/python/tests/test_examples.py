@@ -50,8 +50,28 @@ def test_the_fastapi_example_starts_twice(programs, key):
         from fastapi.testclient import TestClient
         from fastapi_app import app
 
-        for _ in range(2):
+        for guest in ["a", "b"]:
             with TestClient(app) as http:
-                print(http.post(f"/seats/{seat}?guest=a").status_code)
+                print(http.post(f"/seats/{seat}?guest={guest}").status_code)
 
     assert programs.start(program, key).wait() == (0, ["201", "409"])
+
+
+def test_the_fastapi_example_completes_a_booking_that_lost_its_lease(programs, key):
+    def program(seat):
+        from unittest.mock import patch
+
+        import redis
+        from fastapi.testclient import TestClient
+        from fastapi_app import URL, app
+
+        async def lose_lease(*_, **__):
+            with redis.Redis.from_url(URL) as r:
+                r.delete(f"lock:seat:{seat}")
+
+        with TestClient(app) as http:
+            with patch("fastapi_app.charge", lose_lease):
+                print(http.post(f"/seats/{seat}?guest=a").status_code)
+            print(http.post(f"/seats/{seat}?guest=a").status_code)
+
+    assert programs.start(program, key).wait() == (0, ["503", "201"])

@@ -5,6 +5,7 @@ import inspect
 import json
 import logging
 import re
+import signal
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -114,6 +115,59 @@ def test_the_recipe_for_redis_sells_exactly_the_stock(blocking, r):
     r.set("stock:7", 100)
     assert sales_of(twice(recipe("deduct_in_redis", client=blocking, r=r))) == 100
     assert (r.get("stock:7"), r.scard("{stock:7}:orders")) == (b"0", 100)
+
+
+@pytest.mark.parametrize("error", [tenure.Lost, tenure.Unavailable])
+def test_an_error_can_follow_a_stored_order_so_its_retry_needs_the_id(error, blocking, url, r):
+    class Troubled(redis.Redis):
+        def execute_command(self, *command, **options):
+            reply = super().execute_command(*command, **options)
+            if r.exists("{stock:7}:orders"):
+                if error is tenure.Unavailable:
+                    raise redis.ConnectionError("the reply is lost")
+                r.delete("{stock:7}:lock")
+            return reply
+
+    r.set("stock:7", 5)
+    with Troubled.from_url(url) as troubled, pytest.raises(error):
+        recipe("deduct_in_redis", client=blocking, r=troubled)("a")
+
+    guide = (ROOT / "docs/python.md").read_text(encoding="utf-8")
+    assert re.search(rf"\n\| `{error.__name__}` .*only with an order ID", guide)
+    assert recipe("deduct_in_redis", client=blocking, r=r)("a")
+    assert r.get("stock:7") == b"4"
+
+
+@pytest.mark.parametrize("state", ["waiting", "holding"])
+def test_sigterm_finishes_the_job_and_leaves_the_others(state, programs, url, server, rival, key):
+    def worker(code, url, key):
+        client = tenure.Client(url, **OPTIONS)
+        queue = ["a", "b", "c"]
+
+        def run_next_job():
+            job = queue.pop(0)
+            with client.lock(key).acquire():
+                print("holding")
+                input()
+            print("finished", job)
+
+        page = {"tenure": tenure}
+        exec(code, page)
+        page["work_until_sigterm"](client, run_next_job)
+        print("queued", *queue)
+
+    (code,) = [code for code in snippets("docs/python.md") if "SIGTERM" in code]
+    with rival.lock(key).acquire():
+        program = programs.start(worker, code, url, key)
+        server.await_waiters(key, 1)
+        if state == "waiting":
+            program.process.send_signal(signal.SIGTERM)
+    program.expect("holding")
+    if state == "holding":
+        program.process.send_signal(signal.SIGTERM)
+    program.proceed()
+    assert program.finish() == ["finished a", "queued b c"]
+    assert server.is_clean(key)
 
 
 def test_the_recipe_for_sql_sells_exactly_the_stock(url, key, database):

@@ -32,11 +32,25 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let port = std::env::args().nth(2).unwrap_or_else(|| "3000".into());
     let client = Client::connect(&address)?;
     let listener = tokio::net::TcpListener::bind(format!("127.0.0.1:{port}")).await?;
+    let stopped = stop_signal()?;
     println!("listening on http://{}", listener.local_addr()?);
-    let stopped = async { _ = tokio::signal::ctrl_c().await };
     axum::serve(listener, service(client.clone())).with_graceful_shutdown(stopped).await?;
     // Waits for the answers to all releases, so that the next instance need not wait for a TTL.
     Ok(client.close().await?)
+}
+
+/// Resolves at Ctrl-C, or at the SIGTERM with which systemd and Kubernetes stop a service.
+fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+    #[cfg(unix)]
+    let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())?;
+    #[cfg(windows)]
+    let mut terminate = tokio::signal::windows::ctrl_shutdown()?;
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = tokio::signal::ctrl_c() => {}
+        }
+    })
 }
 
 /// One client serves all requests: it has one connection and any number of locks.
@@ -65,7 +79,9 @@ async fn sell(State(shop): State<Arc<Shop>>, Path(sku): Path<String>) -> Answer 
         }
         // The piece is sold. Its lock ends by itself.
         Err(RunError::Release { output, .. }) => output,
-        // The servers are out of reach, or the lease was lost during the sale.
+        // The piece may be sold, so only a request with an order ID could be repeated safely.
+        Err(error @ RunError::Lost { .. }) => (StatusCode::GATEWAY_TIMEOUT, error.to_string()),
+        // The servers are out of reach, and the sale did not begin.
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
     }
 }

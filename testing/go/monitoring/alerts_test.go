@@ -198,3 +198,12 @@ func TestTheRecipesHaveTheClassesThatTheRulesExcuse(t *testing.T) {
 		}
 	}
 }
+
+func TestEachAlertHasASeverity(t *testing.T) {
+	severity := regexp.MustCompile(`labels:\n +severity: (critical|warning)\n`)
+	for _, rule := range strings.Split(read(t, alertsFile), "- alert: ")[1:] {
+		if !severity.MatchString(rule) {
+			t.Errorf("%s has no severity", strings.Fields(rule)[0])
+		}
+	}
+}

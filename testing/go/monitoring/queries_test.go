@@ -104,9 +104,14 @@ func yields(query string, minute int, labels ...string) object {
 
 func evaluate(t *testing.T, input []object, cases ...object) {
 	t.Helper()
+	evaluateEvery(t, "1m", input, cases...)
+}
+
+func evaluateEvery(t *testing.T, interval string, input []object, cases ...object) {
+	t.Helper()
 	rules, err := filepath.Abs(alertsFile)
 	expect(t, err, nil)
-	test := object{"interval": "1m", "input_series": input, "promql_expr_test": cases}
+	test := object{"interval": interval, "input_series": input, "promql_expr_test": cases}
 	text, err := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{test}})
 	expect(t, err, nil)
 	path := filepath.Join(t.TempDir(), "tests.yml")
@@ -225,4 +230,17 @@ func TestEachQueryOfTheDashboardHasData(t *testing.T) {
 	above := `group by (le) ((` + queries["Long holds"] + `) > 0)`
 	cases = append(cases, yields(above, 29, `{le="0.1"}`, `{le="1"}`, `{le="10"}`, `{le="60"}`))
 	evaluate(t, input, cases...)
+}
+
+// Grafana's $__rate_interval is a minute by default, and a rate needs two samples within it.
+func TestThePrintedScrapeIntervalGivesGrafanaARate(t *testing.T) {
+	for _, manual := range manuals("monitoring.md") {
+		interval := regexp.MustCompile(`global:\n  scrape_interval: (\w+)`).FindStringSubmatch(read(t, manual))
+		if interval == nil {
+			t.Fatalf("%s leaves the scrape interval at a minute", manual)
+		}
+		input := []object{{"series": "tenure_granted_total", "values": "0+1x100"}}
+		// The offset puts the query between two scrapes.
+		evaluateEvery(t, interval[1], input, yields("group(rate(tenure_granted_total[1m] offset 1s))", 5, "{}"))
+	}
 }

@@ -8,7 +8,7 @@ use tenure_testkit::{Clock, Process, Server, ServerKind, eventually, workspace_d
 
 use super::{
     Dashboard, details,
-    promtool::{RULES, Samples, assert_firing, assert_quiet, scrape},
+    promtool::{Samples, assert_firing, assert_firing_with, assert_quiet, scrape, shipped_rules},
 };
 
 /// An alert, a series that it reads, and its value in health and in trouble.
@@ -24,6 +24,9 @@ const CASES: [(&str, &str, &str, &str); 10] = [
     ("TenureJobHangs k", "tenure_job_running_seconds{key=\"k\"}", "3600", "3601"),
     ("TenureScheduleUnknown", "tenure_missed_jobs", "0", "stale"),
 ];
+
+/// The minutes until a job's alert resolves: ten in which it keeps firing, and two evaluations.
+const JOB_RESOLVES: usize = 12;
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -53,7 +56,7 @@ fn stop(process: Process) {
 #[test]
 fn each_alert_has_a_test_and_is_in_the_manual() {
     let read = |path: &str| fs::read_to_string(workspace_dir().join(path)).unwrap();
-    let rules = read(RULES);
+    let rules = shipped_rules();
     let (_, of_dashboard) = rules.split_once("- name: tenure\n").unwrap();
     for (_, alert) in of_dashboard.lines().filter_map(|line| line.split_once("alert: ")) {
         assert!(include_str!("alerts.rs").contains(&format!("\"{alert}")), "{alert} has no test");
@@ -73,7 +76,8 @@ fn each_threshold_fires_and_resolves() {
         let mut troubled = healthy.clone();
         troubled.insert(series.into(), bad.into());
         assert_firing(&[(&healthy, 5), (&troubled, 15)], &[alert]);
-        assert_firing(&[(&troubled, 15), (&healthy, 2)], &[]);
+        let minutes = if alert.starts_with("TenureJob") { JOB_RESOLVES } else { 2 };
+        assert_firing(&[(&troubled, 15), (&healthy, minutes)], &[]);
     }
 }
 
@@ -133,6 +137,58 @@ fn a_missing_a_crashing_and_a_flapping_leader_raise_alerts_but_a_rolling_restart
 }
 
 #[test]
+#[ignore = "needs promtool"]
+fn an_outage_does_not_resolve_the_alerts_of_a_job() {
+    for (alert, gauge, value) in [
+        ("TenureJobFailed k", "failed", "1"),
+        ("TenureJobMissed k", "missed", "1"),
+        ("TenureJobOverdue k", "overdue", "1"),
+        ("TenureJobVanished k", "vanished", "1"),
+        ("TenureJobHangs k", "running_seconds", "3601"),
+    ] {
+        let troubled = Samples::from([(format!("tenure_job_{gauge}{{key=\"k\"}}"), value.into())]);
+        assert_firing(&[(&troubled, 2), (&Samples::new(), 9)], &[alert]);
+    }
+}
+
+/// The rules after appending the lines from this page's table, each to an `expr` of one line.
+fn rules_by(page: &str) -> String {
+    let page = fs::read_to_string(workspace_dir().join(page)).unwrap();
+    let mut rules = shipped_rules();
+    for row in page.lines().filter(|line| line.contains("| `or absent")) {
+        let cells: Vec<_> = row.split('`').collect();
+        let head = format!("alert: {}\n        expr: |\n", cells[1]);
+        let start = rules.find(&head).unwrap() + head.len();
+        let end = start + rules[start..].find('\n').unwrap();
+        rules.insert_str(end, &format!("\n          {}", cells[3]));
+    }
+    rules
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn the_lines_of_the_manual_report_what_a_new_dashboard_has_never_seen() {
+    let rules = rules_by("docs/monitoring.md");
+    assert_eq!(rules, rules_by("docs/zh-CN/monitoring.md"));
+    let server = start_server();
+    let unseen = scrape(&Dashboard::start(&server), &[]);
+    let both = ["TenureLeaderMissing scheduler", "TenureJobVanished backup"];
+    assert_firing_with(&rules, &[(&unseen, 3)], &both);
+
+    let _leader = hold(&server, "elect --ttl 5h scheduler");
+    let has_leader = "tenure_election_has_leader{key=\"scheduler\"} 1";
+    at(&server.url(), "once --every 1d backup true").run().code(0);
+    let healthy = scrape(&Dashboard::start(&server), &[has_leader, "tenure_job_failed{"]);
+    assert_firing_with(&rules, &[(&unseen, 3), (&healthy, JOB_RESOLVES)], &[]);
+    assert_firing_with(&rules, &[(&healthy, 3), (&unseen, 65)], &both);
+
+    // A dashboard that starts during a run knows no result of that job.
+    let _job = hold(&server, "once --every 1d --force --ttl 5h backup");
+    let running = scrape(&Dashboard::start(&server), &[has_leader, "tenure_job_running_seconds{"]);
+    assert_firing_with(&rules, &[(&running, 3)], &[]);
+}
+
+#[test]
 fn status_and_the_page_mark_a_leader() {
     let server = start_server();
     let status = |line| at(&server.url(), line).run().stdout;
@@ -166,7 +222,7 @@ fn the_alert_of_each_failed_job_lasts_until_a_success() {
     tenure("once --every 1d --force a true").code(0);
     let success = "tenure_job_last_success_timestamp_seconds{key=\"a\"}";
     let succeeded = scrape(&dashboard, &[success]);
-    assert_firing(&[(&running, 5), (&succeeded, 2)], &["TenureJobFailed b"]);
+    assert_firing(&[(&running, 5), (&succeeded, JOB_RESOLVES)], &["TenureJobFailed b"]);
     let seconds: i64 = succeeded[success].split('.').next().unwrap().parse().unwrap();
     assert!((seconds - server.clock().now_us() / 1_000_000).abs() < 3_600, "{seconds}");
 }

@@ -11,7 +11,9 @@ use super::Dashboard;
 /// The value of each series.
 pub(super) type Samples = BTreeMap<String, String>;
 
-pub(super) const RULES: &str = "examples/monitoring/alerts.yml";
+pub(super) fn shipped_rules() -> String {
+    fs::read_to_string(workspace_dir().join("examples/monitoring/alerts.yml")).unwrap()
+}
 
 /// Scrapes until the dashboard has read all locks, and has a line that begins with each of these.
 pub(super) fn scrape(dashboard: &Dashboard, lines: &[&str]) -> Samples {
@@ -30,17 +32,28 @@ pub(super) fn scrape(dashboard: &Dashboard, lines: &[&str]) -> Samples {
 /// Expects these alerts, as `NAME` or `NAME KEY`, after each of the samples has lasted for its minutes.
 #[track_caller]
 pub(super) fn assert_firing(timeline: &[(&Samples, usize)], expected: &[&str]) {
-    evaluate(timeline, r#"ALERTS{alertstate="firing"}"#, expected);
+    assert_firing_with(&shipped_rules(), timeline, expected);
+}
+
+/// As [`assert_firing`], with this text in place of the shipped rules.
+#[track_caller]
+pub(super) fn assert_firing_with(rules: &str, timeline: &[(&Samples, usize)], expected: &[&str]) {
+    evaluate(rules, timeline, r#"ALERTS{alertstate="firing"}"#, expected);
 }
 
 /// Expects no alert at any time.
 #[track_caller]
 pub(super) fn assert_quiet(timeline: &[(&Samples, usize)]) {
-    evaluate(timeline, r#"count_over_time(ALERTS{alertstate="firing"}[1d])"#, &[]);
+    evaluate(
+        &shipped_rules(),
+        timeline,
+        r#"count_over_time(ALERTS{alertstate="firing"}[1d])"#,
+        &[],
+    );
 }
 
 #[track_caller]
-fn evaluate(timeline: &[(&Samples, usize)], query: &str, expected: &[&str]) {
+fn evaluate(rules: &str, timeline: &[(&Samples, usize)], query: &str, expected: &[&str]) {
     let minutes: Vec<_> = timeline.iter().flat_map(|(samples, n)| vec![*samples; *n]).collect();
     let all: BTreeMap<_, _> = minutes.iter().copied().flatten().collect();
     let input = all.into_keys().map(|series| {
@@ -65,7 +78,9 @@ fn evaluate(timeline: &[(&Samples, usize)], query: &str, expected: &[&str]) {
     });
     let dir = TempDir::new();
     let file = dir.path().join("tests.yml");
-    let tests = json!({ "rule_files": [workspace_dir().join(RULES)], "tests": [test] });
+    let rule_file = dir.path().join("rules.yml");
+    fs::write(&rule_file, rules).unwrap();
+    let tests = json!({ "rule_files": [rule_file], "tests": [test] });
     fs::write(&file, tests.to_string()).unwrap();
     let ran = Command::new("promtool").args(["test", "rules"]).arg(file).output().unwrap();
     assert!(ran.status.success(), "{ran:?}");

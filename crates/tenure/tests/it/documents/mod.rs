@@ -3,6 +3,8 @@
 
 mod cloud_login;
 mod examples;
+#[cfg(feature = "redis-1-tokio")]
+mod recipes;
 
 use std::{fs, path::Path};
 

@@ -179,7 +179,7 @@ fn the_permissions_of_a_poller_are_enough_to_hold_and_to_wait() {
         let server = Server::builder(kind).tcp().start();
         let client = connect_as(&server, &rights);
         let other = connect_as(&server, &rights);
-        let key = unique_key("order:7");
+        let key = unique_key("lock:order:7");
         let short = LockOptions::new().ttl(RENEWED_TTL);
         let guard = client.lock(&key).with_options(short.clone()).acquire().unwrap();
         thread::scope(|scope| {
@@ -196,12 +196,12 @@ fn the_permissions_of_a_viewer_are_enough_to_look_and_for_nothing_else() {
     let rights = documented("viewer");
     with_each_kind(|kind| {
         let server = Server::builder(kind).tcp().start();
-        let key = unique_key("order:7");
+        let key = unique_key("lock:order:7");
         let holder = connect_as_user("holder", &server, &ALL).lock(&key).acquire().unwrap();
         let lock = connect_as(&server, &rights).lock(&key);
         let held = lock.inspect_stale().unwrap().held;
         assert!(held.is_some(), "{kind}");
-        let free = connect_as(&server, &rights).lock(unique_key("order:8"));
+        let free = connect_as(&server, &rights).lock(unique_key("lock:order:8"));
         assert_eq!(node_error(&free.acquire().unwrap_err()).kind(), NodeErrorKind::NoPermission);
         holder.release().unwrap();
     });
@@ -216,7 +216,7 @@ fn the_documented_permissions_are_enough_for_everything() {
         let server = Server::builder(kind).tcp().start();
         let client = connect_as(&server, &rights);
         let other = connect_as(&server, &rights);
-        let key = unique_key("order:7");
+        let key = unique_key("lock:order:7");
         let lock = client.lock(&key).with_options(LockOptions::new().ttl(RENEWED_TTL));
         let guard = lock.acquire().unwrap();
         thread::scope(|scope| {

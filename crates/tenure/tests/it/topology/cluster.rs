@@ -73,7 +73,7 @@ fn restricted_users_share_a_queue_in_order() {
     std::fs::write(&file, "password").unwrap();
     let new = format!("{}?password_file={}", cluster.url().replace("//", "//new@"), file.display());
     let old = cluster.servers()[0].url().replace("//", "//old:password@");
-    for key in ["order:1", "order:2", "order:3", "order:4"] {
+    for key in ["lock:order:1", "lock:order:2", "lock:order:3", "lock:order:4"] {
         let guard = lock(&old, key).acquire_within(LIMIT).unwrap();
         let mut line = Line::before(lock(&new, key));
         for url in [&new, &old, &old, &new] {

@@ -1,0 +1,42 @@
+use std::time::Duration;
+use redis::aio::MultiplexedConnection;
+
+async fn deduct(client: &tenure::Client, con: &mut MultiplexedConnection, order_id: &str) -> Result<bool, tenure::error::WorkError> {
+    let lock = client.lock("{stock:7}:lock").max_wait(Duration::from_secs(5)).max_hold(Duration::from_secs(60));
+    lock.run_fallible(async |lease| {
+        let is_sold: bool = lease.read(con, redis::cmd("SISMEMBER").arg("{stock:7}:orders").arg(order_id)).await?;
+        if is_sold {
+            return Ok(true);
+        }
+        let left: i64 = lease.read(con, redis::cmd("GET").arg("stock:7")).await?;
+        if left > 0 {
+            lease.commit(con, redis::pipe().set("stock:7", left - 1).sadd("{stock:7}:orders", order_id)).await?;
+        }
+        Ok(left > 0)
+    })
+    .await
+}
+
+use tenure::error::{ErrorKind, GuardError, RunError, WorkError};
+
+fn http_status(error: &WorkError) -> u16 {
+    let is_unanswered = matches!(error.guard_error(), Some(GuardError::Unavailable { .. }));
+    match error {
+        _ if error.kind() == Some(ErrorKind::Busy) => 409,  // held for the whole wait
+        WorkError::Lock(RunError::Acquire(_)) => 503,       // the work did not begin
+        WorkError::Lock(RunError::Lost { .. }) => 504,      // a write may be stored
+        WorkError::Lock(RunError::Release { .. }) => 504,   // the work is done, but only `run` keeps its result
+        _ if is_unanswered => 504,                          // a commit may have been applied
+        _ => 500,                                           // the work's own error, or a bad command
+    }
+}
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+async fn work_until(stopping: &AtomicBool, client: tenure::Client, mut run_next_job: impl AsyncFnMut()) -> Result<(), tenure::error::CloseError> {
+    // A select! with the signal would drop the running job halfway.
+    while !stopping.load(Ordering::Relaxed) {
+        run_next_job().await;   // must return soon if the queue is empty
+    }
+    client.close().await
+}
