@@ -67,10 +67,23 @@ func (f queryFence) claim(dialect Dialect, grants []wire.GrantID) error {
 }
 
 func (f queryFence) claimInPostgreSQL(grants []wire.GrantID) error {
+	// The mark is read before the write, since some libraries commit after each write, and only then.
+	first := grants[0]
+	mark := wire.StartMark
+	seen, err := f.number(first, first.ReadMark(f.nonce, mark))
+	if err == nil && seen == wire.NoMark {
+		mark = wire.IDMark
+		seen, err = f.number(first, first.ReadMark(f.nonce, mark))
+	}
+	if err != nil {
+		return err
+	}
 	if err := f.exec(wire.Upsert(grants)); err != nil {
 		return err
 	}
-	return forEach(grants, func(g wire.GrantID) error { return f.judge(g, g.VerdictInPostgreSQL(f.nonce)) })
+	return forEach(grants, func(g wire.GrantID) error {
+		return f.judge(g, g.VerdictInPostgreSQL(f.nonce, mark, seen))
+	})
 }
 
 func (f queryFence) claimInSQLite(grants []wire.GrantID) error {

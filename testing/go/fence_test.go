@@ -287,6 +287,36 @@ func TestAQueryFencesEachLockOfASet(t *testing.T) {
 	}
 }
 
+func TestAQueryFencesThroughAViewButNotInAutocommit(t *testing.T) {
+	const instant = "to_timestamp(1800000000)"
+	for name, clock := range map[string]*strings.Replacer{
+		"running clock": strings.NewReplacer(),
+		"stopped clock": strings.NewReplacer("CURRENT_TIMESTAMP", instant, "clock_timestamp()", instant),
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDatabase(t, tenure.PostgreSQL)
+			d.exec("ALTER TABLE tenure_fences RENAME TO fences", "CREATE VIEW tenure_fences AS SELECT * FROM fences")
+			guard := hold(t, d.lock)
+			fence := func(query func(string, ...any) (*sql.Rows, error)) error {
+				run := func(s string) (*sql.Rows, error) { return query(clock.Replace(s)) }
+				return guard.Fence(d.Context(), run, d.dialect)
+			}
+			fails(t, fence(d.db.Query), "autocommit", tenure.ErrInvalid)
+			d.ok(fence(d.begin().handle.(*sql.Tx).Query))
+
+			// That transaction has the row, so the write of another could only time out.
+			other := d.begin().handle.(*sql.Tx)
+			losesWrites := func(s string, _ ...any) (*sql.Rows, error) {
+				if !strings.HasPrefix(s, "SELECT") {
+					return nil, nil
+				}
+				return other.Query(s)
+			}
+			fails(t, fence(losesWrites), "pass on errors", tenure.ErrInvalid)
+		})
+	}
+}
+
 func TestAQueryFindsAnOldSnapshot(t *testing.T) {
 	d := newDatabase(t, tenure.MySQL)
 	guard := hold(t, d.lock)

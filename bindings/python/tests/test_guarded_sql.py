@@ -229,6 +229,60 @@ def test_a_missing_permission(blocking, database, key, kind):
         deduct(guard, db)
 
 
+@pytest.fixture(scope="module")
+def behind_a_view():
+    """PostgreSQL with only a view of the fences, as migration tools such as pgroll arrange."""
+    database = Database("postgres", None)
+    database.run(tenure.FENCE_TABLE)
+    database.run("ALTER TABLE tenure_fences RENAME TO fences")
+    database.run("CREATE VIEW tenure_fences AS SELECT * FROM fences")
+    return database
+
+
+@pytest.mark.parametrize("is_clock_stopped", [False, True])
+def test_a_view_is_fenced_only_in_one_transaction(blocking, behind_a_view, key, is_clock_stopped):
+    def execute(statement):
+        if is_clock_stopped:
+            for clock in ["CURRENT_TIMESTAMP", "clock_timestamp()"]:
+                statement = statement.replace(clock, "to_timestamp(1800000000)")
+        return run(db, statement)
+
+    def in_a_savepoint(statement):
+        with db.transaction():
+            return execute(statement)
+
+    def commits_writes(statement):
+        value = execute(statement)
+        if not statement.startswith("SELECT"):
+            db.commit()
+        return value
+
+    with blocking.lock(key).acquire() as guard, behind_a_view.connect(autocommit=True) as db:
+        for function in [execute, in_a_savepoint]:
+            with db.transaction():
+                guard.fence(function, dialect="postgresql")
+            with pytest.raises(tenure.Invalid, match="autocommit"):
+                guard.fence(function, dialect="postgresql")
+        db.autocommit = False
+        with pytest.raises(tenure.Invalid, match="autocommit"):
+            guard.fence(commits_writes, dialect="postgresql")
+
+
+def test_a_hidden_error_does_not_pass_on_an_earlier_fence(blocking, behind_a_view, key):
+    def hides_timeouts(statement):
+        with contextlib.suppress(psycopg.errors.LockNotAvailable), db.transaction():
+            return run(db, statement)
+
+    with behind_a_view.connect() as db, behind_a_view.connect() as successor:
+        with blocking.lock(key).acquire() as guard:
+            guard.fence(db)
+            db.commit()
+            run(successor, "UPDATE tenure_fences SET fence = fence + 1")
+            run(db, "SET LOCAL lock_timeout = 1")
+            with pytest.raises(tenure.Invalid, match="pass on errors"):
+                guard.fence(hides_timeouts, dialect="postgresql")
+
+
 @pytest.mark.parametrize("kind", ["sqlite"])
 def test_what_is_no_connection(blocking, database, key):
     engine = sqlalchemy.create_engine(database.url("sqlite"))

@@ -58,7 +58,13 @@ func LockRowsInMySQL(grants []GrantID) string {
 }
 
 // ReadTurn gives the row's turn in the snapshot, or -1.
-func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1) }
+func (g GrantID) ReadTurn(nonce int64) string { return g.selectNumber(nonce, "turn", -1, g.source()) }
+
+// ReadMark gives [StartMark] or [IDMark]. It names the row, so that a sharded database asks the server that
+// will give the verdict.
+func (g GrantID) ReadMark(nonce int64, mark string) string {
+	return fmt.Sprintf("SELECT %d + %s AS tenure FROM (SELECT COUNT(*) FROM %s) f", nonce, mark, g.source())
+}
 
 // Probe is a write that [RollBackProbe] must undo. Its result differs from that of a claim.
 func (g GrantID) Probe() string {
@@ -71,32 +77,38 @@ func (g GrantID) Claim(seenTurn int64) string {
 		g.FencingToken, g.Holder, g.RowName(), seenTurn)
 }
 
-// VerdictInPostgreSQL gives [Fenced] or [NoTransaction]. Only a row of the transaction itself has no age.
-func (g GrantID) VerdictInPostgreSQL(nonce int64) string {
-	cases := fmt.Sprintf("WHEN fence = %d AND age(xmin) <= 0 THEN %d", g.FencingToken, Fenced)
-	return g.selectVerdict(nonce, cases, NoTransaction)
+// VerdictInPostgreSQL gives [Fenced] if the mark still has the value that was seen, or else [NoTransaction].
+func (g GrantID) VerdictInPostgreSQL(nonce int64, mark string, seen int64) string {
+	// The row may be from an earlier fence of this holder, if the function has hidden an error of the write.
+	// Waiting for it could mean waiting for the function's own pool.
+	locked := fmt.Sprintf("(SELECT fence, holder FROM %s FOR UPDATE SKIP LOCKED) f", g.source())
+	cases := fmt.Sprintf("WHEN fence = %d AND %s = %d THEN %d", g.FencingToken, mark, seen, Fenced)
+	return g.selectVerdict(nonce, cases, NoTransaction, locked)
 }
 
 // VerdictInSQLite gives [Fenced] or [NoTransaction].
 func (g GrantID) VerdictInSQLite(nonce int64) string {
-	return g.selectVerdict(nonce, fmt.Sprintf("WHEN fence = %d THEN %d", g.FencingToken, Fenced), NoTransaction)
+	cases := fmt.Sprintf("WHEN fence = %d THEN %d", g.FencingToken, Fenced)
+	return g.selectVerdict(nonce, cases, NoTransaction, g.source())
 }
 
 // VerdictInMySQL may also give [OldSnapshot]. The row must meet the condition, which may be empty.
 func (g GrantID) VerdictInMySQL(nonce, seenTurn int64, condition string) string {
 	cases := fmt.Sprintf("WHEN turn = %d THEN %d WHEN turn = %d AND fence = %d%s THEN %d",
 		seenTurn, OldSnapshot, seenTurn+1, g.FencingToken, condition, Fenced)
-	return g.selectVerdict(nonce, cases, OldSnapshot)
+	return g.selectVerdict(nonce, cases, OldSnapshot, g.source())
 }
 
-func (g GrantID) selectVerdict(nonce int64, cases string, withoutRow int64) string {
-	return g.selectNumber(nonce, fmt.Sprintf("CASE %s ELSE %d END", cases, NoTransaction), withoutRow)
+func (g GrantID) source() string { return fmt.Sprintf("tenure_fences WHERE name = '%s'", g.RowName()) }
+
+func (g GrantID) selectVerdict(nonce int64, cases string, withoutRow int64, source string) string {
+	return g.selectNumber(nonce, fmt.Sprintf("CASE %s ELSE %d END", cases, NoTransaction), withoutRow, source)
 }
 
-func (g GrantID) selectNumber(nonce int64, value string, withoutRow int64) string {
+func (g GrantID) selectNumber(nonce int64, value string, withoutRow int64, source string) string {
 	return fmt.Sprintf("SELECT COALESCE(MAX(CASE WHEN fence > %d OR (fence = %[1]d AND holder <> '%s') THEN -fence "+
-		"ELSE %d + %s END), %d) AS tenure FROM tenure_fences WHERE name = '%s'",
-		g.FencingToken, g.Holder, nonce, value, nonce+withoutRow, g.RowName())
+		"ELSE %d + %s END), %d) AS tenure FROM %s",
+		g.FencingToken, g.Holder, nonce, value, nonce+withoutRow, source)
 }
 
 // The verdicts.
@@ -104,6 +116,18 @@ const (
 	Fenced        = 0
 	NoTransaction = -1
 	OldSnapshot   = -2
+)
+
+// The marks of a transaction on PostgreSQL, modulo the 2^40 that an answer has room for.
+const (
+	// StartMark is its start in microseconds. It is NoMark until the clock has moved on, since the next
+	// transaction could have the same.
+	StartMark = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE " +
+		"MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END"
+	NoMark = -1
+
+	// IDMark is for such a coarse clock. Not every database with PostgreSQL's protocol has it.
+	IDMark = "MOD(txid_current(), 1099511627776)"
 )
 
 // The statements that show whether a transaction is open.

@@ -33,13 +33,15 @@ pub struct SqlFence {
     rows: Vec<FenceRow>,
     nonce: i64,
     steps: VecDeque<FenceStep>,
-    /// Whether MySQL has refused the savepoint, which it cannot prepare.
-    lacks_savepoints: bool,
+    /// What else a verdict must check to prove one open transaction, if anything.
+    condition: String,
 }
 
 /// One statement. A number is the position of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FenceStep {
+    /// Reads this expression, which must have the same value at each verdict.
+    ReadMark(&'static str),
     LockRows,
     ReadTurn(usize),
     Savepoint,
@@ -65,7 +67,7 @@ impl SqlFence {
         let nonce = (MIN_NONCE + random::id().map_err(no_id)? % MIN_NONCE).cast_signed();
         let rows: Vec<_> = leases.all().iter().map(FenceRow::of).collect();
         let steps = steps(dialect, rows.len());
-        Ok(Self { leases, lock, dialect, rows, nonce, steps, lacks_savepoints: false })
+        Ok(Self { leases, lock, dialect, rows, nonce, steps, condition: String::new() })
     }
 
     /// The statement to run next; `None` once the transaction is fenced. Only the result of a
@@ -74,6 +76,7 @@ impl SqlFence {
     pub fn statement(&self) -> Option<String> {
         let Self { dialect, rows, nonce, .. } = self;
         Some(match *self.steps.front()? {
+            FenceStep::ReadMark(mark) => self.row(0).read_mark(*nonce, mark),
             FenceStep::LockRows => sql::lock_rows(rows, *dialect),
             FenceStep::ReadTurn(row) => self.row(row).read_turn(*nonce),
             FenceStep::Savepoint => sql::SAVEPOINT.to_owned(),
@@ -84,8 +87,7 @@ impl SqlFence {
             FenceStep::MustFail => sql::FAILS_IN_SQLITE.to_owned(),
             FenceStep::Claim(row) => self.row(row).claim_in_mysql(),
             FenceStep::ReadVerdict(row) => {
-                let condition = if self.lacks_savepoints { sql::FOLLOWS_THE_CLAIM } else { "" };
-                self.row(row).read_verdict(*dialect, *nonce, condition)
+                self.row(row).read_verdict(*dialect, *nonce, &self.condition)
             }
         })
     }
@@ -97,6 +99,14 @@ impl SqlFence {
     /// [`GuardError`] if the transaction must not go on.
     pub fn answered(&mut self, first_value: Option<i64>) -> Result<(), GuardError> {
         match self.steps.pop_front() {
+            Some(FenceStep::ReadMark(mark)) => {
+                let value = self.number_in(first_value, 0)?;
+                if mark == sql::START_MARK && value == sql::NO_MARK {
+                    self.steps.push_front(FenceStep::ReadMark(sql::ID_MARK));
+                } else {
+                    self.condition = format!(" AND {mark} = {value}");
+                }
+            }
             Some(FenceStep::ReadTurn(row)) => {
                 let turn = self.number_in(first_value, row)?;
                 self.row_mut(row).seen_turn = turn;
@@ -134,7 +144,7 @@ impl SqlFence {
                     |step| matches!(step, FenceStep::Probe(_) | FenceStep::RollBackProbe);
                 self.steps.retain(|step| !is_of_probe(*step));
                 self.steps.push_front(FenceStep::MustFail);
-                self.lacks_savepoints = true;
+                self.condition.push_str(sql::FOLLOWS_THE_CLAIM);
                 return Ok(());
             }
             Some(FenceStep::RollBackProbe | FenceStep::Release) if error.lacks_savepoint() => {
@@ -213,7 +223,8 @@ impl SqlFence {
 fn steps(dialect: Dialect, rows: usize) -> VecDeque<FenceStep> {
     let mut steps = VecDeque::from([FenceStep::LockRows]);
     match dialect {
-        Dialect::PostgreSql => {}
+        // Before the write, since some libraries commit after each write, and only then.
+        Dialect::PostgreSql => steps.push_front(FenceStep::ReadMark(sql::START_MARK)),
         // A write sees the current row, but under REPEATABLE READ the transaction's reads see its
         // snapshot. So the claim compares the two, by a counter that each fence raises. Only an
         // open transaction, on a table that has transactions, can undo the probe.

@@ -60,7 +60,13 @@ impl FenceRow {
 
     /// Gives the negative token of a later holder, or else `nonce` plus the row's `turn`.
     pub(super) fn read_turn(&self, nonce: i64) -> String {
-        self.select(nonce, "turn", -1)
+        self.select(nonce, "turn", -1, &self.source())
+    }
+
+    /// Gives `nonce` plus a mark of the transaction. It names the row, so that a sharded database
+    /// asks the server that will give the verdict.
+    pub(super) fn read_mark(&self, nonce: i64, mark: &str) -> String {
+        format!("SELECT {nonce} + {mark} AS tenure FROM (SELECT COUNT(*) FROM {}) f", self.source())
     }
 
     /// Changes the row only if the snapshot has its current version.
@@ -77,15 +83,17 @@ impl FenceRow {
         format!("UPDATE tenure_fences SET turn = turn + 2 WHERE name = '{}'", self.name)
     }
 
-    /// Gives the negative token of a later holder, or else `nonce` plus a verdict. On MySQL, the
-    /// row must also meet `condition`.
+    /// Gives the negative token of a later holder, or else `nonce` plus a verdict. Except on
+    /// SQLite, the row must also meet `condition`.
     pub(super) fn read_verdict(&self, dialect: Dialect, nonce: i64, condition: &str) -> String {
         let Self { fence, seen_turn, .. } = self;
+        let mut source = self.source();
         let (cases, without_row) = match dialect {
-            // Only a row of the transaction itself, or of its savepoints, has no age. A mark by
-            // `set_config` would need a further permission, and pin a proxy's session.
+            // The row may be from an earlier fence of this holder, if the function has hidden an
+            // error of the write. Waiting for it could mean waiting for the function's own pool.
             Dialect::PostgreSql => {
-                (format!("WHEN fence = {fence} AND age(xmin) <= 0 THEN {FENCED}"), NO_TRANSACTION)
+                source = format!("(SELECT fence, holder FROM {source} FOR UPDATE SKIP LOCKED) f");
+                (format!("WHEN fence = {fence}{condition} THEN {FENCED}"), NO_TRANSACTION)
             }
             Dialect::MySql => (
                 format!(
@@ -97,17 +105,21 @@ impl FenceRow {
             ),
             Dialect::Sqlite => (format!("WHEN fence = {fence} THEN {FENCED}"), NO_TRANSACTION),
         };
-        self.select(nonce, &format!("CASE {cases} ELSE {NO_TRANSACTION} END"), without_row)
+        self.select(nonce, &format!("CASE {cases} ELSE {NO_TRANSACTION} END"), without_row, &source)
+    }
+
+    fn source(&self) -> String {
+        format!("tenure_fences WHERE name = '{}'", self.name)
     }
 
     /// Always has one row. A server that has lost its data may issue a fencing token twice; then
     /// only the first holder is admitted.
-    fn select(&self, nonce: i64, value: &str, without_row: i64) -> String {
-        let Self { name, fence, holder, .. } = self;
+    fn select(&self, nonce: i64, value: &str, without_row: i64, source: &str) -> String {
+        let Self { fence, holder, .. } = self;
         format!(
             "SELECT COALESCE(MAX(CASE \
              WHEN fence > {fence} OR (fence = {fence} AND holder <> '{holder}') THEN -fence \
-             ELSE {nonce} + {value} END), {}) AS tenure FROM tenure_fences WHERE name = '{name}'",
+             ELSE {nonce} + {value} END), {}) AS tenure FROM {source}",
             nonce + without_row
         )
     }
@@ -145,6 +157,17 @@ pub(super) fn lock_rows(rows: &[FenceRow], dialect: Dialect) -> String {
 pub(super) const FENCED: i64 = 0;
 pub(super) const NO_TRANSACTION: i64 = -1;
 pub(super) const OLD_SNAPSHOT: i64 = -2;
+
+/// The mark of a transaction on PostgreSQL: its start in microseconds, modulo the 2^40 that an
+/// answer has room for. Unlike `xmin`, it exists in a view; unlike `set_config`, it pins no proxy.
+///
+/// It is [`NO_MARK`] until the clock has moved on, since the next transaction could have the same.
+pub(super) const START_MARK: &str = "CASE WHEN clock_timestamp() = CURRENT_TIMESTAMP THEN -1 ELSE \
+    MOD(CAST(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000 AS BIGINT), 1099511627776) END";
+pub(super) const NO_MARK: i64 = -1;
+
+/// The mark under such a coarse clock. Not every database with PostgreSQL's protocol has it.
+pub(super) const ID_MARK: &str = "MOD(txid_current(), 1099511627776)";
 
 pub(super) const SAVEPOINT: &str = "SAVEPOINT tenure_needs_a_transaction";
 pub(super) const ROLL_BACK_PROBE: &str = "ROLLBACK TO SAVEPOINT tenure_needs_a_transaction";
