@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import importlib
+import re
 import secrets
 import warnings
 import weakref
@@ -58,6 +59,15 @@ class Connection:
             return [bytes(encoder.encode(word)) for word in command]
         except self.errors as error:
             raise Invalid(f"command: {error}") from None
+
+    def can_cancel(self) -> bool:
+        """Whether a cancelled request closes its connection.
+
+        redis-py 4.4.0 to 4.5.4 may put it back into the pool, where the next request gets the reply
+        to the cancelled one (CVE-2023-28859).
+        """
+        version = getattr(importlib.import_module(self.package), "__version__", "")
+        return re.match(r"4\.4\.|4\.5\.[0-4]", version) is None
 
     def send(self, call: _native.RedisCall, *, is_read: bool) -> Any:
         name, script, key_count, *rest = call.request()

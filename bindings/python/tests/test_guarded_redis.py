@@ -185,6 +185,31 @@ async def test_a_call_without_an_answer_is_cancelled_after_the_ttl(url, key, mon
     assert waits == [599, 1] * 2
 
 
+@pytest.mark.parametrize("ending", [tenure.Unavailable, asyncio.CancelledError])
+@pytest.mark.parametrize(
+    ("version", "is_cancelled"),
+    [("4.3.6", True), ("4.4.0", False), ("4.5.4", False), ("4.5.5", True)],
+)
+async def test_a_request_is_cancelled_only_if_redis_py_then_closes_its_connection(
+    url, key, monkeypatch, ending, version, is_cancelled
+):
+    reply = asyncio.get_running_loop().create_future()
+
+    async def give_up(*_, **__):
+        if ending is asyncio.CancelledError:
+            raise ending
+
+    async with Shop("asyncio", url, key) as shop:
+        r, guard = await shop.redis(), await shop.guard()
+        with monkeypatch.context() as patch:
+            patch.setattr(redis, "__version__", version)
+            patch.setattr(r, "execute_command", lambda *_: reply)
+            patch.setattr(asyncio, "wait", give_up)
+            with pytest.raises(ending):
+                await guard.read(r, "GET", key)
+    assert reply.cancelled() == is_cancelled
+
+
 async def test_each_exclusive_guard(shop, server, key):
     async with shop:
         r, client, done = await shop.redis(), await shop.locks(prefix="locks:"), shop.api.done

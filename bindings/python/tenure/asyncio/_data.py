@@ -25,14 +25,14 @@ async def read(held: _native.Held, client: object, command: Iterable[object]) ->
 async def _run(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
     while True:
         try:
-            return await _in_time(call, connection.send(call, is_read=is_read))
+            return await _in_time(call, connection, is_read=is_read)
         except connection.errors as error:
             await wait(call.failed(error_line(error)))
 
 
-async def _in_time(call: _native.RedisCall, answer: Awaitable[Any]) -> Any:
-    """Cancels a request without an answer, at which redis-py closes its connection."""
-    request = asyncio.ensure_future(answer)
+async def _in_time(call: _native.RedisCall, connection: Connection, *, is_read: bool) -> Any:
+    """Gives up a request at its time limit, or when the caller is cancelled."""
+    request = asyncio.ensure_future(connection.send(call, is_read=is_read))
     try:
         for limit in call.time_limits():
             await asyncio.wait([request], timeout=limit)
@@ -40,7 +40,9 @@ async def _in_time(call: _native.RedisCall, answer: Awaitable[Any]) -> Any:
                 return request.result()
         call.raise_timeout()
     finally:
-        request.cancel()
+        # A request that is not cancelled keeps its connection until it has read its own reply.
+        if not request.done() and connection.can_cancel():
+            request.cancel()
         # Otherwise asyncio would log a late error as never retrieved.
         request.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
