@@ -43,6 +43,12 @@ impl RedisCall {
         self.call.time_limits()
     }
 
+    /// Waits for both on the engine's clock. Ends early, with `false`, if the client is closed.
+    pub fn wait_for_limit(&self) -> Call<bool> {
+        let call = Arc::clone(&self.call);
+        Call::new(&self.engine, async move { Ok(call.wait_for_limit().await) })
+    }
+
     /// The error after both.
     pub fn timed_out(&self) -> Failure {
         self.call.timed_out().into()

@@ -37,6 +37,11 @@ impl RedisCall {
     }
 
     #[napi]
+    pub fn wait_for_limit(&self) -> Call {
+        Ok(self.call.wait_for_limit().converted()).into()
+    }
+
+    #[napi]
     pub fn timed_out(&self) -> Outcome<Null> {
         outcome(Err(self.call.timed_out()))
     }

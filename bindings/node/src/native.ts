@@ -110,6 +110,8 @@ export interface RedisCall {
   request(): Buffer[];
   /** How long to wait for an answer, in milliseconds: for the first, and from then on for the second. */
   timeLimits(): [number, number];
+  /** Waits for both on the engine's clock. Ends early, with `false`, if the client is closed. */
+  waitForLimit(): Call<boolean>;
   /** The error after both. */
   timedOut(): Outcome<null>;
   /** Judges the reply to a commit, and waits for the replicas. */

@@ -3,10 +3,10 @@
 
 import { types } from "node:util";
 
-import { invalid, valueOf, wrongType } from "./errors.js";
+import { type Outcome, invalid, valueOf, wrongType } from "./errors.js";
 import { has } from "./members.js";
 import type { Held, Key, RedisCall } from "./native.js";
-import { finish } from "./thread.js";
+import { begin, finish } from "./thread.js";
 
 /**
  * A `Redis` or `Cluster` of ioredis, or a client, pool, cluster or sentinel of node-redis.
@@ -71,7 +71,7 @@ async function run(call: RedisCall, connection: Connection): Promise<unknown> {
   for (;;) {
     let reply: unknown;
     try {
-      reply = await within(call.timeLimits(), connection.send(call.request()));
+      reply = await inTime(call, connection.send(call.request()));
     } catch (error) {
       await finish(call.failed(lineOf(error)));
       continue;
@@ -81,22 +81,32 @@ async function run(call: RedisCall, connection: Connection): Promise<unknown> {
 }
 
 const NO_ANSWER = Symbol("no answer");
+const CLOSED = Symbol("closed");
 
 /** With a longer delay, a timer fires at once. */
 const MAX_DELAY = 2 ** 31 - 1;
 
-/** The second timer lets an event loop that was blocked read the answer. */
-async function within([first, last]: [number, number], answer: Promise<unknown>): Promise<unknown> {
+/** The limit runs on the engine's clock, which fake timers do not move. */
+async function inTime(call: RedisCall, answer: Promise<unknown>): Promise<unknown> {
+  let stopWaiting: (() => void) | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const silence = new Promise((resolve) => {
-    const waitAgain = (): void => {
-      timer = setTimeout(resolve, last, NO_ANSWER);
-    };
-    timer = setTimeout(waitAgain, Math.min(first, MAX_DELAY));
-  });
   try {
+    const limit = new Promise<Outcome<boolean>>((resolve) => {
+      stopWaiting = begin(call.waitForLimit(), true, resolve);
+    });
+    const end = limit.then((outcome) => (valueOf(outcome) ? NO_ANSWER : CLOSED));
+    const reply = await Promise.race([answer, end]);
+    if (reply !== CLOSED) {
+      return reply;
+    }
+    // A closed client has no clock, but its call must still end.
+    const [first, last] = call.timeLimits();
+    const silence = new Promise((resolve) => {
+      timer = setTimeout(resolve, Math.min(first + last, MAX_DELAY), NO_ANSWER);
+    });
     return await Promise.race([answer, silence]);
   } finally {
+    stopWaiting?.();
     clearTimeout(timer);
   }
 }

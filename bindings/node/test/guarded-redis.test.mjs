@@ -97,36 +97,72 @@ test("a commit with replicas needs its receipt at the lock's primary", async (t)
   });
 });
 
+/** The shortest limit of a call. It runs in real time, so these tests cannot skip it. */
+const LIMIT = 5_000;
+
 test("a call without an answer ends after the TTL, as unavailable", async (t) => {
-  const { stock, guard } = await openShop(t, url, { ttl: 600_000 });
+  const { stock, guard } = await openShop(t, url, { ttl: LIMIT, minValidity: 2_000 });
+  const silent = { isOpen: true, sendCommand: () => new Promise(() => {}) };
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  for (const [call, message] of [
-    [(redis) => guard.read(redis, "GET", stock), /read has failed.*no answer within 600s/],
-    [(redis) => guard.commit(redis, [["DECR", stock]]), /may have been applied/],
-  ]) {
-    const sendCommand = () => {
-      setImmediate(() => {
-        t.mock.timers.tick(599_000);
-        t.mock.timers.tick(1_000);
-      });
-      return new Promise(() => {});
-    };
-    await assert.rejects(call({ isOpen: true, sendCommand }), { code: "unavailable", message });
-  }
+  await Promise.all([
+    assert.rejects(guard.read(silent, "GET", stock), {
+      code: "unavailable",
+      message: /read has failed.*no answer within 5s/,
+    }),
+    assert.rejects(guard.commit(silent, [["DECR", stock]]), {
+      code: "unavailable",
+      message: /may have been applied/,
+    }),
+  ]);
   t.mock.timers.reset();
 });
 
 test("an event loop that was blocked for a TTL still reads the answer", async (t) => {
-  const { stock, guard } = await openShop(t);
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { stock, guard } = await openShop(t, url, { ttl: LIMIT, minValidity: 2_000 });
   const sendCommand = async () => {
     await new Promise(setImmediate);
-    t.mock.timers.tick(3_600_000);
-    await new Promise(setImmediate);
-    return "10";
+    const answer = server.get(stock);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LIMIT);
+    return answer;
   };
   assert.equal(await guard.read({ isOpen: true, sendCommand }, "GET", stock), "10");
+});
+
+/** Lets a fake hour pass in each turn of the event loop, until the promise settles. */
+async function advanceUntil(t, promise) {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => (isSettled = true));
+  while (!isSettled) {
+    await new Promise(setImmediate);
+    t.mock.timers.tick(3_600_000);
+  }
   t.mock.timers.reset();
+  return promise;
+}
+
+test("fake timers do not end a call that waits for its answer", async (t) => {
+  const { stock, guard } = await openShop(t);
+  const sendCommand = async () => {
+    for (let turn = 0; turn < 10; turn++) {
+      await new Promise(setImmediate);
+    }
+    return "10";
+  };
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const reading = guard.read({ isOpen: true, sendCommand }, "GET", stock);
+  assert.equal(await advanceUntil(t, reading), "10");
+});
+
+test("a call without an answer also ends if its client closes meanwhile", async (t) => {
+  const client = connect(t);
+  const guard = await client.lock(uniqueKey()).acquire();
+  const sendCommand = async () => {
+    await client.close({ force: true });
+    await new Promise(() => {});
+  };
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const reading = guard.read({ isOpen: true, sendCommand }, "GET", uniqueKey());
+  await assert.rejects(advanceUntil(t, reading), { code: "unavailable" });
 });
 
 const pipelining = { enableAutoPipelining: true };

@@ -228,6 +228,19 @@ impl RedisCall {
     ///
     /// Cancel safe: it only waits.
     pub async fn time_out(&self) -> GuardError {
+        if !self.wait_for_limit().await {
+            // The clients are closed, so the call keeps no lock from others.
+            return std::future::pending().await;
+        }
+        self.timed_out()
+    }
+
+    /// The wait of [`RedisCall::time_out`]. It ends early, with `false`, if the clients are closed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: it only waits.
+    pub async fn wait_for_limit(&self) -> bool {
         for span in self.time_limits() {
             let until = clock::now() + span;
             for lease in self.leases.all() {
@@ -236,11 +249,10 @@ impl RedisCall {
                 }
             }
             if clock::now() < until {
-                // The clients are closed, so the call keeps no lock from others.
-                return std::future::pending().await;
+                return false;
             }
         }
-        self.timed_out()
+        true
     }
 
     /// The two waits of [`RedisCall::time_out`], for a host with timers of its own. The second
