@@ -36,6 +36,27 @@ async function withPrisma({ guard, url, dialect, isAutocommit, written, atEnd })
   await (isAutocommit ? sell(prisma) : prisma.$transaction(sell, limits));
 }
 
+async function withPrisma8({ guard, url, dialect, isAutocommit, written, atEnd }) {
+  const { default: postgres } = await import("@prisma/orm-postgres/runtime");
+  const builder = await import("@prisma/orm-postgres/contract-builder");
+  const requiredCapabilities = [...builder.postgres15, ...builder.postgresDriver];
+  const contract = builder.defineContract({ requiredCapabilities }, () => ({ models: {} }));
+  const db = postgres({ url, contract });
+  atEnd(() => db.close());
+  async function sell(tx) {
+    await assertAdvice(guard, tx);
+    // Prettier would add commas, which the manual's line lacks.
+    // prettier-ignore
+    await guard.fence((s) => tx.query(
+      tx.raw.sql(Object.assign([s], { raw: [s] })).returnsRow({ tenure: "pg/int8@1" }).build()
+    ), dialect);
+    const query = (s) => tx.query(tx.raw.sql([s]).returnsRow({ quantity: "pg/int4@1" }).build());
+    await query(write(await query(READ)));
+    await written();
+  }
+  await (isAutocommit ? sell(db) : db.transaction(sell));
+}
+
 async function withDrizzle(sale) {
   const { guard, dialect } = sale;
   const { sql } = await import("drizzle-orm");
@@ -160,6 +181,8 @@ async function withDriver(sale) {
 
 export const STACKS = {
   prisma: { sell: withPrisma, kinds: SERVERS },
+  // It sends the startup parameter `options`, which PgBouncer 1.18 refuses.
+  "prisma-8": { sell: withPrisma8, kinds: ["postgresql"] },
   drizzle: { sell: withDrizzle, kinds: SERVERS },
   kysely: { sell: withKysely, kinds: SERVERS },
   knex: { sell: withKnex, kinds: SERVERS },
