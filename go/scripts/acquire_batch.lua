@@ -222,7 +222,7 @@ local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9
 if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
 end
 local function is_outdated(grant_ttl, age_us)
-return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000
+return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000 / 2
 end
 local function put_back(member, score)
 redis.call('ZADD', KEYS[QUEUE], score, member)

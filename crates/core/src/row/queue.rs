@@ -123,7 +123,7 @@ pub(super) fn provisional_ms(grant_ttl: Ttl) -> u64 {
 /// the reason.
 fn is_outdated(at: NodeTime, score: u64, grant_ttl: Ttl) -> bool {
     let age = Duration::from_micros(at.wall_us.saturating_sub(score));
-    grant_ttl.get() > PROVISIONAL_TTL && age > grant_ttl.get()
+    grant_ttl.get() > PROVISIONAL_TTL && age > grant_ttl.get() / 2
 }
 
 impl Row {

@@ -10,10 +10,11 @@ local function parse_entry(member)
   if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
 end
 
--- Whether an entry is older than the TTL that it asks for. It then gets a provisional grant, which its
--- waiter must confirm. Otherwise each process of a dead host would block the lock for a whole TTL.
+-- Whether an entry is older than half the TTL that it asks for. It then gets a provisional grant, which
+-- its waiter must confirm. Otherwise each process of a dead host would block the lock for a whole TTL.
+-- A dead holder's key lasts for two thirds of a TTL or more, so by then its host's entries are outdated.
 local function is_outdated(grant_ttl, age_us)
-  return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000
+  return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000 / 2
 end
 
 -- Restores a popped member. Popping the last one deleted the queue, and with it its TTL.

@@ -90,6 +90,31 @@ fn each_further_stopped_process_costs_a_second() {
     assert!(longest_wait(1, 8, CONFIRMING, Client::stop) < GRANT_TTL + more);
 }
 
+/// Just before a renewal, the key has the least time left, and the entry is youngest at its expiry.
+#[test]
+fn a_stopped_process_that_holds_and_waits_costs_one_ttl() {
+    for held_for in [ms(100), secs(1), secs(3), ms(3_250), secs(5)] {
+        let world = World::new();
+        let server = world.server();
+        let [failing, live] = ["failing", "live"].map(|name| world.client(name, &server.url()));
+        let acquire = |client: &Client| {
+            let lock = client.lock("k").ttl(TTL);
+            client.start(async move { lock.acquire().await.unwrap() })
+        };
+        let _holder = acquire(&failing);
+        world.advance(held_for);
+        let _waiter = acquire(&failing);
+        world.advance(ms(20));
+        assert_eq!(server.waiters("k").len(), 1);
+
+        failing.stop();
+
+        let _successor = acquire(&live);
+        let limit = TTL + LATEST_POLL + GRANT_TTL + ONE_ROUND;
+        world.within(limit, "the live process has the lock", || is_granted_to(&server, "live"));
+    }
+}
+
 #[test]
 fn killed_processes_cost_nothing() {
     for configure in [DEFAULTS, CONFIRMING] {

@@ -80,8 +80,8 @@ fn each_waiter_sets_the_length_of_its_grant_until_its_entry_is_outdated() {
     let unnumbered =
         Notification::Grant { to: live(1), token: carol().as_str().into(), number: None };
     let cases = [
-        ("as old as its TTL", 5_000_000, 5_000, grant(1, &carol())),
-        ("older", 5_000_001, 1_000, unnumbered),
+        ("half as old as its TTL", 2_500_000, 5_000, grant(1, &carol())),
+        ("older", 2_500_001, 1_000, unnumbered),
     ];
     check(&cases.map(|(name, age_us, ttl_ms, message)| {
         Case(
