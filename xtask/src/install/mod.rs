@@ -56,13 +56,15 @@ const SYSTEMD: Program = Program { name: "systemd-analyze", packages: &["systemd
 const POSTGRES: Program = Program { name: "initdb", packages: &["postgresql"] };
 const MARIADB: Program = Program { name: "mariadb-install-db", packages: &["mariadb-server"] };
 const PGBOUNCER: Program = Program { name: "pgbouncer", packages: &["pgbouncer"] };
+const TIME: Program = Program { name: "time", packages: &["time"] };
 const UWSGI: Program =
     Program { name: "uwsgi_python3", packages: &["uwsgi-core", "uwsgi-plugin-python3"] };
 
 /// Checks that the host has all servers and programs that the suites use. Two calls of `apt-get`
 /// cannot run at once, so one suite installs for all.
 pub(crate) fn all(options: InstallOptions) -> Result<(), CommandFailure> {
-    let all = [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, UWSGI];
+    let all =
+        [TWEMPROXY, BROWSER, CRON, PROMTOOL, SYSTEMD, POSTGRES, PGBOUNCER, MARIADB, TIME, UWSGI];
     programs(options, &all)?;
     servers::all(options)?;
     python(options)?;

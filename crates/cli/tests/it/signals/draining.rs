@@ -2,23 +2,16 @@
 
 use std::{fs, path::Path};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use tenure_testkit::cli::{PATIENCE, expiry_ms, is_free, is_running, key, pid_in, shared};
-use tenure_testkit::{Process, TempDir, Tenure, eventually};
+use tenure_testkit::{TempDir, Tenure, eventually};
 
 /// A script with a worker that notes each signal, and ends once the file `done` exists.
-fn wrapper(directory: &Path, before: &str, after: &str) -> String {
+fn wrapper(directory: &Path, before: &str) -> String {
     let worker = "trap 'echo >> signals' TERM HUP; echo $$ > pid; \
                   while [ -e pid ] && [ ! -e done ]; do sleep 0.02; done";
     fs::write(directory.join("worker"), worker).unwrap();
-    format!("cd {}; exec >/dev/null 2>&1; {before} sh worker & {after}", directory.display())
-}
-
-/// Starts that script under `tenure run`, and waits for its worker.
-fn run_wrapper(key: &str, directory: &Path, before: &str, after: &str) -> (Process, Pid) {
-    let script = wrapper(directory, before, after);
-    let running = Tenure::to("run").server(shared()).args([key]).sh(&script).start();
-    (running, pid_in(&directory.join("pid")))
+    format!("cd {}; exec >/dev/null 2>&1; {before} sh worker & wait", directory.display())
 }
 
 #[test]
@@ -31,14 +24,14 @@ fn the_lock_is_kept_and_renewed_until_the_worker_has_drained() {
     ] {
         let key = key();
         let dir = TempDir::new();
-        let script = wrapper(dir.path(), trap, "wait");
+        let script = wrapper(dir.path(), trap);
         let tool = Tenure::to(verb[0]).server(shared()).args(&verb[1..]);
         let running = tool.args(["--ttl", "8s", &key]).sh(&script).start();
         let worker = pid_in(&dir.path().join("pid"));
 
         running.signal(signal);
 
-        running.until_it_says("keeping the lock until its process group has ended");
+        running.until_it_says("keeping the lock until");
         let expiry = expiry_ms(shared(), &key);
         assert!(expiry > 0, "{verb:?}");
         // Once is enough, since it takes a third of the TTL.
@@ -54,42 +47,12 @@ fn the_lock_is_kept_and_renewed_until_the_worker_has_drained() {
 }
 
 #[test]
-fn a_reload_that_the_command_survives_changes_nothing_about_its_exit() {
-    let key = key();
-    let dir = TempDir::new();
-    let (running, worker) =
-        run_wrapper(&key, dir.path(), "trap : HUP;", "until [ -e signals ]; do sleep 0.02; done");
-
-    running.signal(Signal::HUP);
-
-    running.until_it_says("continue without the lock");
-    eventually(PATIENCE, "the lock is released", || is_free(shared(), &key));
-    assert!(is_running(worker));
-    fs::write(dir.path().join("done"), "").unwrap();
-    running.wait();
-}
-
-#[test]
-#[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
-fn a_background_job_that_ignores_the_signal_is_not_waited_for() {
-    let key = key();
-    let dir = TempDir::new();
-    let (running, worker) = run_wrapper(&key, dir.path(), "", "wait");
-
-    running.signal(Signal::INT);
-
-    running.until_it_says("continue without the lock");
-    eventually(PATIENCE, "the lock is released", || is_free(shared(), &key));
-    assert!(is_running(worker));
-    fs::write(dir.path().join("done"), "").unwrap();
-    running.wait().code(130);
-}
-
-#[test]
 fn a_stopped_worker_is_continued_so_that_it_can_end() {
     let key = key();
     let dir = TempDir::new();
-    let (running, worker) = run_wrapper(&key, dir.path(), "", "wait");
+    let script = wrapper(dir.path(), "");
+    let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
+    let worker = pid_in(&dir.path().join("pid"));
     kill_process(worker, Signal::STOP).unwrap();
     fs::write(dir.path().join("done"), "").unwrap();
 

@@ -29,28 +29,6 @@ fn every_signal_is_forwarded_and_the_lock_released_after_the_command() {
 }
 
 #[test]
-fn a_forwarded_signal_reaches_the_children_of_the_command() {
-    for round in 0..scale(20, 100) {
-        let (signal, name) =
-            if round % 2 == 0 { (Signal::TERM, "TERM") } else { (Signal::HUP, "HUP") };
-        let key = key();
-        let dir = TempDir::new();
-        let pid = dir.path().join("pid");
-        let grandchild = format!("echo $$ > {}; exec sleep 300", pid.display());
-        // The shell reports that it got the signal, too. It first reaps its child, since the tool
-        // would announce its wait for an orphan that is slow to disappear.
-        let trap = format!("trap 'wait; exit 7' {name}");
-        let script = format!("{trap}; sh -c '{grandchild}' & while :; do wait; done");
-        let running = Tenure::to("run").server(shared()).args([&key]).sh(&script).start();
-        let grandchild = pid_in(&pid);
-        running.signal(signal);
-        running.wait().code(7).silent();
-        eventually(PATIENCE, "the grandchild has ended", || !is_running(grandchild));
-        assert!(is_free(shared(), &key), "after {name}");
-    }
-}
-
-#[test]
 #[cfg_attr(any(not(target_os = "linux"), tenure_portable), ignore = "needs Linux")]
 fn killing_the_tool_kills_the_command_and_the_lock_ends_with_its_ttl() {
     for _ in 0..scale(20, 100) {

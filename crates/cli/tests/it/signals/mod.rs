@@ -6,4 +6,5 @@ mod inherited;
 mod job_control;
 mod namespace;
 mod pid_1;
+mod stops;
 mod terminal;

@@ -130,19 +130,6 @@ fn a_slow_list_shows_its_progress_and_erases_it() {
 }
 
 #[test]
-fn ctrl_c_ends_the_command_and_frees_the_lock() {
-    let mut shell = Shell::start();
-    let key = key();
-    shell.script("long", "echo started; exec sleep 300\n");
-    shell.types(&format!("$T run {key} sh long\n"));
-    shell.shows("started");
-    shell.types(CTRL_C);
-    shell.types("echo code $?\n");
-    shell.shows("code 130");
-    assert!(is_free(shared(), &key));
-}
-
-#[test]
 fn ctrl_c_ends_the_loop_and_the_script_around_the_command_as_well() {
     let mut shell = Shell::start();
     let key = key();

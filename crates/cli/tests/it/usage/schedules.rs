@@ -45,7 +45,9 @@ impl Host {
     fn new() -> Self {
         let server = Server::builder(ServerKind::Redis70).tcp().configuration("appendonly yes\n");
         let host = Self { server: server.start(), directory: TempDir::new() };
-        for program in ["report.sh", "fetch", "import", "invoices.sh", "migrate.sh", "worker"] {
+        for program in
+            ["report.sh", "fetch", "import", "invoices.sh", "migrate.sh", "worker", "celery"]
+        {
             host.install(program, &format!("echo {program} >> {}", host.path("runs")));
         }
         symlink(TENURE, host.path("tenure")).unwrap();
