@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         messages::print_message(&format!(
             "this user cannot read the configuration {file}, so its servers and prefix are ignored, \
              and this call may not exclude other users; make it readable, with the password in a \
-             password-file, or set TENURE_CONFIG= to use no file"
+             password-file, or set TENURE_CONFIG=\"\" to use no file"
         ));
     }
     let outcome = parsed.and_then(|parsed| match parsed {

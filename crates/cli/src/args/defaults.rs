@@ -278,7 +278,7 @@ const IGNORED: [io::ErrorKind; 3] =
     [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
 
 /// The options that can have a default, by their long names.
-const OPTIONS: [&str; 21] = [
+const OPTIONS: [&str; 22] = [
     "conflict-exit-code",
     "fence-retention",
     "jitter",
@@ -295,6 +295,7 @@ const OPTIONS: [&str; 21] = [
     "quiet",
     "retry",
     "shell",
+    "single-child",
     "ttl",
     "tz",
     "verbose",

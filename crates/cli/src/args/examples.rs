@@ -56,6 +56,8 @@ fn of(verb: &str) -> &'static str {
         "elect" => {
             "  # On every host: run the scheduler as the leader, and publish its address
   tenure elect --value 10.0.0.5:8080 scheduler -- ./scheduler
+  # A service that stops and reloads its own workers
+  tenure elect --single-child web -- gunicorn shop:app
 "
         }
         "leader" => {

@@ -45,6 +45,8 @@ pub(crate) struct RunArgs {
     pub(crate) min_hold: Option<Duration>,
     /// Whether to hold the lock until all processes of the command have ended.
     pub(crate) waits_for_group: bool,
+    /// Whether forwarded signals go to the command alone, and not to its group.
+    pub(crate) is_single_child: bool,
     /// The program that runs the strings of `-c` and `--on-lost`.
     pub(crate) shell: OsString,
     /// Runs in a shell after a loss.
@@ -236,6 +238,7 @@ impl RunArgs {
             max_hold: matches.get_one("max-hold").copied(),
             min_hold: matches.get_one("min-hold").copied().filter(|least| *least != Duration::ZERO),
             waits_for_group: matches.get_flag("wait-group"),
+            is_single_child: matches.get_flag("single-child"),
             shell,
             on_lost: matches.get_one("on-lost").cloned(),
             kill_after,
@@ -472,7 +475,7 @@ fn manners() -> [Arg; 5] {
     ]
 }
 
-fn limits() -> [Arg; 5] {
+fn limits() -> [Arg; 6] {
     [
         options::span("min-hold")
             .help_heading(heading::LOCK)
@@ -489,6 +492,16 @@ fn limits() -> [Arg; 5] {
             .long_help(
                 "Hold the lock until all processes that CMD started have ended; after the end of \
                  CMD, they get the signals",
+            ),
+        Arg::new("single-child")
+            .long("single-child")
+            .help_heading(heading::COMMAND)
+            .action(ArgAction::SetTrue)
+            .help("Forward signals to CMD alone, which stops its own workers")
+            .long_help(
+                "Forward signals to CMD alone, and not to its process group: for a service that \
+                 stops and reloads its own workers, such as gunicorn or Celery. Ctrl-C still \
+                 reaches the group, and a loss still ends all descendants",
             ),
         Arg::new("on-lost")
             .long("on-lost")
@@ -540,7 +553,13 @@ would end tenure are forwarded to that group, except SIGKILL and those for fault
 SIGSEGV. If Ctrl-C ended CMD, tenure's own group
 is interrupted as well, as it would be without tenure. When CMD ends, the lock is released;
 processes that CMD left in the background keep running without it, with a warning if they are in
-its group. But if a forwarded signal ends CMD, the lock is kept until that group has ended.
+its group.
+
+Stopping: if a forwarded signal or Ctrl-C ends CMD, the lock is kept until its group has ended. On
+Linux, tenure also waits for descendants in other groups, such as a step under timeout, and
+passes the signal on to their orphaned leaders, except with --single-child. It only warns of
+processes that have left by setsid. During this wait, a second Ctrl-C sends SIGTERM, and a third
+SIGKILL, except with --wait-group.
 
 Loss: if the lock is lost, CMD and all its descendants get SIGTERM at once and SIGKILL before
 the TTL can end, in whatever group or session they are. A tenure run among them releases its

@@ -1,6 +1,7 @@
 //! The command in its own process group, and its descendants.
 
 mod freeze;
+mod orphans;
 mod program;
 mod terminal;
 pub(crate) mod witness;
@@ -15,12 +16,12 @@ use std::{
 use rustix::{
     io::Errno,
     process::{
-        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, WaitStatus, getpid, kill_process,
+        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, WaitStatus, kill_process,
         kill_process_group, test_kill_process, test_kill_process_group, wait, waitid, waitpid,
     },
 };
 
-pub(crate) use self::{program::check as check_program, terminal::Terminal};
+pub(crate) use self::{orphans::Remaining, program::check as check_program, terminal::Terminal};
 use crate::{
     exit,
     failure::Failure,
@@ -44,9 +45,10 @@ pub(crate) struct Child {
     strangers: Vec<ProcessInfo>,
     /// Whether a message said that a process cannot be signalled.
     refusal_was_said: Cell<bool>,
-    /// In the command's group, from when that owns the terminal until the command has ended.
+    /// In the command's group, while that owns the terminal.
     witness: RefCell<Option<process::Child>>,
-    got_ctrl_c: Cell<bool>,
+    /// How often a witness has seen Ctrl-C. While the command runs, only the first counts.
+    ctrl_c_count: Cell<u32>,
 }
 
 /// The state of the command.
@@ -125,13 +127,31 @@ impl Child {
         let end = Cell::new(None);
         let refusal_was_said = Cell::new(false);
         let witness = RefCell::new(handed_over.and_then(|_| witness::start(pid)));
-        let got_ctrl_c = Cell::new(false);
-        Ok(Self { pid, shares_group, end, strangers, refusal_was_said, witness, got_ctrl_c })
+        let ctrl_c_count = Cell::new(0);
+        Ok(Self { pid, shares_group, end, strangers, refusal_was_said, witness, ctrl_c_count })
     }
 
-    /// Whether Ctrl-C was typed while the command owned the terminal.
-    pub(crate) fn got_ctrl_c(&self) -> bool {
-        self.got_ctrl_c.get()
+    /// How often Ctrl-C was typed while the command's group owned the terminal.
+    pub(crate) fn ctrl_c_count(&self) -> u32 {
+        self.ctrl_c_count.get()
+    }
+
+    fn start_witness(&self) {
+        if self.witness_pid().is_none() {
+            self.witness.replace(witness::start(self.pid));
+        }
+    }
+
+    /// Afterwards the count includes a Ctrl-C that the witness had yet to report.
+    pub(crate) fn dismiss_witness(&self) {
+        if self.witness.take().is_some_and(witness::dismiss) {
+            self.count_ctrl_c();
+        }
+    }
+
+    fn count_ctrl_c(&self) {
+        let earlier = if self.has_ended() { self.ctrl_c_count() } else { 0 };
+        self.ctrl_c_count.set(earlier + 1);
     }
 
     fn witness_pid(&self) -> Option<Pid> {
@@ -154,6 +174,14 @@ impl Child {
         }
     }
 
+    /// Sends a signal to the command, and to no other process.
+    pub(crate) fn signal_alone(&self, number: i32) {
+        let Some(signal) = Signal::from_named_raw(number) else { return };
+        if !self.has_ended() && kill_process(self.pid, signal) == Err(Errno::PERM) {
+            self.print_refusal(self.pid);
+        }
+    }
+
     /// Forwards a signal to the command's group. Once the command has ended, also to the groups of
     /// the processes that it has left: only they can still end the wait for them.
     pub(crate) fn forward(&self, number: i32) {
@@ -170,21 +198,7 @@ impl Child {
         if matches!(number, libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) {
             return;
         }
-        let Some(signal) = Signal::from_named_raw(number) else {
-            return;
-        };
-        self.signal(number);
-        let own = getpid();
-        let group = self.pid.as_raw_nonzero().get();
-        let others = self.others();
-        // A tool among them forwards the signal to its own command, which has a group of its own.
-        let are_left =
-            |group| others.iter().any(|one| one.group == group && one.parent == Some(own));
-        for process in others.iter().filter(|one| one.group != group && are_left(one.group)) {
-            if process.signal(signal).is_err() {
-                self.print_refusal(process.pid);
-            }
-        }
+        self.signal_orphaned_groups(&self.others(), number);
     }
 
     /// Sends a signal to the command and all its descendants, once to each. Returns the descendants
@@ -287,11 +301,16 @@ impl Child {
                 if let Some(signal) = status.stopping_signal() {
                     return ChildState::Stopped(signal);
                 }
-                self.end.set(CommandEnd::of(status));
+                self.set_end(status);
             }
         }
         self.reap();
         self.end.get().map_or(ChildState::Running, ChildState::Ended)
+    }
+
+    fn set_end(&self, status: WaitStatus) {
+        self.dismiss_witness();
+        self.end.set(CommandEnd::of(status));
     }
 
     /// Reaps all children that have ended, including the command.
@@ -299,18 +318,21 @@ impl Child {
         loop {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some((pid, status))) if pid == self.pid && self.end.get().is_none() => {
-                    self.end.set(CommandEnd::of(status));
+                    self.set_end(status);
                 }
-                // It was killed, and its process id may now be reused.
-                Ok(Some((pid, _))) if Some(pid) == self.witness_pid() => drop(self.witness.take()),
+                Ok(Some((pid, status))) if Some(pid) == self.witness_pid() => {
+                    self.witness.take();
+                    if status.exit_status() == Some(0) {
+                        self.count_ctrl_c();
+                    }
+                }
                 Ok(Some(_)) | Err(Errno::INTR) => {}
                 Ok(None) | Err(_) => break,
             }
         }
-        if self.end.get().is_some()
-            && let Some(process) = self.witness.take()
-        {
-            self.got_ctrl_c.set(witness::dismiss(process));
+        // The witness alone must not keep the group alive.
+        if self.has_ended() && self.witness_pid().is_some() && self.group_members().is_empty() {
+            self.dismiss_witness();
         }
     }
 }

@@ -45,6 +45,8 @@ pub(crate) struct Terminal {
     is_for_command: Cell<bool>,
     /// Each SIGINT that the tool itself gets, with its origin.
     interrupts: Option<RefCell<Interrupts>>,
+    /// Whether one of them was a Ctrl-C.
+    has_sent_ctrl_c: Cell<bool>,
 }
 
 impl Terminal {
@@ -71,6 +73,7 @@ impl Terminal {
             handed_over: Cell::new(false),
             is_for_command: Cell::new(is_input && !may_have_pager),
             interrupts,
+            has_sent_ctrl_c: Cell::new(false),
         })
     }
 
@@ -111,12 +114,19 @@ impl Terminal {
         if !self.is_ours() {
             return false;
         }
-        if child.end.get().is_none() && child.witness_pid().is_none() {
-            child.witness.replace(witness::start(child.pid));
+        if !child.has_ended() {
+            child.start_witness();
         }
         let handed_over = take_terminal(self.tty(), child.pid).is_ok();
         self.handed_over.set(self.handed_over.get() || handed_over);
         handed_over
+    }
+
+    /// Watches for the next Ctrl-C, if the group of a command that has ended still owns the terminal.
+    pub(crate) fn keep_watching(&self, child: &Child) {
+        if self.handed_over.get() && !child.group_members().is_empty() {
+            child.start_witness();
+        }
     }
 
     /// Whether the command lacks the terminal although that is its input, and the job owns it.
@@ -174,16 +184,21 @@ impl Terminal {
         if only_command || has_died_of_it && self.handed_over.get() {
             return Some(Recipients::Job);
         }
-        if self.has_sent_ctrl_c() || has_died_of_it && self.is_withheld() {
+        if self.take_ctrl_c() || self.has_sent_ctrl_c.get() || has_died_of_it && self.is_withheld()
+        {
             return Some(Recipients::Tool);
         }
         None
     }
 
-    /// Whether the tool has got a SIGINT from the terminal, and not from another process.
-    fn has_sent_ctrl_c(&self) -> bool {
+    /// Whether the tool has got a SIGINT from the terminal since the last call.
+    pub(crate) fn take_ctrl_c(&self) -> bool {
         let Some(interrupts) = &self.interrupts else { return false };
-        witness::include_ctrl_c(&mut interrupts.borrow_mut())
+        let is_ctrl_c = witness::include_ctrl_c(&mut interrupts.borrow_mut());
+        if is_ctrl_c {
+            self.has_sent_ctrl_c.set(true);
+        }
+        is_ctrl_c
     }
 
     /// Makes the tool's group the owner again, unless another process has taken the terminal in the

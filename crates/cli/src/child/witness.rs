@@ -8,6 +8,7 @@ use std::{
     io,
     os::unix::process::CommandExt as _,
     process::{Child, Command, ExitCode, Stdio},
+    thread,
 };
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -21,18 +22,34 @@ pub(crate) const NAME: &str = "tenure-witness";
 /// The SIGINTs that this process gets, with their origins.
 pub(super) type Interrupts = SignalsInfo<WithRawSiginfo>;
 
-/// Whether the terminal has sent one of them. Only Linux gives this code.
+/// Whether the terminal has sent one of them.
 pub(super) fn include_ctrl_c(interrupts: &mut Interrupts) -> bool {
-    const FROM_KERNEL: i32 = 0x80;
-    interrupts.pending().any(|signal| signal.si_code == FROM_KERNEL)
+    interrupts.pending().any(is_ctrl_c)
 }
 
-/// The program of the witness. It ends with its input, and succeeds if Ctrl-C was typed.
+/// Only Linux gives this code.
+fn is_ctrl_c(signal: libc::siginfo_t) -> bool {
+    const FROM_KERNEL: i32 = 0x80;
+    signal.si_code == FROM_KERNEL
+}
+
+/// The program of the witness. It succeeds at the first Ctrl-C, and fails at the end of its input.
 pub(crate) fn watch() -> ExitCode {
     let Ok(mut interrupts) = Interrupts::new([libc::SIGINT]) else { return ExitCode::FAILURE };
+    let handle = interrupts.handle();
+    // This thread keeps all signals blocked, so no handler is still running at the last check.
+    let reader = thread::Builder::new().spawn(move || {
+        _ = io::copy(&mut io::stdin(), &mut io::sink());
+        handle.close();
+    });
+    if reader.is_err() {
+        return ExitCode::FAILURE;
+    }
     system::receive(&[libc::SIGINT]);
-    _ = io::copy(&mut io::stdin(), &mut io::sink());
-    if include_ctrl_c(&mut interrupts) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if interrupts.forever().any(is_ctrl_c) || include_ctrl_c(&mut interrupts) {
+        return ExitCode::SUCCESS;
+    }
+    ExitCode::FAILURE
 }
 
 /// Starts a witness in this group. Without one, only a command that dies of Ctrl-C shows it.

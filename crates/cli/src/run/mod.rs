@@ -333,8 +333,7 @@ fn supervise(
     flush();
     let child = Child::start(command, terminal)?;
     let grace = timing.kill_after;
-    let supervisor =
-        Supervisor::new(child, &leases, terminal, &deadline, grace, wanted.waits_for_group);
+    let supervisor = Supervisor::new(child, &leases, terminal, &deadline, grace, wanted);
     let ended = supervisor.until_ended(events, outer);
     if let Some(terminal) = terminal {
         record.interrupts = terminal.missed_by_ctrl_c(ended.end, ended.got_ctrl_c);

@@ -5,7 +5,7 @@
 
 use std::{pin::Pin, time::Duration};
 
-use signal_hook::consts::{SIGCHLD, SIGCONT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
+use signal_hook::consts::{SIGCHLD, SIGCONT, SIGINT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU};
 use tenure::{Lease, LossReason};
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
     schedule::{NextStep, Schedule},
 };
 use crate::{
+    args::RunArgs,
     child::{Child, ChildState, CommandEnd, Survivors, Terminal},
     events::{Event, Events},
     messages::print_message,
@@ -30,7 +31,9 @@ pub(super) struct Supervisor<'a> {
     schedule: Schedule,
     /// Whether to wait for all descendants, however the command ends.
     waits_for_all: bool,
-    leftovers: Leftovers,
+    /// Whether forwarded signals go to the running command alone.
+    is_single_child: bool,
+    leftovers: Leftovers<'a>,
     /// Set once the command has received SIGTERM.
     ending: Option<Ending>,
     /// When SIGTERM is due, or was last forwarded.
@@ -76,7 +79,7 @@ impl<'a> Supervisor<'a> {
         terminal: Option<&'a Terminal>,
         deadline: &'a Deadline,
         grace: Duration,
-        waits_for_all: bool,
+        wanted: &RunArgs,
     ) -> Self {
         let schedule = Schedule::new(grace, Moment::now());
         Self {
@@ -85,8 +88,9 @@ impl<'a> Supervisor<'a> {
             terminal,
             deadline,
             schedule,
-            waits_for_all,
-            leftovers: Leftovers::default(),
+            waits_for_all: wanted.waits_for_group,
+            is_single_child: wanted.is_single_child,
+            leftovers: Leftovers::new(terminal, wanted.is_single_child),
             ending: None,
             term: None,
             term_is_due: false,
@@ -141,8 +145,9 @@ impl<'a> Supervisor<'a> {
                 }
             }
         };
+        self.child.dismiss_witness();
         self.end_others(events);
-        let got_ctrl_c = self.child.got_ctrl_c();
+        let got_ctrl_c = self.child.ctrl_c_count() > 0;
         Ended { end, lost: self.ending.and_then(|ending| ending.lost), got_ctrl_c }
     }
 
@@ -158,9 +163,9 @@ impl<'a> Supervisor<'a> {
             // systemd has signalled the whole unit, and a second SIGTERM could cut the draining short.
             self.term_is_due = false;
         }
-        // The next check ends the group, and no stopped member may be continued before.
+        // The next check ends them, and none that is stopped may be continued before.
         if !self.are_leases_valid() {
-            return self.child.has_group();
+            return self.child.has_group() || !self.child.remaining().workers.is_empty();
         }
         let patience = self.within_leases(LINGERING);
         self.leftovers.are_awaited(&self.child, end, patience)
@@ -246,7 +251,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Forwards a signal to the command's group.
+    /// Forwards a signal that the tool has received.
     fn forward(&mut self, signal: i32) {
         let now = Moment::now();
         if signal == SIGTERM {
@@ -267,13 +272,28 @@ impl<'a> Supervisor<'a> {
             (self.term, self.term_is_due) = (Some(now + wait), true);
             return;
         }
+        if signal == SIGINT && self.terminal.is_some_and(Terminal::take_ctrl_c) {
+            // The terminal would have sent it to the whole group, had that been its owner.
+            if self.waits_for_all || self.leftovers.record_ctrl_c(&self.child) {
+                self.pass_on_to_groups(signal);
+            }
+            return;
+        }
         self.pass_on(signal);
     }
 
-    /// Signals only the processes that the tool waits for.
     fn pass_on(&self, signal: i32) {
+        if self.is_single_child && !self.child.has_ended() {
+            self.child.signal_alone(signal);
+        } else {
+            self.pass_on_to_groups(signal);
+        }
+    }
+
+    /// Signals only the processes that the tool waits for.
+    fn pass_on_to_groups(&self, signal: i32) {
         if self.child.has_ended() && !self.waits_for_all {
-            self.child.signal(signal);
+            self.child.signal_orphaned_groups(&self.child.remaining().workers, signal);
         } else {
             self.child.forward(signal);
         }
@@ -292,6 +312,9 @@ impl<'a> Supervisor<'a> {
         // After a loss, all processes have received it already.
         if self.ending.is_none() {
             self.pass_on(SIGTERM);
+        }
+        if !self.child.has_ended() {
+            self.leftovers.record_forwarded_term();
         }
         None
     }
@@ -316,6 +339,9 @@ impl<'a> Supervisor<'a> {
     /// another process of that group wants the terminal.
     fn told_to_stop(&mut self, signal: i32) {
         self.was_continued = false;
+        if self.is_single_child && self.terminal.is_none() {
+            return self.child.signal_alone(signal);
+        }
         let Some(terminal) = self.job_control() else { return self.child.forward(signal) };
         if signal == SIGTSTP || !terminal.yield_to_job(&self.child) {
             self.child.signal(SIGTSTP);

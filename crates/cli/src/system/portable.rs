@@ -1,7 +1,7 @@
 //! Replacements for what only Linux offers.
 //!
-//! * Processes that leave the command's group are not found, so they survive the loss of a lease,
-//!   and run on while the job is stopped.
+//! * Processes that leave the command's group are not found, so they survive a stop and the loss of
+//!   a lease, and run on while the job is stopped.
 //! * The command survives if the tool is killed.
 //! * An inner `tenure run` does not know when an outer one will kill it, so its lock ends with its
 //!   TTL.
@@ -66,6 +66,7 @@ pub(crate) struct ProcessInfo {
     pub(crate) name: String,
     pub(crate) parent: Option<Pid>,
     pub(crate) group: i32,
+    pub(crate) session: i32,
     pub(crate) is_stopped: bool,
 }
 

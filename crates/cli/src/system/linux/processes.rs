@@ -37,6 +37,8 @@ pub(crate) struct ProcessInfo {
     pub(crate) parent: Option<Pid>,
     /// Its process group.
     pub(crate) group: i32,
+    /// Its session; 0 if the leader is outside of this PID namespace.
+    pub(crate) session: i32,
     /// Whether a signal has stopped it.
     pub(crate) is_stopped: bool,
     /// One bit for each standard signal that it ignores.
@@ -66,6 +68,7 @@ impl ProcessInfo {
             name: Shown::new(name).to_string(),
             parent: number(1).and_then(Pid::from_raw),
             group: number(2)?,
+            session: number(3)?,
             is_stopped: *state == "T",
             ignored_signals: fields.get(30).and_then(|mask| mask.parse().ok()).unwrap_or(0),
             started: fields.get(19)?.parse().ok()?,
