@@ -27,7 +27,7 @@ func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...
 // proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With
 // [WithReplicas], Commit succeeds only once the replicas have them.
 //
-// After [ErrRefused], nothing was written, so it is safe to acquire the lock again and repeat the work.
+// After [ErrRefused], this call has written nothing: repeat the work, unless it has stored something earlier.
 // After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,
 // such as a reader or a [redis.Ring]. It also reports a command that has failed on the server; as with
 // MULTI, that does not undo the commands before it.
