@@ -53,7 +53,7 @@ pub(crate) fn test_crowds(invocation: Invocation<'_>) -> Result<(), CommandFailu
 }
 
 /// Matches the tests with thousands of callers, which are slow under the race detector.
-const CROWDS: &str = "Crowd";
+const CROWDS: &str = "Crowd|TestASaleKeepsItsRate|TestASlowServerSlowsTheLock";
 
 /// Repeats the client's own tests with a recent go-redis, in place of the oldest.
 pub(crate) fn test_with_recent_go_redis(invocation: Invocation<'_>) -> Result<(), CommandFailure> {
