@@ -92,6 +92,8 @@ pub(super) fn share_dependencies(workspace: &Path) -> Result<(), Trouble> {
     }
     let tree = output(tree.args(["--no-dedupe", "--prefix", "none", "--format", "{p} {f}"]))?;
     let mut manifest = format!("package = {{ name = {FEATURES:?}, edition = '2024' }}\n");
+    // The macros decide the features of `syn`, on which most of the others depend.
+    let tree = tree.replace(" (proc-macro)", "");
     for line in tree.lines().collect::<BTreeSet<_>>() {
         // The lines of the workspace's own packages also have a path.
         let [name, version, features] = line.split(' ').collect::<Vec<_>>()[..] else { continue };

@@ -86,6 +86,8 @@ fn address_for(user: &[String], server: &Server) -> String {
 fn users(release: &Release) -> Vec<Vec<String>> {
     let page = release.source().join("docs/acl.md");
     let page = fs::read_to_string(page).expect("read the page on permissions");
+    // The scripts have the keys that the first releases documented.
+    let page = page.replace("lock:*", "order:*");
     let blocks = page.split("```").filter_map(|block| block.strip_prefix("text\n"));
     // A command without a password only changes a user.
     let commands = blocks.filter(|block| block.starts_with("ACL SETUSER") && block.contains(" >"));

@@ -42,8 +42,10 @@ pub(super) fn gauges_remain(versions: &Versions) {
 }
 
 fn gauges(root: &Path) -> BTreeSet<String> {
-    let path = root.join("crates/cli/src/dashboard/metrics.rs");
-    let source = fs::read_to_string(&path).expect("read the module that writes the gauges");
+    let dashboard = root.join("crates/cli/src/dashboard");
+    let mut source = fs::read_to_string(dashboard.join("metrics.rs")).expect("read the gauges");
+    // Releases before 0.1.3 lack this file.
+    source += &fs::read_to_string(dashboard.join("metrics_by_key.rs")).unwrap_or_default();
     source.split('"').filter(|text| text.starts_with("tenure_")).map(str::to_owned).collect()
 }
 

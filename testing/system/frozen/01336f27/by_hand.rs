@@ -1,0 +1,1 @@
+// The release 01336f27 has no new generic function whose future must be `Send`.
