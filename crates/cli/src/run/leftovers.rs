@@ -66,7 +66,7 @@ impl<'a> Leftovers<'a> {
         patience: Duration,
     ) -> bool {
         let remaining = child.remaining();
-        if !self.are_stopping(end, &remaining.workers) {
+        if !self.are_stopping(child, end, &remaining.workers) {
             // A Ctrl-C may just have ended the only worker that does not ignore it.
             child.dismiss_witness();
         }
@@ -79,7 +79,7 @@ impl<'a> Leftovers<'a> {
         if now < *self.silent_until.get_or_insert(now + patience) {
             return has_workers || warns_of_daemons;
         }
-        if has_workers && self.are_stopping(end, &remaining.workers) {
+        if has_workers && self.are_stopping(child, end, &remaining.workers) {
             self.watch_terminal(child);
             if !mem::replace(&mut self.was_announced, true) {
                 self.announce(&remaining.workers);
@@ -88,7 +88,7 @@ impl<'a> Leftovers<'a> {
             }
             return true;
         }
-        if child.has_group() || is_stop && has_workers {
+        if child.has_group() || has_workers && !self.received.is_empty() {
             print_message(
                 "the command has ended, but processes that it started continue without the lock; \
                  use --wait-group to wait for them, or --shell bash if -c has bash syntax such as &>",
@@ -114,20 +114,25 @@ impl<'a> Leftovers<'a> {
     }
 
     /// Whether a stop applies to these workers. Only Linux lists them.
-    fn are_stopping(&self, end: CommandEnd, workers: &[ProcessInfo]) -> bool {
-        // A shell's background jobs ignore SIGINT and SIGQUIT, and those of `nohup` SIGHUP.
-        let is_ignored =
-            |signal| !workers.is_empty() && workers.iter().all(|it| it.ignores(signal));
-        self.stops(end)
-            .any(|signal| signal == SIGTERM || self.is_single_child || !is_ignored(signal))
+    fn are_stopping(&self, child: &Child, end: CommandEnd, workers: &[ProcessInfo]) -> bool {
+        self.stops(end).any(|signal| {
+            if signal == SIGTERM || self.is_single_child {
+                return true;
+            }
+            // An interactive shell outlives a Ctrl-C, which was not meant for its background jobs.
+            if end == CommandEnd::Status(0) && !child.has_group() {
+                return false;
+            }
+            // A script's background jobs ignore SIGINT and SIGQUIT, and those of `nohup` SIGHUP.
+            workers.is_empty() || workers.iter().any(|worker| !worker.ignores(signal))
+        })
     }
 
-    /// Gives the stop to the groups that it has missed. Only their leaders get it, since `timeout`
-    /// and a nested tool pass it on, and a second signal could cut a worker's draining short.
+    /// Gives the stop to the groups that it has missed. A second signal could cut a worker's
+    /// draining short, so in doubt a process gets none.
     fn pass_stop_on(&mut self, child: &Child, end: CommandEnd, remaining: &Remaining) {
         let signal = match end {
             _ if self.has_forwarded_term => SIGTERM,
-            // An interactive shell survives Ctrl-C, which was not meant for its background jobs.
             CommandEnd::Signal(signal) if signal != SIGTERM => signal,
             _ => return,
         };
@@ -136,8 +141,18 @@ impl<'a> Leftovers<'a> {
             return;
         }
         for leader in remaining.orphaned_leaders() {
-            if self.signalled.insert(leader.pid) {
+            // A command that has caught the signal may have passed it on. `timeout` ignores a repeat.
+            let is_harmless = end == CommandEnd::Signal(signal) || leader.name == "timeout";
+            if !is_harmless || !self.signalled.insert(leader.pid) {
+                continue;
+            }
+            if !leader.dies_of(signal) {
+                // `timeout` and a nested tool pass it on themselves.
                 child.signal_process(leader, signal);
+                continue;
+            }
+            for member in remaining.workers.iter().filter(|worker| worker.group == leader.group) {
+                child.signal_process(member, signal);
             }
         }
     }
@@ -178,6 +193,8 @@ impl<'a> Leftovers<'a> {
             message = format!("{message}: {}", names_of(workers));
             if self.terminal.is_some() {
                 message += "; a second Ctrl-C sends SIGTERM, and a third SIGKILL";
+            } else {
+                message += "; another signal is forwarded to them";
             }
         }
         print_message(&message);

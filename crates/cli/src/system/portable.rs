@@ -80,6 +80,11 @@ impl ProcessInfo {
         false
     }
 
+    #[expect(clippy::unused_self, reason = "it is needed on Linux")]
+    pub(crate) const fn dies_of(&self, _: i32) -> bool {
+        false
+    }
+
     #[expect(clippy::unnecessary_wraps, clippy::unused_self, reason = "it is needed on Linux")]
     pub(crate) fn signal(&self, _: Signal) -> io::Result<()> {
         Ok(())

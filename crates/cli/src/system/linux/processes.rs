@@ -43,6 +43,8 @@ pub(crate) struct ProcessInfo {
     pub(crate) is_stopped: bool,
     /// One bit for each standard signal that it ignores.
     ignored_signals: u64,
+    /// The same for those that it catches, or blocks in order to wait for them.
+    handled_signals: u64,
     /// The start time, which distinguishes it from a later process with the same id.
     started: u64,
     is_dead: bool,
@@ -61,6 +63,7 @@ impl ProcessInfo {
         let (_, name) = before.split_once(" (")?;
         let fields: Vec<&str> = behind.split_ascii_whitespace().collect();
         let number = |at: usize| fields.get(at)?.parse().ok();
+        let mask = |at: usize| fields.get(at).and_then(|mask| mask.parse().ok()).unwrap_or(0_u64);
         let state = fields.first()?;
         let threads: i32 = number(17)?;
         Some(Self {
@@ -70,7 +73,8 @@ impl ProcessInfo {
             group: number(2)?,
             session: number(3)?,
             is_stopped: *state == "T",
-            ignored_signals: fields.get(30).and_then(|mask| mask.parse().ok()).unwrap_or(0),
+            ignored_signals: mask(30),
+            handled_signals: mask(29) | mask(31),
             started: fields.get(19)?.parse().ok()?,
             // A process whose main thread has ended looks dead, although its other threads
             // continue.
@@ -81,6 +85,11 @@ impl ProcessInfo {
     /// Whether it ignores this standard signal.
     pub(crate) const fn ignores(&self, signal: i32) -> bool {
         self.ignored_signals & (1 << (signal - 1)) != 0
+    }
+
+    /// Whether this standard signal has its default action.
+    pub(crate) const fn dies_of(&self, signal: i32) -> bool {
+        (self.ignored_signals | self.handled_signals) & (1 << (signal - 1)) == 0
     }
 
     /// Whether both are the same process, even if its state has changed.

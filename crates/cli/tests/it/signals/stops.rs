@@ -51,6 +51,14 @@ table! {
     time: SH, "exec /usr/bin/time sh worker", ["143 TERM awaited", "129 HUP awaited", "0 INT held"];
     job_control: BASH, "set -m; sh worker & set +m; wait",
         ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
+    job_control_with_a_pipe: BASH, "set -m; yes | (read; exec sh worker) & set +m; wait",
+        ["143 TERM awaited", "129 HUP awaited", "130 INT awaited"];
+    job_control_with_a_trap: BASH, "trap 'exit 7' TERM HUP INT; set -m; sh worker & set +m; wait",
+        ["7 - awaited", "7 - warned", "130 - awaited"];
+    job_control_with_success: BASH, "trap 'exit 0' TERM HUP INT; set -m; sh worker & set +m; wait",
+        ["0 - awaited", "0 - warned", "0 - warned"];
+    timeout_job_with_a_trap: SH, "trap 'exit 7' TERM HUP INT; timeout 1h sh worker & wait",
+        ["7 TERM awaited", "7 - warned", "130 - awaited"];
     timeout_as_the_command: SH, "exec timeout 1h sh worker",
         ["0 TERM held", "0 HUP held", "0 INT held"];
     timeout_step: SH, "timeout 1h sh worker; true",
