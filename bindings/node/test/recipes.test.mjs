@@ -16,7 +16,9 @@ const GUIDE = readFileSync(new URL("../../../docs/node.md", import.meta.url), "u
 function consume({ tenure, url, OPTIONS, key, handler }) {
   const client = new tenure.Client(url, OPTIONS);
   const queue = ["a", "b", "c", "d"];
-  const signalled = new Promise((resolve) => process.once("SIGTERM", resolve));
+  const first = new Promise((resolve) => process.once("SIGTERM", resolve));
+  // Behind npm, a signal to the whole group arrives twice.
+  const signalled = first.then(() => process.kill(process.pid, "SIGTERM"));
   let isClosing = false;
   async function runJobs() {
     while (!isClosing && queue.length > 0) {
@@ -36,7 +38,7 @@ function consume({ tenure, url, OPTIONS, key, handler }) {
 }
 
 test("SIGTERM finishes a running and a waiting job, and leaves the others queued", async (t) => {
-  const [handler] = GUIDE.match(/^process\.once\("SIGTERM".*?^}\);/ms);
+  const [handler] = GUIDE.match(/^process\.on\w*\("SIGTERM".*?^}\);/ms);
   const key = uniqueKey();
   const program = start(t, consume, { key, handler });
   await server.awaitWaiters(key, 1);
