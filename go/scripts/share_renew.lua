@@ -175,8 +175,12 @@ local function parse_entry(member)
 local token, channel, grant_ttl = string.match(member, '^([!-~]+) ([!-~]+) ([1-9]%d*)$')
 if grant_ttl and #grant_ttl < 16 then return token, channel, grant_ttl end
 end
-local function is_outdated(grant_ttl, age_us)
-return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000 / 2
+local function is_outdated(grant_ttl, ticket, now)
+local ttl_ms, age_us = tonumber(grant_ttl), now - ticket
+if ttl_ms <= PROVISIONAL_TTL or age_us <= ttl_ms * 500 then return false end
+if age_us > ttl_ms * 1000 then return true end
+local is_drawn = ticket % 1000 == 0 and tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], DRAWS))
+return not is_drawn
 end
 local function put_back(member, score)
 redis.call('ZADD', KEYS[QUEUE], score, member)

@@ -119,14 +119,16 @@ pub(super) fn provisional_ms(grant_ttl: Ttl) -> u64 {
     u64::try_from(grant_ttl.get().min(PROVISIONAL_TTL).as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whether an entry with this score is too old for the TTL that it asks for. `lib/entries.lua` has
-/// the reason.
-fn is_outdated(at: NodeTime, score: u64, grant_ttl: Ttl) -> bool {
-    let age = Duration::from_micros(at.wall_us.saturating_sub(score));
-    grant_ttl.get() > PROVISIONAL_TTL && age > grant_ttl.get() / 2
-}
-
 impl Row {
+    /// Whether an entry with this score is too old for the TTL that it asks for. `lib/entries.lua`
+    /// has the reasons.
+    fn is_outdated(&self, at: NodeTime, score: u64, grant_ttl: Ttl) -> bool {
+        let age = Duration::from_micros(at.wall_us.saturating_sub(score));
+        let is_drawn = score.is_multiple_of(1_000) && self.has_draws();
+        let limit = if is_drawn { grant_ttl.get() } else { grant_ttl.get() / 2 };
+        grant_ttl.get() > PROVISIONAL_TTL && age > limit
+    }
+
     /// Whether the queue's key holds something other than a queue.
     pub(super) fn queue_is_foreign(&self) -> bool {
         let value = self.queue.as_ref().map(|stored| &stored.value);
@@ -279,7 +281,7 @@ impl Row {
                 self.keep_queue(at, 0);
                 return Served::Nobody;
             };
-            let (ttl_ms, announced) = if is_outdated(at, score, grant_ttl) {
+            let (ttl_ms, announced) = if self.is_outdated(at, score, grant_ttl) {
                 (provisional_ms(grant_ttl), None)
             } else {
                 (grant_ttl.as_millis(), Some(number))

@@ -13,8 +13,14 @@ end
 -- Whether an entry is older than half the TTL that it asks for. It then gets a provisional grant, which
 -- its waiter must confirm. Otherwise each process of a dead host would block the lock for a whole TTL.
 -- A dead holder's key lasts for two thirds of a TTL or more, so by then its host's entries are outdated.
-local function is_outdated(grant_ttl, age_us)
-  return tonumber(grant_ttl) > PROVISIONAL_TTL and age_us > grant_ttl * 1000 / 2
+local function is_outdated(grant_ttl, ticket, now)
+  local ttl_ms, age_us = tonumber(grant_ttl), now - ticket
+  if ttl_ms <= PROVISIONAL_TTL or age_us <= ttl_ms * 500 then return false end
+  if age_us > ttl_ms * 1000 then return true end
+  -- A drawn ticket gets the whole TTL, since its age includes a head start of some seconds. Otherwise
+  -- nearly every grant of an overloaded lock would need a confirmation.
+  local is_drawn = ticket % 1000 == 0 and tonumber(redis.pcall('ZSCORE', KEYS[QUEUE], DRAWS))
+  return not is_drawn
 end
 
 -- Restores a popped member. Popping the last one deleted the queue, and with it its TTL.

@@ -96,6 +96,31 @@ fn each_waiter_sets_the_length_of_its_grant_until_its_entry_is_outdated() {
 }
 
 #[test]
+fn a_drawn_ticket_is_outdated_only_after_its_whole_ttl() {
+    let entry = Entry { channel: live(1), grant_ttl: ttl(5_000) };
+    let draws = [(8_000_000_000_000_000 + NOW / 1_000, crate::steps::DRAWS.to_vec())];
+    let whole_ms = NOW - NOW % 1_000;
+    let cases: [(_, _, &[_], _); 4] = [
+        ("drawn", whole_ms - 4_999_000, &draws, 5_000),
+        ("drawn, and older than its TTL", whole_ms - 5_000_000, &draws, 1_000),
+        ("of a patient caller", whole_ms - 4_999_001, &draws, 1_000),
+        ("a whole millisecond by chance", whole_ms - 4_999_000, &[], 1_000),
+    ];
+    check(&cases.map(|(name, ticket, marks, ttl_ms)| {
+        let number = (ttl_ms == 5_000).then(|| number(NOW));
+        let left = if marks.is_empty() { nothing() } else { queue(marks, 70_000) };
+        Case(
+            name,
+            held_by_alice(&[&[(ticket, entry.member(&carol()))], marks].concat()),
+            release(),
+            handed_over(Release::Released(alice())),
+            [token(&carol(), ttl_ms), fence(NOW, DAY + ttl_ms), left],
+            vec![Notification::Grant { to: live(1), token: carol().as_str().into(), number }],
+        )
+    }));
+}
+
+#[test]
 fn a_hand_over_has_its_own_number() {
     let [lock, _, waiting] = held_by_alice(&[waits(5, &carol(), live(1))]);
     check(&[
