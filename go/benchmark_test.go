@@ -1,6 +1,15 @@
 package tenure
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
 
 // BenchmarkFreeLock acquires and releases a lock that nobody else wants.
 func BenchmarkFreeLock(b *testing.B) {
@@ -42,4 +51,41 @@ func BenchmarkCounting(b *testing.B) {
 	}
 	b.Run("metrics=off", func(b *testing.B) { run(b, nil) })
 	b.Run("metrics=on", func(b *testing.B) { run(b, &Metrics{}) })
+}
+
+// BenchmarkSale reads and commits under a lock, through [Data] and through the user's client.
+func BenchmarkSale(b *testing.B) {
+	run := func(b *testing.B, keys int64, usesData bool) {
+		options := oneServer()
+		rdb := redis.NewUniversalClient(&options)
+		defer rdb.Close()
+		client, err := Open(options)
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer client.Close()
+		sell := func(ctx context.Context, guard *Guard) error {
+			stock := "{" + guard.lock.key + "}:stock"
+			write := func(p redis.Pipeliner) { p.Set(ctx, stock, 1, time.Minute) }
+			if usesData {
+				return errors.Join(guard.Data().Read(ctx, "EXISTS", stock).Err(), guard.Data().Commit(ctx, write))
+			}
+			return errors.Join(guard.Read(ctx, rdb, "EXISTS", stock).Err(), guard.Commit(ctx, rdb, write))
+		}
+		prefix := "order:" + randomHex(12)
+		var sales atomic.Int64
+		b.SetParallelism(8)
+		b.RunParallel(func(pb *testing.PB) {
+			for pb.Next() {
+				key := fmt.Sprint(prefix, sales.Add(1)%keys)
+				if err := client.Lock(key, Options{}).Run(b.Context(), sell); err != nil {
+					b.Error(err)
+				}
+			}
+		})
+	}
+	for _, keys := range []int64{1, 256} {
+		b.Run(fmt.Sprintf("keys=%d/over=data", keys), func(b *testing.B) { run(b, keys, true) })
+		b.Run(fmt.Sprintf("keys=%d/over=client", keys), func(b *testing.B) { run(b, keys, false) })
+	}
 }

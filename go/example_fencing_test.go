@@ -12,6 +12,34 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+func ExampleData() {
+	client, err := tenure.OpenURL("redis://" + os.Getenv("REDIS_ADDR"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	restock := func(ctx context.Context, guard *tenure.Guard) error {
+		return guard.Data().Commit(ctx, func(p redis.Pipeliner) { p.Set(ctx, "stock:8", 1, 0) })
+	}
+	sellOne := func(ctx context.Context, guard *tenure.Guard) error {
+		// A missing stock is an error: the client may have the wrong database.
+		left, err := guard.Data().Read(ctx, "GET", "stock:8").Int()
+		if err != nil {
+			return err
+		}
+		if left == 0 {
+			return errors.New("sold out")
+		}
+		return guard.Data().Commit(ctx, func(p redis.Pipeliner) { p.Set(ctx, "stock:8", left-1, 0) })
+	}
+
+	ctx := context.Background()
+	lock := client.Lock("{stock:8}:lock", tenure.Options{})
+	fmt.Println(lock.Run(ctx, restock), lock.Run(ctx, sellOne), lock.Run(ctx, sellOne))
+	// Output: <nil> <nil> sold out
+}
+
 // A holder may be stopped between its last look at the lease and its write. Only the server of the
 // data can refuse that write.
 func ExampleGuard_Commit() {

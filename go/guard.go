@@ -26,7 +26,8 @@ type Guard struct {
 	binding  sync.Once
 	released chan struct{}
 	// result is that of the release, once released is closed.
-	result error
+	result  error
+	commits commitOrder
 
 	mu    sync.Mutex
 	timer *time.Timer

@@ -19,7 +19,7 @@ import (
 //
 // The error is [redis.Nil] for a missing value, and otherwise one of those of [Guard.Commit].
 func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...any) *redis.Cmd {
-	return leases{g}.read(ctx, rdb, command)
+	return leases{g}.read(ctx, usersClient{rdb}, command)
 }
 
 // Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
@@ -32,50 +32,85 @@ func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...
 // such as a reader or a [redis.Ring]. It also reports a command that has failed on the server; as with
 // MULTI, that does not undo the commands before it.
 func (g *Guard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
-	return leases{g}.commit(ctx, rdb, queue)
+	return leases{g}.commit(ctx, usersClient{rdb}, queue)
 }
 
 // Read is [Guard.Read] on a server that has the grants of all locks.
 func (s *SetGuard) Read(ctx context.Context, rdb redis.UniversalClient, command ...any) *redis.Cmd {
-	return leases(s.guards).read(ctx, rdb, command)
+	return leases(s.guards).read(ctx, usersClient{rdb}, command)
 }
 
 // Commit is [Guard.Commit] while all locks are held. In a cluster, they need one hash tag.
 func (s *SetGuard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
-	return leases(s.guards).commit(ctx, rdb, queue)
+	return leases(s.guards).commit(ctx, usersClient{rdb}, queue)
 }
 
-func (l leases) read(ctx context.Context, rdb redis.UniversalClient, command []any) *redis.Cmd {
-	if err := checkDataClient(rdb); err != nil {
+// dataRoute carries guarded calls. Its String names it in errors.
+type dataRoute interface {
+	fmt.Stringer
+	// client collects the commands of a commit, and shows how keys are routed.
+	client() redis.UniversalClient
+	// prepare returns why the route cannot carry a call.
+	prepare(*wire.GuardedCall) error
+	send(context.Context, *wire.GuardedCall) (any, error)
+}
+
+// usersClient is the route of [Guard.Read] and [Guard.Commit].
+type usersClient struct{ rdb redis.UniversalClient }
+
+func (usersClient) String() string { return "the Redis client" }
+
+func (u usersClient) client() redis.UniversalClient { return u.rdb }
+
+func (usersClient) prepare(*wire.GuardedCall) error { return nil }
+
+func (u usersClient) send(ctx context.Context, call *wire.GuardedCall) (any, error) {
+	return transport.SendGuarded(ctx, u.rdb, call)
+}
+
+func (l leases) read(ctx context.Context, route dataRoute, command []any) *redis.Cmd {
+	if err := checkDataClient(route.client()); err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
 	call, err := wire.NewGuardedRead(l.grants(), command)
 	if err != nil {
 		return redis.NewCmdResult(nil, l.failure(reading, ErrInvalid, err))
 	}
-	if err := l.admit(ctx, reading, rdb, call); err != nil {
+	if err := l.admit(ctx, reading, route, call); err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	value, err := l.send(ctx, rdb, call)
+	value, err := l.send(ctx, route, call)
 	if err != nil && err != redis.Nil {
-		err = l.explain(ctx, reading, err)
+		err = l.explain(ctx, reading, route, err)
 	}
 	return redis.NewCmdResult(value, err)
 }
 
-func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
-	if err := checkDataClient(rdb); err != nil {
-		return l.failure(committing, ErrInvalid, err)
-	}
-	commands, err := collectCommands(rdb, queue)
+func (l leases) commit(ctx context.Context, route dataRoute, queue func(redis.Pipeliner)) error {
+	call, err := l.newCommit(route, queue)
 	if err != nil {
-		return l.failure(committing, ErrInvalid, err)
+		return err
+	}
+	return l.sendCommit(ctx, route, call)
+}
+
+func (l leases) newCommit(route dataRoute, queue func(redis.Pipeliner)) (*wire.GuardedCall, error) {
+	if err := checkDataClient(route.client()); err != nil {
+		return nil, l.failure(committing, ErrInvalid, err)
+	}
+	commands, err := collectCommands(route.client(), queue)
+	if err != nil {
+		return nil, l.failure(committing, ErrInvalid, err)
 	}
 	call, err := wire.NewGuardedCommit(l.grants(), commands)
 	if err != nil {
-		return l.failure(committing, ErrInvalid, err)
+		return nil, l.failure(committing, ErrInvalid, err)
 	}
-	if err := l.admit(ctx, committing, rdb, call); err != nil {
+	return call, nil
+}
+
+func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.GuardedCall) error {
+	if err := l.admit(ctx, committing, route, call); err != nil {
 		return err
 	}
 	client := l[0].lock.client
@@ -84,10 +119,10 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}
 	receiptEnd := now().add(wire.ReceiptTTL)
-	outcome, err := l.send(ctx, rdb, call)
+	outcome, err := l.send(ctx, route, call)
 	if until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
-			"it took %v or longer, so a retry by the Redis client may have applied it twice", wire.ReceiptTTL))
+			"it took %v or longer, so a retry may have applied it twice", wire.ReceiptTTL))
 	}
 	if err == nil && client.replicas > 0 {
 		// Also after a failed command, whose error says that the earlier ones were applied.
@@ -97,14 +132,14 @@ func (l leases) commit(ctx context.Context, rdb redis.UniversalClient, queue fun
 		err = call.ReadOutcome(outcome)
 	}
 	if err != nil {
-		return l.explain(ctx, committing, err)
+		return l.explain(ctx, committing, route, err)
 	}
 	return nil
 }
 
 // send gives up after the shortest TTL, since the lock is still renewed while the connection of the data may
 // be dead. Unless go-redis has ContextTimeoutEnabled, only its ReadTimeout interrupts a request.
-func (l leases) send(ctx context.Context, rdb redis.UniversalClient, call *wire.GuardedCall) (any, error) {
+func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	limit := maxSpan
 	for _, guard := range l {
 		limit = min(limit, max(guard.lock.options.TTL, minDataLimit))
@@ -112,20 +147,20 @@ func (l leases) send(ctx context.Context, rdb redis.UniversalClient, call *wire.
 	deadline := time.Now().Add(limit)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	value, err := sendGuarded(limited, rdb, call)
+	value, err := sendGuarded(limited, route, call)
 	// The socket's deadline can fire before the context's timer, so limited.Err may still be nil.
 	hasExpired := !time.Now().Before(deadline)
 	// The error of this deadline must not pass for that of the caller's context.
 	if errors.Is(err, context.DeadlineExceeded) && hasExpired && ctx.Err() == nil {
-		cause := fmt.Errorf("the Redis client got no answer within %v, so its connection may be dead", limit)
+		cause := fmt.Errorf("%v got no answer within %v: %v", route, limit, err)
 		return nil, &transport.Failure{Outcome: transport.OutcomeOf(err), Cause: cause}
 	}
 	return value, err
 }
 
 // sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
-func sendGuarded(ctx context.Context, rdb redis.UniversalClient, call *wire.GuardedCall) (any, error) {
-	value, err := transport.SendGuarded(ctx, rdb, call)
+func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
+	value, err := route.send(ctx, call)
 	patienceEnd := now().add(maxLimit)
 	for errors.As(err, new(wire.Migrating)) && until(patienceEnd) > 0 {
 		select {
@@ -134,7 +169,7 @@ func sendGuarded(ctx context.Context, rdb redis.UniversalClient, call *wire.Guar
 			return nil, err
 		}
 		refusal := err
-		value, err = transport.SendGuarded(ctx, rdb, call)
+		value, err = route.send(ctx, call)
 		if transport.OutcomeOf(err) == transport.NotSent {
 			// The earlier request was sent.
 			return nil, refusal
@@ -158,14 +193,17 @@ func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
 }
 
 // admit returns why a call must not be sent.
-func (l leases) admit(ctx context.Context, operation string, rdb redis.UniversalClient, call *wire.GuardedCall) error {
+func (l leases) admit(ctx context.Context, operation string, route dataRoute, call *wire.GuardedCall) error {
+	if err := route.prepare(call); err != nil {
+		return l.failure(operation, ErrInvalid, err)
+	}
 	if err := l.check(operation); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return l.unapplied(operation, endOf(ctx))
 	}
-	err := l[0].lock.client.checkPlacement(ctx, rdb, call.PlacedKeys)
+	err := l[0].lock.client.checkPlacement(ctx, route.client(), call.PlacedKeys)
 	if errors.As(err, new(misplaced)) {
 		return l.failure(operation, ErrInvalid, err)
 	}
@@ -186,14 +224,16 @@ func (l leases) unapplied(operation string, cause error) error {
 }
 
 // explain turns the failure of a call into an error for the caller.
-func (l leases) explain(ctx context.Context, operation string, err error) error {
+func (l leases) explain(ctx context.Context, operation string, route dataRoute, err error) error {
 	var rejected wire.Rejection
 	var missing wire.MissingGrant
 	switch {
 	case errors.As(err, &rejected):
 		return l.failure(operation, ErrInvalid, err)
 	case errors.As(err, &missing):
-		return l.explainMissingGrant(ctx, operation, missing)
+		return l.explainMissingGrant(ctx, operation, route, missing)
+	case transport.OutcomeOf(err) == transport.Refused:
+		return l.unapplied(operation, err)
 	case operation == committing && errors.As(err, new(wire.Migrating)):
 		return l.failure(operation, errNoAnswer, fmt.Errorf("%w; nothing was written, unless the Redis client has "+
 			"resent the commit, so release the lock, acquire it again, and read before you retry", err))
@@ -206,7 +246,7 @@ func (l leases) explain(ctx context.Context, operation string, err error) error 
 }
 
 // explainMissingGrant asks the lock's own server, whose answer also ends a lease that is lost.
-func (l leases) explainMissingGrant(ctx context.Context, operation string, missing wire.MissingGrant) error {
+func (l leases) explainMissingGrant(ctx context.Context, operation string, route dataRoute, missing wire.MissingGrant) error {
 	err := lossFirst(concurrently(len(l), func(i int) error { return l[i].Extend(ctx, l[i].lock.options.TTL) }))
 	if refused := l.refusal(); refused != nil {
 		return refused
@@ -216,13 +256,13 @@ func (l leases) explainMissingGrant(ctx context.Context, operation string, missi
 		return l.failure(operation, ErrUnavailable, fmt.Errorf(
 			"the data's server does not have the grant, and the lock's server has not answered: %v", err))
 	case missing.KnowsLock:
-		return l.failure(operation, errNoAnswer, errors.New(
-			"the lock is held, but the Redis client reaches a server without this grant, such as a replica "+
-				"or a former primary; retry when it reaches the primary"))
+		return l.failure(operation, errNoAnswer, fmt.Errorf(
+			"the lock is held, but %v reaches a server without this grant, such as a replica "+
+				"or a former primary; retry when it reaches the primary", route))
 	default:
-		return l.failure(operation, ErrInvalid, errors.New(
-			"the lock is held, but the Redis client reaches another database or server; keep the data in "+
-				"the lock's database"))
+		return l.failure(operation, ErrInvalid, fmt.Errorf(
+			"the lock is held, but %v reaches another database or server; keep the data in "+
+				"the lock's database", route))
 	}
 }
 

@@ -30,7 +30,8 @@ import (
 //   - ClientName, which needs no permission, ReadBufferSize, WriteBufferSize, ConnMaxIdleTime,
 //     ConnMaxLifetime with its jitter, and OTelRecorder.
 //   - MaxActiveConns and PoolSize, which limit the connections that carry requests to a primary;
-//     waiters have one more. With fewer than three, or four in a cluster, acquisitions can delay
+//     waiters have one more, and [Data] as many again, up to 32.
+//     With fewer than three, or four in a cluster, acquisitions can delay
 //     releases or renewals. [OpenLike] and [OpenURL] ignore both, since they describe your own pool.
 //
 // It ignores the other options for pools and pipelines. It ignores timeouts, retries and Limiter, since

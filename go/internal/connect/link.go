@@ -21,6 +21,8 @@ type Link struct {
 	connector *Connector
 	endpoint  *endpoint
 	server    *redis.Client
+	// meter may be nil.
+	meter *Meter
 
 	// socket is the latest that go-redis has dialed.
 	socket atomic.Pointer[net.Conn]

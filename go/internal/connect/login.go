@@ -22,7 +22,7 @@ const (
 	loggedIn
 )
 
-// Hello logs in at a server for locks, and returns its HELLO. That has no value if it lacks the command.
+// Hello logs in at a server for locks, and returns its HELLO. The reply is empty if the server lacks HELLO.
 func (l *Link) Hello(ctx context.Context) (*redis.Cmd, error) {
 	hello := redis.NewCmd(ctx, "hello", "2")
 	if err := l.RoundTrip(ctx, hello); err != nil {
@@ -140,6 +140,9 @@ func (w witness) DialHook(next redis.DialHook) redis.DialHook {
 		if err == nil && ctx.Err() != nil {
 			// HangUp may have come too early.
 			w.link.HangUp()
+		}
+		if err == nil && w.link.meter != nil {
+			return meteredConn{Conn: conn, meter: w.link.meter}, nil
 		}
 		return conn, err
 	}

@@ -11,9 +11,14 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// SendGuarded runs a guarded call over the user's own client, which may send it more than once, and returns
-// the script's reply. Nothing has run after [NotSent], a [wire.Rejection] or a [wire.MissingGrant].
-func SendGuarded(ctx context.Context, rdb redis.Scripter, call *wire.GuardedCall) (any, error) {
+// Scripter is a connection for data, or the user's own client, which may send a script more than once.
+type Scripter interface {
+	Eval(ctx context.Context, text string, keys []string, args ...any) *redis.Cmd
+	EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd
+}
+
+// SendGuarded returns the script's reply. Nothing has run after [NotSent], a [wire.Rejection] or a [wire.MissingGrant].
+func SendGuarded(ctx context.Context, rdb Scripter, call *wire.GuardedCall) (any, error) {
 	gate := &gate{text: call.GrantCount}
 	args := append([]any{gate}, call.MoreArgs...)
 	value, err := rdb.EvalSha(ctx, wire.GuardedScript.Hash, call.Keys, args...).Result()

@@ -1,7 +1,7 @@
 package wire
 
-// The call of guarded.lua, whose head in crates/core/src/script lists its arguments and replies. Unlike
-// the other scripts, it travels over the user's own client, which may send it more than once.
+// The call of guarded.lua, whose head in crates/core/src/script lists its arguments and replies. It may be
+// sent more than once.
 
 import (
 	"cmp"
@@ -48,6 +48,8 @@ type GuardedCall struct {
 	PlacedKeys []string
 	// Receipt is empty for a read.
 	Receipt TouchReceipt
+	// Size is the approximate number of bytes, once [GuardedCall.Measure] has run.
+	Size int
 	// names has the name of each command.
 	names []string
 }
@@ -74,6 +76,9 @@ func NewGuardedCommit(grants []GrantID, commands [][]any) (*GuardedCall, error) 
 	call.Keys = append(call.Keys, call.Receipt.Key())
 	return call, nil
 }
+
+// IsCommit is false for a read.
+func (c *GuardedCall) IsCommit() bool { return c.Receipt != "" }
 
 // TouchReceipt writes to the receipt with this key, so that a WAIT behind it also covers the commit. The
 // answer is [Renewed] or [Gone].

@@ -1,0 +1,143 @@
+package tenure
+
+// Guarded reads and commits over the lock client's own connections.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
+)
+
+// Data reads and writes the Redis data that a lock protects, in the lock's database and with its login. It needs
+// no Redis client of yours, and follows the lock through restarts and failovers. Goroutines may share it.
+//
+// A call is retried for up to the TTL, but at least 5 s, and ends early with its context. A request and a reply may
+// each have 32 MiB.
+type Data struct{ leases leases }
+
+// Data sends nothing. The first read or commit opens a connection.
+func (g *Guard) Data() Data { return Data{leases{g}} }
+
+// Data is [Guard.Data] while all locks are held. In a cluster, they need one hash tag.
+func (s *SetGuard) Data() Data { return Data{s.guards} }
+
+// Read runs one command that reads one key, such as "GET", key, on a server that has this grant. The reply has
+// the types of RESP2.
+//
+// The error is [redis.Nil] for a missing value, and otherwise one of those of [Data.Commit].
+func (d Data) Read(ctx context.Context, command ...any) *redis.Cmd {
+	if err := d.check(reading); err != nil {
+		return redis.NewCmdResult(nil, err)
+	}
+	return d.leases.read(ctx, d.route(), command)
+}
+
+// Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still held. It has the
+// conditions and errors of [Guard.Commit].
+//
+// The commits of one guard run one at a time. If the outcome of one is unknown, as after a cancellation, it may still
+// be applied later. So all further calls fail with [ErrUnavailable]: release the lock, and acquire it again.
+func (d Data) Commit(ctx context.Context, queue func(redis.Pipeliner)) error {
+	if err := d.check(committing); err != nil {
+		return err
+	}
+	call, err := d.leases.newCommit(d.route(), queue)
+	if err != nil {
+		return err
+	}
+	// All sets have their guards in the order of the keys, so two commits cannot wait for each other.
+	for _, guard := range d.leases {
+		if !guard.commits.enter(ctx) {
+			return d.leases.failure(committing, errNoAnswer, endOf(ctx))
+		}
+		defer guard.commits.leave()
+	}
+	if err := d.check(committing); err != nil {
+		return err
+	}
+	err = d.leases.sendCommit(ctx, d.route(), call)
+	if errors.Is(err, errMaybeApplied) {
+		for _, guard := range d.leases {
+			guard.commits.isInDoubt.Store(true)
+		}
+	}
+	return err
+}
+
+// check precedes all others, since ErrRefused and ErrInvalid would invite a repeat of work that may be stored.
+func (d Data) check(operation string) error {
+	if len(d.leases) == 0 {
+		return fmt.Errorf("tenure: %w: this Data has no lock; get it from a guard", ErrInvalid)
+	}
+	for _, guard := range d.leases {
+		if guard.commits.isInDoubt.Load() {
+			return guard.lock.failure(operation, errNoAnswer, errors.New(
+				"an earlier commit may have been applied; release the lock, acquire it again, and read"))
+		}
+	}
+	return nil
+}
+
+func (d Data) route() dataRoute { return ownConnections{d.leases[0].lock.client.transport} }
+
+// commitOrder keeps a late commit of one grant from overwriting a later one.
+type commitOrder struct {
+	creation sync.Once
+	running  chan struct{}
+	// isInDoubt says that the outcome of a commit is unknown.
+	isInDoubt atomic.Bool
+}
+
+// enter waits for the running commit, and reports false if ctx ends during that wait.
+func (c *commitOrder) enter(ctx context.Context) bool {
+	// On demand, since many holders never commit.
+	c.creation.Do(func() { c.running = make(chan struct{}, 1) })
+	// A lost lease has ended ctx too, and must always get to its refusal.
+	select {
+	case c.running <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case c.running <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (c *commitOrder) leave() { <-c.running }
+
+// ownConnections is the [dataRoute] of [Data].
+type ownConnections struct{ transport *transport.Transport }
+
+func (ownConnections) String() string { return "the connection for data" }
+
+func (ownConnections) client() redis.UniversalClient { return closedClient() }
+
+func (ownConnections) prepare(call *wire.GuardedCall) error { return call.Measure() }
+
+func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, error) {
+	// By the lease clock, which also counts a suspend. The other half is for the way to the server.
+	lastResend := now().add(wire.ReceiptTTL / 2)
+	value, err := o.transport.SendData(ctx, call, func() bool { return now() < lastResend })
+	if errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
+		return nil, fmt.Errorf("%w; Data logs in as the lock's user", err)
+	}
+	return value, err
+}
+
+// closedClient never connects. Only a client can make the pipeline that collects a commit's commands.
+var closedClient = sync.OnceValue(func() *redis.Client {
+	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: "unused", Protocol: 2})
+	_ = rdb.Close()
+	return rdb
+})

@@ -1,0 +1,364 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/wire"
+)
+
+// seller holds the world's lock, and sells the shop's stock through the lock's own client.
+type seller struct {
+	shop
+	user  user
+	guard *Guard
+}
+
+func (w *world) seller() seller { return w.sellerAs(w.user()) }
+
+func (w *world) sellerAs(u user) seller {
+	s := seller{shop: w.shop(), user: u, guard: w.hold(u.lock)}
+	s.network = u.network
+	return s
+}
+
+func (s seller) read() error { return s.guard.Data().Read(s.Context(), "GET", s.stock).Err() }
+
+func (s seller) deduct() error { return s.deductIn(s.Context(), s.guard.Data()) }
+
+func (s seller) deductIn(ctx context.Context, data Data) error {
+	return data.Commit(ctx, func(p redis.Pipeliner) { p.Decr(ctx, s.stock) })
+}
+
+func (s seller) store(value any) error {
+	return s.guard.Data().Commit(s.Context(), func(p redis.Pipeliner) { p.Set(s.Context(), s.stock, value, time.Minute) })
+}
+
+func (s seller) refuse(words string) {
+	s.pretend(answering("evalsha "+wire.GuardedScript.Hash, wire.Refusal(words)))
+}
+
+// inBackground returns once the call waits.
+func inBackground(call func() error) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- call() }()
+	synctest.Wait()
+	return result
+}
+
+func TestDataNeedsNoClientOfTheUser(t *testing.T) {
+	everywhere(t, func(w *world) {
+		s := w.seller()
+		w.ok(s.deduct())
+		left, err := s.guard.Data().Read(w.Context(), "GET", s.stock).Int()
+		w.check(left == 9 && err == nil, "it has read %d, %v", left, err)
+		w.check(s.guard.Data().Read(w.Context(), "GET", s.stock+":other").Err() == redis.Nil, "a missing value is not Nil")
+		w.check(s.count(wire.GuardedScript) == 3, "three calls took %d requests", s.count(wire.GuardedScript))
+
+		w.expire(w.key)
+		w.hold(w.user().lock)
+		for range 20 {
+			w.fails(s.deductIn(s.guard.Context(), s.guard.Data()), ErrLost, ErrRefused)
+		}
+		w.fails(s.read(), ErrLost, ErrRefused)
+		s.has(9)
+	})
+}
+
+func TestDataConnectsAtItsFirstUseAndKeepsItsConnection(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		data := s.guard.Data()
+		w.check(len(s.relays()) == 1, "the lock has %d connections", len(s.relays()))
+		w.ok(s.read())
+		w.fails(data.Read(w.Context(), "LLEN", s.stock).Err(), ErrInvalid)
+		w.check(data.Read(w.Context(), "GET", s.stock+":other").Err() == redis.Nil, "a missing value is not Nil")
+		time.Sleep(ttl)
+		w.ok(s.deduct())
+		w.check(len(s.relays()) == 2, "there were %d connections", len(s.relays()))
+	})
+}
+
+func TestSilentDataDelaysNoRenewalAndNoRelease(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.set(each(wire.GuardedScript, silence))
+		began := time.Now()
+		var reads []<-chan error
+		for range 2 * transport.MaxDataConnections {
+			reads = append(reads, inBackground(s.read))
+		}
+		w.check(len(s.relays()) <= 1+transport.MaxDataConnections, "there are %d connections", len(s.relays()))
+		w.ok(s.guard.Extend(w.Context(), ttl))
+		w.ok(w.hold(s.user.Lock(w.key+":other", Options{})).Release(w.Context()))
+		w.check(time.Since(began) == 0, "the locks have waited for %v", time.Since(began))
+		for _, read := range reads {
+			w.fails(<-read, ErrUnavailable)
+		}
+		w.check(time.Since(began) == ttl, "the reads have ended after %v", time.Since(began))
+		w.ok(s.guard.Err())
+	})
+}
+
+func TestDataArrivesWholeOrNotAtAll(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		defer w.expire(s.stock)
+		large := strings.Repeat("\xff\r\n\x00", 1<<18)
+		w.ok(s.store(large))
+		w.check(s.guard.Data().Read(w.Context(), "GET", s.stock).Val() == large, "the value has changed")
+
+		tooLarge := strings.Repeat("x", wire.MaxDataSize)
+		for _, value := range []any{tooLarge, &tooLarge, []byte(tooLarge), marshaled(tooLarge)} {
+			err := s.store(value)
+			w.fails(err, ErrInvalid)
+			w.mentions(err, "32 MiB")
+		}
+		w.check(s.count(wire.GuardedScript) == 2, "an oversized commit was sent")
+
+		w.pretend(answering("evalsha "+wire.GuardedScript.Hash, []any{"small", tooLarge}))
+		err := s.read()
+		w.fails(err, ErrInvalid)
+		w.mentions(err, "32 MiB")
+		w.pretend(nil)
+		w.check(s.guard.Data().Read(w.Context(), "EXISTS", s.stock).Val() == int64(1), "the next read got another reply")
+	})
+}
+
+// marshaled fails if it is empty.
+type marshaled string
+
+func (m marshaled) MarshalBinary() ([]byte, error) {
+	if m == "" {
+		return nil, errors.New("it is empty")
+	}
+	return []byte(m), nil
+}
+
+func TestDataWritesValuesAsGoRedisDoes(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		w.fails(s.store(struct{}{}), ErrInvalid)
+		w.fails(s.store(marshaled("")), ErrInvalid)
+		w.fails(s.guard.Data().Commit(w.Context(), nil), ErrInvalid)
+		w.fails(s.deductIn(w.Context(), Data{}), ErrInvalid)
+		s.has(10)
+		for _, value := range []any{time.Now(), 1.5, true, marshaled("text")} {
+			w.ok(s.store(value))
+			ours := w.admin.GetSet(w.Context(), s.stock, value).Val()
+			w.check(ours == w.admin.Get(w.Context(), s.stock).Val(), "%v was stored as %q", value, ours)
+		}
+	})
+}
+
+func TestACancelledReadAnswersNoOtherAndClosesOnlyItsConnection(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		w.ok(s.read())
+		s.setLatency(100 * time.Millisecond)
+		ctx, cancel := context.WithCancel(w.Context())
+		cancelled := inBackground(func() error { return s.guard.Data().Read(ctx, "GET", s.stock).Err() })
+		other := inBackground(s.read)
+		cancel()
+		w.fails(<-cancelled, ErrUnavailable, context.Canceled)
+		w.ok(<-other)
+		w.check(s.guard.Data().Read(w.Context(), "TYPE", s.stock).Val() == "string", "the next read got another reply")
+		w.check(len(s.relays()) == 3, "there were %d connections", len(s.relays()))
+	})
+}
+
+// slowConn receives 100 kB a second.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Read(buffer []byte) (int, error) {
+	count, err := c.Conn.Read(buffer[:min(len(buffer), 10_000)])
+	time.Sleep(time.Duration(count) * 10 * time.Microsecond)
+	return count, err
+}
+
+func TestASlowTransferIsNotSilenceAndDelaysNoOtherCall(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		network := w.newNetwork()
+		options := w.options
+		options.Dialer = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			conn, err := network.dial(ctx, kind, address)
+			return slowConn{conn}, err
+		}
+		client, err := Open(options)
+		w.ok(err)
+		defer client.Close()
+		s := seller{shop: w.shop(), guard: w.hold(client.Lock(w.key, Options{TTL: ttl}))}
+		w.ok(s.store(make([]byte, 500_000)))
+
+		large := inBackground(s.read)
+		w.ok(s.guard.Data().Read(w.deadline(100*time.Millisecond), "EXISTS", s.stock).Err())
+		w.ok(<-large)
+		w.check(network.count(wire.GuardedScript) == 3, "a call was resent")
+	})
+}
+
+func TestDataIsResentAndAppliedOnce(t *testing.T) {
+	everywhere(t, func(w *world) {
+		s := w.seller()
+		for _, loss := range []verdict{loseReply, swallow} {
+			for _, call := range []func() error{s.read, s.deduct} {
+				s.set(first(wire.GuardedScript, always(loss)))
+				w.ok(call())
+			}
+		}
+		s.has(8)
+	})
+}
+
+func TestDataOutlastsAnOutageAndPassingRefusals(t *testing.T) {
+	everywhere(t, func(w *world) {
+		s := w.seller()
+		for _, words := range []string{"READONLY replica", "LOADING data", "CLUSTERDOWN now", "TRYAGAIN later"} {
+			s.refuse(words)
+			time.AfterFunc(100*time.Millisecond, func() { w.pretend(nil) })
+			w.ok(s.deduct())
+		}
+		s.setDown(true)
+		time.AfterFunc(time.Second, func() { s.setDown(false) })
+		w.ok(s.deduct())
+		s.has(5)
+	})
+}
+
+func TestDataLeavesAServerWhenTheLockDoes(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.set(first(wire.GuardedScript, silence))
+		began := time.Now()
+		sale := inBackground(s.deduct)
+		s.set(first(wire.RenewScript, always(loseReply)))
+		w.ok(s.guard.Extend(w.Context(), ttl))
+		w.ok(<-sale)
+		w.check(time.Since(began) == 0, "the commit has waited for %v", time.Since(began))
+		s.has(9)
+	})
+}
+
+func TestARefusalBeforeAnyWriteLeavesNoDoubt(t *testing.T) {
+	for words, delay := range map[string]time.Duration{"OOM command not allowed": 0, "READONLY replica": ttl} {
+		onOneServer(t, func(w *world) {
+			s := w.seller()
+			s.refuse(words)
+			began := time.Now()
+			err := s.deduct()
+			w.fails(err, ErrUnavailable)
+			w.check(time.Since(began) == delay, "%s took %v", words, time.Since(began))
+			w.check(!strings.Contains(err.Error(), "READONLY"), "%v", err)
+			w.pretend(nil)
+			w.ok(s.deduct())
+			s.has(9)
+		})
+	}
+}
+
+func TestARefusedResendSaysNothingAboutTheFirstCopy(t *testing.T) {
+	for _, words := range []string{"OOM full", "NOPERM denied", "NOTHELD gone", "TRYAGAIN later", "READONLY replica"} {
+		onOneServer(t, func(w *world) {
+			s := w.seller()
+			s.set(each(wire.GuardedScript, func(command) verdict {
+				if s.count(wire.GuardedScript) == 1 {
+					return loseReply
+				}
+				s.refuse(words)
+				return pass
+			}))
+			err := s.deduct()
+			w.fails(err, ErrUnavailable)
+			w.mentions(err, "may have been applied")
+			s.has(9)
+		})
+	}
+}
+
+func TestTheErrorOfAProxyIsAnUnknownOutcome(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.refuse("ERR Connection timed out")
+		w.mentions(s.deduct(), "may have been applied")
+	})
+}
+
+func TestNoCallFollowsACommitWithAnUnknownOutcome(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		u := w.user()
+		set, err := u.LockAll([]string{w.key, "{" + w.key + "}:other"}, Options{TTL: ttl}).Acquire(w.Context())
+		w.ok(err)
+		s := seller{shop: w.shop(), guard: set.Guard(w.key)}
+		u.set(first(wire.GuardedScript, silence))
+		ctx, cancel := context.WithCancel(w.Context())
+		late := inBackground(func() error { return s.deductIn(ctx, set.Data()) })
+		next := inBackground(s.deduct)
+
+		cancel()
+
+		w.fails(<-late, ErrUnavailable, context.Canceled)
+		failures := []error{<-next, s.read(), s.guard.Data().Commit(w.Context(), nil)}
+		w.ok(set.Release(w.Context()))
+		for _, err := range append(failures, s.deduct()) {
+			w.fails(err, ErrUnavailable)
+			w.mentions(err, "an earlier commit may have been applied")
+		}
+		w.check(u.count(wire.GuardedScript) == 1, "a further call was sent")
+		w.ok(s.deductIn(w.Context(), w.hold(u.lock).Data()))
+	})
+}
+
+func TestACommitIsResentOnlyWithinAMinute(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.sellerAs(w.userWith(w.options, Options{TTL: time.Hour}))
+		s.set(first(wire.GuardedScript, func(command) verdict {
+			w.suspended.Add(int64(time.Minute))
+			return loseReply
+		}))
+		w.mentions(s.deduct(), "may have been applied")
+		w.check(s.count(wire.GuardedScript) == 1, "the commit was resent")
+	})
+}
+
+func TestDataWaitsForTheReplicas(t *testing.T) {
+	everywhere(t, func(w *world) {
+		var acknowledged atomic.Int64
+		s := seller{shop: w.shop()}
+		_, s.guard = w.holdWithReplica(&acknowledged, nothingElse)
+		w.ok(s.deduct())
+		acknowledged.Store(0)
+		w.mentions(s.deduct(), "0 of 1 replicas")
+		w.fails(s.read(), ErrUnavailable)
+	})
+}
+
+func TestDataNeedsThePermissionsOfTheLocksUser(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.sellerAs(w.userWith(w.account("~* &* +@all -decr"), Options{TTL: ttl}))
+		err := s.deduct()
+		w.fails(err, ErrInvalid)
+		w.mentions(err, "the lock's user")
+		w.ok(s.read())
+	})
+}
+
+func TestCloseEndsACallForData(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.set(each(wire.GuardedScript, silence))
+		began := time.Now()
+		sale := inBackground(s.deduct)
+		w.ok(s.user.Close())
+		w.fails(<-sale, ErrUnavailable)
+		w.check(time.Since(began) == 0, "the commit has waited for %v", time.Since(began))
+	})
+}

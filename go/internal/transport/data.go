@@ -1,0 +1,120 @@
+package transport
+
+// Guarded calls over the transport's own connections: where they go, and when they are resent.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/wire"
+)
+
+// SendData runs a guarded call at the primary of its lock, and resends it until ctx ends. Nothing was written after
+// [Refused]. mayResend reports whether the receipt of the first copy still protects another.
+func (t *Transport) SendData(ctx context.Context, call *wire.GuardedCall, mayResend func() bool) (any, error) {
+	attempt := dataAttempt{call: call, patience: firstDataPatience, mayResend: mayResend}
+	mayHaveWritten := false
+	for pause := time.Duration(0); ; pause = min(2*pause+minResendPause, maxResendPause) {
+		value, err := t.tryData(ctx, attempt)
+		if err == nil || err == redis.Nil {
+			return value, err
+		}
+		mayHaveWritten = mayHaveWritten || call.IsCommit() && !hasRunNothing(err)
+		if ctx.Err() == nil && attempt.mayPassLater(err) {
+			t.directory.refresh()
+			if t.pause(ctx, pause) && mayResend() {
+				attempt = attempt.next(err)
+				continue
+			}
+		}
+		return nil, dataFailure(ctx, err, mayHaveWritten)
+	}
+}
+
+// dataAttempt is one copy of a call.
+type dataAttempt struct {
+	call *wire.GuardedCall
+	// patience is how long the connection may be silent.
+	patience time.Duration
+	// isResend asks for a new connection, since the idle ones may have the same fault.
+	isResend  bool
+	mayResend func() bool
+}
+
+func (a dataAttempt) next(err error) dataAttempt {
+	a.isResend = true
+	if errors.Is(err, errSilentData) {
+		// The server may only be slow.
+		a.patience *= 2
+	}
+	return a
+}
+
+// mayPassLater is false for what needs an operator, such as a full server, since the caller holds a lock.
+func (a dataAttempt) mayPassLater(err error) bool {
+	switch {
+	case errors.As(err, new(wire.MissingGrant)):
+		// An old connection may lead to a former primary.
+		return !a.isResend
+	case errors.As(err, new(wire.Rejection)), errors.As(err, new(wire.Migrating)):
+		return false
+	case OutcomeOf(err) == NotSent:
+		return !wire.IsPermanent(err)
+	default:
+		return !wire.IsRefusal(err) || wire.IsPassingRefusal(err) || connect.HasLoginEnded(err)
+	}
+}
+
+func (t *Transport) tryData(ctx context.Context, attempt dataAttempt) (any, error) {
+	primary := t.directory.primaryOf(attempt.call.PlacedKeys[0])
+	if primary == nil {
+		return nil, &Failure{Outcome: NotSent, Cause: errNoPrimary}
+	}
+	return primary.sendData(ctx, attempt)
+}
+
+// pause reports false if the caller has left, or the transport is closed.
+func (t *Transport) pause(ctx context.Context, span time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-t.closed.Done():
+	case <-time.After(span):
+	}
+	return ctx.Err() == nil && t.closed.Err() == nil
+}
+
+// hasRunNothing is false for an unknown error reply, which may be a proxy's timeout.
+func hasRunNothing(err error) bool {
+	return OutcomeOf(err) == NotSent || connect.HasLoginEnded(err) || wire.PrecedesWrites(err)
+}
+
+// dataFailure makes the caller's error from that of the last copy.
+func dataFailure(ctx context.Context, err error, mayHaveWritten bool) error {
+	if wire.IsReadOnly(err) {
+		err = errors.New("the address leads to a replica, as during a failover")
+	}
+	outcome := Refused
+	if mayHaveWritten {
+		outcome = Unknown
+		if hasRunNothing(err) {
+			// Without %w, since the refusal of this copy says nothing about the earlier one.
+			err = fmt.Errorf("there was no answer, and the retry has failed: %v", err)
+		}
+	}
+	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
+		err = fmt.Errorf("%w: %w", ctx.Err(), err)
+	}
+	return &Failure{Outcome: outcome, Cause: err}
+}
+
+const (
+	// firstDataPatience leaves time for two more copies within the shortest limit of a call.
+	firstDataPatience = time.Second
+	minResendPause    = 10 * time.Millisecond
+	maxResendPause    = 250 * time.Millisecond
+)

@@ -1,0 +1,188 @@
+package transport
+
+// The connections for data. Each call has one to itself, and runs in its caller's goroutine. So a large value delays
+// no other caller, no reply can reach the wrong one, and hooks see the right context.
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/wire"
+)
+
+// dataPool has a node's connections for data during one era. Their delays and failures do not count for the lanes.
+type dataPool struct {
+	// ctx ends with the era, and closes all connections.
+	ctx   context.Context
+	close context.CancelFunc
+	inUse chan struct{}
+	// idle needs node.mu, and has the most recently used last.
+	idle []*dataConnection
+}
+
+type dataConnection struct {
+	*connection
+	meter connect.Meter
+	// isBroken says that a reply may still be on its way.
+	isBroken bool
+}
+
+func (n *node) currentDataPool() *dataPool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.data == nil {
+		n.data = &dataPool{inUse: make(chan struct{}, max(1, min(MaxDataConnections, n.transport.MaxConnections)))}
+		n.data.ctx, n.data.close = context.WithCancel(n.ctx)
+	}
+	return n.data
+}
+
+// sendData sends one copy. Its errors are those of [SendGuarded].
+func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
+	pool := n.currentDataPool()
+	select {
+	case pool.inUse <- struct{}{}:
+		defer func() { <-pool.inUse }()
+	case <-pool.ctx.Done():
+		return nil, &Failure{Outcome: NotSent, Cause: connect.ErrReconnected}
+	case <-ctx.Done():
+		return nil, &Failure{Outcome: NotSent, Cause: ctx.Err()}
+	}
+	conn, err := n.takeForData(ctx, pool, attempt.isResend)
+	if err != nil {
+		return nil, &Failure{Outcome: NotSent, Cause: err}
+	}
+	value, err := conn.run(ctx, attempt)
+	if conn.isBroken || err != nil && attempt.mayPassLater(err) {
+		conn.close()
+		return value, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	pool.idle = append(pool.idle, conn)
+	return value, err
+}
+
+func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (*dataConnection, error) {
+	if conn := n.popIdle(pool); conn != nil {
+		if !needsNew {
+			return conn, nil
+		}
+		// This keeps the pool within its size.
+		conn.close()
+	}
+	link := n.transport.newLink(pool.ctx, n.transport.Connector, n.address)
+	conn := &dataConnection{connection: &connection{link: link, node: n}}
+	conn.meter.Limit = wire.MaxDataSize
+	link.server.SetMeter(&conn.meter)
+	// Closing ends neither a dial nor a call of the credentials provider, and a cancellation ends no read.
+	opening, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(pool.ctx, cancel)()
+	defer context.AfterFunc(ctx, conn.close)()
+	if err := conn.open(opening); err != nil {
+		conn.close()
+		if ctx.Err() == nil && pool.ctx.Err() != nil {
+			// The caller must not take this cancellation for its own.
+			return nil, connect.ErrReconnected
+		}
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (n *node) popIdle(pool *dataPool) *dataConnection {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	last := len(pool.idle) - 1
+	if last < 0 {
+		return nil
+	}
+	conn := pool.idle[last]
+	pool.idle = pool.idle[:last]
+	return conn
+}
+
+func (c *dataConnection) run(ctx context.Context, attempt dataAttempt) (any, error) {
+	// The wait for this connection may have taken long.
+	if attempt.isResend && !attempt.mayResend() {
+		return nil, &Failure{Outcome: NotSent, Cause: errors.New("it is too late for a retry")}
+	}
+	c.meter.Received.Store(0)
+	// The kernel's buffer hides the progress of an upload.
+	upload := time.Duration(attempt.call.Size) * time.Second / slowestUpload
+	silence := &silenceWatch{conn: c, patience: attempt.patience + c.openingTime + upload}
+	timer := silence.checkLater(0)
+	stop := context.AfterFunc(ctx, c.close)
+
+	value, err := SendGuarded(ctx, c, attempt.call)
+
+	timer.Stop()
+	wasSilent := silence.isOver.Swap(true)
+	wasCancelled := !stop()
+	hasNoReply := c.isBroken && OutcomeOf(err) == Unknown
+	c.isBroken = c.isBroken || wasSilent || wasCancelled
+	switch {
+	case errors.Is(err, connect.ErrOverLimit) && !attempt.call.IsCommit():
+		return nil, wire.ErrLargeReply
+	case hasNoReply && wasCancelled:
+		return nil, ctx.Err()
+	case hasNoReply && wasSilent:
+		return nil, errSilentData
+	default:
+		return value, err
+	}
+}
+
+func (c *dataConnection) Eval(ctx context.Context, text string, keys []string, args ...any) *redis.Cmd {
+	return c.callScript(ctx, "eval", text, keys, args)
+}
+
+func (c *dataConnection) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
+	return c.callScript(ctx, "evalsha", hash, keys, args)
+}
+
+func (c *dataConnection) callScript(ctx context.Context, verb, script string, keys []string, args []any) *redis.Cmd {
+	words := append(make([]any, 0, 3+len(keys)+len(args)), verb, script, len(keys))
+	for _, key := range keys {
+		words = append(words, key)
+	}
+	command := redis.NewCmd(ctx, append(words, args...)...)
+	if err := c.roundTrip(ctx, command); err != nil {
+		c.isBroken = true
+		command.SetErr(err)
+	}
+	return command
+}
+
+// silenceWatch closes a connection that receives no byte for as long as its patience.
+type silenceWatch struct {
+	conn     *dataConnection
+	patience time.Duration
+	// isOver is set by the end of the call or by the silence, whichever comes first.
+	isOver atomic.Bool
+}
+
+func (w *silenceWatch) checkLater(received int64) *time.Timer {
+	return time.AfterFunc(w.patience, func() {
+		if now := w.conn.meter.Received.Load(); now != received && !w.isOver.Load() {
+			w.checkLater(now)
+		} else if !w.isOver.Swap(true) {
+			w.conn.close()
+		}
+	})
+}
+
+var errSilentData = errors.New("the server is silent")
+
+const (
+	// MaxDataConnections is for each primary. Further calls wait.
+	MaxDataConnections = 32
+	// slowestUpload is in bytes a second, which is about one megabit.
+	slowestUpload = 128 << 10
+)

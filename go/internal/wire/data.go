@@ -1,0 +1,72 @@
+package wire
+
+// The limits and refusals of guarded calls over the lock client's own connections.
+
+import (
+	"encoding"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// MaxDataSize limits a request and a reply. The server renews no lease while a script copies them.
+const MaxDataSize = 32 << 20
+
+// ErrLargeReply is the error of a read beyond [MaxDataSize].
+var ErrLargeReply = Rejection(fmt.Sprintf("the reply exceeds %d MiB; read a range or some fields", MaxDataSize>>20))
+
+// Measure sets the call's size, and refuses one beyond [MaxDataSize]. It marshals the user's own types, so
+// all copies have the same bytes.
+func (c *GuardedCall) Measure() error {
+	// Enough for a number, or for the framing of a text.
+	const perWord = 16
+	c.Size = perWord * (len(c.Keys) + len(c.MoreArgs))
+	for _, key := range c.Keys {
+		c.Size += len(key)
+	}
+	for i, arg := range c.MoreArgs {
+		switch arg := arg.(type) {
+		case string:
+			c.Size += len(arg)
+		case *string:
+			if arg != nil {
+				c.Size += len(*arg)
+			}
+		case []byte:
+			c.Size += len(arg)
+		case time.Time, *time.Time:
+			// go-redis writes these as text, although they have MarshalBinary.
+		case encoding.BinaryMarshaler:
+			bytes, err := arg.MarshalBinary()
+			if err != nil {
+				return fmt.Errorf("cannot marshal a %T: %w", arg, err)
+			}
+			c.MoreArgs[i] = bytes
+			c.Size += len(bytes)
+		}
+	}
+	if c.Size > MaxDataSize {
+		return fmt.Errorf("the request has about %d bytes, and the limit is %d MiB; split the work", c.Size, MaxDataSize>>20)
+	}
+	return nil
+}
+
+// IsPassingRefusal reports whether a failover, a restart or another client's script keeps a server from running a call.
+func IsPassingRefusal(err error) bool {
+	return IsRefusal(err) && IsReadOnly(err) || hasCode(err, "MOVED", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")
+}
+
+// PrecedesWrites reports whether this error of [ReadGuardedError] shows that its copy has written nothing.
+func PrecedesWrites(err error) bool {
+	if errors.As(err, new(Rejection)) || errors.As(err, new(MissingGrant)) || errors.As(err, new(Migrating)) {
+		return true
+	}
+	return IsPassingRefusal(err) || hasCode(err, "OOM", "NOREPLICAS", "MISCONF")
+}
+
+func hasCode(err error, codes ...string) bool {
+	return slices.ContainsFunc(codes, func(code string) bool { return redis.HasErrorPrefix(err, code+" ") })
+}
