@@ -62,8 +62,6 @@ func runHolder(settings string) {
 		Addr: fmt.Sprint("127.0.0.1:", h.Counters), MaxRetries: -1, ReadTimeout: -1,
 	})
 
-	servers := guardedServers(h.GuardedPorts)
-
 	var running sync.WaitGroup
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 1<<24)
@@ -79,7 +77,7 @@ func runHolder(settings string) {
 		must(json.Unmarshal(lines.Bytes(), &tasks))
 		for _, task := range tasks {
 			for range task.Workers {
-				w := worker{h, workers, &fencedCounter{servers: servers}}
+				w := worker{h, workers}
 				workers++
 				running.Go(func() { w.work(task.Turns) })
 			}
@@ -101,8 +99,7 @@ func (h *holder) warmUp() {
 
 type worker struct {
 	*holder
-	task   int
-	fenced *fencedCounter
+	task int
 }
 
 func (w worker) work(turns []turn) {
@@ -219,7 +216,7 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 	}
 	w.record(began, "Begin", begin)
 	w.count("read", t, guard)
-	reading := w.fenced.startRead(t, guard)
+	reading := w.startFencedRead(t, guard)
 	done := time.After(micros(began + t.Hold - now()))
 	validUntil, isOneStep := w.secureStep(t, guard)
 	if isOneStep {
@@ -246,7 +243,7 @@ func (w worker) hold(t turn, guard *tenure.Guard, release func(context.Context) 
 		w.count("write", t, guard)
 	}
 	if count, hasRead := <-reading; hasRead && writes {
-		w.fenced.commit(t, guard, count+1)
+		commitFenced(t, guard, count+1)
 	}
 	if err := release(context.Background()); err != nil && loss == nil {
 		w.record(now(), "Error", fields{"text": err.Error()})
