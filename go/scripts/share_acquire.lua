@@ -503,7 +503,10 @@ end
 if is_holder then return hold_share(caller, value) end
 local function refuse_if_late(request, token)
 local tombstone = redis.pcall('ZSCORE', KEYS[QUEUE], '!' .. token)
-if type(tombstone) == 'table' then return {request, 'fault', 'queue'} end
+if type(tombstone) == 'table' then
+if string.sub(tombstone.err, 1, 9) == 'WRONGTYPE' then return {request, 'fault', 'queue'} end
+tombstone = redis.call('ZSCORE', KEYS[QUEUE], '!' .. token)
+end
 return tombstone and {request, 'cancelled'}
 end
 local FORMAT_1_CHANNEL = 23

@@ -70,8 +70,10 @@ if type(waiting) == 'number' then
   end
   local turn = redis.call('ZSCORE', KEYS[QUEUE], OTHERS)
   if turn and tonumber(turn) < TOMBSTONES then waiting = waiting - 1 end
-else
+elseif string.sub(waiting.err, 1, 9) == 'WRONGTYPE' then
   waiting, fault = 0, 'queue'
+else
+  return waiting
 end
 local reply = {request, clock_digits(), from, number, fault or '', waiting, waiters}
 local value, other_type = read(LOCK)

@@ -53,6 +53,19 @@ fn an_invalid_ttl_is_refused_by_the_script() {
 }
 
 #[test]
+fn a_denied_read_of_the_queue_is_an_error_and_no_fault_of_its_key() {
+    for kind in ServerKind::ALL {
+        let mut node = Node::start(kind);
+        put(&mut node, &[token(&theirs(), 500), fence(7, 500)]);
+        assert!(node.cmd(&["ACL", "SETUSER", "default", "-zscore", "-zcount"]).is_ok());
+        for op in [acquire(1_000), inspect()] {
+            let words = node.ask(&op).unwrap_err();
+            assert!(words.contains("can't run") || words.contains("permission"), "{kind}: {words}");
+        }
+    }
+}
+
+#[test]
 fn a_server_out_of_memory_grants_nothing_and_still_renews() {
     for kind in ServerKind::ALL {
         let mut node = Node::start(kind);
