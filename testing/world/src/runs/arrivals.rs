@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::head_starts::HeadStarts;
+use super::head_starts::{HeadStarts, lead_in};
 use crate::{Received, Value};
 
 /// A waiter may change its token between two requests, and keeps its place by its ticket. If its
@@ -20,6 +20,8 @@ pub(super) struct Arrivals {
     own_tickets: BTreeMap<Vec<u8>, Vec<u8>>,
     /// When each request was received. Its index is its place in the order.
     requests: Vec<Duration>,
+    /// By how much a request has backdated its ticket, by its place.
+    leads: BTreeMap<usize, Duration>,
     head_starts: HeadStarts,
 }
 
@@ -42,6 +44,15 @@ impl Arrivals {
         arrived.is_some_and(|arrived| self.head_starts.let_pass(key, other, arrived))
     }
 
+    /// Whether the caller at this place arrived before the waiter, if the waits inside their clients
+    /// count. Its call began at `began`, so a head start cannot pass for such a wait.
+    pub(super) fn has_waited_longer(&self, other: usize, began: Duration, waiter: &[u8]) -> bool {
+        let arrival = |order: usize| {
+            self.requests[order].saturating_sub(self.leads.get(&order).copied().unwrap_or_default())
+        };
+        self.order_of(waiter).is_some_and(|order| arrival(other).max(began) < arrival(order))
+    }
+
     /// Records the acquisitions in a command. The headers of their scripts define the arguments.
     pub(super) fn record(&mut self, command: &Received, is_heard: impl Fn(&[u8]) -> bool) {
         let argument = |index: usize| command.arguments.get(index).map_or(&[][..], Vec::as_slice);
@@ -55,6 +66,7 @@ impl Arrivals {
             self.requests.push(command.at);
             let order = self.add(&command.keys[0], token, shown, ticket_in(&command.reply));
             if order == self.requests.len() - 1 {
+                self.leads.extend(lead_in(command).map(|lead| (order, lead)));
                 self.head_starts.record_acquisition(
                     command,
                     &command.keys[0],
@@ -127,6 +139,17 @@ fn ticket_in(reply: &Value) -> Option<&[u8]> {
 #[cfg(test)]
 mod tests {
     use super::Arrivals;
+
+    #[test]
+    fn a_backdated_ticket_counts_only_back_to_the_beginning_of_its_call() {
+        let ms = std::time::Duration::from_millis;
+        let mut arrivals = Arrivals { requests: vec![ms(50), ms(60)], ..Arrivals::default() };
+        arrivals.tokens.insert(b"a".to_vec(), 0);
+        assert!(!arrivals.has_waited_longer(1, ms(40), b"a"));
+        arrivals.leads.insert(1, ms(20));
+        assert!(arrivals.has_waited_longer(1, ms(40), b"a"));
+        assert!(!arrivals.has_waited_longer(1, ms(55), b"a"));
+    }
 
     #[test]
     fn a_ticket_that_follows_a_given_one_shares_its_place() {

@@ -78,7 +78,7 @@ impl HeadStarts {
     }
 }
 
-fn lead_in(acquisition: &Received) -> Option<Duration> {
+pub(super) fn lead_in(acquisition: &Received) -> Option<Duration> {
     let digits = acquisition.arguments.get(7)?.strip_prefix(b"-")?;
     str::from_utf8(digits).ok()?.parse().ok().map(Duration::from_micros)
 }

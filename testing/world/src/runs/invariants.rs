@@ -260,7 +260,7 @@ const SLACK_NS: u64 = 10_000_000;
 
 /// Without faults, a single server serves waiters in the order of their first requests. Under
 /// overload, only a caller that arrives within twelve spreads after a waiter may pass it, and not
-/// if both can wait long.
+/// if both can wait long. Their requests count as earlier by their waits inside their clients.
 fn order(stage: &Stage) -> Option<String> {
     if !stage.plan.promises_order() {
         return None;
@@ -278,8 +278,12 @@ fn order(stage: &Stage) -> Option<String> {
     };
     let is_passed = waiters.iter().any(|waiter| {
         let are_patient = is_patient(waiter) && is_patient(newest.lease.token().as_str());
-        let may_be_passed = !are_patient
-            && stage.arrivals.is_within_reach(key.as_bytes(), waiter.as_bytes(), asked);
+        let may_be_passed = if are_patient {
+            let began = Duration::from_nanos(newest.began);
+            stage.arrivals.has_waited_longer(asked, began, waiter.as_bytes())
+        } else {
+            stage.arrivals.is_within_reach(key.as_bytes(), waiter.as_bytes(), asked)
+        };
         stage.arrivals.came_before(waiter.as_bytes(), asked) && !may_be_passed
     });
     is_passed.then(|| {

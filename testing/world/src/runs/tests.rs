@@ -73,6 +73,17 @@ fn clients_recover_once_the_key_of_a_half_released_group_has_ended() {
     sound(&Plan::of(2_472));
 }
 
+#[test]
+fn a_denied_command_is_not_taken_for_a_value_of_another_type() {
+    sound(&Plan::with_maintenance(159_523_150));
+}
+
+#[test]
+fn patient_callers_that_have_waited_in_their_clients_are_served_by_their_backdated_requests() {
+    sound(&crowds::crowd(9_571_380, &mut Draw::new(9_571_380)));
+    sound(&Plan::of(239_284_645));
+}
+
 /// So the examination after trouble asks no more than a new client can do.
 #[test]
 fn clients_without_any_trouble_pass_the_examination() {
