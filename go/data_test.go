@@ -176,6 +176,17 @@ func TestACancelledReadAnswersNoOtherAndClosesOnlyItsConnection(t *testing.T) {
 	})
 }
 
+func TestCallersWithDeadlinesShorterThanALoginGetAConnection(t *testing.T) {
+	onOneServer(t, func(w *world) {
+		s := w.seller()
+		s.setLatency(40 * time.Millisecond)
+		read := func() error { return s.guard.Data().Read(w.deadline(50*time.Millisecond), "GET", s.stock).Err() }
+		w.fails(read(), ErrUnavailable, context.DeadlineExceeded)
+		time.Sleep(time.Second)
+		w.ok(read())
+	})
+}
+
 // slowConn receives 100 kB a second.
 type slowConn struct{ net.Conn }
 

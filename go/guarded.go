@@ -232,8 +232,8 @@ func (l leases) explain(ctx context.Context, operation string, route dataRoute, 
 		return l.failure(operation, ErrInvalid, err)
 	case errors.As(err, &missing):
 		return l.explainMissingGrant(ctx, operation, route, missing)
-	case transport.OutcomeOf(err) == transport.Refused:
-		return l.unapplied(operation, err)
+	case operation == committing && transport.OutcomeOf(err) == transport.Refused:
+		return l.unapplied(operation, fmt.Errorf("%w; nothing was written", err))
 	case operation == committing && errors.As(err, new(wire.Migrating)):
 		return l.failure(operation, errNoAnswer, fmt.Errorf("%w; nothing was written, unless the Redis client has "+
 			"resent the commit, so release the lock, acquire it again, and read before you retry", err))

@@ -6,6 +6,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,7 @@ type dataPool struct {
 type dataConnection struct {
 	*connection
 	meter connect.Meter
-	// isBroken says that a reply may still be on its way.
+	// isBroken says that a reply may still be on its way, or that the server may no longer be the primary.
 	isBroken bool
 }
 
@@ -47,7 +48,6 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	pool := n.currentDataPool()
 	select {
 	case pool.inUse <- struct{}{}:
-		defer func() { <-pool.inUse }()
 	case <-pool.ctx.Done():
 		return nil, &Failure{Outcome: NotSent, Cause: connect.ErrReconnected}
 	case <-ctx.Done():
@@ -57,17 +57,27 @@ func (n *node) sendData(ctx context.Context, attempt dataAttempt) (any, error) {
 	if err != nil {
 		return nil, &Failure{Outcome: NotSent, Cause: err}
 	}
+	defer n.giveBackData(pool, conn)
 	value, err := conn.run(ctx, attempt)
-	if conn.isBroken || err != nil && attempt.mayPassLater(err) {
-		conn.close()
-		return value, err
+	if err != nil && attempt.mayPassLater(err) {
+		conn.isBroken = true
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	pool.idle = append(pool.idle, conn)
 	return value, err
 }
 
+// giveBackData also frees the connection's place in the pool.
+func (n *node) giveBackData(pool *dataPool, conn *dataConnection) {
+	if conn.isOpen && !conn.isBroken {
+		n.mu.Lock()
+		pool.idle = append(pool.idle, conn)
+		n.mu.Unlock()
+	} else {
+		conn.close()
+	}
+	<-pool.inUse
+}
+
+// takeForData needs a place in the pool. After an error, the caller no longer has that place.
 func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (*dataConnection, error) {
 	if conn := n.popIdle(pool); conn != nil {
 		if !needsNew {
@@ -80,20 +90,42 @@ func (n *node) takeForData(ctx context.Context, pool *dataPool, needsNew bool) (
 	conn := &dataConnection{connection: &connection{link: link, node: n}}
 	conn.meter.Limit = wire.MaxDataSize
 	link.server.SetMeter(&conn.meter)
-	// Closing ends neither a dial nor a call of the credentials provider, and a cancellation ends no read.
-	opening, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(pool.ctx, cancel)()
-	defer context.AfterFunc(ctx, conn.close)()
-	if err := conn.open(opening); err != nil {
-		conn.close()
-		if ctx.Err() == nil && pool.ctx.Err() != nil {
-			// The caller must not take this cancellation for its own.
-			return nil, connect.ErrReconnected
+	// The login outlasts its caller, or callers with short deadlines would never get a connection.
+	opened := make(chan error)
+	hasStarted := n.transport.tasks.Start(func() {
+		select {
+		case opened <- conn.openIn(ctx, pool):
+		case <-ctx.Done():
+			n.giveBackData(pool, conn)
 		}
+	})
+	err := connect.ErrReconnected
+	if hasStarted {
+		select {
+		case err = <-opened:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if err != nil {
+		n.giveBackData(pool, conn)
 		return nil, err
 	}
 	return conn, nil
+}
+
+// openIn uses only the values of ctx.
+func (c *dataConnection) openIn(ctx context.Context, pool *dataPool) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openingTrips*MaxLimit)
+	defer cancel()
+	// Closing ends neither a dial nor a call of the credentials provider.
+	defer context.AfterFunc(pool.ctx, cancel)()
+	err := c.open(ctx)
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		// Without %w, since the caller must not take the end of this context for that of its own.
+		return fmt.Errorf("cannot connect: %v", err)
+	}
+	return err
 }
 
 func (n *node) popIdle(pool *dataPool) *dataConnection {
@@ -153,10 +185,13 @@ func (c *dataConnection) callScript(ctx context.Context, verb, script string, ke
 		words = append(words, key)
 	}
 	command := redis.NewCmd(ctx, append(words, args...)...)
+	// Beforehand, since a hook may panic.
+	c.isBroken = true
 	if err := c.roundTrip(ctx, command); err != nil {
-		c.isBroken = true
 		command.SetErr(err)
+		return command
 	}
+	c.isBroken = false
 	return command
 }
 
