@@ -84,6 +84,11 @@ fn patient_callers_that_have_waited_in_their_clients_are_served_by_their_backdat
     sound(&Plan::of(239_284_645));
 }
 
+#[test]
+fn a_last_share_that_is_released_while_del_is_denied_leaves_no_set() {
+    sound(&Plan::of(239_649_847));
+}
+
 /// So the examination after trouble asks no more than a new client can do.
 #[test]
 fn clients_without_any_trouble_pass_the_examination() {

@@ -23,7 +23,10 @@ local function release_last_share(caller)
   end
   -- If the hand-over fails, a repeated release finds its own token, and not an empty group.
   redis.pcall('SET', KEYS[LOCK], caller.token, 'XX', 'KEEPTTL')
-  redis.call('DEL', KEYS[SHARES])
+  if type(redis.pcall('DEL', KEYS[SHARES])) == 'table' then
+    -- A repeated release does not come back here.
+    redis.call('ZREM', KEYS[SHARES], PLACEHOLDER)
+  end
   served = serve(caller, nil, false, true)
   if served ~= 'waiter' then redis.call('DEL', KEYS[LOCK]) end
   return served
