@@ -77,10 +77,16 @@ impl Directory {
     /// Checks, before a link connects, that its address has not gone to a stranger.
     pub(super) async fn verify(&self, address: &Arc<ServerAddress>) -> Result<(), NodeError> {
         let Some(driver) = self.driver.get() else { return Ok(()) };
-        match driver.required_proof(host_and_port(address).as_ref()) {
-            Some(proof) => proof::check(proof, address, &self.context).await,
-            None => Ok(()),
+        let Some(proof) = driver.required_proof(host_and_port(address).as_ref()) else {
+            return Ok(());
+        };
+        let checked = proof::check(proof, address, &self.context).await;
+        if checked.is_err() {
+            // The proof may be from before a restart. A release that waits in the link counts as no
+            // new request, so an idle client would never ask again.
+            driver.admit_request();
         }
+        checked
     }
 
     /// Starts the driver at the first call. `None` if there is nobody to ask.
