@@ -147,6 +147,15 @@ impl Waiting {
         self.suspect.take()
     }
 
+    /// A try has named the suspect, and found the lock held. The suspicion ends, unless the key is
+    /// about to expire: the node's clock may be slower than ours.
+    pub fn handle_named_suspect(&mut self, now: Timestamp, ttl_left: TtlLeft) {
+        match ttl_left.get() {
+            Some(left) if left <= MAX_GRANT_DRIFT => self.suspect_due = now + left,
+            _ => self.suspect = None,
+        }
+    }
+
     /// Another client holds the lock, and there is no queue. Returns when to try again, or `None`
     /// to give up.
     #[must_use]
@@ -364,6 +373,9 @@ const HEAD_FIRST: Duration = Duration::from_millis(250);
 
 /// How often the head polls for a lock deleted by hand, if the key is not watched.
 const HEAD_POLL: Duration = Duration::from_secs(1);
+
+/// How far two clocks that each err by 500 ppm, NTP's limit, diverge during a grant of 30 s.
+const MAX_GRANT_DRIFT: Duration = Duration::from_millis(30);
 
 /// A server deletes a key only once its clock, in whole milliseconds, is past the end.
 const AFTER_END: Duration = Duration::from_millis(2);

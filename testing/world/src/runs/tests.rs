@@ -89,6 +89,16 @@ fn a_last_share_that_is_released_while_del_is_denied_leaves_no_set() {
     sound(&Plan::of(239_649_847));
 }
 
+#[test]
+fn the_release_of_an_idle_client_reaches_a_restarted_primary_of_sentinels() {
+    sound(&Plan::of(240_130_882));
+}
+
+#[test]
+fn a_successor_watch_keeps_its_suspect_if_the_servers_clock_is_slower() {
+    sound(&crossings::long_queue(80_043_626, &mut Draw::new(80_043_626)));
+}
+
 /// So the examination after trouble asks no more than a new client can do.
 #[test]
 fn clients_without_any_trouble_pass_the_examination() {
