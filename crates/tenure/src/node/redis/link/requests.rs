@@ -209,6 +209,10 @@ impl OpenLink<'_> {
             self.link.emit(LinkEvent::Redirected(request, redirection, error.clone()));
             return if is_outdated { Err(error.remedied_by(Remedy::Reconnect)) } else { Ok(()) };
         }
+        if self.link.purpose.is_vote && error.kind() == NodeErrorKind::NoPermission {
+            // Check the permissions again, or this server may vote for leases that it cannot renew.
+            self.session.scripts.permitted = None;
+        }
         if fault::is_cross_slot(words) {
             if request.lacks_slot() {
                 error = server.error(NodeErrorKind::KeyWithoutSlot);
