@@ -47,10 +47,12 @@ impl Arrivals {
     /// Whether the caller at this place arrived before the waiter, if the waits inside their clients
     /// count. Its call began at `began`, so a head start cannot pass for such a wait.
     pub(super) fn has_waited_longer(&self, other: usize, began: Duration, waiter: &[u8]) -> bool {
-        let arrival = |order: usize| {
-            self.requests[order].saturating_sub(self.leads.get(&order).copied().unwrap_or_default())
-        };
-        self.order_of(waiter).is_some_and(|order| arrival(other).max(began) < arrival(order))
+        let Some(order) = self.order_of(waiter) else { return false };
+        let lead = |order| self.leads.get(&order).copied().unwrap_or_default();
+        let arrival = |order: usize| self.requests[order].saturating_sub(lead(order));
+        // The client measures a wait, and the server subtracts it. Each clock errs by up to 500 ppm.
+        let drift = (lead(other) + lead(order)) / 1_000;
+        arrival(other).max(began) < arrival(order) + drift
     }
 
     /// Records the acquisitions in a command. The headers of their scripts define the arguments.

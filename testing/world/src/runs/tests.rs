@@ -81,7 +81,13 @@ fn a_denied_command_is_not_taken_for_a_value_of_another_type() {
 #[test]
 fn patient_callers_that_have_waited_in_their_clients_are_served_by_their_backdated_requests() {
     sound(&crowds::crowd(9_571_380, &mut Draw::new(9_571_380)));
+    sound(&crowds::crowd(9_609_796, &mut Draw::new(9_609_796)));
     sound(&Plan::of(239_284_645));
+}
+
+#[test]
+fn a_server_that_has_denied_a_command_votes_for_no_lease_that_it_cannot_renew() {
+    sound(&minority::long_holds(16_016_331, &mut Draw::new(16_016_331)));
 }
 
 #[test]
