@@ -130,6 +130,8 @@ const SINCE_4E649D77: &[&str] = &[
     "export TENURE_SERVERS=$THREE,$NOWHERE; tenure ping --wait-all 0 --json",
 ];
 
+const SINCE_01336F27: &[&str] = &["tenure elect --value v k -- tenure status --json k"];
+
 fn scripts(release: &Release) -> Vec<&'static str> {
     let mut scripts = FOR_ALL.to_vec();
     scripts.extend(if release.is_at_least("cb1315d") { SINCE_CB1315D } else { ONLY_FOR_7F74CE7 });
@@ -141,6 +143,9 @@ fn scripts(release: &Release) -> Vec<&'static str> {
     }
     if release.is_at_least("4e649d77") {
         scripts.extend(SINCE_4E649D77);
+    }
+    if release.is_at_least("01336f27") {
+        scripts.extend(SINCE_01336F27);
     }
     scripts
 }
