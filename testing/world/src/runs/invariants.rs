@@ -7,7 +7,7 @@ use super::{
     claims::Claim,
     faults::FOREIGN,
     impairment::Impairment,
-    leftovers::left_at,
+    leftovers::{is_empty_group, left_at},
     maintenance::Maintenance,
     plan::{HoldEnd, Plan, PlannedFaultKind},
     program::key_name,
@@ -433,12 +433,23 @@ fn left_behind(stage: &Stage) -> Option<String> {
     let mut left = Vec::new();
     for server in &stage.servers {
         for key in [0, 1].map(key_name) {
-            if !is_failed_minority(stage, server, &key) {
+            if !is_failed_minority(stage, server, &key)
+                && !is_interrupted_group(stage, server, &key)
+            {
                 left.extend(left_at(server, &key, stepped_back_ms));
             }
         }
     }
     (!left.is_empty()).then(|| left.join("; "))
+}
+
+/// The promises let a script that loses a permission leave a group's key until its TTL ends.
+fn is_interrupted_group(stage: &Stage, server: &Server, key: &str) -> bool {
+    let was_denied = stage.plan.faults.iter().any(|fault| match fault.kind {
+        PlannedFaultKind::Impair { impairment, .. } => impairment.interrupts_scripts(),
+        _ => false,
+    });
+    was_denied && is_empty_group(server, key) && server.pttl(key) >= 0
 }
 
 /// A client closes once a majority has confirmed its releases, and cannot repeat them afterwards.

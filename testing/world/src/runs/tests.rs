@@ -71,6 +71,12 @@ fn an_attempt_waits_only_once_for_the_confirmation_of_a_hung_server() {
 #[test]
 fn clients_recover_once_the_key_of_a_half_released_group_has_ended() {
     sound(&Plan::of(2_472));
+    sound(&sharing::shares_under_faults(202_717_074, &mut Draw::new(202_717_074)));
+}
+
+#[test]
+fn a_grant_while_zpopmin_is_denied_leaves_no_entry() {
+    sound(&Plan::with_maintenance(162_173_781));
 }
 
 #[test]

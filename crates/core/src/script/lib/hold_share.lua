@@ -15,6 +15,8 @@ local function begin_group(caller, value, ttl)
   remove_all()
   enter(caller.token, ttl)
   redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
+  -- At once, or a script that is denied a later command would leave the set forever.
+  redis.call('PEXPIRE', KEYS[SHARES], ms)
   return true
 end
 
