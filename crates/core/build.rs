@@ -66,6 +66,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let guarded = literal("guarded", &assemble("guarded", "guarded", false)?);
     writeln!(code, "pub static GUARDED: Script = {guarded};")?;
+    writeln!(code, "/// The same over the engine's connections, which requests share.")?;
+    let name = "numbered_guarded";
+    let numbered = literal(name, &assemble(name, name, false)?);
+    writeln!(code, "pub static NUMBERED_GUARDED: Script = {numbered};")?;
     fs::write(Path::new(&env::var("OUT_DIR")?).join("scripts.rs"), code)?;
     Ok(())
 }

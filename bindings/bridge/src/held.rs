@@ -6,7 +6,9 @@ use std::{
 };
 
 use futures_util::future::{join_all, select_all};
-use tenure::{Lease, LockGuard, LockSetGuard, error::ErrorKind, guarded, job::PeriodRun};
+use tenure::{
+    Lease, LockGuard, LockSetGuard, data::Reply, error::ErrorKind, guarded, job::PeriodRun,
+};
 
 use crate::{
     call::Call,
@@ -110,6 +112,19 @@ impl Held {
         let leases = self.guarding_leases()?;
         let call = async move { guarded::RedisCall::commit(&leases, commands).await };
         Ok(RedisCall::prepare(&self.engine, call))
+    }
+
+    /// Reads over the engine's own connections.
+    pub fn read_data(&self, command: Words) -> Result<Call<Reply>, Failure> {
+        let leases = guarded::Leases::new(&self.guarding_leases()?);
+        Ok(Call::new(&self.engine, async move { Ok(guarded::read_data(&leases, command).await?) }))
+    }
+
+    /// Commits over the engine's own connections. Cancelling the call leaves its outcome unknown.
+    pub fn commit_data(&self, commands: Vec<Words>) -> Result<Call<()>, Failure> {
+        let leases = guarded::Leases::new(&self.guarding_leases()?);
+        let commit = async move { Ok(guarded::commit_data(&leases, commands).await?) };
+        Ok(Call::new(&self.engine, commit))
     }
 
     pub fn fence(&self, dialect: &str) -> Result<SqlFence, Failure> {

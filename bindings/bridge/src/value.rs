@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure::FencingToken;
+use tenure::{FencingToken, data::Reply};
 
 use crate::{guarded::RedisCall, held::Held};
 
@@ -14,6 +14,7 @@ pub enum Value {
     Whole(i128),
     Seconds(f64),
     Text(String),
+    Bytes(Vec<u8>),
     List(Vec<Self>),
     Record(Vec<(&'static str, Self)>),
     Held(Held),
@@ -84,6 +85,17 @@ impl From<Held> for Value {
 impl From<RedisCall> for Value {
     fn from(call: RedisCall) -> Self {
         Self::RedisCall(call)
+    }
+}
+
+impl From<Reply> for Value {
+    fn from(reply: Reply) -> Self {
+        match reply {
+            Reply::Nil => Self::Nothing,
+            Reply::Integer(number) => Self::Whole(number.into()),
+            Reply::Bytes(bytes) => Self::Bytes(bytes),
+            Reply::List(values) => Self::List(values.into_iter().map(Self::from).collect()),
+        }
     }
 }
 

@@ -100,6 +100,17 @@ impl Held {
     }
 
     #[napi]
+    pub fn read_data(&self, command: Vec<Bytes>) -> Call {
+        self.held.read_data(words(command)).map(bridge::Call::converted).into()
+    }
+
+    #[napi]
+    pub fn commit_data(&self, commands: Vec<Vec<Bytes>>) -> Call {
+        let commands = commands.into_iter().map(words).collect();
+        self.held.commit_data(commands).map(bridge::Call::converted).into()
+    }
+
+    #[napi]
     pub fn fence(&self, dialect: String) -> Outcome<SqlFence> {
         outcome(self.held.fence(&dialect).map(SqlFence::from))
     }

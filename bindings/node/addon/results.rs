@@ -4,7 +4,7 @@ use std::task::Poll;
 
 use napi::{
     Env,
-    bindgen_prelude::{Null, Object, ToNapiValue, Unknown},
+    bindgen_prelude::{Buffer, Null, Object, ToNapiValue, Unknown},
 };
 use napi_derive::napi;
 use tenure_bridge::Value;
@@ -57,6 +57,7 @@ pub(crate) fn to_javascript(env: &Env, value: Value) -> napi::Result<Unknown<'_>
         Value::Whole(number) => (number as f64).into_unknown(env),
         Value::Seconds(seconds) => (seconds * TERMS.units_per_second).into_unknown(env),
         Value::Text(text) => text.into_unknown(env),
+        Value::Bytes(bytes) => Buffer::from(bytes).into_unknown(env),
         Value::List(values) => {
             let items = values.into_iter().map(|value| to_javascript(env, value));
             items.collect::<napi::Result<Vec<_>>>()?.into_unknown(env)

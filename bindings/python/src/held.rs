@@ -105,6 +105,14 @@ impl Held {
         Ok(Call(self.hold.commit(commands)?.converted()))
     }
 
+    fn read_data(&self, command: Words) -> Result<Call> {
+        Ok(Call(self.hold.read_data(command)?.converted()))
+    }
+
+    fn commit_data(&self, commands: Vec<Words>) -> Result<Call> {
+        Ok(Call(self.hold.commit_data(commands)?.converted()))
+    }
+
     fn fence(&self, dialect: &str) -> Result<SqlFence> {
         Ok(SqlFence(self.hold.fence(dialect)?))
     }

@@ -2,7 +2,11 @@
 
 use std::task::Poll;
 
-use pyo3::{IntoPyObjectExt as _, prelude::*, types::PyDict};
+use pyo3::{
+    IntoPyObjectExt as _,
+    prelude::*,
+    types::{PyBytes, PyDict},
+};
 use tenure_bridge::Value;
 
 use crate::{
@@ -43,6 +47,7 @@ impl<'py> IntoPyObject<'py> for Plain {
             Value::Whole(number) => number.into_bound_py_any(py),
             Value::Seconds(seconds) => seconds.into_bound_py_any(py),
             Value::Text(text) => text.into_bound_py_any(py),
+            Value::Bytes(bytes) => Ok(PyBytes::new(py, &bytes).into_any()),
             Value::List(values) => {
                 values.into_iter().map(Self).collect::<Vec<_>>().into_bound_py_any(py)
             }

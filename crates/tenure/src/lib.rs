@@ -241,6 +241,7 @@ pub mod blocking;
 mod calendar;
 mod client;
 mod clock;
+pub mod data;
 pub mod doctor;
 #[cfg(doctest)]
 mod documents;

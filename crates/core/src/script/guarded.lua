@@ -1,5 +1,5 @@
--- Runs a holder's read or commit, if this server has that holder's grant. The user's own Redis
--- client sends it, and may send it twice.
+-- Runs a holder's read or commit, if this server has that holder's grant. A client may send it
+-- twice.
 --
 -- KEYS    the key of each command; each lock and its fence key; for a commit, its receipt.
 --         The data comes first, so that a sharding proxy chooses the server that has the data.
@@ -82,12 +82,12 @@ local function objection(name, key, count, first)
   elseif is_tenures(key) then
     return 'names a key of the lock itself; give the data another key'
   elseif not is_permitted(name, key, unpack(ARGV, first, first + count - 1)) then
-    return 'is not permitted for this user; add it to the ACL of the Redis client'
+    return 'is not permitted for this user; add it to the ACL'
   end
 end
 
 if not is_permitted('get', KEYS[#KEYS]) or receipt and not is_permitted('set', receipt, '') then
-  return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add them to the ACL of the Redis client')
+  return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add them to the ACL')
 end
 
 -- Before all else, since a second copy may arrive after the lease has ended.

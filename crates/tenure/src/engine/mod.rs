@@ -82,7 +82,7 @@ pub(crate) use self::{
 use crate::{
     address::Address,
     error::{ConfigError, InspectError, NodeError},
-    node::{KeySpace, Survey, SurveyWork},
+    node::{DataAttempt, DataReply, KeySpace, Survey, SurveyWork},
     report::NodeReport,
     runtime::{busy_poll, quiet::Work, task},
 };
@@ -205,6 +205,17 @@ impl Engine {
         self.survey(ask).await?
     }
 
+    /// Runs a guarded read or commit once; `None` if the engine has stopped.
+    pub(crate) async fn send_data(
+        &self,
+        attempt: DataAttempt,
+    ) -> Option<Result<DataReply, NodeError>> {
+        let send = async move |survey: Survey| {
+            Some(survey.nodes.into_iter().next()?.node.send_data(attempt).await)
+        };
+        self.survey(send).await?
+    }
+
     /// Which keys a script may use together with this lock's; `None` if its server does not answer,
     /// or the engine has stopped.
     pub(crate) async fn key_space(&self, key: &LockKey) -> Option<KeySpace> {
@@ -266,8 +277,9 @@ impl Engine {
         let command = |mut reply: oneshot::Sender<T>| {
             Command::Survey(SurveyWork::new(|survey| async move {
                 tokio::select! {
-                    result = work(survey) => drop(reply.send(result)),
+                    biased;
                     () = reply.closed() => {}
+                    result = work(survey) => drop(reply.send(result)),
                 }
             }))
         };

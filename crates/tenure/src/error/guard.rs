@@ -53,7 +53,7 @@ pub enum GuardError {
         key: LockKey,
         /// What has happened, and what to try.
         reason: String,
-        /// The error of the Redis client or the SQL driver, for `downcast_ref`.
+        /// The error of the server, the Redis client or the SQL driver, for `downcast_ref`.
         cause: Option<BoxError>,
     },
 }

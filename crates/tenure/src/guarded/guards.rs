@@ -1,4 +1,4 @@
-//! `read`, `commit` and `fence`, for every type that has exclusive leases.
+//! `data`, `read`, `commit` and `fence`, for every type that has exclusive leases.
 
 use std::{pin::Pin, slice};
 
@@ -7,7 +7,12 @@ use redis::{Cmd, FromRedisValue, Pipeline};
 
 #[cfg(feature = "redis-1")]
 use super::redis_1;
-use super::{leases::Leases, sql_fence::SqlFence, sql_statements::Dialect};
+use super::{
+    data::{BlockingData, Data},
+    leases::Leases,
+    sql_fence::SqlFence,
+    sql_statements::Dialect,
+};
 use crate::{
     blocking,
     error::{BoxError, GuardError},
@@ -20,8 +25,13 @@ type RunningSql<'a, E> = Pin<Box<dyn Future<Output = Result<Option<i64>, E>> + S
 
 /// Data in Redis and in SQL. The manual's page on fencing has complete recipes.
 impl Lease {
-    /// Runs one command that reads one key, on a server that has this grant. So the reply includes
-    /// the commits of all earlier holders, and never comes from a former primary.
+    /// The Redis data that this lease protects. Sends nothing. See [`data`](crate::data).
+    #[must_use]
+    pub fn data(&self) -> Data {
+        Data(self.alone())
+    }
+
+    /// [`Data::read`] over a connection of your own, such as one with another login.
     ///
     /// The connection must lead to the lock's server and database. In a cluster or behind a proxy,
     /// the key needs the lock's hash tag. The reply has the types of RESP2.
@@ -48,12 +58,8 @@ impl Lease {
         self.alone().read(connection, command).await
     }
 
-    /// Runs the pipeline's commands in one step and at most once, if the server still has this
-    /// grant. Each command writes one key, and gets no reply.
-    ///
-    /// Read the data with [`read`](Self::read), whose conditions apply here too. With `?replicas=N`,
-    /// the commit succeeds only once the replicas have it. Otherwise a failover can forget a commit,
-    /// even the first of two, so commit once in each hold.
+    /// [`Data::commit`] over a connection of your own, with the conditions of [`read`](Self::read).
+    /// tenure neither reconnects it, nor orders its commits.
     ///
     /// # Errors
     ///
@@ -178,6 +184,12 @@ impl Lease {
 }
 
 impl Leases {
+    /// [`Lease::data`] under all leases.
+    #[must_use]
+    pub fn data(&self) -> Data {
+        Data(self.clone())
+    }
+
     /// [`Lease::read`] under all leases.
     ///
     /// # Errors
@@ -262,6 +274,13 @@ impl Leases {
 macro_rules! async_methods {
     ($guard:ty, |$this:ident| $leases:expr) => {
         impl $guard {
+            /// The Redis data that this guard protects. See [`data`](crate::data).
+            #[must_use]
+            pub fn data(&self) -> Data {
+                let $this = self;
+                Data(Leases::new(&$leases))
+            }
+
             /// Reads a key on a server that has the grant. See [`Lease::read`].
             ///
             /// # Errors
@@ -343,10 +362,17 @@ macro_rules! async_methods {
 /// Defines the blocking methods under these names.
 macro_rules! blocking_methods {
     ($guard:ty, |$this:ident| $leases:expr) => {
-        blocking_methods!($guard, |$this| $leases, read, commit, fence);
+        blocking_methods!($guard, |$this| $leases, data, read, commit, fence);
     };
-    ($guard:ty, |$this:ident| $leases:expr, $read:ident, $commit:ident, $fence:ident) => {
+    ($guard:ty, |$this:ident| $leases:expr, $data:ident, $read:ident, $commit:ident, $fence:ident) => {
         impl $guard {
+            /// The protected Redis data, for blocking code. See [`data`](crate::data).
+            #[must_use]
+            pub fn $data(&self) -> BlockingData {
+                let $this = self;
+                BlockingData(Data(Leases::new(&$leases)))
+            }
+
             /// Reads a key on a server that has the grant: `Lease::read` over a blocking connection.
             ///
             /// # Errors
@@ -416,8 +442,16 @@ blocking_methods!(blocking::ReentrantSetGuard, |set| set.leases());
 blocking_methods!(
     Lease,
     |lease| slice::from_ref(lease),
+    data_blocking,
     read_blocking,
     commit_blocking,
     fence_blocking
 );
-blocking_methods!(Leases, |leases| leases.all(), read_blocking, commit_blocking, fence_blocking);
+blocking_methods!(
+    Leases,
+    |leases| leases.all(),
+    data_blocking,
+    read_blocking,
+    commit_blocking,
+    fence_blocking
+);

@@ -8,15 +8,13 @@ use crate::{error::GuardError, guard::Lease};
 /// [`LockSet`](crate::LockSet) gets. A call succeeds only under all of them.
 ///
 /// ```no_run
-/// # #[cfg(feature = "redis-1-tokio")]
-/// # async fn example(client: tenure::Client, mut con: redis::aio::MultiplexedConnection) -> anyhow::Result<()> {
-/// use tenure::fence::Leases;
+/// # async fn example(client: tenure::Client) -> anyhow::Result<()> {
+/// use tenure::{data::cmd, fence::Leases};
 ///
 /// let accounts = client.lock_all(["{bank}:lock:1", "{bank}:lock:2"]);
 /// accounts.run_fallible(async |leases| {
-///     let mut transfer = redis::pipe();
-///     transfer.decr("{bank}:1", 25).incr("{bank}:2", 25);
-///     Ok(Leases::new(&leases).commit(&mut con, &transfer).await?)
+///     let transfer = [cmd("DECRBY", "{bank}:1").arg(25), cmd("INCRBY", "{bank}:2").arg(25)];
+///     Ok(Leases::new(&leases).data().commit(transfer).await?)
 /// }).await?;
 /// # Ok(())
 /// # }

@@ -51,7 +51,8 @@ impl CommitReceipt {
     pub(super) fn check_age(&self) -> Result<(), GuardError> {
         if clock::now() >= self.end {
             let reason = "the commit took over two minutes, so it may have been applied twice, or \
-                          not at all; give the Redis client a shorter timeout";
+                          not at all; check the data, and if you pass a Redis client, give it a \
+                          shorter timeout";
             return Err(unavailable(&self.lock, reason));
         }
         Ok(())

@@ -20,14 +20,15 @@ use crate::{
     engine::{Command, ops},
     error::GuardError,
     guard::Lease,
+    node::{DataRequest, MAX_DATA_SIZE},
 };
 
 /// What to send for a read or a commit, and how to judge the answer.
 #[derive(Debug)]
 pub struct RedisCall {
-    leases: Leases,
+    pub(super) leases: Leases,
     /// The first lock, which errors name.
-    lock: LockKey,
+    pub(super) lock: LockKey,
     keys: Vec<Vec<u8>>,
     arguments: Vec<Vec<u8>>,
     /// `None` for a read.
@@ -126,6 +127,21 @@ impl RedisCall {
         words
     }
 
+    /// The request for the engine's own connections.
+    pub(super) fn encode(&self) -> Result<DataRequest, GuardError> {
+        DataRequest::new(&self.keys, &self.arguments).map_err(|size| {
+            let reason = format!(
+                "the request has about {size} bytes, and the limit is {} MiB; split the work",
+                MAX_DATA_SIZE >> 20
+            );
+            invalid(&self.lock, reason)
+        })
+    }
+
+    pub(super) const fn is_commit(&self) -> bool {
+        self.receipt.is_some()
+    }
+
     /// Judges the reply to a commit. With `?replicas=N`, it also waits for the replicas.
     ///
     /// # Errors
@@ -169,18 +185,23 @@ impl RedisCall {
         if let Some(receipt) = &self.receipt {
             receipt.check_age()?;
         }
-        // Garnet puts this before the error of a script.
-        let error = error.strip_prefix("ERR ").unwrap_or(error);
+        let error = without_prefix(error);
         if lacks_script(error) && !self.needs_text.swap(true, Relaxed) {
             return Ok(());
         }
         if is_of_migration(error) {
             return self.await_migration(error).await;
         }
-        let (code, words) = error.split_once(' ').unwrap_or((error, ""));
+        // Even a refusal may be that of a second copy, whose first was applied.
+        Err(self.rejection(error).await.unwrap_or_else(|| self.unknown(error)))
+    }
+
+    /// The meaning of an error that concerns the call or its grant, and not the server's state.
+    pub(super) async fn rejection(&self, error: &str) -> Option<GuardError> {
+        let (code, words) = code_and_words(error);
         // The list of commands is longer than other messages.
         let words = Shown::new(words).at_most(2 * Shown::MAX);
-        Err(match code {
+        Some(match code {
             "NOTHELD" => self.explain_missing_grant(true).await,
             "NOLOCK" => self.explain_missing_grant(false).await,
             "NOTALLOWED" => invalid(&self.lock, words.to_string()),
@@ -189,8 +210,7 @@ impl RedisCall {
             _ if refuses_scripts(error) => {
                 invalid(&self.lock, format!("{}; {SCRIPTS}", Shown::new(error)))
             }
-            // Even a refusal may be that of a second copy, whose first was applied.
-            _ => self.unknown(error),
+            _ => return None,
         })
     }
 
@@ -272,7 +292,7 @@ impl RedisCall {
         ))
     }
 
-    fn time_limit(&self) -> Duration {
+    pub(super) fn time_limit(&self) -> Duration {
         let shortest = self.leases.all().iter().map(|lease| lease.cell().ttl().get()).min();
         shortest.unwrap_or_default().max(MIN_TIME_LIMIT)
     }
@@ -290,7 +310,7 @@ impl RedisCall {
         unavailable(&self.lock, reason)
     }
 
-    /// Either a lease has ended, or the user's client is at the wrong server. The lock's own server
+    /// Either a lease has ended, or the call went to the wrong server. The lock's own server
     /// knows which.
     async fn explain_missing_grant(&self, knows_lock: bool) -> GuardError {
         let mut are_all_held = true;
@@ -313,11 +333,11 @@ impl RedisCall {
             return unavailable(&self.lock, reason);
         }
         if knows_lock {
-            let reason = "the lock is held, but the Redis client's server has another grant of \
+            let reason = "the lock is held, but the data's server has another grant of \
                           it; it may be a former primary or a replica, so retry after the failover";
             return unavailable(&self.lock, reason);
         }
-        let reason = "the lock is held, but the Redis client reaches another database or server; \
+        let reason = "the lock is held, but the call reaches another database or server; \
                       keep the data in the lock's database, on its primary, and let a proxy honour \
                       hash tags";
         invalid(&self.lock, reason)
@@ -340,6 +360,16 @@ async fn loss_at_server(lease: &Lease) -> Option<Option<LossReason>> {
         return Some(None);
     }
     Some(Some(LossReason::Taken { holder: held.holder }))
+}
+
+pub(super) fn code_and_words(error: &str) -> (&str, &str) {
+    let error = without_prefix(error);
+    error.split_once(' ').unwrap_or((error, ""))
+}
+
+/// Garnet puts this prefix before the error of a script.
+fn without_prefix(error: &str) -> &str {
+    error.strip_prefix("ERR ").unwrap_or(error)
 }
 
 fn lacks_script(error: &str) -> bool {
@@ -374,11 +404,11 @@ const MIN_TIME_LIMIT: Duration = Duration::from_secs(5);
 const LAST_WAIT: Duration = Duration::from_secs(1);
 
 /// As long as the lock's own requests wait for a migration. Most take milliseconds.
-const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
+pub(super) const MIGRATION_PATIENCE: Duration = Duration::from_secs(2);
 const MIGRATION_PAUSE: Duration = Duration::from_millis(50);
 
 const SCRIPTS: &str = "read and commit need a server that runs their Lua script; at Alibaba Cloud, \
                        set script_check_enable to 0";
 
-const PERMISSIONS: &str = "the user of the Redis client needs EVAL, the data's keys, the lock's \
+const PERMISSIONS: &str = "the user that sends the call needs EVAL, the data's keys, the lock's \
                            key, and the keys beside the lock";

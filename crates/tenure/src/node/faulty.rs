@@ -5,8 +5,8 @@ use std::{cell::Cell, rc::Rc, sync::Arc, time::Duration};
 use tenure_core::{LockKey, Op, topology::HostPort};
 
 use super::{
-    Backend, Link, Node, OnMove, OpenedNode, PendingInquiries, PendingLayout, PendingReply,
-    QueueWaiter, RetryContext, Rows, Sharding,
+    Backend, DataAttempt, Link, Node, OnMove, OpenedNode, Pending, PendingData, PendingInquiries,
+    PendingLayout, PendingReply, QueueWaiter, RetryContext, Rows, Sharding,
 };
 use crate::{
     address::ServerAddress,
@@ -48,7 +48,7 @@ impl FaultyNode {
     }
 
     /// The answer to a request, if there is a fault.
-    fn failure(&self, limit: Duration) -> Option<PendingReply> {
+    fn failure<T>(&self, limit: Duration) -> Option<Pending<T>> {
         let fault = FAULT.get()?;
         let name = Arc::clone(self.node.name());
         let timers = Rc::clone(&self.timers);
@@ -81,6 +81,11 @@ impl Node for FaultyNode {
     ) -> PendingReply {
         let failure = self.failure(limit);
         failure.unwrap_or_else(|| self.node.call_waiting(op, waiter, context, limit))
+    }
+
+    fn send_data(self: Rc<Self>, attempt: DataAttempt) -> PendingData {
+        let failure = self.failure(attempt.deadline.since(clock::now()));
+        failure.unwrap_or_else(|| Rc::clone(&self.node).send_data(attempt))
     }
 
     fn name(&self) -> &Arc<str> {
@@ -138,7 +143,7 @@ impl Backend for FaultyNode {
     }
 
     fn primaries(self: Rc<Self>) -> PendingInquiries {
-        match self.failure(Duration::ZERO) {
+        match self.failure::<()>(Duration::ZERO) {
             Some(failure) => {
                 Box::pin(async move { failure.await.err().into_iter().map(Err).collect() })
             }

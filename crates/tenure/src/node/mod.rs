@@ -28,7 +28,7 @@ pub(crate) use in_use::InUse;
 use in_use::InUseCount;
 pub(crate) use instance::{ServerInstance, field as info_field};
 pub(crate) use link::{Backlog, KeySpace, Link, PendingKeySpace, PendingLevel, Reach};
-pub(crate) use redis::{Inquiry, Pipeline};
+pub(crate) use redis::{DataAttempt, DataReply, DataRequest, Inquiry, MAX_DATA_SIZE, Pipeline};
 pub(crate) use release_listener::ReleaseListener;
 pub(crate) use rows::{KeyPage, PendingRead, Rows};
 pub(crate) use survey::{OpenedNode, Survey, SurveyWork};
@@ -50,7 +50,13 @@ use crate::{
 };
 
 /// The pending answer of a node.
-pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, NodeError>>>>;
+type Pending<T> = Pin<Box<dyn Future<Output = Result<T, NodeError>>>>;
+
+/// The pending answer to an op.
+pub(crate) type PendingReply = Pending<Reply>;
+
+/// The pending answer to a guarded read or commit.
+pub(crate) type PendingData = Pending<DataReply>;
 
 /// Called after locks have come to another server or connection, with a test for their keys.
 pub(crate) type OnMove = Box<dyn Fn(&dyn Fn(&LockKey) -> bool)>;
@@ -90,6 +96,11 @@ pub(crate) trait Node: fmt::Debug {
         context: RetryContext,
         limit: Duration,
     ) -> PendingReply;
+
+    /// Runs a guarded read or commit once, at the server that has its lock. Only servers have data.
+    fn send_data(self: Rc<Self>, _attempt: DataAttempt) -> PendingData {
+        Box::pin(ready(Err(NodeError::new(self.name(), NodeErrorKind::UnknownCommand))))
+    }
 
     /// The link to the server that has this lock now, or without a lock to any of its servers.
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link>;

@@ -67,6 +67,17 @@ pub(crate) struct LeaseCell {
     /// When the first failing renewal was sent, and the failure of the last one. `None` once a
     /// renewal succeeds. Boxed, since most leases never need it.
     failing: Mutex<Option<Box<(Timestamp, RenewalFailure)>>>,
+    /// Boxed, since many holders never commit.
+    commits: OnceLock<Box<CommitOrder>>,
+}
+
+/// Keeps a late commit of one grant from overwriting a later one.
+#[derive(Debug, Default)]
+pub(crate) struct CommitOrder {
+    /// Held by the commit that is running.
+    pub(crate) turn: tokio::sync::Mutex<()>,
+    /// The outcome of a commit is unknown, so a server may still apply it.
+    pub(crate) is_in_doubt: AtomicBool,
 }
 
 /// Why a lease has ended. A held lease has no room for a reason, and a release allocates none.
@@ -105,6 +116,7 @@ impl LeaseCell {
             lost: OnceLock::new(),
             changed: Notify::new(),
             failing: Mutex::new(None),
+            commits: OnceLock::new(),
         }
     }
 
@@ -123,6 +135,14 @@ impl LeaseCell {
     /// The error for a loss of this lease with this reason.
     pub(crate) fn lost_by(&self, reason: LossReason) -> Loss {
         Loss::new(&self.key, reason, self.renewal_failure())
+    }
+
+    pub(crate) fn commits(&self) -> &CommitOrder {
+        self.commits.get_or_init(Box::default)
+    }
+
+    pub(crate) fn has_commit_in_doubt(&self) -> bool {
+        self.commits.get().is_some_and(|commits| commits.is_in_doubt.load(Ordering::Acquire))
     }
 
     /// The TTL of the lock's settings.

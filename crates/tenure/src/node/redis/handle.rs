@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 
 use super::{
     context::NodeContext,
+    data::DataPool,
     link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
     request::{LinkId, Request},
     server::Server,
@@ -36,6 +37,8 @@ pub(super) struct LinkHandle {
     pub(super) id: LinkId,
     pub(super) server: Server,
     pub(super) context: Rc<NodeContext>,
+    /// The connections for data to the same server, which end with the link's own.
+    pub(super) data: Rc<DataPool>,
     link: RefCell<Link>,
     /// Wakes the link's task after a command. `None` while that task runs.
     task: RefCell<Option<Waker>>,
@@ -63,6 +66,7 @@ impl LinkHandle {
         Rc::new(Self {
             id,
             link: RefCell::new(Link::new(id, server.clone(), purpose)),
+            data: DataPool::new(&server, context),
             server,
             context: Rc::clone(context),
             task: RefCell::default(),

@@ -16,6 +16,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use super::{
     context::NodeContext,
+    fault,
     handshake::{Handshake, Hello, Mode, Opening},
     resp::{self, Decoder, Incoming},
     server::Server,
@@ -60,6 +61,20 @@ impl Inquiry {
     ) -> Result<Self, NodeError> {
         let database = address.database;
         Self::greet(address, context, Decoder::for_keys, database).await
+    }
+
+    /// Connects to a primary for the user's data, logs in, and selects the locks' database.
+    pub(super) async fn socket_for_data(
+        server: &Server,
+        context: &Rc<NodeContext>,
+    ) -> Result<Socket, NodeError> {
+        let address = Arc::clone(&server.address);
+        let database = address.database;
+        let inquiry = Self::greet(address, context, Decoder::for_data, database).await?;
+        if inquiry.is_replica() {
+            return Err(fault::of_replica(&server.name, &server.address));
+        }
+        Ok(inquiry.socket)
     }
 
     /// Like a link, it does without `HELLO` if the server refuses that, or closes the connection on

@@ -6,6 +6,7 @@
 //! connection   moves bytes between a link and its socket
 //! handle       shares a link between its task and the engine
 //! link         turns commands into bytes, and messages into events; has no I/O
+//! data         the connections for guarded reads and commits, apart from the links
 //! inquiry      a connection for plain commands
 //! handshake    the login of every connection
 //! socket       the framed socket of every connection
@@ -92,6 +93,7 @@
 mod connection;
 mod context;
 mod credentials;
+mod data;
 mod directory;
 mod fault;
 mod handle;
@@ -104,5 +106,9 @@ mod routed;
 mod server;
 mod socket;
 
-pub(crate) use self::inquiry::{Inquiry, Pipeline};
 pub(super) use self::routed::RedisNode;
+pub(crate) use self::{
+    data::{DataAttempt, DataReply, DataRequest},
+    inquiry::{Inquiry, Pipeline},
+    resp::MAX_DATA_SIZE,
+};

@@ -27,6 +27,14 @@ impl LoggedIn {
         Self(address.credentials())
     }
 
+    /// Whether the login has expired, or is that of a former user. A new password alone does not
+    /// count, since a source may make one for each connection.
+    pub(in crate::node::redis) fn has_ended(&self, address: &ServerAddress) -> bool {
+        let Some(used) = &self.0 else { return false };
+        let has_expired = used.expires.is_some_and(|end| clock::now() >= end);
+        has_expired || address.credentials().is_some_and(|current| current.user != used.user)
+    }
+
     /// Whether the connection must log in again. Then it is taken to have done so.
     pub(in crate::node::redis) fn is_outdated(&mut self, address: &ServerAddress) -> bool {
         let Some(current) = address.credentials() else { return false };

@@ -5,7 +5,11 @@ mod decoder;
 use bytes::{BufMut as _, BytesMut};
 use tenure_core::script::{Answer, Call};
 
-pub(super) use self::decoder::Decoder;
+pub(super) use self::decoder::{Decoder, lossy};
+
+/// The limit of a guarded call, and of its reply. The server renews no lease while a script copies
+/// them.
+pub(crate) const MAX_DATA_SIZE: usize = 32 << 20;
 
 /// A message from a server.
 #[derive(Debug)]
@@ -39,13 +43,14 @@ pub(super) fn encode_call(out: &mut BytesMut, head: [&str; 2], call: &Call<'_>) 
 }
 
 /// Appends the string that consists of these slices.
-fn put_string(out: &mut BytesMut, slices: &[&[u8]]) {
+pub(super) fn put_string(out: &mut BytesMut, slices: &[&[u8]]) {
     put_header(out, b'$', slices.iter().map(|slice| slice.len()).sum());
     slices.iter().for_each(|slice| out.put_slice(slice));
     out.put_slice(b"\r\n");
 }
 
-fn put_header(out: &mut BytesMut, kind: u8, length: usize) {
+/// Appends the line that begins a string or an array.
+pub(super) fn put_header(out: &mut BytesMut, kind: u8, length: usize) {
     // Nearly all are short, and a piece of a fixed size is copied without a call.
     match u8::try_from(length) {
         Ok(ones @ 0..10) => out.put_slice(&[kind, b'0' + ones, b'\r', b'\n']),

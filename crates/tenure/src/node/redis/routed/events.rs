@@ -46,7 +46,11 @@ impl RedisNode {
             }
             LinkEvent::Redirected(request, to, error) => self.redirect(request, to, error),
             LinkEvent::TopologyInDoubt => self.refresh_topology(),
-            LinkEvent::Reconnected => self.report_reconnection(link.id),
+            LinkEvent::Reconnected => {
+                // The address may lead to another server by now.
+                link.data.abort();
+                self.report_reconnection(link.id);
+            }
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();
                 // The other nodes must be known before this one fails.

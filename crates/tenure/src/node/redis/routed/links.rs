@@ -71,6 +71,7 @@ impl Links {
                 return true;
             }
             link.command(LinkCommand::Retire);
+            link.data.abort();
             task::spawn(hang_up_later(Rc::clone(link)));
             // The user's address may only be another name of a primary.
             if !is_acknowledged && *place != Place::Address {

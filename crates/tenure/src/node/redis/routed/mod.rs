@@ -19,6 +19,7 @@
 //! * A caller must wait in a cluster: the node subscribes to a channel in the lock's slot, and
 //!   repeats the attempt with a place in the queue.
 
+mod data;
 mod events;
 mod held_back;
 mod links;
@@ -49,6 +50,7 @@ use self::{
 };
 use super::{
     context::NodeContext,
+    data::DataAttempt,
     directory::Directory,
     handle::LinkHandle,
     link::{self, LinkCommand, needs_acknowledgement},
@@ -61,8 +63,8 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     event,
     node::{
-        Backend, InUse, Link, Node, OnMove, PendingInquiries, PendingLayout, PendingReply,
-        QueueWaiter, RetryContext, Sharding,
+        Backend, InUse, Link, Node, OnMove, PendingData, PendingInquiries, PendingLayout,
+        PendingReply, QueueWaiter, RetryContext, Sharding,
     },
     runtime::task,
 };
@@ -313,6 +315,10 @@ impl Node for RedisNode {
         limit: Duration,
     ) -> PendingReply {
         self.enqueue(op, Some((Rc::clone(waiter), context)), limit)
+    }
+
+    fn send_data(self: Rc<Self>, attempt: DataAttempt) -> PendingData {
+        Box::pin(self.route_data(attempt))
     }
 
     fn link(self: Rc<Self>, key: Option<&LockKey>) -> Rc<dyn Link> {

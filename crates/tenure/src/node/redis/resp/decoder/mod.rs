@@ -6,7 +6,7 @@ mod tests;
 use bytes::{Buf as _, BytesMut};
 use tenure_core::{LockKey, script::Answer};
 
-use super::{Incoming, NotResp};
+use super::{Incoming, MAX_DATA_SIZE, NotResp};
 
 /// Decodes one reply at a time, from pieces of any size.
 ///
@@ -29,6 +29,8 @@ pub(in crate::node::redis) struct Decoder {
     is_for_directory: bool,
     /// It reads the keys that `SCAN` returns, which are needed in full, and scores.
     is_for_keys: bool,
+    /// It reads the user's data, and so fails where another decoder would drop something.
+    is_for_data: bool,
 }
 
 /// An incomplete array, map, set, push or attribute.
@@ -76,6 +78,11 @@ impl Decoder {
         Self { is_for_keys: true, ..Self::for_directory() }
     }
 
+    /// A decoder that returns each value whole. [`Answer::Other`] then stands only for nil.
+    pub(in crate::node::redis) fn for_data() -> Self {
+        Self { is_for_data: true, ..Self::default() }
+    }
+
     /// Removes the next complete reply from `input` and returns it. For an incomplete reply, it
     /// consumes everything except a partial line.
     ///
@@ -97,6 +104,9 @@ impl Decoder {
             } else {
                 let Some(end) = self.line_end(input)? else { return Ok(None) };
                 let item = self.begin(input.get(..end).unwrap_or_default())?;
+                if self.is_for_data && self.kept > MAX_OF_DATA {
+                    return Err(NotResp("more data than was asked for"));
+                }
                 input.advance(end + 2);
                 item
             };
@@ -141,6 +151,15 @@ impl Decoder {
                 self.kept += text.len();
                 Answer::Bytes(text.to_vec())
             }
+            (b'-' | b'!', _) if self.is_for_data && !self.levels.is_empty() => {
+                return Err(NotResp("an error inside a value"));
+            }
+            // As in RESP2, which is what scripts return on Redis itself.
+            (b'#', b"t") if self.is_for_data => Answer::Int(1),
+            (b',' | b'(', [_, ..]) if self.is_for_data => {
+                self.kept += text.len();
+                Answer::Bytes(text.to_vec())
+            }
             (b'-', _) => return Ok(Some(Item::Error(lossy(text)))),
             (b':', _) => Answer::Int(integer(text)?),
             (b'$' | b'=' | b'*', b"-1") | (b'_', b"") | (b'#', b"t" | b"f") => Answer::Other,
@@ -170,8 +189,7 @@ impl Decoder {
         let left = length.saturating_mul(of_each);
         // Counts the aggregate itself, too, so that the number of empty ones is limited.
         self.elements = self.elements.saturating_add(left).saturating_add(1);
-        let most = if self.is_for_directory { MAX_OF_DIRECTORY } else { MAX_ELEMENTS };
-        if self.elements > most {
+        if self.elements > self.max_elements() {
             return Err(NotResp("more elements than any request is answered with"));
         }
         let is_outermost = self.levels.is_empty();
@@ -181,7 +199,11 @@ impl Decoder {
         if kind == b'>' && !is_outermost {
             return Err(NotResp("a push inside a value"));
         }
-        let kind = if kind == b'%' && !is_outermost && self.is_for_directory { b'*' } else { kind };
+        let kind = match kind {
+            b'%' if !is_outermost && (self.is_for_directory || self.is_for_data) => b'*',
+            b'~' if self.is_for_data => b'*',
+            kind => kind,
+        };
         let is_kept =
             self.is_kept() && (is_outermost || kind == b'*') && !matches!(kind, b'~' | b'|');
         let level = Aggregate { kind, left, is_kept, values: Vec::new() };
@@ -228,8 +250,19 @@ impl Decoder {
         self.levels.last().is_none_or(|level| level.is_kept)
     }
 
+    const fn max_elements(&self) -> usize {
+        if self.is_for_data {
+            // The script counts 16 bytes for a value, and a nested list counts twice here.
+            return MAX_OF_DATA / 8;
+        }
+        if self.is_for_directory { MAX_OF_DIRECTORY } else { MAX_ELEMENTS }
+    }
+
     /// The number of bytes to keep of the next string.
     fn wanted(&self) -> usize {
+        if self.is_for_data {
+            return MAX_STRING;
+        }
         let of_all = if self.is_for_keys { KEPT_OF_KEYS } else { KEPT_OF_ALL };
         of_all.saturating_sub(self.kept).clamp(KEPT_OF_EACH, KEPT_OF_ONE)
     }
@@ -311,7 +344,7 @@ fn integer(digits: &[u8]) -> Result<i64, NotResp> {
 }
 
 /// The text of a server's error. It is escaped when the error is shown.
-fn lossy(text: &[u8]) -> String {
+pub(in crate::node::redis) fn lossy(text: &[u8]) -> String {
     String::from_utf8_lossy(text).into_owned() // tidy: allow
 }
 
@@ -327,6 +360,9 @@ const MAX_ELEMENTS: usize = 1_024;
 
 /// A cluster may have a range for each slot, with about 30 elements for a primary and two replicas.
 const MAX_OF_DIRECTORY: usize = 512 * 1_024;
+
+/// The script refuses a larger value. The rest is for the fields around it.
+const MAX_OF_DATA: usize = MAX_DATA_SIZE + 1_024;
 
 /// Scripts reply with nested arrays, and the reply to HELLO is slightly deeper.
 const MAX_DEPTH: usize = 8;

@@ -1,0 +1,121 @@
+//! The accessor for guarded data in Redis.
+
+use std::any::type_name;
+
+use tenure_core::Shown;
+
+use super::{
+    command::Command,
+    leases::Leases,
+    ordered::{commit_data, read_data},
+    reply::{FromReply, Reply},
+};
+use crate::{blocking::block_on, error::GuardError};
+
+/// The Redis data that a lock protects, in the lock's database and with its login.
+/// [`Lease::data`](crate::Lease::data) returns it, and [the module](crate::data) has an example.
+///
+/// Calls follow the lock through restarts and failovers. They end after the TTL, but no sooner than
+/// 5 s, and are retried for at most a minute. A request and a reply may each have 32 MiB. In a
+/// cluster or behind a proxy, each key needs the lock's hash tag.
+#[derive(Clone, Debug)]
+pub struct Data(pub(super) Leases);
+
+impl Data {
+    /// Runs one command that reads one key, on a server that has this grant. So the reply includes
+    /// the commits of all earlier holders.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError::Refused`] if the lease has ended. [`GuardError::Invalid`] for a reader or a
+    /// permit, a lock that is not on one Redis primary, a key that may be elsewhere, a command that
+    /// is no permitted read, and a reply that is too large or does not fit `T`, such as a missing
+    /// value for a number. [`GuardError::Unavailable`] if the server gives no answer, and after a
+    /// commit with an unknown outcome.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel safe: a read changes nothing.
+    pub async fn read<T: FromReply>(&self, command: Command) -> Result<T, GuardError> {
+        let key = command.0.get(1).cloned().unwrap_or_default();
+        let reply = read_data(&self.0, command.0).await?;
+        let is_missing = reply == Reply::Nil;
+        T::from_reply(reply).ok_or_else(|| {
+            let key = Shown::quoted(&key);
+            let reason = if is_missing {
+                format!(
+                    "the read of {key} has found no value; check that the data is in the lock's \
+                     database, or read an `Option`"
+                )
+            } else {
+                let kind = type_name::<T>();
+                format!("the reply for {key} is no `{kind}`; read a `Reply` to see what it is")
+            };
+            let lock = self.0.all().first().map(|lease| lease.key().clone());
+            GuardError::Invalid { key: lock, reason }
+        })
+    }
+
+    /// Runs the commands in one step and at most once, if the server still has this grant. Each
+    /// command writes one key, and gets no reply. The commits of one grant run one at a time.
+    ///
+    /// With `?replicas=N`, the commit succeeds only once the replicas have it. Otherwise a failover
+    /// can forget a commit, even the first of two, so commit once in each hold.
+    ///
+    /// # Errors
+    ///
+    /// [`GuardError::Refused`] if the lease has ended, and [`GuardError::Invalid`] as for a read,
+    /// or for more than 10 000 commands; then nothing was written. [`GuardError::CommandFailed`] if
+    /// a command fails, for example at a key of another type. [`GuardError::Unavailable`] if the
+    /// server cannot write, or the outcome is unknown. After an unknown outcome, all further calls
+    /// under this grant fail in the same way: release the lock, acquire it again, and read.
+    ///
+    /// # Cancel safety
+    ///
+    /// A commit that was sent may still be applied, but not after the release. Its outcome is
+    /// unknown.
+    pub fn commit<C: IntoIterator<Item = Command>>(
+        &self,
+        commands: C,
+    ) -> impl Future<Output = Result<(), GuardError>> + Send + use<'_, C> {
+        // Collected first, so that the future is `Send` with any iterator.
+        commit_data(&self.0, commands.into_iter().map(|command| command.0).collect())
+    }
+}
+
+/// [`Data`] for blocking code.
+///
+/// ```no_run
+/// # fn example(client: tenure::blocking::Client) -> anyhow::Result<()> {
+/// use tenure::data::cmd;
+///
+/// let guard = client.lock("{stock:7}:lock").acquire()?;
+/// let left: i64 = guard.data().read(cmd("GET", "stock:7"))?;
+/// if left > 0 {
+///     guard.data().commit([cmd("SET", "stock:7").arg(left - 1)])?;
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct BlockingData(pub(super) Data);
+
+impl BlockingData {
+    /// Reads one key on a server that has this grant.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Data::read`].
+    pub fn read<T: FromReply>(&self, command: Command) -> Result<T, GuardError> {
+        block_on(self.0.read(command))
+    }
+
+    /// Writes in one step, at most once, and only under this grant.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Data::commit`].
+    pub fn commit(&self, commands: impl IntoIterator<Item = Command>) -> Result<(), GuardError> {
+        block_on(self.0.commit(commands))
+    }
+}

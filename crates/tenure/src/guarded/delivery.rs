@@ -1,0 +1,185 @@
+//! Sends a call over the engine's connections, and resends it until there is an answer.
+
+use std::{error::Error as _, time::Duration};
+
+use tenure_core::{Backoff, Shown, Timestamp, script::Answer};
+
+use super::{
+    leases::{invalid, unavailable},
+    receipt::CommitReceipt,
+    redis_call::{MIGRATION_PATIENCE, RedisCall, code_and_words},
+};
+use crate::{
+    clock,
+    engine::{Command, Engine},
+    error::{GuardError, NodeError, NodeErrorKind},
+    node::{DataAttempt, DataReply, MAX_DATA_SIZE},
+    platform::random,
+};
+
+/// The attempts of one call.
+pub(super) struct Delivery<'a> {
+    call: &'a RedisCall,
+    attempt: DataAttempt,
+    /// An attempt of a commit is under way, or has ended without an answer.
+    may_have_written: bool,
+    has_missed_grant: bool,
+    /// When to stop waiting for the end of a slot's migration.
+    migration_end: Option<Timestamp>,
+}
+
+impl<'a> Delivery<'a> {
+    pub(super) fn new(call: &'a RedisCall) -> Result<Self, GuardError> {
+        let now = clock::now();
+        let attempt = DataAttempt {
+            lock: call.lock.clone(),
+            request: call.encode()?,
+            silence_limit: FIRST_SILENCE_LIMIT,
+            // The other half of the receipt's time is for the way to the server.
+            send_by: now + call.time_limit().min(CommitReceipt::TTL / 2),
+            deadline: now + call.time_limit(),
+            needs_new_connection: false,
+        };
+        Ok(Self {
+            call,
+            attempt,
+            may_have_written: false,
+            has_missed_grant: false,
+            migration_end: None,
+        })
+    }
+
+    /// Whether a server has applied the commit, or still may. Also true of a dropped [`Self::run`].
+    pub(super) const fn may_have_written(&self) -> bool {
+        self.may_have_written
+    }
+
+    pub(super) async fn run(&mut self) -> Result<Answer, GuardError> {
+        let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
+        loop {
+            let engine = self.engine()?;
+            let error = match self.send(&engine).await {
+                None => return Err(self.closed()),
+                Some(Ok(DataReply::Value(value))) => return Ok(value),
+                Some(Ok(DataReply::TooLarge)) => return Err(self.too_large()),
+                Some(Ok(DataReply::Rejected(words))) => {
+                    self.judge_rejection(&words).await?;
+                    continue;
+                }
+                Some(Ok(DataReply::Failed { words, error })) => {
+                    if !self.may_have_written
+                        && let Some(rejection) = self.call.rejection(&words).await
+                    {
+                        return Err(rejection);
+                    }
+                    error
+                }
+                Some(Err(error)) => error,
+            };
+            let until = clock::now() + backoff.next_delay(random::jitter());
+            if until >= self.attempt.send_by || !self.may_pass(&error) {
+                return Err(self.failure(error));
+            }
+            if error.kind() == NodeErrorKind::TimedOut && error.may_be_applied() {
+                // The server may only be slow.
+                self.attempt.silence_limit =
+                    (2 * self.attempt.silence_limit).min(CommitReceipt::TTL);
+            }
+            engine.ask(|reply| Command::Sleep { until, reply }).await;
+            // Otherwise the receipt can still show a success, even after the lease has ended.
+            if !self.may_have_written {
+                self.call.leases.check()?;
+            }
+        }
+    }
+
+    /// Makes one attempt, and records whether it may have written.
+    async fn send(&mut self, engine: &Engine) -> Option<Result<DataReply, NodeError>> {
+        let before = self.may_have_written;
+        self.may_have_written = self.call.is_commit();
+        let answer = engine.send_data(self.attempt.clone()).await?;
+        self.attempt.needs_new_connection = false;
+        let has_run_nothing = match &answer {
+            Ok(DataReply::Value(_) | DataReply::TooLarge) => false,
+            Ok(DataReply::Rejected(_)) => true,
+            Ok(DataReply::Failed { error, .. }) | Err(error) => !error.may_be_applied(),
+        };
+        if has_run_nothing {
+            self.may_have_written = before;
+        }
+        Some(answer)
+    }
+
+    /// Succeeds if another attempt is due: an old connection may lead to a former primary.
+    async fn judge_rejection(&mut self, words: &str) -> Result<(), GuardError> {
+        let lacks_grant = matches!(code_and_words(words).0, "NOTHELD" | "NOLOCK");
+        let error = if self.may_have_written {
+            // This server may not be the one that got the earlier attempt.
+            self.call.unknown(&format!("there was no answer, and the retry has failed: {words}"))
+        } else {
+            self.call.rejection(words).await.unwrap_or_else(|| self.unavailable(words))
+        };
+        if !lacks_grant || self.has_missed_grant || matches!(error, GuardError::Refused(_)) {
+            return Err(error);
+        }
+        self.has_missed_grant = true;
+        self.attempt.needs_new_connection = true;
+        Ok(())
+    }
+
+    /// A holder should not keep its lock while it waits for an operator.
+    fn may_pass(&mut self, error: &NodeError) -> bool {
+        use NodeErrorKind as Kind;
+        match error.kind() {
+            Kind::OutOfMemory | Kind::CannotSave | Kind::NoReplicas => false,
+            Kind::Migrating | Kind::WrongNode => {
+                let now = clock::now();
+                now < *self.migration_end.get_or_insert(now + MIGRATION_PATIENCE)
+            }
+            _ => error.is_retryable(),
+        }
+    }
+
+    fn engine(&self) -> Result<Engine, GuardError> {
+        let first = self.call.leases.all().first();
+        first.and_then(|lease| lease.engine().upgrade()).ok_or_else(|| self.closed())
+    }
+
+    fn closed(&self) -> GuardError {
+        match self.call.leases.check() {
+            Err(refused) if !self.may_have_written => refused,
+            _ => self.unavailable("the lock's client was closed"),
+        }
+    }
+
+    fn too_large(&self) -> GuardError {
+        let limit = MAX_DATA_SIZE >> 20;
+        let reason = format!("the reply exceeds {limit} MiB; read a range or some fields");
+        invalid(&self.call.lock, reason)
+    }
+
+    fn failure(&self, error: NodeError) -> GuardError {
+        if error.kind() == NodeErrorKind::ReadOnly {
+            let server = error.node();
+            return self.unavailable(&format!("{server} is a replica, as during a failover"));
+        }
+        let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
+        self.unavailable(&format!("{error}{cause}")).caused_by(error.into())
+    }
+
+    fn unavailable(&self, cause: &str) -> GuardError {
+        if self.may_have_written || !self.call.is_commit() {
+            return self.call.unknown(cause);
+        }
+        let cause = Shown::new(cause).at_most(2 * Shown::MAX);
+        let reason = format!("the commit has failed: {cause}; nothing was written, so retry it");
+        unavailable(&self.call.lock, reason)
+    }
+}
+
+/// Leaves time for two more attempts within the shortest limit of a call.
+const FIRST_SILENCE_LIMIT: Duration = Duration::from_secs(1);
+
+/// The pauses of a link, so that data returns together with the locks.
+const MIN_PAUSE: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_millis(250);

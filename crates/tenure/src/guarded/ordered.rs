@@ -1,0 +1,86 @@
+//! Reads and commits over the engine's connections, with the commits of each grant in order.
+
+use std::sync::atomic::Ordering;
+
+use tenure_core::script::Answer;
+
+use super::{
+    delivery::Delivery,
+    leases::{Leases, unavailable},
+    redis_call::RedisCall,
+    reply::Reply,
+};
+use crate::error::GuardError;
+
+/// [`Data::read`](crate::data::Data::read) for a command that is given as its words.
+///
+/// # Errors
+///
+/// Those of that method.
+///
+/// # Cancel safety
+///
+/// Cancel safe: a read changes nothing.
+pub async fn read_data(leases: &Leases, command: Vec<Vec<u8>>) -> Result<Reply, GuardError> {
+    check_no_doubt(leases)?;
+    let call = RedisCall::read(leases.all(), command).await?;
+    Delivery::new(&call)?.run().await.map(Reply::of)
+}
+
+/// [`Data::commit`](crate::data::Data::commit) for commands that are given as their words.
+///
+/// # Errors
+///
+/// Those of that method.
+///
+/// # Cancel safety
+///
+/// A commit that was sent may still be applied, and all further calls fail.
+pub async fn commit_data(leases: &Leases, commands: Vec<Vec<Vec<u8>>>) -> Result<(), GuardError> {
+    check_no_doubt(leases)?;
+    // In a forked child, nobody would end the turn of a commit of the parent.
+    leases.check()?;
+    // All sets have their leases in the order of the keys, so no two commits wait for each other.
+    let mut turns = Vec::new();
+    for lease in leases.all() {
+        // Exempt from tokio's budget, as in `Engine::ask`.
+        turns.push(tokio::task::unconstrained(lease.cell().commits().turn.lock()).await);
+    }
+    check_no_doubt(leases)?;
+    let call = RedisCall::commit(leases.all(), commands).await?;
+    // Declared after the turns, so that a doubt is recorded before the next commit begins.
+    let mut running = RunningCommit { leases, delivery: Delivery::new(&call)?, is_known: false };
+    let result = match running.delivery.run().await? {
+        Answer::Bytes(reply) => call.committed(&reply).await,
+        _ => Err(call.unknown("the reply is no string")),
+    };
+    running.is_known = !matches!(result, Err(GuardError::Unavailable { .. }));
+    result
+}
+
+/// Precedes all other checks, whose errors would invite a repeat of work that may be stored.
+fn check_no_doubt(leases: &Leases) -> Result<(), GuardError> {
+    const REASON: &str =
+        "an earlier commit may have been applied; release the lock, acquire it again, and read";
+    match leases.all().iter().find(|lease| lease.cell().has_commit_in_doubt()) {
+        Some(lease) => Err(unavailable(lease.key(), REASON)),
+        None => Ok(()),
+    }
+}
+
+/// Records an unknown outcome, also if the commit's future is dropped.
+struct RunningCommit<'a> {
+    leases: &'a Leases,
+    delivery: Delivery<'a>,
+    is_known: bool,
+}
+
+impl Drop for RunningCommit<'_> {
+    fn drop(&mut self) {
+        if self.delivery.may_have_written() && !self.is_known {
+            for lease in self.leases.all() {
+                lease.cell().commits().is_in_doubt.store(true, Ordering::Release);
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! One connection for data, which carries one batch at a time.
+
+use std::{
+    future::poll_fn,
+    io,
+    rc::Rc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use bytes::BytesMut;
+
+use super::request::{DataReply, QueuedAttempt, read_reply};
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind, Remedy},
+    node::redis::{
+        context::NodeContext,
+        credentials::LoggedIn,
+        inquiry::Inquiry,
+        resp::Incoming,
+        server::Server,
+        socket::{self, History, Socket},
+    },
+    runtime::busy_poll,
+};
+
+pub(super) struct DataConnection {
+    server: Server,
+    context: Rc<NodeContext>,
+    socket: Socket,
+    login: LoggedIn,
+    /// How long the connection and the login took, which shows how far the server is.
+    opening_time: Duration,
+    next_id: u64,
+}
+
+impl DataConnection {
+    pub(super) async fn open(
+        server: &Server,
+        context: &Rc<NodeContext>,
+    ) -> Result<Self, NodeError> {
+        let began = clock::now();
+        let socket = Inquiry::socket_for_data(server, context).await?;
+        Ok(Self {
+            server: server.clone(),
+            context: Rc::clone(context),
+            socket,
+            login: LoggedIn::with_current(&server.address),
+            opening_time: clock::now().since(began),
+            next_id: 1,
+        })
+    }
+
+    pub(super) fn has_login_ended(&self) -> bool {
+        self.login.has_ended(&self.server.address)
+    }
+
+    /// Resolves if the server closes an idle connection, or sends what nobody has asked for.
+    pub(super) async fn until_unusable(&mut self) {
+        if matches!(self.socket.next_message(), Ok(None)) {
+            drop(poll_fn(|cx| self.socket.poll_fill(cx)).await);
+        }
+    }
+
+    /// Sends a batch, and returns all its replies; `None` if all callers have left a long transfer.
+    /// Without replies, the connection is of no further use.
+    pub(super) async fn exchange(
+        &mut self,
+        batch: &[QueuedAttempt],
+    ) -> Result<Option<Vec<DataReply>>, NodeError> {
+        let first_id = self.next_id;
+        let mut out = BytesMut::new();
+        for queued in batch {
+            queued.encode(&mut out, self.next_id, batch.len() == 1);
+            queued.is_sent.set(true);
+            self.next_id += 1;
+        }
+        let silence_limit = self.silence_limit(batch);
+        let mut replies = Vec::with_capacity(batch.len());
+        let mut moved = 0;
+        for id in first_id..self.next_id {
+            let incoming = loop {
+                if let Some(incoming) = self.next_reply()? {
+                    break incoming;
+                }
+                if moved >= MAX_TURN {
+                    if batch.iter().all(|queued| queued.caller.is_closed()) {
+                        return Ok(None);
+                    }
+                    moved = 0;
+                    tokio::task::yield_now().await;
+                }
+                moved += self.transfer(&mut out, silence_limit).await?;
+            };
+            replies.push(read_reply(&self.server, id, incoming)?);
+        }
+        busy_poll::reply_read();
+        // A server that refuses a request for its size answers before the end of the upload.
+        if !out.is_empty() {
+            return Err(match replies.pop() {
+                Some(DataReply::Failed { error, .. }) => error,
+                _ => self.server.error(NodeErrorKind::Protocol),
+            });
+        }
+        Ok(Some(replies))
+    }
+
+    fn silence_limit(&self, batch: &[QueuedAttempt]) -> Duration {
+        let longest = batch.iter().map(|queued| queued.attempt.silence_limit).max();
+        // The kernel's buffer hides the progress of an upload.
+        let size: usize = batch.iter().map(QueuedAttempt::size).sum();
+        let upload = SLOWEST_BYTE * u32::try_from(size).unwrap_or(u32::MAX);
+        longest.unwrap_or_default() + self.opening_time + upload
+    }
+
+    fn next_reply(&mut self) -> Result<Option<Incoming>, NodeError> {
+        loop {
+            match self.socket.next_message() {
+                // Services announce their maintenance in this way.
+                Ok(Some(Incoming::Push(_))) => {}
+                Ok(incoming) => return Ok(incoming),
+                Err(cause) => {
+                    let error = self.server.error(NodeErrorKind::Protocol);
+                    return Err(error.remedied_by(Remedy::Reconnect).with_source(cause));
+                }
+            }
+        }
+    }
+
+    /// Waits until some bytes were written or read, and returns how many.
+    async fn transfer(&mut self, out: &mut BytesMut, limit: Duration) -> Result<usize, NodeError> {
+        let progress = poll_fn(|cx| poll_transfer(&mut self.socket, cx, out));
+        match self.context.timers.within_limit(clock::now() + limit, progress).await {
+            Some(Ok(count)) => Ok(count),
+            Some(Err(error)) => {
+                let history = History { has_worked: true, has_denied: false };
+                Err(socket::disconnected(&self.server, history, error))
+            }
+            None => Err(self.server.error(NodeErrorKind::TimedOut)),
+        }
+    }
+
+    /// Discards unsent bytes, so that they cannot reach the server after their receipt has expired.
+    pub(super) fn abort(self) {
+        self.socket.abort();
+    }
+}
+
+/// Reads first, since a server that has closed the connection may have sent the reason.
+fn poll_transfer(
+    socket: &mut Socket,
+    cx: &mut Context<'_>,
+    out: &mut BytesMut,
+) -> Poll<io::Result<usize>> {
+    if let Poll::Ready(filled) = socket.poll_fill(cx) {
+        return Poll::Ready(filled);
+    }
+    let before = out.len();
+    _ = socket.poll_send(cx, out)?;
+    if out.len() == before {
+        return Poll::Pending;
+    }
+    busy_poll::request_written();
+    Poll::Ready(Ok(before - out.len()))
+}
+
+/// The bytes to move before renewals and timers run, as on a link.
+const MAX_TURN: usize = 64 * 1_024;
+
+/// An upload may be as slow as one megabit a second.
+const SLOWEST_BYTE: Duration = Duration::from_micros(8);

@@ -1,0 +1,246 @@
+//! The connections for data to one server. Each has a task that takes batches from one queue.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::VecDeque,
+    rc::Rc,
+    time::Duration,
+};
+
+use tokio::sync::{Notify, oneshot};
+
+use super::{
+    connection::DataConnection,
+    request::{DataAttempt, DataReply, QueuedAttempt},
+};
+use crate::{
+    clock,
+    error::{NodeError, NodeErrorKind},
+    node::redis::{context::NodeContext, server::Server},
+    runtime::task,
+};
+
+/// Connects at its first request, and whenever requests wait while all connections are busy.
+pub(in crate::node::redis) struct DataPool {
+    server: Server,
+    context: Rc<NodeContext>,
+    queue: RefCell<VecDeque<QueuedAttempt>>,
+    /// Wakes each idle connection, the most recently used last. Dropping an entry closes one.
+    idle: RefCell<Vec<oneshot::Sender<()>>>,
+    /// Whether a connection was woken, and has yet to look at the queue.
+    is_waking: Cell<bool>,
+    is_opening: Cell<bool>,
+    open_count: Cell<usize>,
+    /// A connection of an earlier generation ends after its batch.
+    generation: Cell<u64>,
+    aborted: Notify,
+}
+
+impl DataPool {
+    pub(in crate::node::redis) fn new(server: &Server, context: &Rc<NodeContext>) -> Rc<Self> {
+        Rc::new(Self {
+            server: server.clone(),
+            context: Rc::clone(context),
+            queue: RefCell::default(),
+            idle: RefCell::default(),
+            is_waking: Cell::new(false),
+            is_opening: Cell::new(false),
+            open_count: Cell::new(0),
+            generation: Cell::new(0),
+            aborted: Notify::new(),
+        })
+    }
+
+    /// An error says whether the request may have run. If the future is dropped in the queue,
+    /// nothing is sent.
+    pub(in crate::node::redis) async fn send(
+        self: &Rc<Self>,
+        attempt: DataAttempt,
+    ) -> Result<DataReply, NodeError> {
+        if attempt.needs_new_connection {
+            self.replace_connections();
+        }
+        let deadline = attempt.deadline;
+        let is_sent = Rc::new(Cell::new(false));
+        let (caller, answer) = oneshot::channel();
+        self.enqueue(QueuedAttempt {
+            attempt,
+            caller,
+            is_sent: Rc::clone(&is_sent),
+            needs_text: false,
+            has_large_reply: false,
+        });
+        self.dispatch();
+        let answer = match self.context.timers.within_limit(deadline, answer).await {
+            Some(Ok(answer)) => answer,
+            Some(Err(_)) => Err(self.server.error(NodeErrorKind::Disconnected)),
+            None => Err(self.server.error(NodeErrorKind::TimedOut)),
+        };
+        answer.map_err(|error| if is_sent.get() { error.maybe_applied() } else { error })
+    }
+
+    /// Closes the idle connections now, and the others after their batches.
+    pub(in crate::node::redis) fn replace_connections(&self) {
+        self.generation.update(|generation| generation + 1);
+        self.idle.borrow_mut().clear();
+    }
+
+    /// Closes all connections now, and fails all requests, whose callers then look for the primary.
+    pub(in crate::node::redis) fn abort(&self) {
+        self.replace_connections();
+        self.queue.take();
+        self.aborted.notify_waiters();
+    }
+
+    fn enqueue(&self, queued: QueuedAttempt) {
+        let mut queue = self.queue.borrow_mut();
+        // Callers that give up at a silent server must not fill the memory.
+        if queue.len() == queue.capacity() {
+            queue.retain(|queued| !queued.caller.is_closed());
+            let live = queue.len();
+            queue.reserve(live);
+        }
+        queue.push_back(queued);
+    }
+
+    /// Finds a connection for the queue's next batch.
+    fn dispatch(self: &Rc<Self>) {
+        if self.is_waking.get() || self.queue.borrow().is_empty() {
+            return;
+        }
+        while let Some(idle) = self.idle.borrow_mut().pop() {
+            if idle.send(()).is_ok() {
+                self.is_waking.set(true);
+                return;
+            }
+        }
+        if self.open_count.get() < MAX_CONNECTIONS && !self.is_opening.replace(true) {
+            task::spawn(Rc::clone(self).run_connection());
+        }
+    }
+
+    /// The login outlasts its caller, or callers with short timeouts would never get a connection.
+    async fn run_connection(self: Rc<Self>) {
+        let generation = self.generation.get();
+        let opened = self.unless_aborted(self.open()).await.flatten();
+        self.is_opening.set(false);
+        if let Some(mut connection) = opened {
+            self.open_count.update(|count| count + 1);
+            self.serve(&mut connection, generation).await;
+            self.open_count.update(|count| count - 1);
+            connection.abort();
+        }
+        self.dispatch();
+    }
+
+    async fn open(&self) -> Option<DataConnection> {
+        let error = match DataConnection::open(&self.server, &self.context).await {
+            Ok(connection) => return Some(connection),
+            Err(error) => error,
+        };
+        if self.open_count.get() == 0 {
+            self.queue.take().into_iter().for_each(|queued| queued.fail(&error));
+        } else {
+            // The server may be at its client limit, so the open connections serve the queue.
+            self.context.timers.sleep_until(clock::now() + REOPEN_PAUSE).await;
+        }
+        None
+    }
+
+    /// A new connection always takes one batch, so replacements cannot starve the queue.
+    async fn serve(self: &Rc<Self>, connection: &mut DataConnection, generation: u64) {
+        let is_replaced = || generation != self.generation.get();
+        loop {
+            if !self.serve_batch(connection).await || is_replaced() {
+                return;
+            }
+            if !self.await_work(connection).await || is_replaced() || connection.has_login_ended() {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether the connection can still be used.
+    async fn serve_batch(self: &Rc<Self>, connection: &mut DataConnection) -> bool {
+        let batch = self.take_batch();
+        if batch.is_empty() {
+            return true;
+        }
+        self.dispatch();
+        match self.unless_aborted(connection.exchange(&batch)).await {
+            Some(Ok(Some(replies))) => {
+                let was_alone = batch.len() == 1;
+                for (queued, reply) in batch.into_iter().zip(replies) {
+                    if let Some(again) = queued.settle(reply, was_alone) {
+                        self.enqueue(again);
+                    }
+                }
+                true
+            }
+            Some(Err(error)) => {
+                // The idle ones may have the same fault, and each would cost the resend its time.
+                self.idle.borrow_mut().clear();
+                batch.into_iter().for_each(|queued| queued.fail(&error));
+                false
+            }
+            Some(Ok(None)) | None => false,
+        }
+    }
+
+    fn take_batch(&self) -> Vec<QueuedAttempt> {
+        let mut queue = self.queue.borrow_mut();
+        let mut batch: Vec<QueuedAttempt> = Vec::new();
+        let now = clock::now();
+        while batch.len() < MAX_BATCH
+            && let Some(next) = queue.pop_front()
+        {
+            if next.caller.is_closed() || now >= next.attempt.send_by {
+                next.fail(&self.server.error(NodeErrorKind::TimedOut));
+            } else if batch.first().is_none_or(|first| first.is_small() && next.is_small()) {
+                batch.push(next);
+            } else {
+                queue.push_front(next);
+                break;
+            }
+        }
+        batch
+    }
+
+    /// Waits for requests. Returns `false` if the connection is to be closed instead.
+    async fn await_work(&self, connection: &mut DataConnection) -> bool {
+        if !self.queue.borrow().is_empty() {
+            return true;
+        }
+        let (waker, woken) = oneshot::channel();
+        self.idle.borrow_mut().push(waker);
+        let has_work = tokio::select! {
+            biased;
+            () = connection.until_unusable() => false,
+            result = woken => result.is_ok(),
+            () = self.context.timers.sleep_until(clock::now() + MAX_IDLE) => false,
+        };
+        // This task now takes a batch or dispatches, whichever connection was woken.
+        self.is_waking.set(false);
+        has_work
+    }
+
+    async fn unless_aborted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.aborted.notified() => None,
+            result = work => Some(result),
+        }
+    }
+}
+
+/// As in Go. Only large values, or a server that is slow or far, keep many busy.
+const MAX_CONNECTIONS: usize = 32;
+
+/// The server runs this many scripts in a few milliseconds.
+const MAX_BATCH: usize = 128;
+
+/// Load balancers drop a connection in silence after four minutes or more.
+const MAX_IDLE: Duration = Duration::from_secs(180);
+
+/// As long as the longest pause of a link.
+const REOPEN_PAUSE: Duration = Duration::from_millis(250);
