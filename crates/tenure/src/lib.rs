@@ -2,13 +2,20 @@
 //! behind.
 //!
 //! ```no_run
-//! # async fn deduct(_: tenure::FencingToken) -> std::io::Result<u32> { Ok(99) }
 //! # async fn example() -> anyhow::Result<()> {
+//! use tenure::data::cmd;
+//!
 //! let client = tenure::Client::connect("redis://127.0.0.1:6379")?;
-//! let lock = client.lock("order:deduct:sku_1001");
 //!
 //! // Acquires the lock, renews it, stops the work if the lease is lost, and releases it.
-//! let left = lock.run_fallible(async |lease| Ok(deduct(lease.fencing_token()).await?)).await?;
+//! client.lock("{stock:7}:lock").run_fallible(async |lease| {
+//!     let left: i64 = lease.data().read(cmd("GET", "stock:7")).await?;
+//!     if left > 0 {
+//!         // The server refuses this write if the lock was lost meanwhile.
+//!         lease.data().commit([cmd("SET", "stock:7").arg(left - 1)]).await?;
+//!     }
+//!     Ok(())
+//! }).await?;
 //! # Ok(())
 //! # }
 //! ```
@@ -141,7 +148,7 @@
 //! # What a lock cannot do
 //!
 //! A process can be paused between its check and its write, for longer than its lease, and then
-//! write. Only the resource can refuse that write. So use the lease's `read` and `commit` for data
+//! write. Only the resource can refuse that write. So use the lease's [`data`] for data
 //! in Redis, and [`Lease::fence`] for data in SQL. Other resources can compare the
 //! [fencing token](Lease::fencing_token), since each acquisition gets a larger one.
 //! `SAFETY.md` in the repository has the promises and their conditions.

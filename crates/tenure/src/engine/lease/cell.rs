@@ -2,6 +2,7 @@
 
 use std::{
     future::poll_fn,
+    panic::AssertUnwindSafe,
     pin::pin,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
@@ -74,8 +75,8 @@ pub(crate) struct LeaseCell {
 /// Keeps a late commit of one grant from overwriting a later one.
 #[derive(Debug, Default)]
 pub(crate) struct CommitOrder {
-    /// Held by the commit that is running.
-    pub(crate) turn: tokio::sync::Mutex<()>,
+    /// Held by the commit that is running. It guards no value, and guards must stay `UnwindSafe`.
+    pub(crate) turn: AssertUnwindSafe<tokio::sync::Mutex<()>>,
     /// The outcome of a commit is unknown, so a server may still apply it.
     pub(crate) is_in_doubt: AtomicBool,
 }
