@@ -52,11 +52,11 @@ return 'has more than ' .. MAX_ARGUMENTS .. ' arguments; split it into several c
 elseif is_tenures(key) then
 return 'names a key of the lock itself; give the data another key'
 elseif not is_permitted(name, key, unpack(ARGV, first, first + count - 1)) then
-return 'is not permitted for this user; add it to the ACL of the Redis client'
+return 'is not permitted for this user; add it to the ACL'
 end
 end
 if not is_permitted('get', KEYS[#KEYS]) or receipt and not is_permitted('set', receipt, '') then
-return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add them to the ACL of the Redis client')
+return redis.error_reply('NOTALLOWED the check needs GET, and a commit SET; add them to the ACL')
 end
 local outcome = receipt and redis.call('GET', receipt)
 if outcome then return outcome end
