@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -156,6 +157,41 @@ func TestAnotherWaiterStandsInForASuccessorWatchThatLeaves(t *testing.T) {
 		w.ok(w.admin.Del(w.Context(), w.key).Err())
 		w.granted(behind, afterExpiry)
 	})
+}
+
+func TestASuccessorWatchKeepsItsSuspectOnlyIfTheGrantIsAboutToExpire(t *testing.T) {
+	for millisLeft, isKept := range map[string]bool{"0": true, "30": true, "31": false, "-1": false} {
+		t.Run(millisLeft, func(t *testing.T) {
+			onOneServer(t, func(w *world) {
+				guard := w.hold(w.user().lock)
+				stopped := w.confirmingUser()
+				w.waitAll(w.Context(), stopped.lock, 2)
+				watch := w.wait(w.Context(), w.user().lock)
+				stopped.set(silence)
+				w.ok(guard.Release(w.Context()))
+				w.ok(w.admin.PExpire(w.Context(), w.key, ttl).Err())
+				holder := w.admin.Get(w.Context(), w.key).Val()
+
+				// The server's clock is slower, so the grant has not ended when the watch is due.
+				w.pretend(func(_ string, c command) any {
+					if !slices.Contains(c, stopped.waiters.channel) {
+						return nil
+					}
+					keyCount, _ := strconv.Atoi(c[2])
+					request := c[3+keyCount]
+					return []any{request, "queued", "held", holder, millisLeft, "1", "1", ""}
+				})
+				time.Sleep(provisionalTTL + afterExpiry)
+				awaitIdle()
+				w.pretend(nil)
+
+				w.ok(w.admin.Del(w.Context(), w.key).Err())
+				time.Sleep(shortPoll)
+				awaitIdle()
+				w.check((len(watch) == 1) == isKept, "the watch has %d results", len(watch))
+			})
+		})
+	}
 }
 
 func TestTheWaitersOfAFalseSuspectGetTheirPlacesBack(t *testing.T) {
