@@ -58,6 +58,22 @@ func (w *world) handOver(login redis.UniversalOptions, within time.Duration) {
 	w.isFree()
 }
 
+// useTheDataOfTheRecipe sends each command of the manual's sale.
+func (w *world) useTheDataOfTheRecipe(client *Client) {
+	w.Helper()
+	ctx := w.Context()
+	stock := "stock:" + randomHex(8)
+	orders := "{" + stock + "}:orders"
+	guard := w.hold(client.Lock("order:{"+stock+"}:lock", Options{TTL: ttl}))
+	w.ok(guard.Data().Commit(ctx, func(p redis.Pipeliner) {
+		p.Set(ctx, stock, 1, 0)
+		p.SAdd(ctx, orders, "a")
+	}))
+	w.ok(guard.Data().Read(ctx, "SISMEMBER", orders, "a").Err())
+	w.ok(guard.Data().Read(ctx, "GET", stock).Err())
+	w.ok(guard.Release(ctx))
+}
+
 func TestTheDocumentedPermissionsSuffice(t *testing.T) {
 	everywhere(t, func(w *world) {
 		rules := w.documentedRules("app")
@@ -69,6 +85,7 @@ func TestTheDocumentedPermissionsSuffice(t *testing.T) {
 		u := w.userWith(login, Options{TTL: ttl})
 		w.useEachKindOfLock(u)
 		w.ok(u.Ping(w.Context()))
+		w.useTheDataOfTheRecipe(u.Client)
 		w.hold(u.lock.Reader())
 		w.inspect(u.lock)
 		w.check(w.logged() == "", "it has logged %s", w.logged())

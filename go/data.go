@@ -29,8 +29,8 @@ func (g *Guard) Data() Data { return Data{leases{g}} }
 // Data is [Guard.Data] while all locks are held. In a cluster, they need one hash tag.
 func (s *SetGuard) Data() Data { return Data{s.guards} }
 
-// Read runs one command that reads one key, such as "GET", key, on a server that has this grant. The reply has
-// the types of RESP2.
+// Read runs one command that reads one key, such as "GET", key, on a server that has this grant. So it
+// never returns the old data of a former primary. The reply has the types of RESP2.
 //
 // The error is [redis.Nil] for a missing value, and otherwise one of those of [Data.Commit].
 func (d Data) Read(ctx context.Context, command ...any) *redis.Cmd {
@@ -40,8 +40,15 @@ func (d Data) Read(ctx context.Context, command ...any) *redis.Cmd {
 	return d.leases.read(ctx, d.route(), command)
 }
 
-// Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still held. It has the
-// conditions and errors of [Guard.Commit].
+// Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
+// held. Each must write one key on the lock's server and in its database; in a cluster or behind a
+// proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With
+// [WithReplicas], Commit succeeds only once the replicas have them.
+//
+// After [ErrRefused], this call has written nothing: repeat the work, unless it has stored something earlier.
+// After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,
+// such as a reader. It also reports a command that has failed on the server; as with
+// MULTI, that does not undo the commands before it.
 //
 // The commits of one guard run one at a time. If the outcome of one is unknown, as after a cancellation, it may still
 // be applied later. So all further calls fail with [ErrUnavailable]: release the lock, and acquire it again.

@@ -9,7 +9,7 @@
 // a lock, [Client.LockAll] takes several keys, and [Guard.Detach] passes a lease to another process.
 // [Client.Ping] is a health check, and [Lock.Inspect] says who holds a lock.
 //
-// A paused holder can write after its lease has ended. [Guard.Read] and [Guard.Commit] prevent that for
+// A paused holder can write after its lease has ended. [Guard.Data] prevents that for
 // data in Redis, and [Guard.Fence] for SQL transactions.
 //
 // It works on one primary, a cluster, or the primary that sentinels name. It has no quorum.

@@ -20,7 +20,7 @@ var (
 	ErrClosed = errors.New("the client is closed")
 )
 
-// ErrRefused says that this call of [Guard.Read], [Guard.Commit] or [Guard.Fence] has written nothing,
+// ErrRefused says that a guarded call, such as [Data.Commit] or [Guard.Fence], has written nothing,
 // since the lease has ended. So it is safe to acquire the lock again and repeat the call.
 //
 // It is a kind of [ErrLost], and also matches that. ErrLost alone says nothing about a write, since the

@@ -12,6 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// A holder may be stopped between its last look at the lease and its write. Only the server of the
+// data can refuse that write.
 func ExampleData() {
 	client, err := tenure.OpenURL("redis://" + os.Getenv("REDIS_ADDR"))
 	if err != nil {
@@ -35,44 +37,10 @@ func ExampleData() {
 	}
 
 	ctx := context.Background()
+	// The hash tag puts the lock into the slot of its data.
 	lock := client.Lock("{stock:8}:lock", tenure.Options{})
 	fmt.Println(lock.Run(ctx, restock), lock.Run(ctx, sellOne), lock.Run(ctx, sellOne))
 	// Output: <nil> <nil> sold out
-}
-
-// A holder may be stopped between its last look at the lease and its write. Only the server of the
-// data can refuse that write.
-func ExampleGuard_Commit() {
-	rdb := redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")})
-	defer rdb.Close()
-	client, err := tenure.OpenLike(rdb)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	ctx := context.Background()
-	if err := rdb.Set(ctx, "stock:7", 1, 0).Err(); err != nil {
-		log.Fatal(err)
-	}
-
-	sellOne := func(ctx context.Context, guard *tenure.Guard) error {
-		left, err := guard.Read(ctx, rdb, "GET", "stock:7").Int()
-		if err != nil {
-			return err
-		}
-		if left == 0 {
-			return errors.New("sold out")
-		}
-		return guard.Commit(ctx, rdb, func(p redis.Pipeliner) { p.Set(ctx, "stock:7", left-1, 0) })
-	}
-
-	// The hash tag puts the lock into the slot of its data.
-	lock := client.Lock("{stock:7}:lock", tenure.Options{})
-	fmt.Println(lock.Run(ctx, sellOne))
-	fmt.Println(lock.Run(ctx, sellOne))
-	// Output:
-	// <nil>
-	// sold out
 }
 
 // The database has the table of [tenure.FenceTable].

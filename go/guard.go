@@ -95,7 +95,7 @@ func (g *Guard) beginHolds(options Options) {
 }
 
 // FencingToken is larger than that of every earlier holder of this lock, in any language. Data in
-// Redis or SQL needs only [Guard.Commit] or [Guard.Fence]. Let any other resource refuse writes with a
+// Redis or SQL needs only [Guard.Data] or [Guard.Fence]. Let any other resource refuse writes with a
 // smaller token than it has seen.
 func (g *Guard) FencingToken() int64 { return g.fencingToken }
 

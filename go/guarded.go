@@ -14,23 +14,16 @@ import (
 	"example.com/tenure/internal/wire"
 )
 
-// Read runs one command that reads one key, such as "GET", key, on a server that has this grant. So it
-// never returns the old data of a former primary. The reply has the types of RESP2.
-//
-// The error is [redis.Nil] for a missing value, and otherwise one of those of [Guard.Commit].
+// Read is [Data.Read] over your own Redis client, with the conditions of [Guard.Commit].
 func (g *Guard) Read(ctx context.Context, rdb redis.UniversalClient, command ...any) *redis.Cmd {
 	return leases{g}.read(ctx, usersClient{rdb}, command)
 }
 
-// Commit runs the commands that queue adds, in one step, at most once, and only if the lock is still
-// held. Each must write one key on the lock's server and in its database; in a cluster or behind a
-// proxy, that key needs the lock's hash tag. The commands get no replies, and there may be 10 000. With
-// [WithReplicas], Commit succeeds only once the replicas have them.
+// Commit is [Data.Commit] over your own Redis client, for data that needs another login or that client's hooks.
+// The client must reach the lock's server and database, and cannot be a [redis.Ring]. To follow a failover
+// promptly, it needs the settings in docs/guarded-writes.md.
 //
-// After [ErrRefused], this call has written nothing: repeat the work, unless it has stored something earlier.
-// After [ErrUnavailable], the commit may have been applied. [ErrInvalid] names what cannot be guarded,
-// such as a reader or a [redis.Ring]. It also reports a command that has failed on the server; as with
-// MULTI, that does not undo the commands before it.
+// Nothing orders these commits, so release the lock after [ErrUnavailable].
 func (g *Guard) Commit(ctx context.Context, rdb redis.UniversalClient, queue func(redis.Pipeliner)) error {
 	return leases{g}.commit(ctx, usersClient{rdb}, queue)
 }
@@ -235,8 +228,8 @@ func (l leases) explain(ctx context.Context, operation string, route dataRoute, 
 	case operation == committing && transport.OutcomeOf(err) == transport.Refused:
 		return l.unapplied(operation, fmt.Errorf("%w; nothing was written", err))
 	case operation == committing && errors.As(err, new(wire.Migrating)):
-		return l.failure(operation, errNoAnswer, fmt.Errorf("%w; nothing was written, unless the Redis client has "+
-			"resent the commit, so release the lock, acquire it again, and read before you retry", err))
+		return l.failure(operation, errNoAnswer, fmt.Errorf("%w; nothing was written, unless the commit was "+
+			"resent, so release the lock, acquire it again, and read before you retry", err))
 	case operation == committing && transport.OutcomeOf(err) != transport.NotSent:
 		return l.failure(operation, errMaybeApplied, fmt.Errorf(
 			"%w; to find out, release the lock, acquire it again, and read", err))
@@ -319,6 +312,6 @@ const (
 
 const (
 	migrationPause = 50 * time.Millisecond
-	// minDataLimit: a Redis client may need seconds to reconnect, however short the TTL is.
+	// minDataLimit: a new connection may take seconds, however short the TTL is.
 	minDataLimit = 5 * time.Second
 )

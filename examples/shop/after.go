@@ -13,11 +13,11 @@ func (s *seller) sellAfter(ctx context.Context, orderID string) error {
 	lock := s.locks.Lock(lockKey, tenure.Options{TTL: ttl, MaxHold: time.Minute})
 	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
 		// An earlier try may have sold it, although its buyer got an error.
-		isSold, err := guard.Read(ctx, s.rdb, "SISMEMBER", ordersKey, orderID).Bool()
+		isSold, err := guard.Data().Read(ctx, "SISMEMBER", ordersKey, orderID).Bool()
 		if err != nil || isSold {
 			return err
 		}
-		left, err := guard.Read(ctx, s.rdb, "GET", stockKey).Int()
+		left, err := guard.Data().Read(ctx, "GET", stockKey).Int()
 		if err != nil {
 			return err
 		}
@@ -25,7 +25,7 @@ func (s *seller) sellAfter(ctx context.Context, orderID string) error {
 			return errSoldOut
 		}
 		s.work(orderID)
-		return guard.Commit(ctx, s.rdb, func(p redis.Pipeliner) {
+		return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
 			p.Set(ctx, stockKey, left-1, 0)
 			p.SAdd(ctx, ordersKey, orderID)
 		})

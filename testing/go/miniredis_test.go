@@ -131,3 +131,25 @@ func TestReadsAndCommitsAreGuardedOnMiniredis(t *testing.T) {
 	expect(t, guard.Commit(ctx, rdb, add), tenure.ErrRefused)
 	server.CheckGet(t, "stock:7", "1")
 }
+
+func TestDataIsRefusedOnceTheLockIsDeletedOnMiniredis(t *testing.T) {
+	server, ctx := miniredis.RunT(t), t.Context()
+	data := hold(t, open(t, server).Lock("{stock:7}:lock", options)).Data()
+	add := func(p redis.Pipeliner) { p.Incr(ctx, "stock:7") }
+	expect(t, data.Commit(ctx, add), nil)
+
+	server.Del("{stock:7}:lock")
+	expect(t, data.Commit(ctx, add), tenure.ErrRefused)
+	server.CheckGet(t, "stock:7", "1")
+}
+
+func TestALostLockEndsTheWorkOnMiniredis(t *testing.T) {
+	server := miniredis.RunT(t)
+	lock := open(t, server).Lock("order:7", tenure.Options{TTL: time.Second})
+	err := lock.Run(t.Context(), func(ctx context.Context, _ *tenure.Guard) error {
+		server.Del("order:7")
+		<-ctx.Done()
+		return nil
+	})
+	expect(t, err, tenure.ErrLost)
+}

@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -21,21 +22,21 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-func deductInRedis(ctx context.Context, client *tenure.Client, rdb redis.UniversalClient, orderID string) error {
+func deductInRedis(ctx context.Context, client *tenure.Client, orderID string) error {
 	lock := client.Lock("{stock:7}:lock", tenure.Options{MaxHold: time.Minute})
 	return lock.RunWithin(ctx, 5*time.Second, func(ctx context.Context, guard *tenure.Guard) error {
-		isSold, err := guard.Read(ctx, rdb, "SISMEMBER", "{stock:7}:orders", orderID).Bool()
+		isSold, err := guard.Data().Read(ctx, "SISMEMBER", "{stock:7}:orders", orderID).Bool()
 		if err != nil || isSold {
 			return err
 		}
-		left, err := guard.Read(ctx, rdb, "GET", "stock:7").Int()
+		left, err := guard.Data().Read(ctx, "GET", "stock:7").Int()
 		if err != nil {
 			return err
 		}
 		if left <= 0 {
 			return errors.New("sold out")
 		}
-		return guard.Commit(ctx, rdb, func(p redis.Pipeliner) {
+		return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
 			p.Set(ctx, "stock:7", left-1, 0)
 			p.SAdd(ctx, "{stock:7}:orders", orderID)
 		})
@@ -124,7 +125,11 @@ func TestTheRecipesSellEachOrderOnce(t *testing.T) {
 	defer rdb.Close()
 	d.ok(rdb.Del(t.Context(), "{stock:7}:orders").Err())
 	d.ok(rdb.Set(t.Context(), "stock:7", 2, time.Hour).Err())
-	sellTwoPieces(t, func(order string) error { return deductInRedis(t.Context(), d.client, rdb, order) })
+	sellTwoPieces(t, func(order string) error { return deductInRedis(t.Context(), d.client, order) })
+}
+
+func TestTheRecipeFailsOnAMissingStock(t *testing.T) {
+	expect(t, deductInRedis(t.Context(), open(t, miniredis.RunT(t)), "a"), redis.Nil)
 }
 
 // afterCommand is a hook of go-redis that runs after each successful command, and can fail it.
@@ -152,27 +157,31 @@ func TestAnErrorCanFollowAStoredOrderSoItsRetryNeedsTheID(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := miniredis.RunT(t)
 			expect(t, server.Set("stock:7", "5"), nil)
-			client := open(t, server)
-			rdb := redis.NewClient(&redis.Options{Addr: server.Addr()})
-			defer rdb.Close()
-			isRetry := false
-			rdb.AddHook(afterCommand(func() error {
-				if isRetry || !server.Exists("{stock:7}:orders") {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var hasStruck atomic.Bool
+			trouble := afterCommand(func() error {
+				if !server.Exists("{stock:7}:orders") || hasStruck.Swap(true) {
 					return nil
 				}
 				if kind == tenure.ErrUnavailable {
+					// Otherwise a resend would learn the outcome.
+					cancel()
 					return io.ErrUnexpectedEOF
 				}
 				server.Del("{stock:7}:lock")
 				return nil
-			}))
-			expect(t, deductInRedis(t.Context(), client, rdb, "a"), kind)
+			})
+			hooks := tenure.WithHooks(func(rdb *redis.Client) { rdb.AddHook(trouble) })
+			client, err := tenure.OpenURL("redis://"+server.Addr(), hooks)
+			expect(t, err, nil)
+			defer client.Close()
+			expect(t, deductInRedis(ctx, client, "a"), kind)
 
 			if !regexp.MustCompile("(?m)^. `" + name + "` .*only with an order ID").Match(guide) {
 				t.Error("the guide advises a retry without the order ID")
 			}
-			isRetry = true
-			expect(t, deductInRedis(t.Context(), client, rdb, "a"), nil)
+			expect(t, deductInRedis(t.Context(), client, "a"), nil)
 			server.CheckGet(t, "stock:7", "4")
 		})
 	}

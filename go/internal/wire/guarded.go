@@ -152,7 +152,7 @@ func ReadGuardedError(err error) error {
 	case "CROSSSLOT":
 		return Rejection(fmt.Sprintf("nothing was changed: %v; %s", err, HashTagAdvice))
 	case "NOPERM":
-		return Rejection(fmt.Sprintf("nothing was changed: %v; the Redis client's ACL must allow EVAL, the "+
+		return Rejection(fmt.Sprintf("nothing was changed: %v; the user's ACL must allow EVAL, the "+
 			"commands, their keys, the lock's key and the keys beside it", err))
 	default:
 		return err
