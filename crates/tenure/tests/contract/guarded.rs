@@ -2,7 +2,7 @@
 //! refused everywhere else.
 
 use redis::{Commands as _, Connection, IntoConnectionInfo as _};
-use tenure::{Lease, error::GuardError};
+use tenure::{Lease, data::cmd, error::GuardError};
 use tenure_testkit::Restriction;
 
 use super::{
@@ -14,10 +14,10 @@ pub(super) fn a_commit_is_stored_only_under_its_grant(at: &Place) {
     let stock = format!("{{{}}}:stock", at.key);
     let mut data = connect(at);
     let lock = at.client().lock(&at.key);
-    for grant in Grant::ALL {
+    for (grant, form) in Grant::ALL.into_iter().flat_map(|it| Form::ALL.map(|form| (it, form))) {
         let () = data.set(&stock, 10).unwrap();
         let guard = at.acquire(grant, &lock);
-        let sold = sell(&guard.lease(), &mut data, &stock);
+        let sold = form.sell(&guard.lease(), &mut data, &stock);
         if !has_one_primary(at) {
             assert_invalid(sold, "one Redis primary");
         } else if matches!(at.store, Store::Refusing(Restriction::ChecksScripts)) {
@@ -28,7 +28,7 @@ pub(super) fn a_commit_is_stored_only_under_its_grant(at: &Place) {
         } else {
             sold.unwrap();
             at.expire(&lock);
-            let late = guard.lease().commit_blocking(&mut data, redis::pipe().set(&stock, 0));
+            let late = form.set(&guard.lease(), &mut data, stock.as_bytes(), 0);
             assert!(matches!(late, Err(GuardError::Refused(_))), "{late:?}");
             assert!(guard.ensure_held().is_err());
             assert_eq!(data.get(&stock), Ok(9));
@@ -45,24 +45,53 @@ pub(super) fn data_needs_the_hash_tag_wherever_keys_may_be_sharded(at: &Place) {
     // A lock's key and this one differ in a single bit, so their slots differ.
     let mut stock = at.key.clone().into_bytes();
     stock[0] ^= 1;
-    let stored = guard.lease().commit_blocking(&mut data, redis::pipe().set(&stock, 1));
-    match at.store {
-        _ if !has_one_primary(at) => assert_invalid(stored, "one Redis primary"),
-        Store::Cluster | Store::Shards(_) => assert_invalid(stored, "is in another slot"),
-        Store::Refusing(_) | Store::Twemproxy | Store::Sharded => {
-            assert_invalid(stored, "may be a sharding proxy");
-            assert_eq!(data.exists(&stock), Ok(false));
-        }
-        _ => {
-            stored.unwrap();
-            assert_eq!(data.get(&stock), Ok(1));
+    for (value, form) in (1..).zip(Form::ALL) {
+        let stored = form.set(&guard.lease(), &mut data, &stock, value);
+        match at.store {
+            _ if !has_one_primary(at) => assert_invalid(stored, "one Redis primary"),
+            Store::Cluster | Store::Shards(_) => assert_invalid(stored, "is in another slot"),
+            Store::Refusing(_) | Store::Twemproxy | Store::Sharded => {
+                assert_invalid(stored, "may be a sharding proxy");
+                assert_eq!(data.exists(&stock), Ok(false));
+            }
+            _ => {
+                stored.unwrap();
+                assert_eq!(data.get(&stock), Ok(value));
+            }
         }
     }
 }
 
-fn sell(lease: &Lease, data: &mut Connection, stock: &str) -> Result<(), GuardError> {
-    let left: i64 = lease.read_blocking(data, redis::cmd("GET").arg(stock))?;
-    lease.commit_blocking(data, redis::pipe().set(stock, left - 1))
+/// Whose connections carry a call.
+#[derive(Clone, Copy)]
+enum Form {
+    Data,
+    UsersClient,
+}
+
+impl Form {
+    const ALL: [Self; 2] = [Self::Data, Self::UsersClient];
+
+    fn sell(self, lease: &Lease, data: &mut Connection, stock: &str) -> Result<(), GuardError> {
+        let left: i64 = match self {
+            Self::Data => lease.data_blocking().read(cmd("GET", stock))?,
+            Self::UsersClient => lease.read_blocking(data, redis::cmd("GET").arg(stock))?,
+        };
+        self.set(lease, data, stock.as_bytes(), left - 1)
+    }
+
+    fn set(
+        self,
+        lease: &Lease,
+        data: &mut Connection,
+        key: &[u8],
+        value: i64,
+    ) -> Result<(), GuardError> {
+        match self {
+            Self::Data => lease.data_blocking().commit([cmd("SET", key).arg(value)]),
+            Self::UsersClient => lease.commit_blocking(data, redis::pipe().set(key, value)),
+        }
+    }
 }
 
 fn has_one_primary(at: &Place) -> bool {

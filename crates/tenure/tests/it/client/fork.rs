@@ -47,6 +47,8 @@ pub(super) fn parent() {
     let lock = client.lock(program::setting("KEY")).with_options(LockOptions::new().ttl(secs(2)));
     let unconnected = sockets();
     let guard = lock.acquire().unwrap();
+    let write = [tenure::data::cmd("INCR", program::setting("KEY") + ":data")];
+    guard.data().commit(write.clone()).unwrap();
     assert!(sockets() > unconnected);
     program::print_line(guard.token().as_str());
     #[cfg(target_os = "linux")]
@@ -74,6 +76,8 @@ pub(super) fn parent() {
                 Err(AcquireError::EngineStopped { .. })
             ));
             assert!(lock.force_release().is_err());
+            let inherited = guard.data().commit(write);
+            assert!(matches!(inherited, Err(tenure::error::GuardError::Refused(_))));
             drop(guard);
             assert!(!client.is_running());
             let own = client.restart().unwrap();

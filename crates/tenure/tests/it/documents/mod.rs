@@ -3,7 +3,6 @@
 
 mod cloud_login;
 mod examples;
-#[cfg(feature = "redis-1-tokio")]
 mod recipes;
 
 use std::{fs, path::Path};

@@ -1,6 +1,7 @@
 //! Data under a lock: `read` and `commit` in Redis, and `fence` in SQL. The contract has what holds
 //! in every setup. The Python package runs the same statements on PostgreSQL and MariaDB.
 
+mod data;
 #[cfg(feature = "redis-1-tokio")]
 mod in_redis;
 mod in_sql;

@@ -1,6 +1,6 @@
 //! Encrypted connections that end, and one whose handshake never ends.
 
-use tenure::{LockOptions, LossReason, blocking::Client};
+use tenure::{LockOptions, LossReason, blocking::Client, data::cmd};
 use tenure_testkit::{Proxy, Server, ServerKind, TlsProxy, eventually, unique_key};
 
 use super::{
@@ -21,6 +21,16 @@ fn a_new_connection_resumes_the_session_of_the_last() {
     lock.acquire_within(LIMIT).unwrap().release().unwrap();
     // A busy machine may have needed more than one.
     assert_ne!(proxy.resumed(), 0);
+}
+
+#[test]
+fn data_of_many_records_arrives_whole() {
+    let server = super::private(&CERTIFICATE).start();
+    let client = Client::connect(&trusted(server.tls_port().unwrap())).unwrap();
+    let guard = client.lock("lock").ttl(crate::LONG).acquire_within(LIMIT).unwrap();
+    let value = "0123456".repeat(1 << 20);
+    guard.data().commit([cmd("SET", "value").arg(&value)]).unwrap();
+    assert!(guard.data().read::<String>(cmd("GET", "value")).unwrap() == value);
 }
 
 /// With these settings, a server issues sessions and fails when a client offers one.

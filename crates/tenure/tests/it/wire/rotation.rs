@@ -2,7 +2,7 @@
 
 use std::{error::Error as _, fs, path::Path, thread};
 
-use tenure::{Credentials, ExtendError, LockOptions, NodeErrorKind, blocking::Client};
+use tenure::{Credentials, ExtendError, LockOptions, NodeErrorKind, blocking::Client, data::cmd};
 use tenure_testkit::{Server, ServerKind, TempDir, eventually, unique_key};
 
 use super::renewal::{RENEWED_TTL, await_renewal};
@@ -58,6 +58,7 @@ fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
     let guard = client.lock(&key).with_options(options.clone()).acquire().unwrap();
     let other = client.lock(&released).with_options(LockOptions::new().ttl(LONG));
     let other = other.acquire().unwrap();
+    guard.data().commit([cmd("SET", "stock").arg(9)]).unwrap();
     thread::scope(|scope| {
         let waiter = scope.spawn(|| waiting.lock(&key).with_options(options).acquire());
         let lock = client.lock(&key);
@@ -73,6 +74,7 @@ fn rotate(kind: ServerKind, connect: fn(&Server, &Path) -> Client) {
         fs::write(dir.path().join("password"), "two\n").unwrap();
         eventually(LIMIT, "it is released", || !servers::exists(&server, &released));
         await_renewal(&guard.lease());
+        assert_eq!(guard.data().read::<i64>(cmd("GET", "stock")).unwrap(), 9);
         guard.release().unwrap();
         waiter.join().unwrap().unwrap().release().unwrap();
     });

@@ -2,12 +2,13 @@
 
 #![expect(unused_qualifications, reason = "each printed snippet has its own imports")]
 
-use redis::AsyncConnectionConfig;
+use std::sync::{Arc, Mutex};
+
 use tenure_testkit::Server;
 use tokio::io::{self, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::servers::private;
+use crate::servers::{get, private};
 
 // As a module, it would need `pub`, and rustfmt would change it.
 include!("printed.rs");
@@ -40,60 +41,81 @@ fn start_shop() -> (Server, tenure::Client) {
     (server, client)
 }
 
-/// Has no timeouts, since a busy host would exceed the default ones.
-async fn open(url: &str) -> MultiplexedConnection {
-    let config =
-        AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
-    let client = redis::Client::open(url).unwrap();
-    client.get_multiplexed_async_connection_with_config(&config).await.unwrap()
-}
-
 #[derive(Clone, Copy, Debug)]
 enum Trouble {
     LostReply,
+    RefusedResend,
     LostLease,
 }
 
-/// Serves one connection, and causes the trouble between a stored order and its reply.
-async fn relay(listener: TcpListener, server: &Server, trouble: Trouble) {
-    let (mut near, _) = listener.accept().await.unwrap();
+/// Returns the address of a relay that causes the trouble between a stored order and its reply.
+async fn start_relay(server: Arc<Server>, trouble: Trouble) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("redis://{}", listener.local_addr().unwrap());
+    let trouble = Arc::new(Mutex::new(Some(trouble)));
+    tokio::spawn(async move {
+        while let Ok((near, _)) = listener.accept().await {
+            tokio::spawn(relay(near, Arc::clone(&server), Arc::clone(&trouble)));
+        }
+    });
+    url
+}
+
+async fn relay(mut near: TcpStream, server: Arc<Server>, trouble: Arc<Mutex<Option<Trouble>>>) {
     let mut far = TcpStream::connect(server.url().replace("redis://", "")).await.unwrap();
     let (mut from_client, mut to_client) = near.split();
     let (mut from_server, mut to_server) = far.split();
     let replies = async {
         let mut reply = Vec::new();
-        while from_server.read_buf(&mut reply).await.unwrap() > 0 {
-            if server.cmd(&["EXISTS", "{stock:7}:orders"]).int() == 1 {
-                match trouble {
-                    Trouble::LostReply => return,
-                    Trouble::LostLease => server.cmd(&["DEL", LOCK]),
-                };
+        while from_server.read_buf(&mut reply).await? > 0 {
+            let is_of_commit = reply.ends_with(b"ok\r\n$0\r\n\r\n");
+            let due = trouble.lock().unwrap().take_if(|_| is_of_commit);
+            match due {
+                Some(Trouble::LostReply) => break,
+                Some(Trouble::RefusedResend) => {
+                    server.cmd(&["ACL", "SETUSER", "default", "resetkeys", "~{stock:7}*"]);
+                    break;
+                }
+                Some(Trouble::LostLease) => drop(server.cmd(&["DEL", LOCK])),
+                None => {}
             }
-            to_client.write_all(&reply).await.unwrap();
+            to_client.write_all(&reply).await?;
             reply.clear();
         }
+        io::Result::Ok(())
     };
     tokio::select! {
         _ = io::copy(&mut from_client, &mut to_server) => {}
-        () = replies => {}
+        _ = replies => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_order_is_pending_after_an_error_and_its_retry_sells_nothing_more() {
+    for (trouble, expected) in [
+        (Trouble::LostReply, Ok(true)),
+        (Trouble::RefusedResend, Err(PENDING)),
+        (Trouble::LostLease, Err(PENDING)),
+    ] {
+        let server = Arc::new(start_shop().0);
+        let url = start_relay(Arc::clone(&server), trouble).await;
+        let client = tenure::Client::connect(&url).unwrap();
+        let sold = deduct(&client, "a").await;
+        assert_eq!(sold.map_err(|error| http_status(&error)), expected, "{trouble:?}");
+
+        server.cmd(&["ACL", "SETUSER", "default", "allkeys"]);
+        assert!(deduct(&client, "a").await.unwrap());
+        assert_eq!(get(&server, "stock:7").text(), Some("4"), "{trouble:?}");
     }
 }
 
 #[tokio::test]
-async fn a_stored_order_is_pending_after_an_error_and_its_retry_sells_nothing_more() {
-    for trouble in [Trouble::LostReply, Trouble::LostLease] {
-        let (server, client) = start_shop();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("redis://{}", listener.local_addr().unwrap());
-        let sale = async { deduct(&client, &mut open(&url).await, "a").await };
-        let (sold, ()) = tokio::join!(sale, relay(listener, &server, trouble));
-        assert_eq!(http_status(&sold.unwrap_err()), PENDING, "{trouble:?}");
-
-        let mut data = open(&server.url()).await;
-        assert!(deduct(&client, &mut data, "a").await.unwrap());
-        let left: i64 = redis::cmd("GET").arg("stock:7").query_async(&mut data).await.unwrap();
-        assert_eq!(left, 4, "{trouble:?}");
-    }
+async fn a_missing_stock_is_an_error_and_not_sold_out() {
+    let (server, client) = start_shop();
+    server.cmd(&["DEL", "stock:7"]);
+    // The recipe also runs as a task, which needs `Send`.
+    let sold = tokio::spawn(async move { deduct(&client, "a").await }).await.unwrap();
+    assert_eq!(http_status(&sold.unwrap_err()), 500);
 }
 
 #[tokio::test]
@@ -127,7 +149,6 @@ async fn work_that_failed_or_never_began_is_not_pending() {
 #[tokio::test]
 async fn a_stop_finishes_the_running_job_and_leaves_the_others_queued() {
     let (server, client) = start_shop();
-    let mut data = open(&server.url()).await;
     let stopping = AtomicBool::new(false);
     let mut queue = vec!["c", "b", "a"];
     let lock = client.lock("job");
@@ -135,7 +156,7 @@ async fn a_stop_finishes_the_running_job_and_leaves_the_others_queued() {
         let order = queue.pop().unwrap();
         let job = lock.run_fallible(async |_| {
             stopping.store(true, Ordering::Relaxed);
-            Ok(deduct(&client, &mut data, order).await?)
+            Ok(deduct(&client, order).await?)
         });
         assert!(job.await.unwrap());
     };
@@ -159,7 +180,6 @@ async fn the_sale_works_with_the_prefix_and_the_users_for_production() {
         }
         let url_of = |user| server.url().replace("://", &format!("://{user}:password@"));
         let client = tenure::Client::connect(&url_of("app")).unwrap().with_prefix(prefix.unwrap());
-        let mut data = open(&url_of("shop")).await;
-        assert!(deduct(&client, &mut data, "a").await.unwrap());
+        assert!(deduct(&client, "a").await.unwrap());
     }
 }

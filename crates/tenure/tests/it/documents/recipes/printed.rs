@@ -1,16 +1,16 @@
 use std::time::Duration;
-use redis::aio::MultiplexedConnection;
+use tenure::data::cmd;
 
-async fn deduct(client: &tenure::Client, con: &mut MultiplexedConnection, order_id: &str) -> Result<bool, tenure::error::WorkError> {
+async fn deduct(client: &tenure::Client, order_id: &str) -> Result<bool, tenure::error::WorkError> {
     let lock = client.lock("{stock:7}:lock").max_wait(Duration::from_secs(5)).max_hold(Duration::from_secs(60));
     lock.run_fallible(async |lease| {
-        let is_sold: bool = lease.read(con, redis::cmd("SISMEMBER").arg("{stock:7}:orders").arg(order_id)).await?;
+        let is_sold: bool = lease.data().read(cmd("SISMEMBER", "{stock:7}:orders").arg(order_id)).await?;
         if is_sold {
             return Ok(true);
         }
-        let left: i64 = lease.read(con, redis::cmd("GET").arg("stock:7")).await?;
+        let left: i64 = lease.data().read(cmd("GET", "stock:7")).await?;
         if left > 0 {
-            lease.commit(con, redis::pipe().set("stock:7", left - 1).sadd("{stock:7}:orders", order_id)).await?;
+            lease.data().commit([cmd("SET", "stock:7").arg(left - 1), cmd("SADD", "{stock:7}:orders").arg(order_id)]).await?;
         }
         Ok(left > 0)
     })
