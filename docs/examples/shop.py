@@ -20,7 +20,7 @@ logging.getLogger("tenure").setLevel(logging.CRITICAL)
 
 def sell_plain(buyer: str) -> None:
     with client.lock("{tickets}:lock", label=buyer).acquire():
-        left = int(r.get("{tickets}:left") or 0)
+        left = int(r["{tickets}:left"])
         if confirm(left):
             with r.pipeline() as tx:
                 tx.set("{tickets}:left", left - 1)
@@ -31,11 +31,10 @@ def sell_plain(buyer: str) -> None:
 
 def sell_guarded(buyer: str) -> None:
     with client.lock("{tickets}:lock", label=buyer).acquire() as guard:
-        left = int(guard.read(r, "GET", "{tickets}:left") or 0)
+        left = int(guard.data.read("GET", "{tickets}:left"))
         if confirm(left):
-            with guard.commit(r) as tx:
-                tx.set("{tickets}:left", left - 1)
-                tx.rpush("{tickets}:buyers", buyer)
+            sale = [("SET", "{tickets}:left", left - 1), ("RPUSH", "{tickets}:buyers", buyer)]
+            guard.data.commit(sale)
             print(f"Sold to {buyer}.")
 
 

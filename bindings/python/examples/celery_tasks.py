@@ -10,7 +10,6 @@ The worker logs the result of each task.
 
 import os
 
-import redis
 from celery import Celery
 
 import tenure
@@ -19,9 +18,6 @@ URL = os.environ["REDIS_URL"]
 
 app = Celery("bank", broker=URL, backend=URL)
 app.conf.task_default_queue = "bank"
-
-# The data is in the same database as the locks.
-balances = redis.Redis.from_url(URL, socket_timeout=5)
 
 # Celery imports this module and then forks. Each worker process makes its own connection.
 locks = tenure.Client(URL, prefix="lock:")
@@ -33,9 +29,9 @@ locks = tenure.Client(URL, prefix="lock:")
 def deposit(account: str, amount: int) -> int:
     """Reads and writes a balance, while other deposits to this account wait."""
     guard = tenure.current_guard()
-    balance = int(guard.read(balances, "GET", f"balance:{account}") or 0) + amount
-    with guard.commit(balances) as tx:
-        tx.set(f"balance:{account}", balance)
+    # The first deposit opens the account, in the same database as the locks.
+    balance = int(guard.data.read("GET", f"balance:{account}") or 0) + amount
+    guard.data.commit([("SET", f"balance:{account}", balance)])
     return balance
 
 
@@ -47,8 +43,5 @@ def send_statement(account: str) -> str:
     if isinstance(run, tenure.Skipped):
         return f"skipped: {run.reason}"
     with run:
-        return f"{account} has {balance_of(account)}"
-
-
-def balance_of(account: str) -> int:
-    return int(balances.get(f"balance:{account}") or 0)
+        balance = int(run.data.read("GET", f"balance:{account}"))
+        return f"{account} has {balance}"

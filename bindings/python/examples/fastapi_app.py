@@ -1,5 +1,5 @@
-"""A FastAPI service that sells each seat once. In this directory, with tenure, fastapi, uvicorn
-and redis installed:
+"""A FastAPI service that sells each seat once. In this directory, with tenure, fastapi and
+uvicorn installed:
 
     REDIS_URL=redis://127.0.0.1:6379 uvicorn fastapi_app:app --workers 2 &
     curl -X POST 'http://127.0.0.1:8000/seats/12A?guest=alice'
@@ -10,7 +10,6 @@ import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-import redis.asyncio
 from fastapi import FastAPI, HTTPException, Request
 from fastapi.responses import JSONResponse
 
@@ -22,13 +21,9 @@ URL = os.environ["REDIS_URL"]
 
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, object]]:
-    """Each start has its own clients, since a closed one stays closed and tests start often."""
-    # The bookings are in the same database as the locks.
-    async with (
-        redis.asyncio.Redis.from_url(URL) as bookings,
-        tenure.asyncio.Client(URL, prefix="lock:") as locks,
-    ):
-        yield {"bookings": bookings, "locks": locks}
+    """Each start has its own client, since a closed one stays closed and tests start often."""
+    async with tenure.asyncio.Client(URL, prefix="lock:") as locks:
+        yield {"locks": locks}
 
 
 app = FastAPI(lifespan=lifespan)
@@ -37,14 +32,13 @@ app = FastAPI(lifespan=lifespan)
 @app.post("/seats/{seat}", status_code=201)
 async def book(request: Request, seat: str, guest: str) -> dict[str, str | int]:
     """Books a free seat. If the lease is lost, the block is cancelled and raises Lost."""
-    bookings: redis.asyncio.Redis = request.state.bookings
     locks: tenure.asyncio.Client = request.state.locks
     async with locks.lock(f"seat:{seat}", max_hold=30).acquire(wait=10) as guard:
-        booked_for = await guard.read(bookings, "GET", f"booking:{seat}")
+        # The bookings are in the same database as the locks.
+        booked_for = await guard.data.read("GET", f"booking:{seat}", decode=True)
         if booked_for is None:
-            async with guard.commit(bookings) as tx:
-                tx.set(f"booking:{seat}", guest)
-        elif booked_for != guest.encode():
+            await guard.data.commit([("SET", f"booking:{seat}", guest)])
+        elif booked_for != guest:
             raise HTTPException(409, "the seat is taken")
         # An earlier try may have ended between the booking and the payment.
         await charge(guest, idempotency_key=f"{seat}:{guest}")

@@ -13,7 +13,7 @@ from ._arguments import Key, Options, Seconds
 from ._client import Client, current_guard
 from ._credentials import Credentials
 from ._errors import Busy, Closed, Error, Invalid, LossReason, Lost, Refused, Unavailable
-from ._guards import Guard, Run, SetGuard
+from ._guards import Data, Guard, Run, SetGuard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
 from ._metrics import MetricsHook, flush_metrics, report_metrics
 from ._native import FENCE_TABLE, VERSION
@@ -29,6 +29,7 @@ __all__ = [
     "Client",
     "Closed",
     "Credentials",
+    "Data",
     "Election",
     "Error",
     "Guard",

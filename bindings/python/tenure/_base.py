@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextvars import ContextVar
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Any, Literal, NoReturn
+from typing import TYPE_CHECKING, Any, Generic, Literal, NoReturn, TypeVar, cast
 
 from . import _arguments, _native
 from ._arguments import Key
+from ._codec import DEFAULT, Codec
 from ._errors import Busy, Error, Lost, Unavailable
 from ._log import logger
 from ._pickling import Rebuilt
+
+T = TypeVar("T")
 
 # The guard of the innermost function that runs under the decorator `locked`.
 current: ContextVar[LockHold] = ContextVar("tenure.current")
@@ -19,8 +23,9 @@ current: ContextVar[LockHold] = ContextVar("tenure.current")
 class Keyed(Rebuilt):
     """A key with its settings. It holds nothing, so threads and tasks may share it."""
 
-    def __init__(self, native: _native.Lock, key: Key) -> None:
+    def __init__(self, native: _native.Lock, key: Key, codec: Codec = DEFAULT) -> None:
         self._native = native
+        self._codec = codec
         self._key = key
 
     @property
@@ -51,6 +56,23 @@ class NoContextManager:
         __aexit__ = __exit__
 
 
+class View(Generic[T]):
+    """An attribute that wraps its guard.
+
+    Unlike a property, it lets a subclass or a test assign that name. It is not cached, since the
+    cycle would delay the release of a dropped guard.
+    """
+
+    def __init__(self, kind: Callable[[Any], T]) -> None:
+        self._kind = kind
+
+    def __get__(self, guard: object, owner: type | None = None) -> T:
+        if guard is None:
+            # `help` and `create_autospec` look for the methods here.
+            return cast(T, self._kind)
+        return self._kind(guard)
+
+
 class Hold:
     """One or more leases."""
 
@@ -59,8 +81,9 @@ class Hold:
     # What a downgrade has made of this writer. It lasts at least until the end of the block.
     _reader: Hold | None = None
 
-    def __init__(self, held: _native.Held) -> None:
+    def __init__(self, held: _native.Held, codec: Codec = DEFAULT) -> None:
         self._held = held
+        self._codec = codec
 
     def valid_for(self) -> float | None:
         """For how many seconds the lease is certain to last; ``None`` once it is lost."""
@@ -116,8 +139,8 @@ class Hold:
 class LockHold(Hold):
     """The lease of one lock."""
 
-    def __init__(self, held: _native.Held, key: Key) -> None:
-        super().__init__(held)
+    def __init__(self, held: _native.Held, key: Key, codec: Codec = DEFAULT) -> None:
+        super().__init__(held, codec)
         self._key = key
 
     @property
@@ -148,8 +171,8 @@ class LockHold(Hold):
 class SetHold(Hold):
     """The leases of several locks. It is lost as soon as one of them is."""
 
-    def __init__(self, held: _native.Held, keys: dict[Key, bytes]) -> None:
-        super().__init__(held)
+    def __init__(self, held: _native.Held, keys: dict[Key, bytes], codec: Codec = DEFAULT) -> None:
+        super().__init__(held, codec)
         self._keys = keys
 
     @property
@@ -165,8 +188,8 @@ class SetHold(Hold):
 class RunHold(LockHold):
     """The lease of a job's run."""
 
-    def __init__(self, facts: dict[str, Any], key: Key) -> None:
-        super().__init__(facts["held"], key)
+    def __init__(self, facts: dict[str, Any], key: Key, codec: Codec = DEFAULT) -> None:
+        super().__init__(facts["held"], key, codec)
         self._attempt: int = facts["attempt"]
         self._scheduled: float | None = facts["scheduled"]
 

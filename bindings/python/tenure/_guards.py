@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager
 from types import TracebackType
 from typing import Any
@@ -12,7 +13,66 @@ from ._errors import Error, Lost
 from ._wait import TimeIsUp, wait
 
 
+class Data:
+    """``guard.data``: reads and writes in the lock's own database, only under this lease::
+
+        with client.lock("{stock:7}:lock", max_hold=60).acquire(wait=5) as guard:
+            left = int(guard.data.read("GET", "stock:7"))
+            if left > 0:
+                guard.data.commit([("SET", "stock:7", left - 1)])
+
+    It uses the lock's login, but not the client's prefix. Arguments are text, bytes or numbers.
+    A request and a reply may each have 32 MiB. A call ends after the TTL, or 5 s if that is longer.
+    """
+
+    __module__ = "tenure"
+    # Each access makes a new one, so patching an instance must fail instead of doing nothing.
+    __slots__ = ("_guard",)
+
+    def __init__(self, guard: _Block) -> None:
+        self._guard = guard
+
+    def read(self, *command: object, decode: bool | None = None) -> Any:
+        """Runs one read, such as ``"GET", key``, and returns the server's plain reply.
+
+        That is bytes, an int, ``None`` or a list: ``HGETALL`` gives a list of fields and values.
+
+        Args:
+            *command: The command's name, its key, and its other arguments.
+            decode: Whether to return text instead of bytes. By default it does so only if
+                `Client.from_redis` has copied ``decode_responses=True``.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: The command, its key or this kind of lock cannot be guarded, or the reply is
+                too large or cannot be decoded.
+            Unavailable: The server has not answered, or an earlier commit's outcome is unknown.
+        """
+        codec = self._guard._codec
+        decodes = codec.decodes(decode)
+        call = self._guard._held.read_data(codec.command(command))
+        reply = wait(call)
+        return codec.decoded(reply) if decodes else reply
+
+    def commit(self, commands: Iterable[Sequence[object]], /) -> None:
+        """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
+
+        With ``?replicas=N``, it returns once the replicas have them. If the outcome is unknown,
+        also after an interruption such as Ctrl-C, all further calls raise `Unavailable`:
+        release the lock, acquire it again, and read what is stored.
+
+        Raises:
+            Refused: The lease has ended, and nothing was written.
+            Invalid: As for `read`; or a command has failed, and only those before it have run.
+            Unavailable: The writes may have been applied.
+        """
+        call = self._guard._held.commit_data(self._guard._codec.commands(commands))
+        wait(call)
+
+
 class _Block(_base.Hold, _native.Block):
+    data = _base.View(Data)
+
     def lost(self, timeout: Seconds | None = None) -> Lost | None:
         """Waits until the lease is lost, and returns the error; ``None`` after ``timeout``."""
         longest = _arguments.limit("timeout", timeout)
@@ -45,6 +105,7 @@ class _Block(_base.Hold, _native.Block):
     def read(self, redis: object, /, *command: object) -> Any:
         """Runs one read, such as ``"GET", key``, if the server of ``redis`` has this lease.
 
+        Prefer `data`, which needs no second client.
         Returns the server's plain reply: that to ``HGETALL`` is a list of fields and values.
 
         Raises:
@@ -57,8 +118,9 @@ class _Block(_base.Hold, _native.Block):
     def commit(self, redis: object, /) -> AbstractContextManager[Any, None]:
         """Collects writes as a pipeline does, and runs them at the end of a ``with`` block.
 
-        They run in one step, at most once, and only under this lease. If the block raises an
-        error, nothing is sent. With ``?replicas=N``, the block ends once the replicas have them.
+        Prefer `data`, which needs no second client.
+        The writes run in one step, at most once, and only under this lease. If the block raises
+        an error, nothing is sent. With ``?replicas=N``, the block ends once the replicas have them.
 
         Raises:
             Refused: The lease has ended, and nothing was written.

@@ -7,6 +7,7 @@ from typing import Any
 
 from . import _arguments, _base, _native, _records, _wait
 from ._arguments import Key, Seconds
+from ._codec import DEFAULT, Codec
 from ._errors import Busy
 from ._guards import Guard, Run, SetGuard
 from ._period import Period, native_period
@@ -84,13 +85,13 @@ class Lock(_base.Keyed, _base.NoContextManager):
         return _records.past_run(_wait.wait(self._native.last_run()))
 
     def _guard(self, held: _native.Held) -> Guard:
-        return Guard(held, self._key)
+        return Guard(held, self._key, self._codec)
 
     def _guard_if(self, held: _native.Held | None) -> Guard | None:
         return None if held is None else self._guard(held)
 
     def _run_if(self, found: dict[str, Any]) -> Run | Skipped:
-        return Run(found, self._key) if "held" in found else _records.skipped(found)
+        return Run(found, self._key, self._codec) if "held" in found else _records.skipped(found)
 
 
 class LockSet(Rebuilt, _base.NoContextManager):
@@ -98,9 +99,12 @@ class LockSet(Rebuilt, _base.NoContextManager):
 
     __module__ = "tenure"
 
-    def __init__(self, native: _native.LockSet, keys: dict[Key, bytes]) -> None:
+    def __init__(
+        self, native: _native.LockSet, keys: dict[Key, bytes], codec: Codec = DEFAULT
+    ) -> None:
         self._native = native
         self._keys = keys
+        self._codec = codec
 
     def acquire(self, *, wait: Seconds | None = None) -> SetGuard:
         """Waits for all locks, as `Lock.acquire` does for one."""
@@ -116,7 +120,7 @@ class LockSet(Rebuilt, _base.NoContextManager):
         return _wait.grant(self._native.try_acquire(), self._guard_if)
 
     def _guard(self, held: _native.Held) -> SetGuard:
-        return SetGuard(held, self._keys)
+        return SetGuard(held, self._keys, self._codec)
 
     def _guard_if(self, held: _native.Held | None) -> SetGuard | None:
         return None if held is None else self._guard(held)
@@ -128,8 +132,8 @@ class Semaphore(_base.Keyed, _base.NoContextManager):
     __module__ = "tenure"
     _USAGE = "with semaphore.permit().acquire() as guard:"
 
-    def __init__(self, native: _native.Lock, key: Key, limit: int) -> None:
-        super().__init__(native, key)
+    def __init__(self, native: _native.Lock, key: Key, limit: int, codec: Codec = DEFAULT) -> None:
+        super().__init__(native, key, codec)
         self._limit = _arguments.whole("limit", limit, 1)
 
     def permit(self) -> Lock:
@@ -139,12 +143,12 @@ class Semaphore(_base.Keyed, _base.NoContextManager):
     def permits(self, permits: int) -> Lock:
         """The lock for several permits at once."""
         permits = _arguments.whole("permits", permits, 1, self._limit)
-        lock = Lock(self._native.permits(permits, self._limit), self._key)
+        lock = Lock(self._native.permits(permits, self._limit), self._key, self._codec)
         return lock._from(self.permits, permits)
 
     def exclusive(self) -> Lock:
         """The lock that excludes all permit holders."""
-        return Lock(self._native, self._key)._from(self.exclusive)
+        return Lock(self._native, self._key, self._codec)._from(self.exclusive)
 
     def available(self) -> int:
         """How many permits are free at this moment."""
@@ -159,11 +163,11 @@ class RwLock(_base.Keyed, _base.NoContextManager):
 
     def read(self) -> Lock:
         """The lock for a reader."""
-        return Lock(self._native.reader(), self._key)._from(self.read)
+        return Lock(self._native.reader(), self._key, self._codec)._from(self.read)
 
     def write(self) -> Lock:
         """The lock for a writer, which is the ordinary lock at this key."""
-        return Lock(self._native, self._key)._from(self.write)
+        return Lock(self._native, self._key, self._codec)._from(self.write)
 
     def downgrade(self, guard: Guard) -> Guard:
         """Turns a writer into a reader, with no other writer in between.
@@ -178,7 +182,7 @@ class RwLock(_base.Keyed, _base.NoContextManager):
             raise _arguments.wrong_type("guard", "a tenure.Guard", guard)
 
         def reader_of(held: _native.Held) -> Guard:
-            reader = Guard(held, self._key)
+            reader = Guard(held, self._key, self._codec)
             reader._take_over(guard)
             return reader
 
@@ -193,8 +197,8 @@ class Election(_base.Keyed, _base.NoContextManager):
 
     def candidate(self, value: str) -> Lock:
         """The lock whose holder leads, and shows this value, such as its address."""
-        lock = Lock(self._native.candidate(_arguments.text("value", value)), self._key)
-        return lock._from(self.candidate, value)
+        native = self._native.candidate(_arguments.text("value", value))
+        return Lock(native, self._key, self._codec)._from(self.candidate, value)
 
     def campaign(self, value: str, *, wait: Seconds | None = None) -> Guard:
         """Waits until this candidate leads. Releasing the guard resigns."""

@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from . import _arguments
+from ._codec import DEFAULT, Codec
 from ._errors import Invalid
 
 _SCHEMES = {
@@ -72,6 +73,23 @@ def arguments_of(
     return {"address": f"{scheme}://{place}?{urlencode(query, quote_via=quote)}", **arguments}
 
 
+def codec_of(redis: object, replace: Mapping[str, Any]) -> Codec:
+    """How that client converts its data."""
+    settings = _pool_of(redis).connection_kwargs
+    encoder = settings.get("encoder_class")
+    return Codec(
+        # Replacing it by None only accepts UTF-8 for the keys of locks. The stored data keeps it.
+        encoding=replace.get("encoding") or settings.get("encoding") or DEFAULT.encoding,
+        encoding_errors=settings.get("encoding_errors") or DEFAULT.encoding_errors,
+        decode_responses=bool(settings.get("decode_responses")),
+        has_custom_encoder=encoder is not None and not _is_of_library(encoder),
+    )
+
+
+def _is_of_library(kind: object) -> bool:
+    return kind.__module__.startswith(("redis.", "valkey."))
+
+
 def _check_replacements(replace: Mapping[str, object]) -> None:
     if not isinstance(replace, Mapping):
         raise _arguments.wrong_type("replace", "a dict of settings", replace)
@@ -95,7 +113,7 @@ def _pool_of(redis: object) -> Any:
 def _scheme_of(pool: Any) -> str:
     kind = pool.connection_class
     # Any other class may connect to another server than its settings name.
-    if not kind.__module__.startswith(("redis.", "valkey.")) or kind.__name__ not in _SCHEMES:
+    if not _is_of_library(kind) or kind.__name__ not in _SCHEMES:
         raise Invalid(f"connection_class: {kind.__name__} is not supported; {_ADVICE}")
     return _SCHEMES[kind.__name__]
 

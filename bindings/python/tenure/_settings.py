@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from . import _arguments, _credentials, _native, _redis_py
 from ._arguments import Key, Options, OptionsWithWait
+from ._codec import DEFAULT, Codec
 from ._credentials import Credentials
 from ._errors import Invalid
 from ._pickling import Shared
@@ -20,6 +21,8 @@ _SEPARATOR = re.compile(r",(?=[a-z+-]+://|local:(?:,|$))")
 
 
 class ClientBase(Shared):
+    _codec = DEFAULT
+
     def __init__(
         self,
         address: str | Sequence[str],
@@ -94,6 +97,8 @@ class ClientBase(Shared):
     ) -> Self:
         """A client with the servers, database, login and TLS settings of a redis-py client.
 
+        ``guard.data`` follows its ``decode_responses``, ``encoding`` and ``encoding_errors``.
+
         Args:
             redis: A ``redis.Redis`` or ``redis.asyncio.Redis``, also one from
                 ``Sentinel.master_for``. Its connections are not used.
@@ -117,8 +122,11 @@ class ClientBase(Shared):
             "credentials": credentials,
         }
         own = {name: value for name, value in login.items() if value is not None}
-        copied = _redis_py.arguments_of(redis, own, {} if replace is None else replace)
-        return cls(**copied, prefix=prefix, replicas=replicas, **options)
+        replace = {} if replace is None else replace
+        copied = _redis_py.arguments_of(redis, own, replace)
+        client = cls(**copied, prefix=prefix, replicas=replicas, **options)
+        client._codec = _redis_py.codec_of(redis, replace)
+        return client
 
     def __getstate__(self) -> dict[str, Any]:
         """The settings, with the password."""
@@ -128,11 +136,13 @@ class ClientBase(Shared):
                 "cannot pickle a client of memory:// or its locks: the copy would have a table of "
                 "its own, and exclude nobody; use a server, or local:"
             )
-        return vars(self) | {"_native": addresses}
+        # A plain tuple, since a worker with an earlier release lacks the class.
+        return vars(self) | {"_native": addresses, "_codec": tuple(self._codec)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         # A pickle of 0.1.1 has no login for sentinels.
         vars(self).update({"_sentinel_login": None} | state)
+        self._codec = Codec(*self._codec)
         self._open(state["_native"])
 
     def _open(self, addresses: str) -> None:

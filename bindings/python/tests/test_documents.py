@@ -48,12 +48,12 @@ def test_the_first_example_runs_alone_and_limits_its_hold(page, url, tmp_path):
 
 def test_the_guide_and_the_reference_run_and_reach_each_print(url, tmp_path):
     code = "\n".join(snippets("docs/python.md") + snippets("docs/python-reference.md"))
-    # The guide ends with a test.
+    # Each page has a test.
     (tmp_path / "conftest.py").write_text(LATE_LOG_THREAD)
     printed = run(code, url, tmp_path, "-m", "pytest", "--capture=no", "--quiet")
     for words in re.findall(r'print\("([^"]*)"', code):
         assert words in printed
-    assert "1 passed" in printed
+    assert "2 passed" in printed
 
 
 def test_the_recipe_for_owners_names(url, key):

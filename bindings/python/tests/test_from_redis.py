@@ -25,6 +25,7 @@ LIBRARIES = [redis, redis.asyncio, valkey, valkey.asyncio]
 COPIED = """
     host port path unix_socket_path db username password credential_provider connection_pool
     ssl ssl_ca_certs ssl_cert_reqs ssl_certfile ssl_keyfile sentinels sentinel_kwargs
+    decode_responses encoding_errors errors
 """
 
 IGNORED = {
@@ -42,8 +43,8 @@ IGNORED = {
     """,
     "it concerns the application's own commands": """
         cache cache_allow_list cache_config cache_deny_list cache_enabled cache_factory
-        cache_max_size cache_policy cache_ttl client_cache decode_responses encoder_class
-        encoding_errors errors himport_registry legacy_responses metadata_resolver
+        cache_max_size cache_policy cache_ttl client_cache
+        himport_registry legacy_responses metadata_resolver
     """,
     "tenure checks the host name with the certificate": "ssl_check_hostname",
 }
@@ -55,7 +56,7 @@ REFUSED = """
 """
 
 # Other tests have these.
-REFUSED_BY_VALUE = "charset encoding connection_class force_master_ip"
+REFUSED_BY_VALUE = "charset encoder_class encoding connection_class force_master_ip"
 
 
 def options_of(library):

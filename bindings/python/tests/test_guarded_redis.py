@@ -1,4 +1,4 @@
-"""`read` and `commit`."""
+"""`read` and `commit` with the user's own Redis client."""
 
 import asyncio
 import contextlib

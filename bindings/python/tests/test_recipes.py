@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated
+from unittest.mock import patch
 
 import fastapi
 import httpx
@@ -82,7 +83,7 @@ def twice(deduct):
 @pytest.fixture
 def r(url):
     """The recipes have fixed keys, which this removes before and after a test."""
-    keys = ["stock:7", "{stock:7}:orders", "{oauth}:access", "{oauth}:refresh"]
+    keys = ["stock:7", "{stock:7}:orders", "{oauth}:access", "{oauth}:refresh", "outbox"]
     with redis.Redis.from_url(url, max_connections=1_000) as r:
         r.delete(*keys)
         yield r
@@ -103,38 +104,43 @@ def test_the_printed_table_is_the_constant():
         assert f"```sql\n{tenure.FENCE_TABLE}\n```" in (ROOT / page).read_text(encoding="utf-8")
 
 
-def test_the_readme_deducts_stock_and_stops_at_zero(programs, url, r):
-    code = "\n".join(snippets("README.md")).replace(PRINTED_ADDRESS, url)
+@pytest.mark.parametrize("page", ["README.md", "bindings/python/README.md"])
+def test_the_readme_deducts_stock_and_stops_at_zero(page, programs, url, r):
+    code = "\n".join(snippets(page)).replace(PRINTED_ADDRESS, url)
     r.set("stock:7", 2)
     for buyer in [programs.python("-c", code) for _ in range(3)]:
         buyer.finish()
     assert r.get("stock:7") == b"0"
 
 
+def test_the_recipe_for_redis_fails_without_a_stock(blocking, r):
+    with pytest.raises(TypeError, match="NoneType"):
+        recipe("deduct_in_redis", client=blocking)("a")
+
+
 def test_the_recipe_for_redis_sells_exactly_the_stock(blocking, r):
     r.set("stock:7", 100)
-    assert sales_of(twice(recipe("deduct_in_redis", client=blocking, r=r))) == 100
+    assert sales_of(twice(recipe("deduct_in_redis", client=blocking))) == 100
     assert (r.get("stock:7"), r.scard("{stock:7}:orders")) == (b"0", 100)
 
 
 @pytest.mark.parametrize("error", [tenure.Lost, tenure.Unavailable])
-def test_an_error_can_follow_a_stored_order_so_its_retry_needs_the_id(error, blocking, url, r):
-    class Troubled(redis.Redis):
-        def execute_command(self, *command, **options):
-            reply = super().execute_command(*command, **options)
-            if r.exists("{stock:7}:orders"):
-                if error is tenure.Unavailable:
-                    raise redis.ConnectionError("the reply is lost")
-                r.delete("{stock:7}:lock")
-            return reply
+def test_an_error_can_follow_a_stored_order_so_its_retry_needs_the_id(error, blocking, r):
+    commit = tenure.Data.commit
+
+    def troubled(data, commands):
+        commit(data, commands)
+        if error is tenure.Unavailable:
+            raise tenure.Unavailable("each reply is lost")
+        r.delete("{stock:7}:lock")
 
     r.set("stock:7", 5)
-    with Troubled.from_url(url) as troubled, pytest.raises(error):
-        recipe("deduct_in_redis", client=blocking, r=troubled)("a")
+    with patch.object(tenure.Data, "commit", troubled), pytest.raises(error):
+        recipe("deduct_in_redis", client=blocking)("a")
 
     guide = (ROOT / "docs/python.md").read_text(encoding="utf-8")
     assert re.search(rf"\n\| `{error.__name__}` .*only with an order ID", guide)
-    assert recipe("deduct_in_redis", client=blocking, r=r)("a")
+    assert recipe("deduct_in_redis", client=blocking)("a")
     assert r.get("stock:7") == b"4"
 
 
@@ -319,6 +325,27 @@ def test_the_clean_up_for_mysql_passes_an_open_transaction(blocking, key, tmp_pa
                 run(cleaning, statement)
         selling.commit()
     assert database.run("SELECT min(fence) FROM tenure_fences") == guard.fencing_token
+
+
+def test_a_leader_begins_a_new_term_after_an_unknown_commit(blocking, r):
+    r.rpush("outbox", "a", "b")
+    published, terms = [], []
+    commit = tenure.Data.commit
+
+    def publish(event):
+        published.append(event)
+        terms.append(r.get("{outbox}:leader"))
+
+    def fail_at_first(data, commands):
+        if len(published) == 1:
+            raise tenure.Unavailable("the commit may have been applied")
+        commit(data, commands)
+
+    stopping = SimpleNamespace(is_set=lambda: not r.exists("outbox"), wait=lambda _: None)
+    with patch.object(tenure.Data, "commit", fail_at_first):
+        recipe("lead", client=blocking)("us", stopping, publish)
+    assert published == [b"a", b"a", b"b"]
+    assert terms[0] != terms[1] == terms[2]
 
 
 def test_of_200_callers_of_a_cache_only_one_takes_the_lock(blocking, r, key):

@@ -9,12 +9,13 @@ the queue, and a release goes on even if its task is cancelled.
 """
 
 from ._client import Client, current_guard
-from ._guards import Acquiring, Guard, Run, SetGuard
+from ._guards import Acquiring, Data, Guard, Run, SetGuard
 from ._locks import Election, Lock, LockSet, RwLock, Semaphore
 
 __all__ = [
     "Acquiring",
     "Client",
+    "Data",
     "Election",
     "Guard",
     "Lock",

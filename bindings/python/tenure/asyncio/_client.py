@@ -33,25 +33,27 @@ class Client(ClientBase):
 
     def lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> Lock:
         """The exclusive lock at this key."""
-        return Lock(self._lock(key, options), key)._from(self.lock, key, **options)
+        return Lock(self._lock(key, options), key, self._codec)._from(self.lock, key, **options)
 
     def lock_all(self, keys: Iterable[Key], **options: Unpack[OptionsWithWait]) -> LockSet:
         """The locks at all these keys, as one."""
         native, named = self._lock_all(keys, options)
-        return LockSet(native, named)._from(self.lock_all, list(named), **options)
+        return LockSet(native, named, self._codec)._from(self.lock_all, list(named), **options)
 
     def semaphore(self, key: Key, limit: int, **options: Unpack[OptionsWithWait]) -> Semaphore:
         """The semaphore at this key, with so many permits."""
-        semaphore = Semaphore(self._lock(key, options), key, limit)
+        semaphore = Semaphore(self._lock(key, options), key, limit, self._codec)
         return semaphore._from(self.semaphore, key, limit, **options)
 
     def rw_lock(self, key: Key, **options: Unpack[OptionsWithWait]) -> RwLock:
         """The read-write lock at this key."""
-        return RwLock(self._lock(key, options), key)._from(self.rw_lock, key, **options)
+        lock = RwLock(self._lock(key, options), key, self._codec)
+        return lock._from(self.rw_lock, key, **options)
 
     def election(self, key: Key, **options: Unpack[OptionsWithWait]) -> Election:
         """The election at this key."""
-        return Election(self._lock(key, options), key)._from(self.election, key, **options)
+        election = Election(self._lock(key, options), key, self._codec)
+        return election._from(self.election, key, **options)
 
     @overload
     def locked(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Generator
+from collections.abc import Awaitable, Coroutine, Generator, Iterable, Sequence
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import Any, Generic, TypeVar
@@ -19,12 +19,72 @@ from ._watch import LossWatch
 T = TypeVar("T")
 
 
+class Data:
+    """``guard.data``: reads and writes in the lock's own database, only under this lease::
+
+        async with client.lock("{stock:7}:lock", max_hold=60).acquire(wait=5) as guard:
+            left = int(await guard.data.read("GET", "stock:7"))
+            if left > 0:
+                await guard.data.commit([("SET", "stock:7", left - 1)])
+
+    It uses the lock's login, but not the client's prefix. Arguments are text, bytes or numbers.
+    A request and a reply may each have 32 MiB. A call ends after the TTL, or 5 s if that is longer.
+    """
+
+    __module__ = "tenure.asyncio"
+    # Each access makes a new one, so patching an instance must fail instead of doing nothing.
+    __slots__ = ("_guard",)
+
+    def __init__(self, guard: _Block) -> None:
+        self._guard = guard
+
+    async def read(self, *command: object, decode: bool | None = None) -> Any:
+        """Runs one read, such as ``"GET", key``, and returns the server's plain reply.
+
+        That is bytes, an int, ``None`` or a list: ``HGETALL`` gives a list of fields and values.
+
+        Args:
+            *command: The command's name, its key, and its other arguments.
+            decode: Whether to return text instead of bytes. By default it does so only if
+                `Client.from_redis` has copied ``decode_responses=True``.
+
+        Raises:
+            Refused: The lease has ended.
+            Invalid: The command, its key or this kind of lock cannot be guarded, or the reply is
+                too large or cannot be decoded.
+            Unavailable: The server has not answered, or an earlier commit's outcome is unknown.
+        """
+        codec = self._guard._codec
+        decodes = codec.decodes(decode)
+        call = self._guard._held.read_data(codec.command(command))
+        reply = await self._guard._to_the_end(wait(call))
+        return codec.decoded(reply) if decodes else reply
+
+    async def commit(self, commands: Iterable[Sequence[object]], /) -> None:
+        """Runs writes, such as ``[("SET", key, 9)]``, in one step and at most once.
+
+        With ``?replicas=N``, it returns once the replicas have them. If the outcome is unknown,
+        also after a cancellation, all further calls raise `tenure.Unavailable`:
+        release the lock, acquire it again, and read what is stored.
+
+        Raises:
+            Refused: The lease has ended, and nothing was written.
+            Invalid: As for `read`; or a command has failed, and only those before it have run.
+            Unavailable: The writes may have been applied.
+        """
+        call = self._guard._held.commit_data(self._guard._codec.commands(commands))
+        await self._guard._to_the_end(wait(call))
+
+
 class _Block(_base.Hold, _native.AsyncBlock):
+    data = _base.View(Data)
+
     # That of the open block.
     _loop: asyncio.AbstractEventLoop | None = None
     _watch: LossWatch | None = None
     _cancels = True
     _unawaited_fences = 0
+    _was_refused = False
 
     def without_cancellation(self) -> Self:
         """Returns this guard, whose block a loss then does not cancel. Call it before the block.
@@ -65,6 +125,7 @@ class _Block(_base.Hold, _native.AsyncBlock):
     async def read(self, redis: object, /, *command: object) -> Any:
         """Runs one read, such as ``"GET", key``, if the server of ``redis`` has this lease.
 
+        Prefer `data`, which needs no second client.
         Returns the server's plain reply: that to ``HGETALL`` is a list of fields and values.
 
         Raises:
@@ -77,8 +138,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
     def commit(self, redis: object, /) -> AbstractAsyncContextManager[Any, None]:
         """Collects writes as a pipeline does, and runs them at the end of an ``async with`` block.
 
-        They run in one step, at most once, and only under this lease. If the block raises an
-        error, nothing is sent. After a cancellation at its end, they may have been applied.
+        Prefer `data`, which needs no second client.
+        The writes run in one step, at most once, and only under this lease. If the block raises
+        an error, nothing is sent. After a cancellation at its end, they may have been applied.
 
         Raises:
             Refused: The lease has ended, and nothing was written.
@@ -107,7 +169,11 @@ class _Block(_base.Hold, _native.AsyncBlock):
             Invalid: There is no transaction, table or permission, or the lock is shared.
             Unavailable: On MySQL, the transaction has read too early. Repeat it.
         """
-        rest = _data.begin_fence(self._held, db, model, dialect)
+        try:
+            rest = _data.begin_fence(self._held, db, model, dialect)
+        except Refused:
+            self._was_refused = True
+            raise
         if rest is None:
             return _data.Done()
         self._unawaited_fences += 1
@@ -119,11 +185,15 @@ class _Block(_base.Hold, _native.AsyncBlock):
 
         return fence()
 
-    async def _to_the_end(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _to_the_end(self, call: Awaitable[T]) -> T:
         """Lets a guarded call report its own outcome, which says more than a cancellation."""
         if self._watch is None:
             return await call
-        return await self._watch.postpone_for(call)
+        try:
+            return await self._watch.postpone_for(call)
+        except Refused:
+            self._was_refused = True
+            raise
 
     async def _begin(self) -> Self:
         """The rest of ``__aenter__``."""
@@ -156,8 +226,9 @@ class _Block(_base.Hold, _native.AsyncBlock):
         if watch and watch.loss:
             self._held.abandon()
             if error is None or (is_only_loss and isinstance(error, asyncio.CancelledError)):
-                # The loss may have cancelled the rollback that a refusal has begun.
-                if refusal := _refusal_before(error):
+                # The loss may have cancelled the rollback that a refusal has begun. But in a retry
+                # inside `except Refused`, that of the earlier guard would deny this one's commit.
+                if self._was_refused and (refusal := _refusal_before(error)):
                     raise refusal
                 raise watch.loss from error
             return

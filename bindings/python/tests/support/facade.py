@@ -36,7 +36,7 @@ class Facade:
     def __getattr__(self, name):
         member = getattr(self._target, name)
         if not inspect.ismethod(member):
-            return member
+            return self._wrap(member)
 
         async def call(args, kwargs):
             result = member(*args, **kwargs)

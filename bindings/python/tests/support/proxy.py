@@ -18,14 +18,16 @@ class Proxy:
         self.requests = bytearray()
         self._is_gone = False
         self._loses_reply = False
+        self._kept_back = b""
         self._flowing = threading.Event()
         self._flowing.set()
         self._sockets = []
         self._copying = []
         self._accepting = in_thread(self._accept)
 
-    def pause(self):
-        """Keeps requests back, and begins a new record of them."""
+    def pause(self, only_with=b""):
+        """Keeps back the requests that contain these bytes, and begins a new record of all."""
+        self._kept_back = only_with
         self._flowing.clear()
         self.requests.clear()
 
@@ -76,7 +78,8 @@ class Proxy:
             while data := source.recv(65536):
                 if is_request:
                     self.requests.extend(data)
-                    self._flowing.wait()
+                    if self._kept_back in data:
+                        self._flowing.wait()
                 elif self._loses_reply:
                     self._loses_reply = False
                     break

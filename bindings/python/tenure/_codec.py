@@ -1,0 +1,75 @@
+"""Converts the commands and replies of ``guard.data``. The engine checks what they mean."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from . import _arguments
+from ._errors import Invalid
+
+_EXAMPLE = '[("SET", key, 9)]'
+
+
+class Codec(NamedTuple):
+    """Gives the same bytes and text as redis-py with these settings."""
+
+    encoding: str = "utf-8"
+    encoding_errors: str = "strict"
+    decode_responses: bool = False
+    has_custom_encoder: bool = False
+
+    def command(self, words: Sequence[object], name: str = "command") -> list[bytes]:
+        if self.has_custom_encoder:
+            raise Invalid(
+                "encoder_class: guard.data cannot follow this setting of the copied client; "
+                "pass that client to guard.read and guard.commit, or give tenure.Client an address"
+            )
+        return [self._word(word, name) for word in words]
+
+    def commands(self, commands: Iterable[Sequence[object]]) -> list[list[bytes]]:
+        # A set has no order, and a dict would lose its values.
+        is_other_iterable = isinstance(commands, (str, bytes, set, frozenset, dict))
+        if is_other_iterable or not isinstance(commands, Iterable):
+            raise _arguments.wrong_type("commands", f"a list such as {_EXAMPLE}", commands)
+        encoded = []
+        for number, words in enumerate(commands, 1):
+            name = f"command {number}"
+            if not isinstance(words, (tuple, list)):
+                raise _arguments.wrong_type(name, f"a tuple or a list, as in {_EXAMPLE}", words)
+            encoded.append(self.command(words, name))
+        return encoded
+
+    def decodes(self, decode: bool | None) -> bool:
+        return self.decode_responses if decode is None else _arguments.flag("decode", decode)
+
+    def decoded(self, reply: object) -> Any:
+        if isinstance(reply, list):
+            return [self.decoded(value) for value in reply]
+        if not isinstance(reply, bytes):
+            return reply
+        try:
+            return reply.decode(self.encoding, self.encoding_errors)
+        except UnicodeError:
+            reason = f"the reply is not valid {self.encoding}; read its bytes with decode=False"
+            raise Invalid(f"decode: {reason}") from None
+
+    def _word(self, word: object, name: str) -> bytes:
+        if isinstance(word, str):
+            try:
+                return word.encode(self.encoding, self.encoding_errors)
+            except UnicodeError:
+                raise Invalid(f"{name}: it has text that {self.encoding} cannot encode") from None
+        # The `repr` of a subclass, such as an enum or one of NumPy's floats, is no number.
+        if isinstance(word, int) and not isinstance(word, bool):
+            return b"%d" % word
+        if isinstance(word, float):
+            return float.__repr__(word).encode()
+        if isinstance(word, (bytes, bytearray, memoryview)):
+            return bytes(word)
+        # Not a TypeError: `guard.read` and `guard.commit` raise `Invalid` for the same values.
+        found = type(word).__name__
+        raise Invalid(f"{name}: each argument must be a str, bytes, an int or a float, not {found}")
+
+
+DEFAULT = Codec()
