@@ -34,8 +34,16 @@ impl<T> Call<T> {
     where
         T: 'static,
     {
+        self.map(U::from)
+    }
+
+    /// The same call, with this function applied to its result.
+    pub fn map<U: 'static>(self, convert: fn(T) -> U) -> Call<U>
+    where
+        T: 'static,
+    {
         let work = locked(&self.work).take();
-        let work = work.map(|work| -> Work<U> { Box::pin(work.map_ok(U::from)) });
+        let work = work.map(|work| -> Work<U> { Box::pin(work.map_ok(convert)) });
         Call { work: Mutex::new(work), engine: Arc::clone(&self.engine) }
     }
 

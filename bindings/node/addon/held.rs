@@ -2,8 +2,8 @@
 
 use napi::bindgen_prelude::Buffer;
 use napi_derive::napi;
-use tenure::Lease;
-use tenure_bridge::{self as bridge, Ending};
+use tenure::{Lease, data::Reply};
+use tenure_bridge::{self as bridge, Ending, Value};
 
 use crate::{
     call::Call,
@@ -100,8 +100,9 @@ impl Held {
     }
 
     #[napi]
-    pub fn read_data(&self, command: Vec<Bytes>) -> Call {
-        self.held.read_data(words(command)).map(bridge::Call::converted).into()
+    pub fn read_data(&self, command: Vec<Bytes>, wants_bytes: bool) -> Call {
+        let convert = if wants_bytes { Value::from } else { decoded };
+        self.held.read_data(words(command)).map(|call| call.map(convert)).into()
     }
 
     #[napi]
@@ -119,6 +120,18 @@ impl Held {
 impl Held {
     fn each<T>(&self, read: impl Fn(&Lease) -> T) -> Vec<T> {
         self.held.leases().iter().map(read).collect()
+    }
+}
+
+/// Replaces invalid UTF-8, as ioredis does. A string costs much less than a `Buffer`.
+fn decoded(reply: Reply) -> Value {
+    match reply {
+        Reply::Bytes(bytes) => match String::from_utf8(bytes) {
+            Ok(text) => Value::Text(text),
+            Err(error) => Value::Text(String::from_utf8_lossy(error.as_bytes()).into_owned()),
+        },
+        Reply::List(replies) => Value::List(replies.into_iter().map(decoded).collect()),
+        Reply::Nil | Reply::Integer(_) => reply.into(),
     }
 }
 

@@ -3,10 +3,12 @@
 import { onAbort } from "./abort.js";
 import { errorOf, type Outcome, TenureError } from "./errors.js";
 import { Lease } from "./lease.js";
-import type { Call, Held } from "./native.js";
+import type { Call, Held, Key } from "./native.js";
 import { begin, nextTurn } from "./thread.js";
 
 export class Callers {
+  /** The `keyPrefix` of a copied Redis client, which each lease gets for its data. */
+  dataPrefix: Key | undefined;
   #isClosed = false;
   /** Each function ends one wait. */
   readonly #waits = new Set<() => void>();
@@ -53,7 +55,7 @@ export class Callers {
     if (!outcome.value) {
       return null;
     }
-    const lease = new Lease(outcome.value, this.#forget);
+    const lease = new Lease(outcome.value, this.dataPrefix, this.#forget);
     this.#leases.add(lease);
     return lease;
   }

@@ -19,7 +19,7 @@ import * as thread from "./thread.js";
 
 /** The settings of a client, and the defaults of its locks. */
 export interface ClientOptions extends LockOptions, ServerOptions {
-  /** Put before every key. */
+  /** Put before the key of every lock, but not before those of `guard.data`. */
   prefix?: string | Uint8Array | undefined;
   /**
    * Gives the login for each new connection, after a refusal, and before a `lifetime` ends. If it
@@ -103,13 +103,15 @@ export class Client {
    * or node-redis, or of its options. It uses none of that client's connections.
    * @param redis An array of them makes a quorum.
    * @param options They replace what `redis` says, even a setting that would be refused. A `prefix`
-   * follows its `keyPrefix`.
+   * follows its `keyPrefix` in the keys of locks; those of `guard.data` get only the `keyPrefix`.
    * @throws {TenureError} `invalid` for a mock, and for a setting that tenure can neither follow nor
    * safely ignore.
    */
   static fromRedis(redis: object | readonly object[], options?: ClientOptions): Client {
     const copied = settingsOfRedis(redis, check.onlyOptions(options, OPTIONS));
-    return new Client(copied.address, copied.options);
+    const client = new Client(copied.address, copied.options);
+    client.#callers.dataPrefix = copied.keyPrefix;
+    return client;
   }
 
   /** The exclusive lock at this key. */

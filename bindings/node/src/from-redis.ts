@@ -25,7 +25,10 @@ const EXPECTED = "a client of ioredis or node-redis, or the options of one";
  * replace the copied ones.
  * @internal
  */
-export function settingsOfRedis(redis: unknown, own: Fields): RedisSettings {
+export function settingsOfRedis(
+  redis: unknown,
+  own: Fields,
+): RedisSettings & { keyPrefix?: Buffer } {
   const all: unknown[] = Array.isArray(redis) ? redis : [redis];
   const [first, ...others] = all.map((one) => withoutReplaced(ofOne(one), own));
   if (first === undefined) {
@@ -39,11 +42,14 @@ export function settingsOfRedis(redis: unknown, own: Fields): RedisSettings {
     }
   }
   throwRefusal(options);
-  if (copiedPrefix !== undefined && own.prefix !== undefined) {
-    const parts = [key("keyPrefix", copiedPrefix), key("prefix", own.prefix)];
-    options.prefix = Buffer.concat(parts.map((part) => Buffer.from(part)));
+  if (copiedPrefix === undefined) {
+    return { address, options };
   }
-  return { address, options };
+  const keyPrefix = Buffer.from(key("keyPrefix", copiedPrefix));
+  if (own.prefix !== undefined) {
+    options.prefix = Buffer.concat([keyPrefix, Buffer.from(key("prefix", own.prefix))]);
+  }
+  return { address, options, keyPrefix };
 }
 
 function throwRefusal(options: Fields): void {

@@ -1,10 +1,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { time } from "./arguments.js";
+import { Data, type GuardData } from "./data.js";
 import { addDisposal } from "./disposal.js";
 import { hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
-import { commit, read, type RedisClient, type RedisCommand } from "./redis-data.js";
+import type { RedisCommand } from "./redis-commands.js";
+import { commit, read, type RedisClient } from "./redis-data.js";
 import { fence, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";
 import { finish } from "./thread.js";
 
@@ -29,6 +31,7 @@ export abstract class BaseGuard {
   /** Releases in the background at the end of `using`, and reports nothing. */
   declare [Symbol.dispose]: () => void;
   readonly #lease: Lease;
+  #data: GuardData | undefined;
 
   /** @internal */
   constructor(lease: Lease) {
@@ -97,8 +100,15 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Runs one read if the server of `redis` has this lease, and returns the server's plain reply.
-   * @example const left = Number(await guard.read(redis, "GET", "stock:7"));
+   * Reads and writes Redis data only while this lease lasts. It needs no Redis client.
+   * @example await guard.data.commit([["SET", "stock:7", left - 1]]);
+   */
+  get data(): GuardData {
+    return (this.#data ??= new Data(this.#lease));
+  }
+
+  /**
+   * Like `data.read`, but over your own Redis client, for another login or for its hooks.
    * @throws {TenureError} `lost` with `refused`; `invalid` if the command, its key, the client or
    * this kind of lock cannot be guarded; `unavailable` if the server has not answered.
    */
@@ -107,9 +117,7 @@ export abstract class BaseGuard {
   }
 
   /**
-   * Runs writes in one step, at most once, and only under this lease. With `?replicas=N`, it also
-   * waits until the replicas have them.
-   * @example await guard.commit(redis, [["SET", "stock:7", left - 1]]);
+   * Like `data.commit`, but over your own Redis client, with that client's timeouts and retries.
    * @throws {TenureError} `lost` with `refused`, and nothing was written; `invalid` as for `read`,
    * or if a command has failed after those before it; `unavailable` if the writes may have run.
    */

@@ -2,6 +2,7 @@
 
 export { Client, type ClientOptions } from "./client.js";
 export type { Credentials } from "./credentials.js";
+export type { GuardData, RedisReply } from "./data.js";
 export { type ErrorCode, type LossReason, TenureError } from "./errors.js";
 export type { ClientEvent, EventLevel } from "./events.js";
 export type { Guard, SetGuard } from "./guard.js";
@@ -9,6 +10,7 @@ export type { Lock, LockSet, Semaphore, WaitOptions } from "./lock.js";
 export { flushMetrics, type MetricsHook, reportMetrics } from "./metrics.js";
 export type { LockOptions } from "./options.js";
 export type { Inspection, Server } from "./records.js";
-export type { RedisClient, RedisCommand } from "./redis-data.js";
+export type { RedisCommand } from "./redis-commands.js";
+export type { RedisClient } from "./redis-data.js";
 export type { ServerOptions, TlsOptions } from "./servers.js";
 export { fenceTable, type RunSql, type SqlConnection, type SqlDialect } from "./sql-data.js";

@@ -3,7 +3,7 @@
 import { AsyncResource } from "node:async_hooks";
 
 import { errorOf, type Failure, hasCode, type TenureError, valueOf } from "./errors.js";
-import type { Held } from "./native.js";
+import type { Held, Key } from "./native.js";
 import { begin, outcomeOf } from "./thread.js";
 
 const RELEASED: Failure = {
@@ -15,6 +15,8 @@ const RELEASED: Failure = {
 
 export class Lease {
   readonly held: Held;
+  /** Put before the keys of `guard.data`. */
+  readonly dataPrefix: Key | undefined;
   /** Whether the holder has been given the loss, so that a disposal need not repeat it. */
   hasReportedLoss = false;
   readonly #onEnd: (lease: Lease) => void;
@@ -28,8 +30,9 @@ export class Lease {
   #stopWatching: (() => void) | undefined;
 
   /** `onEnd` is called at least once, when the holder no longer needs the client. */
-  constructor(held: Held, onEnd: (lease: Lease) => void) {
+  constructor(held: Held, dataPrefix: Key | undefined, onEnd: (lease: Lease) => void) {
     this.held = held;
+    this.dataPrefix = dataPrefix;
     this.#onEnd = onEnd;
   }
 

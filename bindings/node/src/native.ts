@@ -101,6 +101,9 @@ export interface Held {
   detach(): Outcome<string>;
   read(command: Key[]): Call<RedisCall>;
   commit(commands: Key[][]): Call<RedisCall>;
+  /** These two use the engine's own connections. They copy their arguments at once. */
+  readData(command: Key[], wantsBytes: boolean): Call<unknown>;
+  commitData(commands: Key[][]): Call<null>;
   fence(dialect: string): Outcome<SqlFence>;
 }
 

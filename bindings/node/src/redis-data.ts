@@ -6,6 +6,7 @@ import { types } from "node:util";
 import { type Outcome, invalid, valueOf, wrongType } from "./errors.js";
 import { has } from "./members.js";
 import type { Held, Key, RedisCall } from "./native.js";
+import { commandsOf, prefixed, wordsOf } from "./redis-commands.js";
 import { begin, finish } from "./thread.js";
 
 /**
@@ -16,20 +17,6 @@ import { begin, finish } from "./thread.js";
 export interface RedisClient {
   sendCommand(...parameters: never[]): unknown;
 }
-
-/**
- * A command's name, its key, and its other arguments.
- *
- * @example
- * ```ts
- * const command: RedisCommand = ["SET", "stock:7", 9, "EX", 300];
- * ```
- */
-export type RedisCommand = readonly [
-  name: string,
-  key: string | Uint8Array,
-  ...rest: (string | number | bigint | Uint8Array)[],
-];
 
 /** What we need of the user's client. */
 interface Connection {
@@ -48,21 +35,14 @@ export async function read(held: Held, redis: unknown, command: unknown): Promis
     words[0] = name.slice(0, -"Buffer".length);
   }
   const connection = connectionOf(redis, wantsBytes);
-  const call = await finish(held.read(prefixed(words, connection)));
+  const call = await finish(held.read(prefixed(words, connection.keyPrefix)));
   return run(call, connection);
 }
 
 /** @internal */
 export async function commit(held: Held, redis: unknown, commands: unknown): Promise<void> {
   const connection = connectionOf(redis, false);
-  if (!Array.isArray(commands)) {
-    throw wrongType("commands", 'an array such as [["SET", key, value]]', commands);
-  }
-  // Unlike `map`, this visits the holes of an array.
-  const checked = Array.from(commands, (command: unknown, index) => {
-    return prefixed(wordsOf(`commands[${index}]`, command), connection);
-  });
-  const call = await finish(held.commit(checked));
+  const call = await finish(held.commit(commandsOf(commands, connection.keyPrefix)));
   const reply = await run(call, connection);
   await finish(call.committed(String(reply)));
 }
@@ -118,37 +98,6 @@ function lineOf(error: unknown): string {
   }
   // The `TimeoutError` of node-redis has no message.
   return error.message || error.constructor.name;
-}
-
-function wordsOf(name: string, command: unknown): Key[] {
-  if (!Array.isArray(command)) {
-    throw wrongType(name, 'an array such as ["SET", key, value]', command);
-  }
-  return Array.from(command, (word: unknown, index) => wordOf(`${name}[${index}]`, word));
-}
-
-/** Refuses what a Redis client would store as "", "NaN" or "[object Object]". */
-function wordOf(name: string, word: unknown): Key {
-  if (typeof word === "string" || types.isUint8Array(word)) {
-    return word;
-  }
-  if (typeof word !== "number" && typeof word !== "bigint") {
-    throw wrongType(name, "a string, a number, a bigint or a Uint8Array", word);
-  }
-  if (typeof word === "number" && !Number.isFinite(word)) {
-    const advice = Number.isNaN(word) ? "check its source" : 'for a score, write "+inf" or "-inf"';
-    throw invalid(name, `${word} is not a finite number; ${advice}`);
-  }
-  return String(word);
-}
-
-/** The engine must see the key that the server will see, to check its slot. */
-function prefixed(words: Key[], { keyPrefix }: Connection): Key[] {
-  const key = words[1];
-  if (keyPrefix === undefined || key === undefined) {
-    return words;
-  }
-  return words.with(1, Buffer.concat([Buffer.from(keyPrefix), Buffer.from(key)]));
 }
 
 function connectionOf(redis: unknown, wantsBytes: boolean): Connection {

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 
 import { transform } from "esbuild";
 
-import { OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
+import { connectWithin, OPTIONS, server, TTL, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE } from "./support/waits.mjs";
 
 const PRINTED_ADDRESS = "redis://127.0.0.1:6379";
@@ -53,14 +53,24 @@ for (const page of ["docs/node.md", "bindings/node/README.md"]) {
   });
 }
 
+test("the README's sale deducts one item", async (t) => {
+  const deduct = new Function(`return ${snippets("bindings/node/README.md")[1]}`)();
+  const prefix = `${uniqueKey()}:`;
+  const client = connectWithin(t, prefix);
+  await assert.rejects(deduct(client), /is missing/);
+  await server.set(`${prefix}stock:7`, 5);
+  await deduct(client);
+  assert.equal(await server.get(`${prefix}stock:7`), "4");
+});
+
 test("the guide and the reference run and reach each log", async () => {
   const source = ["docs/node.md", "docs/node-reference.md"].flatMap(snippets).join("\n");
   const printed = await run(source);
   for (const [, words] of source.matchAll(/console\.log\("([^"]*)"/g)) {
     assert.ok(printed.includes(words), `"${words}" is missing from:\n${printed}`);
   }
-  // The guide ends with a test.
-  assert.match(printed, /^# pass 1$/m);
+  // Each page has a test.
+  assert.match(printed, /^# pass 2$/m);
 });
 
 test("the example for cloud logins keeps its lock while tokens expire", async (t) => {

@@ -1,4 +1,4 @@
-// `read` and `commit`.
+// `read` and `commit` over the user's Redis client.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,6 @@ import { RESP_TYPES, createClient, createClientPool, createCluster, createSentin
 
 import { start } from "./support/programs.mjs";
 import { startProxy } from "./support/proxy.mjs";
-import { recipe } from "./support/recipes.mjs";
 import { addressOf, connect, connectRival, server, uniqueKey, url } from "./support/servers.mjs";
 import { PATIENCE, rejection, until } from "./support/waits.mjs";
 
@@ -416,17 +415,4 @@ test("a closed Redis client is an outage, and no loss", async (t) => {
   assert.equal(error.code, "unavailable");
   assert.match(error.message, /the read has failed: The client is closed/);
   guard.ensureHeld();
-});
-
-test("the manual's recipe sells each item once", async (t) => {
-  const deductInRedis = recipe("deductInRedis");
-  const prefix = `${uniqueKey()}:`;
-  const redis = ioredis(t, { keyPrefix: prefix });
-  await redis.set("stock:7", 5);
-  const clients = [connect(t, url, { prefix }), connect(t, url, { prefix })];
-  const sell = (_, n) => deductInRedis(clients[n % 2], redis, `order-${n}`);
-  const sales = await Promise.all(Array.from({ length: 8 }, sell));
-  assert.equal(sales.filter(Boolean).length, 5);
-  assert.deepEqual(await Promise.all(Array.from({ length: 8 }, sell)), sales, "after a retry");
-  assert.deepEqual([await redis.get("stock:7"), await redis.scard("{stock:7}:orders")], ["0", 5]);
 });

@@ -63,9 +63,27 @@ test("the manifest for git URLs describes the same package, in the crates' versi
 });
 
 const TYPED_PROGRAM = `
-import { Client, type Guard, TenureError, type TlsOptions } from "tenure";
+import { Client, TenureError } from "tenure";
+import type { Guard, GuardData, RedisReply, SetGuard, TlsOptions } from "tenure";
 
 export const tls: TlsOptions = { ca: "…" };
+
+const data: GuardData = { read: async () => "9", readBuffer: async () => null, async commit() {} };
+export const fake: Pick<Guard, "data"> = { data };
+export const overClient: Pick<Guard, "read" | "commit"> = {
+  read: async (redis, name) => name.trim(),
+  commit: async (redis, commands) => void commands.length,
+};
+
+export async function sell(guard: Guard | SetGuard): Promise<RedisReply> {
+  await guard.data.commit([["SET", "stock:7", 9], ["SADD", Buffer.from("orders"), 1n]]);
+  // @ts-expect-error A commit takes a list of commands.
+  await guard.data.commit(["SET", "stock:7", 9]);
+  // @ts-expect-error The value may be missing.
+  (await guard.data.read("GET", "stock:7")).toString();
+  const bytes: RedisReply<Buffer> = await guard.data.readBuffer("GET", "stock:7");
+  return guard.data.read("GET", "stock:7");
+}
 
 class Unlucky extends TenureError {
   tries = 1;

@@ -1,14 +1,14 @@
-// The guide's advice on errors and on shutting down, in the trouble that it is for.
+// The guide's sale, and its advice on errors and on shutting down, in the trouble that it is for.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { Redis } from "ioredis";
+import { TenureError } from "tenure";
 
 import { start } from "./support/programs.mjs";
 import { recipe } from "./support/recipes.mjs";
-import { connect, server, uniqueKey, url } from "./support/servers.mjs";
+import { connectWithin, server, uniqueKey } from "./support/servers.mjs";
 
 const GUIDE = readFileSync(new URL("../../../docs/node.md", import.meta.url), "utf8");
 
@@ -48,34 +48,44 @@ test("SIGTERM finishes a running and a waiting job, and leaves the others queued
   assert.ok(await server.isClean(key));
 });
 
+test("the manual's recipe sells each item once", async (t) => {
+  const deductInRedis = recipe("deductInRedis");
+  const prefix = `${uniqueKey()}:`;
+  const clients = [connectWithin(t, prefix), connectWithin(t, prefix)];
+  await assert.rejects(deductInRedis(clients[0], "early"), /is missing/);
+  await server.set(`${prefix}stock:7`, 5);
+  const sell = (_, n) => deductInRedis(clients[n % 2], `order-${n}`);
+  const sales = await Promise.all(Array.from({ length: 8 }, sell));
+  assert.equal(sales.filter(Boolean).length, 5);
+  assert.deepEqual(await Promise.all(Array.from({ length: 8 }, sell)), sales, "after a retry");
+  assert.equal(await server.get(`${prefix}stock:7`), "0");
+  assert.equal(await server.scard(`${prefix}{stock:7}:orders`), 5);
+});
+
 const TROUBLES = {
   lost: (lock) => server.del(lock),
-  unavailable: () => Promise.reject(new Error("Connection is closed.")),
+  unavailable: () => Promise.reject(new TenureError("unavailable", "there was no answer")),
 };
 
 for (const [code, cause] of Object.entries(TROUBLES)) {
   test(`${code} can follow a stored order, so its retry needs the order ID`, async (t) => {
     const deductInRedis = recipe("deductInRedis");
     const prefix = `${uniqueKey()}:`;
-    const client = connect(t, url, { prefix });
-    const redis = new Redis(url, { keyPrefix: prefix });
-    t.after(() => redis.disconnect());
-    await redis.set("stock:7", 5);
+    const client = connectWithin(t, prefix);
+    await server.set(`${prefix}stock:7`, 5);
 
-    const send = redis.sendCommand.bind(redis);
-    const troubled = t.mock.method(redis, "sendCommand", async (command) => {
-      const reply = await send(command);
-      if (await server.exists(`${prefix}{stock:7}:orders`)) {
-        await cause(`${prefix}{stock:7}:lock`);
-      }
-      return reply;
+    const ofData = await client.lock("any").run((guard) => Object.getPrototypeOf(guard.data));
+    const { commit } = ofData;
+    const troubled = t.mock.method(ofData, "commit", async function (commands) {
+      await commit.call(this, commands);
+      await cause(`${prefix}{stock:7}:lock`);
     });
-    await assert.rejects(deductInRedis(client, redis, "a"), { code });
+    await assert.rejects(deductInRedis(client, "a"), { code });
     troubled.mock.restore();
 
     const advice = GUIDE.split("\n").find((line) => line.startsWith(`| \`${code}\` |`));
     assert.match(advice, /only with an order ID/);
-    assert.equal(await deductInRedis(client, redis, "a"), true);
-    assert.equal(await redis.get("stock:7"), "4");
+    assert.equal(await deductInRedis(client, "a"), true);
+    assert.equal(await server.get(`${prefix}stock:7`), "4");
   });
 }

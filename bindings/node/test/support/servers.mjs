@@ -58,6 +58,13 @@ export function connect(t, address = url, options = {}) {
   return client;
 }
 
+/** A client whose locks and data have this prefix, for code with fixed keys. */
+export function connectWithin(t, keyPrefix) {
+  const client = Client.fromRedis({ url, keyPrefix }, OPTIONS);
+  t.after(() => client.close({ force: true }));
+  return client;
+}
+
 /** Another client of the plain server. */
 export function connectRival(t) {
   return connect(t, url, { label: "rival" });

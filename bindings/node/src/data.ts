@@ -1,0 +1,120 @@
+// Guarded reads and commits over the engine's own connections. The engine has the rules.
+
+import { errorOf, type Outcome } from "./errors.js";
+import type { Lease } from "./lease.js";
+import type { Call } from "./native.js";
+import { commandsOf, prefixed, type RedisCommand, wordsOf } from "./redis-commands.js";
+import { outcomeOf } from "./thread.js";
+
+/** The server's plain reply. A missing value is `null`, and a hash alternates fields and values. */
+export type RedisReply<Value = string> = Value | number | null | RedisReply<Value>[];
+
+/** `Buffer`, in a form that also compiles without the types of Node.js. */
+type NodeBuffer = typeof globalThis extends {
+  Buffer: { isBuffer(value: unknown): value is infer B };
+}
+  ? B
+  : Uint8Array;
+
+/**
+ * The Redis data that a lock protects, in the lock's database and with its login. Its keys get the
+ * `keyPrefix` that `Client.fromRedis` has copied, but not the option `prefix`.
+ *
+ * Calls follow the lock through restarts and failovers, and give up after the TTL, but no sooner
+ * than 5 s. A request and a reply may each have 32 MiB. Each call waits for the guard's earlier
+ * commits. The release waits for none, so await them.
+ * @example
+ * const stock = await guard.data.read("GET", "stock:7");
+ * if (stock === null) {
+ *   throw new Error("stock:7 is missing");
+ * }
+ * if (Number(stock) > 0) {
+ *   await guard.data.commit([["SET", "stock:7", Number(stock) - 1]]);
+ * }
+ */
+export interface GuardData {
+  /**
+   * Runs one command that reads one key, on a server that has this lease. Values are decoded as
+   * UTF-8. Check for `null` before you convert one, since `Number(null)` is 0.
+   * @throws {TenureError} `lost` with `refused`; `invalid` if the command, its key or this kind of
+   * lock cannot be guarded, or the reply is too large; `unavailable` if the server has not
+   * answered, and after a commit with an unknown outcome.
+   */
+  read(...command: RedisCommand): Promise<RedisReply>;
+
+  /** Like `read`, but each value is a `Buffer`. */
+  readBuffer(...command: RedisCommand): Promise<RedisReply<NodeBuffer>>;
+
+  /**
+   * Runs up to 10 000 writes in one step, at most once, and only under this lease. With
+   * `?replicas=N`, it also waits until the replicas have them.
+   * @throws {TenureError} `lost` with `refused`, and nothing was written; `invalid` as for `read`,
+   * or if a command has failed after those before it; `unavailable` if the server cannot write, or
+   * the outcome is unknown. After an unknown outcome, all further calls fail in the same way:
+   * release the lock, acquire it again, and read.
+   */
+  commit(commands: readonly RedisCommand[]): Promise<void>;
+}
+
+/** @internal */
+export class Data implements GuardData {
+  readonly #lease: Lease;
+  /** Set while a commit is under way. It never rejects. */
+  #lastCommit: Promise<unknown> | undefined;
+
+  constructor(lease: Lease) {
+    this.#lease = lease;
+  }
+
+  read(...command: RedisCommand): Promise<RedisReply> {
+    return this.#read(command, false) as Promise<RedisReply>;
+  }
+
+  readBuffer(...command: RedisCommand): Promise<RedisReply<Buffer>> {
+    return this.#read(command, true) as Promise<RedisReply<Buffer>>;
+  }
+
+  async #read(command: RedisCommand, wantsBytes: boolean): Promise<unknown> {
+    const { held, dataPrefix } = this.#lease;
+    const words = prefixed(wordsOf("command", command), dataPrefix);
+    const outcome = await this.#afterCommits(held.readData(words, wantsBytes));
+    return inThisRealm(this.#valueOf(outcome));
+  }
+
+  async commit(commands: readonly RedisCommand[]): Promise<void> {
+    const { held, dataPrefix } = this.#lease;
+    const commit = this.#afterCommits(held.commitData(commandsOf(commands, dataPrefix)));
+    this.#lastCommit = commit;
+    const outcome = await commit;
+    if (this.#lastCommit === commit) {
+      this.#lastCommit = undefined;
+    }
+    this.#valueOf(outcome);
+  }
+
+  /** Users of a Redis client expect that no call overtakes a write, even without an `await`. */
+  #afterCommits<T>(call: Call<T>): Promise<Outcome<T>> {
+    return this.#lastCommit ? this.#lastCommit.then(() => outcomeOf(call)) : outcomeOf(call);
+  }
+
+  #valueOf<T>(outcome: Outcome<T>): T {
+    if (!outcome.failure) {
+      return outcome.value;
+    }
+    const error = errorOf(outcome.failure);
+    const loss = this.#lease.loss();
+    if (error.code === "lost") {
+      this.#lease.hasReportedLoss = true;
+    } else if (error.code === "unavailable" && loss) {
+      // A disposal that threw the loss would hide the unknown outcome in a SuppressedError.
+      error.cause = loss;
+      this.#lease.hasReportedLoss = true;
+    }
+    throw error;
+  }
+}
+
+/** Under Jest, an array of the addon is no instance of the caller's `Array`. */
+function inThisRealm(reply: unknown): unknown {
+  return Array.isArray(reply) ? Array.from(reply).map(inThisRealm) : reply;
+}
