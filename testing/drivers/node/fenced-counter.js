@@ -1,68 +1,33 @@
 // How a worker reaches the counter on the lock's own servers, as in fenced_counter.rs.
-import { library, tenure } from "./packages.js";
+import { setTimeout as sleep } from "node:timers/promises";
 
-const { Redis } = library("ioredis");
+import { tenure } from "./packages.js";
 
 // A silent server delays the release by this time.
 const LIMIT = 400;
 
-/** A client that sends nothing twice, and connects again by itself. */
-export function connect(port) {
-  const redis = new Redis(port, "127.0.0.1", {
-    autoResendUnfulfilledCommands: false,
-    commandTimeout: LIMIT,
-    enableOfflineQueue: false,
-    maxRetriesPerRequest: 0,
-    retryStrategy: () => 100,
-  });
-  // The calls report the same errors.
-  redis.on("error", () => {});
-  return redis;
+/** Null if the read has failed. */
+export function readFenced(guard, key) {
+  return attempt(guard.data.read("GET", `${key}:fenced`).then(Number));
 }
 
-export class FencedCounter {
-  #servers;
-  // Counts the servers that have failed.
-  #position = 0;
+/** Also counts the commit, in the same step. Whatever the outcome, the two keys must agree. */
+export async function commitFenced(guard, key, count) {
+  const commands = [
+    ["SET", `${key}:fenced`, count],
+    ["INCR", `${key}:accepted`],
+  ];
+  await attempt(guard.data.commit(commands));
+}
 
-  constructor(servers) {
-    this.#servers = servers;
-  }
-
-  /** Null if no server has allowed the read. */
-  async read(guard, key) {
-    const deadline = performance.now() + LIMIT;
-    const end = this.#position + this.#servers.length;
-    while (this.#position < end && performance.now() < deadline) {
-      try {
-        return Number(await guard.read(this.#server(), "GET", `${key}:fenced`));
-      } catch (error) {
-        this.#moveOn(error);
-      }
-    }
-    return null;
-  }
-
-  /** Also counts the commit, in the same step. */
-  async commit(guard, key, count) {
-    try {
-      await guard.commit(this.#server(), [
-        ["SET", `${key}:fenced`, count],
-        ["INCR", `${key}:accepted`],
-      ]);
-    } catch (error) {
-      this.#moveOn(error);
-    }
-  }
-
-  #server() {
-    return this.#servers[this.#position % this.#servers.length];
-  }
-
-  #moveOn(error) {
+/** Null if the call fails or is late. A late call goes on, and so races the release. */
+async function attempt(call) {
+  try {
+    return await Promise.race([call, sleep(LIMIT, null)]);
+  } catch (error) {
     if (!(error instanceof tenure.TenureError)) {
       throw error;
     }
-    this.#position += 1;
+    return null;
   }
 }

@@ -5,7 +5,7 @@ import { openSync, writeSync } from "node:fs";
 import readline from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { connect, FencedCounter } from "./fenced-counter.js";
+import { commitFenced, readFenced } from "./fenced-counter.js";
 import { library, tenure } from "./packages.js";
 
 const { Redis } = library("ioredis");
@@ -20,13 +20,12 @@ const ttl = millis(settings.ttl);
 const client = new tenure.Client(settings.url);
 const history = openSync(settings.history, "a");
 const counters = new Redis(settings.counters, "127.0.0.1");
-const servers = settings.guarded_ports.map(connect);
+const isGuarded = settings.guarded_ports.length > 0;
 let isOver = false;
 
 /** Has one wait or hold at a time. */
 class Worker {
   #task;
-  #fenced = new FencedCounter(servers);
 
   constructor(task) {
     this.#task = task;
@@ -78,7 +77,7 @@ class Worker {
     const done = now() + turn.hold;
     await this.#count("read", turn, token);
     // Beside the hold, so that a silent server delays none of its records.
-    const reading = turn.counts ? this.#fenced.read(guard, turn.key) : null;
+    const reading = turn.counts && isGuarded ? readFenced(guard, turn.key) : null;
     await this.#use(turn, guard, done, validUntil);
     const isHeld = !guard.signal.aborted;
     this.#record("End", { loss: isHeld ? null : guard.signal.reason.message });
@@ -87,7 +86,7 @@ class Worker {
     }
     const count = await reading;
     if (isHeld && count !== null) {
-      await this.#fenced.commit(guard, turn.key, count + 1);
+      await commitFenced(guard, turn.key, count + 1);
     }
     try {
       await guard.release();

@@ -18,26 +18,38 @@ const isGuarded = mode === "guarded";
 const input = createInterface(process.stdin).on("close", () => process.exit());
 const answers = input[Symbol.asyncIterator]();
 
-/** Keeps the stock in Redis, through a client with the retries and resends of ioredis. */
-class RedisShop {
+/** Keeps the stock on the lock's own servers, behind `read` and `commit`. */
+class GuardedShop {
+  /** Deducts one item, and stores the sale. */
+  async sell(guard, sale) {
+    await checkpoint("reading", sale);
+    const left = await guard.data.read("GET", STOCK);
+    await checkpoint("writing", sale);
+    await guard.data.commit(writesOf(sale, left));
+  }
+}
+
+/** The control, which reaches Redis through a client with the retries and resends of ioredis. */
+class PlainShop {
   #redis = connectToRedis().on("error", (error) => report("note", oneLine(error)));
 
   /** Deducts one item, and stores the sale. */
-  async sell(guard, sale) {
-    const redis = this.#redis;
+  async sell(_guard, sale) {
     await checkpoint("reading", sale);
-    const left = await (isGuarded ? guard.read(redis, "GET", STOCK) : redis.get(STOCK));
+    const left = await this.#redis.get(STOCK);
     await checkpoint("writing", sale);
-    const commands = [
-      ["set", STOCK, Number.parseInt(left) - 1],
-      ["rpush", SALES, sale],
-    ];
-    if (isGuarded) {
-      await guard.commit(redis, commands);
-    } else {
-      await redis.multi(commands).exec();
-    }
+    await this.#redis.multi(writesOf(sale, left)).exec();
   }
+}
+
+function writesOf(sale, left) {
+  if (left === null) {
+    throw new Error("the stock is missing");
+  }
+  return [
+    ["set", STOCK, Number(left) - 1],
+    ["rpush", SALES, sale],
+  ];
 }
 
 function connectToRedis() {
@@ -136,6 +148,7 @@ async function sellAndReport(shop, guard, sale) {
   }
 }
 
+const RedisShop = isGuarded ? GuardedShop : PlainShop;
 const shop = dataUrl.startsWith("redis") ? new RedisShop() : new SqlShop();
 const lock = new Client(locksUrl).lock(LOCK, { ttl: Number(ttl) });
 report("note", "started");

@@ -11,10 +11,6 @@ import time
 from contextlib import suppress
 from types import SimpleNamespace as Turn
 
-from redis.asyncio import Redis
-from redis.asyncio.retry import Retry
-from redis.backoff import NoBackoff
-
 import tenure
 from tenure.asyncio import Client, Guard, Lock, LockSet, SetGuard
 
@@ -30,48 +26,8 @@ ttl: float = settings["ttl"] / 1e6
 client = Client(settings["url"])
 history = os.open(settings["history"], os.O_WRONLY | os.O_APPEND)
 counters = socket.create_connection(("127.0.0.1", settings["counters"]))
-servers = [
-    Redis(host="127.0.0.1", port=port, retry=Retry(NoBackoff(), 0))
-    for port in settings["guarded_ports"]
-]
 over = asyncio.Event()
 resign = asyncio.Event()
-
-
-class FencedCounter:
-    """How a worker reaches the counter on the lock's own servers, as in fenced_counter.rs."""
-
-    def __init__(self) -> None:
-        self._position = 0
-
-    async def read(self, turn: Turn, guard: Guard | SetGuard) -> int | None:
-        """None if this turn does not count here, or no server has allowed the read."""
-        for _ in servers if turn.counts else ():
-            reading = guard.read(self._server(), "GET", f"{turn.key}:fenced")
-            try:
-                return int(await asyncio.wait_for(reading, COUNTER_LIMIT) or 0)
-            except tenure.Error:
-                self._position += 1
-            except asyncio.TimeoutError:
-                self._position += 1
-                break
-        return None
-
-    async def commit(self, turn: Turn, guard: Guard | SetGuard, count: int) -> None:
-        """Also counts the commit, in the same step."""
-
-        async def send() -> None:
-            async with guard.commit(self._server()) as tx:
-                tx.set(f"{turn.key}:fenced", count)
-                tx.incr(f"{turn.key}:accepted")
-
-        try:
-            await asyncio.wait_for(send(), COUNTER_LIMIT)
-        except (tenure.Error, asyncio.TimeoutError):
-            self._position += 1
-
-    def _server(self) -> Redis:
-        return servers[self._position % len(servers)]
 
 
 class Worker:
@@ -79,7 +35,6 @@ class Worker:
 
     def __init__(self, task: int) -> None:
         self._task = task
-        self._fenced = FencedCounter()
 
     async def work(self, turns: list[Turn]) -> None:
         """Repeats the turns until the input ends."""
@@ -121,7 +76,7 @@ class Worker:
         done = now() + turn.hold
         self._count("read", turn, token)
         # Beside the hold, so that a silent server delays none of its records.
-        reading = asyncio.create_task(self._fenced.read(turn, guard))
+        reading = asyncio.create_task(read_fenced(turn, guard))
         while now() < done and not over.is_set() and not resign.is_set():
             step = min(STEP, (done - now()) / 1e6)
             if turn.style == "OneStep":
@@ -143,7 +98,7 @@ class Worker:
             self._count("write", turn, token)
         count = await reading
         if is_held and count is not None:
-            await self._fenced.commit(turn, guard, count + 1)
+            await commit_fenced(turn, guard, count + 1)
         try:
             await guard.release()
         except tenure.Error as error:
@@ -187,6 +142,26 @@ async def acquire(turn: Turn, wait: float | None) -> Guard | SetGuard:
         case _:
             lock = client.lock(turn.key, **options)
     return await lock.acquire(wait=wait)
+
+
+async def read_fenced(turn: Turn, guard: Guard | SetGuard) -> int | None:
+    """None if this turn does not count on the lock's own servers, or the read has failed."""
+    if not turn.counts or not settings["guarded_ports"]:
+        return None
+    try:
+        count = await asyncio.wait_for(guard.data.read("GET", f"{turn.key}:fenced"), COUNTER_LIMIT)
+    except (tenure.Error, asyncio.TimeoutError):
+        return None
+    return int(count or 0)
+
+
+async def commit_fenced(turn: Turn, guard: Guard | SetGuard, count: int) -> None:
+    """Also counts the commit, in the same step. Whatever the outcome, the two keys must agree."""
+    with suppress(tenure.Error, asyncio.TimeoutError):
+        committing = guard.data.commit(
+            [("SET", f"{turn.key}:fenced", count), ("INCR", f"{turn.key}:accepted")]
+        )
+        await asyncio.wait_for(committing, COUNTER_LIMIT)
 
 
 def end_of_validity(guard: Guard | SetGuard) -> int:

@@ -23,8 +23,19 @@ is_guarded = mode == "guarded"
 data = urlsplit(data_url)
 
 
-class RedisShop:
-    """Keeps the stock in Redis, through a client with redis-py's own retries."""
+class GuardedShop:
+    """Keeps the stock on the lock's own servers, behind `read` and `commit`."""
+
+    def sell(self, guard: tenure.Guard, sale: str) -> None:
+        """Deducts one item, and stores the sale."""
+        checkpoint("reading", sale)
+        left = int(guard.data.read("GET", STOCK))
+        checkpoint("writing", sale)
+        guard.data.commit([("SET", STOCK, left - 1), ("RPUSH", SALES, sale)])
+
+
+class PlainShop:
+    """The control, which reaches Redis through a client with redis-py's own retries."""
 
     def __init__(self) -> None:
         hosts = [host.split(":") for host in data.netloc.split(",")]
@@ -42,14 +53,9 @@ class RedisShop:
         """Deducts one item, and stores the sale."""
         r = self._redis
         checkpoint("reading", sale)
-        left = int(guard.read(r, "GET", STOCK) if is_guarded else r.get(STOCK))
+        left = int(r.get(STOCK))
         checkpoint("writing", sale)
-        if is_guarded:
-            with guard.commit(r) as tx:
-                tx.set(STOCK, left - 1)
-                tx.rpush(SALES, sale)
-        else:
-            r.pipeline(transaction=True).set(STOCK, left - 1).rpush(SALES, sale).execute()
+        r.pipeline(transaction=True).set(STOCK, left - 1).rpush(SALES, sale).execute()
 
 
 class SqlShop:
@@ -80,6 +86,13 @@ class SqlShop:
             raise
 
 
+def open_shop() -> GuardedShop | PlainShop | SqlShop:
+    """The shop that the arguments ask for."""
+    if not data.scheme.startswith("redis"):
+        return SqlShop()
+    return GuardedShop() if is_guarded else PlainShop()
+
+
 def connect_to_sql() -> Any:
     """Imports only the driver that this run needs."""
     if data.scheme == "postgresql":
@@ -102,7 +115,7 @@ def checkpoint(name: str, sale: str) -> None:
 
 def main() -> None:
     """Sells until the input ends."""
-    shop = RedisShop() if data.scheme.startswith("redis") else SqlShop()
+    shop = open_shop()
     lock = tenure.Client(locks_url).lock(LOCK, ttl=int(ttl_ms) / 1000)
     print("note started", flush=True)
     for number in itertools.count():

@@ -1,5 +1,5 @@
-//! The seller in Rust that keeps its stock in Redis, through redis-rs. `testing/drivers/README.md`
-//! describes what it reads and writes.
+//! The seller in Rust that keeps its stock in Redis. `testing/drivers/README.md` describes
+//! what it reads and writes.
 
 use std::time::Duration;
 use std::{io, process};
@@ -9,6 +9,7 @@ use redis::cluster::ClusterClient;
 use redis::cluster_async::ClusterConnection;
 use redis::sentinel::Sentinel;
 use redis::{AsyncConnectionConfig, Cmd, RedisResult, Value};
+use tenure::data::cmd;
 use tenure::error::{ErrorKind, GuardError};
 use tenure::{Client, LockGuard, ReleaseError};
 use tokio::runtime;
@@ -25,15 +26,20 @@ pub fn run(args: &[String]) -> Result<(), Trouble> {
     let [locks, data, mode, ttl] = args else {
         return Err("usage: tenure-system sell LOCKS DATA MODE TTL".into());
     };
-    let shop = Shop { url: data.clone(), is_guarded: mode == "guarded", connection: None };
+    let shop = PlainShop { url: data.clone(), connection: None };
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
     if mode == "set_nx" {
         return runtime.block_on(keep_selling_by_set_nx(shop, ttl));
     }
-    runtime.block_on(keep_selling(shop, locks, ttl))
+    let control = (mode != "guarded").then_some(shop);
+    runtime.block_on(keep_selling(control, locks, ttl))
 }
 
-async fn keep_selling(mut shop: Shop, locks: &str, ttl: &str) -> Result<(), Trouble> {
+async fn keep_selling(
+    mut control: Option<PlainShop>,
+    locks: &str,
+    ttl: &str,
+) -> Result<(), Trouble> {
     let client = Client::connect(locks)?;
     let lock = client.lock(LOCK).ttl(Duration::from_millis(ttl.parse()?));
     for number in 0_u64.. {
@@ -46,8 +52,11 @@ async fn keep_selling(mut shop: Shop, locks: &str, ttl: &str) -> Result<(), Trou
             acquired => acquired?,
         };
         let sale = format!("rust-{number}");
-        let guarding = shop.is_guarded.then_some(&guard);
-        report(&sale, shop.sell(guarding, &sale).await);
+        let outcome = match &mut control {
+            Some(shop) => shop.sell(&sale).await,
+            None => sell_guarded(&guard, &sale).await,
+        };
+        report(&sale, outcome);
         // A loss after the write does not change the outcome.
         if let Err(ReleaseError::NotHeld(_)) = guard.release().await {
             println!("lost {sale}");
@@ -57,7 +66,7 @@ async fn keep_selling(mut shop: Shop, locks: &str, ttl: &str) -> Result<(), Trou
 }
 
 /// With the tutorials' lock, which polls and is never renewed.
-async fn keep_selling_by_set_nx(mut shop: Shop, ttl: &str) -> Result<(), Trouble> {
+async fn keep_selling_by_set_nx(mut shop: PlainShop, ttl: &str) -> Result<(), Trouble> {
     const DELETE_IF_OWN: &str =
         "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0";
     for number in 0_u64.. {
@@ -67,7 +76,7 @@ async fn keep_selling_by_set_nx(mut shop: Shop, ttl: &str) -> Result<(), Trouble
         {
             sleep(POLL).await;
         }
-        report(&sale, shop.sell(None, &sale).await);
+        report(&sale, shop.sell(&sale).await);
         // A repeated release finds no key, so its reply shows no loss.
         shop.insist(redis::cmd("EVAL").arg(&[DELETE_IF_OWN, "1", LOCK, &sale])).await;
         // Otherwise this seller would never let the others in.
@@ -88,9 +97,18 @@ fn is_refusal(error: &Trouble) -> bool {
     matches!(error.downcast_ref(), Some(GuardError::Refused(_)))
 }
 
-struct Shop {
+/// Deducts one item, and stores the sale.
+async fn sell_guarded(guard: &LockGuard, sale: &str) -> Result<(), Trouble> {
+    checkpoint("reading", sale).await;
+    let left: i64 = guard.data().read(cmd("GET", STOCK)).await?;
+    checkpoint("writing", sale).await;
+    let writes = [cmd("SET", STOCK).arg(left - 1), cmd("RPUSH", SALES).arg(sale)];
+    Ok(guard.data().commit(writes).await?)
+}
+
+/// The control, which reaches the stock through redis-rs.
+struct PlainShop {
     url: String,
-    is_guarded: bool,
     connection: Option<Connection>,
 }
 
@@ -99,7 +117,7 @@ enum Connection {
     Cluster(ClusterConnection),
 }
 
-impl Shop {
+impl PlainShop {
     /// After an error, the caller drops the connection, so that the next one connects again.
     async fn take_connection(&mut self) -> RedisResult<Connection> {
         match self.connection.take() {
@@ -108,12 +126,12 @@ impl Shop {
         }
     }
 
-    /// Deducts one item, and stores the sale: through the guard, if there is one.
-    async fn sell(&mut self, guard: Option<&LockGuard>, sale: &str) -> Result<(), Trouble> {
+    /// Deducts one item, and stores the sale.
+    async fn sell(&mut self, sale: &str) -> Result<(), Trouble> {
         let mut connection = self.take_connection().await?;
         match &mut connection {
-            Connection::Server(con) => sell_over(con, guard, sale).await?,
-            Connection::Cluster(con) => sell_over(con, guard, sale).await?,
+            Connection::Server(con) => sell_over(con, sale).await?,
+            Connection::Cluster(con) => sell_over(con, sale).await?,
         }
         self.connection = Some(connection);
         Ok(())
@@ -133,24 +151,11 @@ impl Shop {
     }
 }
 
-async fn sell_over(
-    con: &mut (impl ConnectionLike + Send),
-    guard: Option<&LockGuard>,
-    sale: &str,
-) -> Result<(), Trouble> {
+async fn sell_over(con: &mut (impl ConnectionLike + Send), sale: &str) -> RedisResult<()> {
     checkpoint("reading", sale).await;
-    let left: i64 = match guard {
-        Some(guard) => guard.read(con, redis::cmd("GET").arg(STOCK)).await?,
-        None => redis::cmd("GET").arg(STOCK).query_async(con).await?,
-    };
+    let left: i64 = redis::cmd("GET").arg(STOCK).query_async(con).await?;
     checkpoint("writing", sale).await;
-    let mut writes = redis::pipe();
-    writes.set(STOCK, left - 1).rpush(SALES, sale);
-    match guard {
-        Some(guard) => guard.commit(con, &writes).await?,
-        None => writes.atomic().exec_async(con).await?,
-    }
-    Ok(())
+    redis::pipe().atomic().set(STOCK, left - 1).rpush(SALES, sale).exec_async(con).await
 }
 
 /// Takes an address in tenure's format.

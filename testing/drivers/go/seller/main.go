@@ -43,7 +43,7 @@ func main() {
 	ttl, err := time.ParseDuration(os.Args[4] + "ms")
 	must(err)
 	if os.Args[3] == "set_nx" {
-		keepSellingBySetNX(shop.(redisShop), ttl)
+		keepSellingBySetNX(shop.(plainShop), ttl)
 	}
 	quiet := tenure.WithLogger(slog.New(slog.DiscardHandler))
 	client, err := tenure.Open(address.Options(os.Args[1]), quiet, tenure.WithReplicas(address.Replicas(os.Args[1])))
@@ -68,7 +68,7 @@ func main() {
 }
 
 // keepSellingBySetNX uses the tutorials' lock, which polls and is never renewed.
-func keepSellingBySetNX(shop redisShop, ttl time.Duration) {
+func keepSellingBySetNX(shop plainShop, ttl time.Duration) {
 	const deleteIfOwn = "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0"
 	const poll = 5 * time.Millisecond
 	ctx := context.Background()
@@ -100,8 +100,11 @@ func report(sale string, err error) {
 
 func openShop(data string, isGuarded bool) shop {
 	if strings.HasPrefix(data, "redis") {
+		if isGuarded {
+			return guardedShop{}
+		}
 		options := address.Options(data)
-		return redisShop{redis.NewUniversalClient(&options), isGuarded}
+		return plainShop{redis.NewUniversalClient(&options)}
 	}
 	if strings.HasPrefix(data, "postgresql") {
 		db, err := sql.Open("pgx", data)
@@ -115,34 +118,37 @@ func openShop(data string, isGuarded bool) shop {
 	return sqlShop{db, tenure.MySQL, isGuarded}
 }
 
-// Its client has go-redis's own retries.
-type redisShop struct {
-	rdb       redis.UniversalClient
-	isGuarded bool
-}
+// Keeps the stock on the lock's own servers, behind Read and Commit.
+type guardedShop struct{}
 
-func (s redisShop) sell(ctx context.Context, guard *tenure.Guard, sale string) error {
+func (guardedShop) sell(ctx context.Context, guard *tenure.Guard, sale string) error {
 	checkpoint("reading", sale)
-	var left int
-	var err error
-	if s.isGuarded {
-		left, err = guard.Read(ctx, s.rdb, "GET", stockKey).Int()
-	} else {
-		left, err = s.rdb.Get(ctx, stockKey).Int()
-	}
+	left, err := guard.Data().Read(ctx, "GET", stockKey).Int()
 	if err != nil {
 		return err
 	}
 	checkpoint("writing", sale)
-	write := func(p redis.Pipeliner) {
+	return guard.Data().Commit(ctx, func(p redis.Pipeliner) {
 		p.Set(ctx, stockKey, left-1, 0)
 		p.RPush(ctx, salesKey, sale)
+	})
+}
+
+// The control, which reaches Redis through a client with go-redis's own retries.
+type plainShop struct {
+	rdb redis.UniversalClient
+}
+
+func (s plainShop) sell(ctx context.Context, _ *tenure.Guard, sale string) error {
+	checkpoint("reading", sale)
+	left, err := s.rdb.Get(ctx, stockKey).Int()
+	if err != nil {
+		return err
 	}
-	if s.isGuarded {
-		return guard.Commit(ctx, s.rdb, write)
-	}
+	checkpoint("writing", sale)
 	tx := s.rdb.TxPipeline()
-	write(tx)
+	tx.Set(ctx, stockKey, left-1, 0)
+	tx.RPush(ctx, salesKey, sale)
 	_, err = tx.Exec(ctx)
 	return err
 }

@@ -18,7 +18,7 @@ use tenure::{Client, Lease, LockGuard, LockOptions, LockSetGuard, Renewal};
 use tokio::time::{sleep, timeout};
 use tokio::{join, runtime};
 
-use super::fenced_counter::FencedCounter;
+use super::fenced_counter;
 
 /// The argument of a holder. Here and in its tasks, times are in microseconds.
 #[derive(Debug, Serialize, Deserialize)]
@@ -31,6 +31,7 @@ pub(crate) struct Settings {
     pub(crate) counters: u16,
     pub(crate) script: String,
     /// The servers that may have the fenced counters, if those are behind `read` and `commit`.
+    /// Only the Go holder of 456d52ee connects to them; the others ask whether there are any.
     pub(crate) guarded_ports: Vec<u16>,
 }
 
@@ -104,13 +105,12 @@ pub(crate) fn main() {
 }
 
 async fn work(client: Client, worker: Worker, turns: Vec<Turn>) {
-    let mut counter = FencedCounter::at(&SETTINGS.guarded_ports);
     for turn in turns.iter().cycle().take_while(|_| !is_over()) {
         match turn.style {
             Style::Observe => observe(&client, worker, turn).await,
             Style::Lead => lead(&client, worker, turn).await,
             Style::Deadline => run_until_deadline(&client, worker, turn).await,
-            _ => take_turn(&client, worker, turn, &mut counter).await,
+            _ => take_turn(&client, worker, turn).await,
         }
         if turn.rest > 0 {
             sleep(Duration::from_micros(turn.rest)).await;
@@ -118,7 +118,7 @@ async fn work(client: Client, worker: Worker, turns: Vec<Turn>) {
     }
 }
 
-async fn take_turn(client: &Client, worker: Worker, turn: &Turn, counter: &mut FencedCounter) {
+async fn take_turn(client: &Client, worker: Worker, turn: &Turn) {
     worker.wait(turn);
     let cancel_after = turn.wait.filter(|_| turn.style == Style::Cancel);
     let cancel_after = cancel_after.map_or(Duration::MAX, Duration::from_micros);
@@ -141,11 +141,12 @@ async fn take_turn(client: &Client, worker: Worker, turn: &Turn, counter: &mut F
         Guard::One(guard) => guard.lease(),
         Guard::Set(guard) => guard.lease(&turn.key).expect("a lease for each key"),
     };
+    let is_guarded = turn.counts && !SETTINGS.guarded_ports.is_empty();
     // Beside the hold, so that a silent server delays none of its records.
-    let read = async { if turn.counts { counter.read(&lease).await } else { None } };
+    let read = async { if is_guarded { fenced_counter::read(&lease).await } else { None } };
     let (is_held, count) = join!(hold(worker, turn, lease.clone()), read);
     if let Some(count) = count.filter(|_| is_held || turn.style == Style::OneStep) {
-        counter.commit(&lease, count + 1).await;
+        fenced_counter::commit(&lease, count + 1).await;
     }
     if !is_held || turn.style == Style::Drop {
         return;

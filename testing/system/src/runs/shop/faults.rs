@@ -66,8 +66,10 @@ fn stop(shop: &Shop<'_>, seller: &Seller, at: Checkpoint) {
 /// The same with a request under way. The client has found its lease valid, so only the server can
 /// refuse.
 fn stop_with_a_late_request(shop: &Shop<'_>, seller: &Seller, tap: &Tap, at: Checkpoint) {
+    // In Redis, the lock's renewals pass the same tap.
+    let word = (shop.case.setting == Setting::Redis).then_some(STOCK);
     seller.catch(at);
-    tap.withhold_request(|| seller.let_go());
+    tap.withhold_request(word, || seller.let_go());
     seller.process.pause();
     wait_for_successors(shop, seller, at);
     tap.deliver();
@@ -88,7 +90,7 @@ fn wait_for_successors(shop: &Shop<'_>, stopped: &Seller, at: Checkpoint) {
     }
 }
 
-/// The sale is stored, but its seller does not hear of that. A Redis client may send it again.
+/// The sale is stored, but its seller does not hear of that. In Redis, it may be sent again.
 fn lose_reply(shop: &Shop<'_>, seller: &Seller, tap: &Tap) {
     let word = if matches!(shop.case.setting, Setting::Sql(_)) { "COMMIT" } else { SALES };
     seller.catch(Writing);

@@ -253,7 +253,9 @@ impl<'a> Shop<'a> {
             let tap = (case.setting.stage() == Stage::Server).then(|| Tap::to(port));
             let ours = tap.as_ref().map_or(port, Tap::port);
             let data = data.replace(&format!(":{port}"), &format!(":{ours}"));
-            Seller::hire(language, [&locks, &data, mode], seller::TTL, tap)
+            // Guarded calls go to the lock's address, so that must be the tap's.
+            let locks = if case.setting == Setting::Redis { &data } else { &locks };
+            Seller::hire(language, [locks, &data, mode], seller::TTL, tap)
         };
         let sellers = case.languages().into_iter().map(hire).collect();
         let shop = Self { case, site, sellers, books };

@@ -88,7 +88,7 @@ pub(super) struct Report {
 pub(super) struct Seller {
     pub(super) language: Language,
     pub(super) process: Process,
-    /// Before the server of the data. The lock's connections do not pass it.
+    /// Before the server of the data, which in Redis also has the lock.
     pub(super) tap: Option<Tap>,
     socket: Arc<UnixStream>,
     state: Arc<Mutex<State>>,

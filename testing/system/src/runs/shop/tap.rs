@@ -17,7 +17,8 @@ pub(super) struct Tap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
     Forward,
-    Withhold,
+    /// The next request, or the next that contains this word.
+    Withhold(Option<&'static str>),
     Withholding,
     /// The reply to the next request that contains this word, in any case.
     LoseReply(&'static str),
@@ -36,9 +37,10 @@ impl Tap {
         self.relay.port()
     }
 
-    /// Keeps the first request after `cause` from the server, until [`Tap::deliver`].
-    pub(super) fn withhold_request(&self, cause: impl FnOnce()) {
-        *lock(&self.order) = Order::Withhold;
+    /// Keeps the first request after `cause` from the server, until [`Tap::deliver`]. With a word,
+    /// requests that lack it pass.
+    pub(super) fn withhold_request(&self, word: Option<&'static str>, cause: impl FnOnce()) {
+        *lock(&self.order) = Order::Withhold(word);
         cause();
         wait_until("the seller sends a request", || *lock(&self.order) == Order::Withholding);
     }
@@ -61,7 +63,7 @@ fn carry(connection: &Relayed, order: &Mutex<Order>) -> io::Result<()> {
     let admit_request = |request: &[u8]| {
         let mut current = lock(order);
         match *current {
-            Order::Withhold => {
+            Order::Withhold(word) if word.is_none_or(|word| contains(request, word)) => {
                 *current = Order::Withholding;
                 drop(current);
                 wait_until("the request may pass", || *lock(order) != Order::Withholding);
