@@ -74,7 +74,7 @@ impl<'a> Delivery<'a> {
                     }
                     error
                 }
-                Some(Err(error)) => error,
+                Some(Ok(DataReply::NotSent(error)) | Err(error)) => error,
             };
             let until = clock::now() + backoff.next_delay(random::jitter());
             if until >= self.attempt.send_by || !self.may_pass(&error) {
@@ -101,7 +101,7 @@ impl<'a> Delivery<'a> {
         self.attempt.needs_new_connection = false;
         let has_run_nothing = match &answer {
             Ok(DataReply::Value(_) | DataReply::TooLarge) => false,
-            Ok(DataReply::Rejected(_)) => true,
+            Ok(DataReply::Rejected(_) | DataReply::NotSent(_)) => true,
             Ok(DataReply::Failed { error, .. }) | Err(error) => !error.may_be_applied(),
         };
         if has_run_nothing {

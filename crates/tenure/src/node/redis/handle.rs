@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use super::{
     context::NodeContext,
     data::DataPool,
+    directory::Directory,
     link::{Link, LinkCommand, LinkEvent, Notice, OpenLink, Purpose},
     request::{LinkId, Request},
     server::Server,
@@ -60,13 +61,14 @@ impl LinkHandle {
         id: LinkId,
         server: Server,
         context: &Rc<NodeContext>,
+        directory: &Rc<Directory>,
         is_acknowledged: bool,
     ) -> Rc<Self> {
         let purpose = Purpose { is_acknowledged, is_vote: context.is_vote };
         Rc::new(Self {
             id,
             link: RefCell::new(Link::new(id, server.clone(), purpose)),
-            data: DataPool::new(&server, context),
+            data: DataPool::new(&server, context, directory),
             server,
             context: Rc::clone(context),
             task: RefCell::default(),

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     clock,
     error::{NodeError, NodeErrorKind},
-    node::redis::{context::NodeContext, server::Server},
+    node::redis::{context::NodeContext, directory::Directory, server::Server},
     runtime::task,
 };
 
@@ -24,6 +24,7 @@ use crate::{
 pub(in crate::node::redis) struct DataPool {
     server: Server,
     context: Rc<NodeContext>,
+    directory: Rc<Directory>,
     queue: RefCell<VecDeque<QueuedAttempt>>,
     /// Wakes each idle connection, the most recently used last. Dropping an entry closes one.
     idle: RefCell<Vec<oneshot::Sender<()>>>,
@@ -37,10 +38,15 @@ pub(in crate::node::redis) struct DataPool {
 }
 
 impl DataPool {
-    pub(in crate::node::redis) fn new(server: &Server, context: &Rc<NodeContext>) -> Rc<Self> {
+    pub(in crate::node::redis) fn new(
+        server: &Server,
+        context: &Rc<NodeContext>,
+        directory: &Rc<Directory>,
+    ) -> Rc<Self> {
         Rc::new(Self {
             server: server.clone(),
             context: Rc::clone(context),
+            directory: Rc::clone(directory),
             queue: RefCell::default(),
             idle: RefCell::default(),
             is_waking: Cell::new(false),
@@ -51,7 +57,7 @@ impl DataPool {
         })
     }
 
-    /// An error says whether the request may have run. If the future is dropped in the queue,
+    /// After an error, the request may have run. If the future is dropped in the queue,
     /// nothing is sent.
     pub(in crate::node::redis) async fn send(
         self: &Rc<Self>,
@@ -76,7 +82,10 @@ impl DataPool {
             Some(Err(_)) => Err(self.server.error(NodeErrorKind::Disconnected)),
             None => Err(self.server.error(NodeErrorKind::TimedOut)),
         };
-        answer.map_err(|error| if is_sent.get() { error.maybe_applied() } else { error })
+        match answer {
+            Err(error) if !is_sent.get() => Ok(DataReply::NotSent(error)),
+            answer => answer.map_err(NodeError::maybe_applied),
+        }
     }
 
     /// Closes the idle connections now, and the others after their batches.
@@ -134,8 +143,11 @@ impl DataPool {
     }
 
     async fn open(&self) -> Option<DataConnection> {
-        let error = match DataConnection::open(&self.server, &self.context).await {
-            Ok(connection) => return Some(connection),
+        // As for a link: the address may have gone to a server of another deployment.
+        let verified = self.directory.verify(&self.server.address);
+        let opened = DataConnection::open(&self.server, &self.context);
+        let error = match tokio::try_join!(verified, opened) {
+            Ok(((), connection)) => return Some(connection),
             Err(error) => error,
         };
         if self.open_count.get() == 0 {

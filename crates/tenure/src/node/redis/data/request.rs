@@ -58,7 +58,7 @@ pub(crate) struct DataAttempt {
     pub(crate) needs_new_connection: bool,
 }
 
-/// A server's answer to a [`DataAttempt`].
+/// What is known to have become of a [`DataAttempt`].
 #[derive(Debug)]
 pub(crate) enum DataReply {
     Value(Answer),
@@ -71,6 +71,8 @@ pub(crate) enum DataReply {
         words: String,
         error: NodeError,
     },
+    /// No server has the request. The error may be that of a login, whose own outcome is irrelevant.
+    NotSent(NodeError),
 }
 
 /// An attempt in a pool's queue, or in a batch.

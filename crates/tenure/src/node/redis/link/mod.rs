@@ -781,7 +781,7 @@ impl<'a> OpenLink<'a> {
         self.link.facts.set_eviction_policy(&self.link.server.name, policy);
         self.link.notify(Notice::StatusChanged);
         self.session.accepted = Some(self.now);
-        if self.link.was_interrupted && !self.link.purpose.is_acknowledged {
+        if self.link.was_interrupted {
             self.link.emit(LinkEvent::Reconnected);
         }
         if self.session.greeting.has_resp3() {

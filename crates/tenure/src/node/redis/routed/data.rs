@@ -22,7 +22,8 @@ impl RedisNode {
         let slot = self.slot_of(Some(&attempt.lock));
         let Some(link) = self.link_to(Destination { slot, is_acknowledged: false }) else {
             self.refresh_topology();
-            return Err(self.held_back.last_error().unwrap_or_else(|| self.why_unrouted()));
+            let error = self.held_back.last_error().unwrap_or_else(|| self.why_unrouted());
+            return Ok(DataReply::NotSent(error));
         };
         let answer = link.data.send(attempt).await;
         match &answer {
@@ -43,8 +44,8 @@ impl RedisNode {
                     self.refresh_topology();
                 }
             }
+            Ok(DataReply::NotSent(_)) | Err(_) => self.refresh_topology(),
             Ok(_) => {}
-            Err(_) => self.refresh_topology(),
         }
         answer
     }

@@ -14,7 +14,7 @@ use crate::{
     error::{NodeError, NodeErrorKind, Remedy},
     node::redis::{
         handle::LinkHandle,
-        link::LinkEvent,
+        link::{Link, LinkEvent},
         request::{LinkId, Request},
     },
     runtime::task,
@@ -48,8 +48,10 @@ impl RedisNode {
             LinkEvent::TopologyInDoubt => self.refresh_topology(),
             LinkEvent::Reconnected => {
                 // The address may lead to another server by now.
-                link.data.abort();
-                self.report_reconnection(link.id);
+                self.links.abort_data_beside(link.id);
+                if !link.read(Link::is_acknowledged) {
+                    self.report_reconnection(link.id);
+                }
             }
             LinkEvent::ClusterFound => {
                 self.context.learn_cluster();

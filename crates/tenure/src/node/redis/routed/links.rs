@@ -63,6 +63,17 @@ impl Links {
         self.open.borrow().values().cloned().collect()
     }
 
+    /// Ends the connections for data to the place of this link. They belong to the link that does
+    /// not wait for replicas, which may be idle while the other one renews.
+    pub(super) fn abort_data_beside(&self, id: LinkId) {
+        let links = self.open.borrow();
+        if let Some(((place, _), _)) = links.iter().find(|(_, link)| link.id == id)
+            && let Some(link) = links.get(&(place.clone(), false))
+        {
+            link.data.abort();
+        }
+    }
+
     /// Ends the links to places that are not needed. Returns the names of the primaries among them.
     pub(super) fn retire(&self, is_needed: impl Fn(&Place) -> bool) -> Vec<Arc<str>> {
         let mut names = Vec::new();

@@ -183,7 +183,8 @@ impl RedisNode {
                 Place::Address => Arc::clone(&self.address),
                 Place::Announced(server) => Arc::new(self.address.at(server, self.table.source())),
             };
-            let link = LinkHandle::new(id, Server::at(address), &self.context, is_acknowledged);
+            let server = Server::at(address);
+            let link = LinkHandle::new(id, server, &self.context, &self.directory, is_acknowledged);
             if let Some(node) = self.me.upgrade() {
                 task::spawn(node.run_link(Rc::clone(&link)));
             }
