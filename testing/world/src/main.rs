@@ -45,10 +45,18 @@ fn refused(words: &[String]) -> ExitCode {
     ExitCode::from(2)
 }
 
+/// The plan of a seed, and the same with guarded data.
+fn plans_of(seed: u64) -> impl Iterator<Item = Plan> {
+    let plan = Plan::of(seed);
+    let with_data = plan.with_data();
+    std::iter::once(plan).chain(with_data)
+}
+
 /// Prints the events of one plan. If it breaks a rule, prints the smallest such plan
 /// instead.
 fn print(seed: u64) -> ExitCode {
-    let plan = Plan::of(seed);
+    let broken = plans_of(seed).find(|plan| plan.run().breach.is_some());
+    let plan = broken.unwrap_or_else(|| Plan::of(seed));
     let run = plan.run_with_story();
     let Some(breach) = run.breach else {
         println!("{}", run.story.join("\n"));
@@ -74,11 +82,12 @@ fn search(from: u64, time: Duration) -> ExitCode {
             scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) && began.elapsed() < time {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    let run = Plan::of(seed).run();
-                    holds.fetch_add(run.holds as u64, Ordering::Relaxed);
-                    if run.breach.is_some() {
-                        broken.fetch_min(seed, Ordering::Relaxed);
-                        is_over.store(true, Ordering::Relaxed);
+                    for run in plans_of(seed).map(|plan| plan.run()) {
+                        holds.fetch_add(run.holds as u64, Ordering::Relaxed);
+                        if run.breach.is_some() {
+                            broken.fetch_min(seed, Ordering::Relaxed);
+                            is_over.store(true, Ordering::Relaxed);
+                        }
                     }
                 }
             });

@@ -7,6 +7,7 @@ use super::{
     claims::Claim,
     faults::FOREIGN,
     impairment::Impairment,
+    ledger::GUARDED_DATA,
     leftovers::{is_empty_group, left_at},
     maintenance::Maintenance,
     plan::{HoldEnd, Plan, PlannedFaultKind},
@@ -57,7 +58,7 @@ pub(super) fn at_the_end(stage: &Stage) -> Option<Breach> {
 
 /// Checked when everything on its way has arrived.
 pub(super) fn at_rest(stage: &Stage) -> Option<Breach> {
-    first(&[(NOTHING_LEFT, left_behind)], stage)
+    first(&[(NOTHING_LEFT, left_behind), (GUARDED_DATA, ledgers)], stage)
 }
 
 fn first(rules: &[Rule], stage: &Stage) -> Option<Breach> {
@@ -413,6 +414,12 @@ fn detached_lasts(stage: &Stage) -> Option<String> {
         let is_short = stage.now() < detached.until && 2 * have.count() <= stage.servers.len();
         is_short.then(|| format!("the key of client {} ends before its TTL", detached.client))
     })
+}
+
+/// The rules for a ledger that was read also hold for the commits after the last read.
+fn ledgers(stage: &Stage) -> Option<String> {
+    let ledgers = stage.ledgers.as_ref()?;
+    stage.world.servers().iter().find_map(|server| ledgers.breach_at(server))
 }
 
 /// Once all clients have ended and their releases are confirmed, no key and no queue entry remains.

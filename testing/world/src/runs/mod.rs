@@ -4,7 +4,7 @@
 //! data, refuse commands, slow down, and have their clocks stepped. Clients are stopped and killed,
 //! and callers give up at any time. In other plans, an operator works on the servers
 //! (`operated.rs`), a crowd overloads a lock (`crowds.rs`), or a minority of a quorum fails
-//! (`minority.rs`).
+//! (`minority.rs`). Most plans also run with holders that read and commit (`ledger.rs`).
 //!
 //! A plan is drawn before the run ([`Plan::of`]), and determines everything that happens in it. So
 //! a plan that breaks a rule can be reduced part by part, and its story can be told.
@@ -18,6 +18,7 @@ mod faults;
 mod head_starts;
 mod impairment;
 mod invariants;
+mod ledger;
 mod leftovers;
 mod maintenance;
 mod meeting;

@@ -189,7 +189,10 @@ impl Operator {
                 let target = cluster.primaries().into_iter().find(|it| *it != primary);
                 let migration = cluster.begin_migration(key, &target.expect("another primary"));
                 for key in migration.keys_left() {
-                    sleep(pause_ms).await;
+                    // A pause for each of the many receipts would outlast the plan.
+                    if !key.contains("commit.") {
+                        sleep(pause_ms).await;
+                    }
                     migration.move_key(key);
                 }
                 sleep(pause_ms).await;

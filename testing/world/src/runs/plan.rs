@@ -27,6 +27,8 @@ pub struct Plan {
     pub(super) cost_us: u64,
     /// The faults hit only a minority of a quorum's servers, and no client or network.
     pub(super) has_healthy_majority: bool,
+    /// Exclusive holders read and commit.
+    pub(super) has_data: bool,
     /// When all clients must have finished.
     pub(super) end_ms: u64,
 }
@@ -257,6 +259,7 @@ impl Plan {
             maintenance: None,
             cost_us: 0,
             has_healthy_majority: false,
+            has_data: false,
             end_ms,
         }
     }
@@ -279,6 +282,7 @@ impl Plan {
             maintenance: None,
             cost_us: 0,
             has_healthy_majority: false,
+            has_data: false,
             end_ms: Self::LATEST_END_MS,
         }
     }
@@ -449,6 +453,7 @@ fn stopped_holder(seed: u64, draw: &mut Draw) -> Plan {
         maintenance: None,
         cost_us: 0,
         has_healthy_majority: false,
+        has_data: false,
         end_ms,
     }
 }
@@ -476,6 +481,7 @@ pub(super) fn stopped_waiters(seed: u64, draw: &mut Draw) -> Plan {
         maintenance: None,
         cost_us: 0,
         has_healthy_majority: false,
+        has_data: false,
         end_ms: at_ms + ms + 2_000,
     }
 }

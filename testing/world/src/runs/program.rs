@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::{
     claims::{Claim, Claims, Detached},
+    ledger::Ledgers,
     meeting::Meeting,
     plan::{ClientPlan, Handle, HoldEnd, Plan, PlannedHold},
 };
@@ -20,6 +21,7 @@ use crate::{drop_at, story::Story, time::nanos, timeout};
 const PERIOD: &str = "today";
 
 /// The program of one client.
+#[derive(Clone)]
 pub(super) struct ClientProgram {
     pub(super) index: usize,
     pub(super) client: Client,
@@ -28,6 +30,7 @@ pub(super) struct ClientProgram {
     pub(super) must_be_patient: bool,
     pub(super) has_quorum: bool,
     pub(super) claims: Rc<RefCell<Claims>>,
+    pub(super) ledgers: Option<Rc<Ledgers>>,
 }
 
 /// The name of a key.
@@ -309,6 +312,13 @@ impl ClientProgram {
         let claim =
             Claim { client, key, lease, share, began, acquired, was_valid, proved, is_over };
         let mut claims = self.claims.borrow_mut();
+        // The commits of a resumed lease are not ordered with those from before.
+        if let Some(ledgers) = &self.ledgers
+            && share.is_none()
+            && !claims.all.iter().any(|it| it.key == key && it.lease.token() == claim.lease.token())
+        {
+            tokio::task::spawn_local(Rc::clone(ledgers).keep(self.clone(), claims.all.len()));
+        }
         claims.all.push(claim);
         claims.all.len() - 1
     }
@@ -331,7 +341,7 @@ impl ClientProgram {
         self.log(words);
     }
 
-    fn log(&self, words: impl FnOnce() -> String) {
+    pub(super) fn log(&self, words: impl FnOnce() -> String) {
         self.story.tell(|| format!("client{} {}", self.index, words()));
     }
 }
@@ -346,7 +356,10 @@ fn terms(share: Option<Share>) -> String {
 }
 
 /// Awaits a future, or drops it at this point; see [`drop_at`].
-async fn unless_dropped<F: Future>(point: Option<usize>, future: F) -> Option<F::Output> {
+pub(super) async fn unless_dropped<F: Future>(
+    point: Option<usize>,
+    future: F,
+) -> Option<F::Output> {
     match point {
         Some(point) => drop_at(point, future).await,
         None => Some(future.await),

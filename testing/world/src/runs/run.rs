@@ -21,6 +21,8 @@ pub struct Run {
     pub holds: usize,
     /// The number of scripts that several callers shared.
     pub batches: usize,
+    /// The number of confirmed commits.
+    pub commits: usize,
     /// What happened; empty unless it was asked for.
     pub story: Vec<String>,
     last_grant: Duration,
@@ -66,6 +68,10 @@ fn run(mut stage: Stage) -> Run {
         fingerprint,
         holds,
         batches: stage.batches,
+        commits: stage
+            .ledgers
+            .as_ref()
+            .map_or(0, |it| it.confirmed(0).len() + it.confirmed(1).len()),
         story: state.story.lines(),
         last_grant,
         longest_release: stage.claims.borrow().longest_release,

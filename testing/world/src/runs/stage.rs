@@ -6,6 +6,7 @@ use super::{
     arrivals::Arrivals,
     claims::Claims,
     faults::Targets,
+    ledger::{Ledgers, lose_replies},
     maintenance::{Maintenance, Procedure},
     operator::Operator,
     plan::Plan,
@@ -28,6 +29,7 @@ pub(super) struct Stage {
     deployment: Option<Deployment>,
     pub(super) clients: Vec<Caller>,
     pub(super) claims: Rc<RefCell<Claims>>,
+    pub(super) ledgers: Option<Rc<Ledgers>>,
     pub(super) arrivals: Arrivals,
     /// The number of scripts that carried out several ops.
     pub(super) batches: usize,
@@ -59,6 +61,10 @@ impl Stage {
         let claims = Rc::new(RefCell::new(claims));
         let mut targets =
             Targets { clients: Vec::new(), servers: servers.clone(), claims: Rc::clone(&claims) };
+        if plan.has_data {
+            lose_replies(&world, plan);
+        }
+        let ledgers = plan.has_data.then(|| Rc::new(Ledgers::new(plan)));
         let mut clients = Vec::new();
         for (index, its_plan) in plan.clients.iter().enumerate() {
             let builder = tenure::Client::builder().address(&url);
@@ -70,6 +76,7 @@ impl Stage {
                 story: world.state.story.clone(),
                 must_be_patient: deployment.is_some() || plan.has_healthy_majority,
                 has_quorum: plan.servers > 1,
+                ledgers: ledgers.clone(),
                 claims: Rc::clone(&claims),
             });
             let program = client.start(program.run(its_plan.clone()));
@@ -98,6 +105,7 @@ impl Stage {
             deployment,
             clients,
             claims,
+            ledgers,
             arrivals,
             batches: 0,
             world,

@@ -40,6 +40,13 @@ fn clients_are_safe_during_maintenance_and_recover_from_it() {
     assert!(holds > 3 * seeds(200).count(), "{holds}");
 }
 
+#[test]
+fn holders_that_read_and_commit_break_no_rule() {
+    let plans = seeds(300).flat_map(|seed| [Plan::random(seed), Plan::with_maintenance(seed)]);
+    let commits: usize = plans.filter_map(|it| it.with_data()).map(|it| sound(&it).commits).sum();
+    assert!(commits > 10 * seeds(300).count(), "{commits}");
+}
+
 /// Its renewals wait for replicas, so no request opens the connection that tracks keys.
 #[test]
 fn a_client_that_only_holds_tracks_its_key_at_a_new_primary() {
@@ -137,6 +144,7 @@ fn a_failing_minority_costs_little_throughput() {
 fn a_seed_gives_the_same_run_each_time() {
     for seed in seeds(200) {
         let plan = Plan::of(seed * 7);
+        let plan = plan.with_data().unwrap_or(plan);
         let one = plan.run_with_story();
         let other = plan.run_with_story();
         assert_eq!((one.fingerprint, one.story), (other.fingerprint, other.story), "seed {seed}");
@@ -160,6 +168,7 @@ fn stopped_at_a_grant(seed: u64) -> Plan {
         maintenance: None,
         cost_us: 0,
         has_healthy_majority: false,
+        has_data: false,
         end_ms: Plan::LATEST_END_MS,
     }
 }

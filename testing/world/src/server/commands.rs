@@ -67,7 +67,7 @@ impl Kind {
             | "zrevrangebyscore" => Self::Read,
             "del" | "unlink" | "pexpire" | "persist" | "flushall" | "flushdb" | "swapdb"
             | "zrem" | "zpopmin" | "zremrangebyrank" | "zremrangebyscore" => Self::Write,
-            "set" | "hset" | "rpush" | "zadd" => Self::Grow,
+            "set" | "append" | "hset" | "rpush" | "zadd" => Self::Grow,
             "eval" | "evalsha" => Self::Script,
             "hello" | "auth" | "ping" | "select" | "client" | "info" | "time" | "script"
             | "wait" | "asking" | "cluster" | "sentinel" | "subscribe" | "unsubscribe"

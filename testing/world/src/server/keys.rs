@@ -20,6 +20,11 @@ impl Keyspace {
                 Value::Array(keys.iter().map(|key| get(key).unwrap_or(Value::Nil)).collect())
             }
             ("set", [key, value, options @ ..]) => self.set(db, key, value, options)?,
+            ("append", [key, tail]) => {
+                let bytes = [self.string(db, key)?.unwrap_or_default(), tail].concat();
+                self.set(db, key, &bytes, &[b"keepttl".to_vec()])?;
+                Value::count(bytes.len())
+            }
             ("hset" | "rpush", [key, _, ..]) => {
                 let data = Data::Other(if name == "hset" { "hash" } else { "list" });
                 self.put(db, key, Some(Entry { data, ends_ms: None }));

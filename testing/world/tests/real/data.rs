@@ -5,10 +5,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use crate::{frame::Frame, twins::with_each_kind};
 
 /// Each word in lower case is drawn anew.
-const COMMANDS: [&str; 34] = [
+const COMMANDS: [&str; 35] = [
     "SET key member",
     "SET key member PX ttl",
     "SET key member NX PX ttl",
+    "APPEND key member",
     "GET key",
     "GETRANGE key 0 255",
     "GETRANGE key 0 1",

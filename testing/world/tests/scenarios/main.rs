@@ -7,6 +7,7 @@
 
 mod connection;
 mod contract;
+mod data;
 mod handles;
 mod lease;
 mod quorum;

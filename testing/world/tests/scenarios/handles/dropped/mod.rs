@@ -6,7 +6,7 @@
 
 mod trials;
 
-use tenure::{ListOptions, Lock, Once, Owner, Period, PeriodRun};
+use tenure::{ListOptions, Lock, Once, Owner, Period, PeriodRun, data::cmd};
 use tenure_world::sleep;
 
 use self::trials::{KEY, KEYS, Stage, at_one_server, call, everywhere};
@@ -70,6 +70,13 @@ dropped!(shutdown, everywhere, |stage| [
     let _held = guard;
     client.shutdown().await
 });
+
+dropped!(read, at_one_server, |stage| [
+    guard = stage.guard()
+] guard.data().read::<bool>(cmd("EXISTS", "stock")));
+dropped!(commit, at_one_server, |stage| [
+    guard = stage.guard()
+] guard.data().commit([cmd("DEL", "stock")]));
 
 dropped!(permits, at_one_server, |stage| [
     lock = stage.client.semaphore(KEY, 3).permits(2)
