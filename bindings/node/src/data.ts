@@ -1,6 +1,6 @@
 // Guarded reads and commits over the engine's own connections. The engine has the rules.
 
-import { errorOf, type Outcome } from "./errors.js";
+import { errorOf, invalid, type Outcome } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { Call } from "./native.js";
 import { commandsOf, prefixed, type RedisCommand, wordsOf } from "./redis-commands.js";
@@ -81,9 +81,13 @@ export class Data implements GuardData {
     return inThisRealm(this.#valueOf(outcome));
   }
 
-  async commit(commands: readonly RedisCommand[]): Promise<void> {
+  async commit(commands: readonly RedisCommand[], ...surplus: unknown[]): Promise<void> {
     const { held, dataPrefix } = this.#lease;
-    const commit = this.#afterCommits(held.commitData(commandsOf(commands, dataPrefix)));
+    const words = commandsOf(commands, dataPrefix);
+    if (surplus.length > 0) {
+      throw invalid("commands", "there are several arguments; pass all commands in one array");
+    }
+    const commit = this.#afterCommits(held.commitData(words));
     this.#lastCommit = commit;
     const outcome = await commit;
     if (this.#lastCommit === commit) {

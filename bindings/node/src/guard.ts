@@ -107,6 +107,12 @@ export abstract class BaseGuard {
     return (this.#data ??= new Data(this.#lease));
   }
 
+  /** A program may keep a value of its own under this name, as an ordinary property. */
+  set data(value: GuardData) {
+    const property = { value, writable: true, enumerable: true, configurable: true };
+    Object.defineProperty(this, "data", property);
+  }
+
   /**
    * Like `data.read`, but over your own Redis client, for another login or for its hooks.
    * @throws {TenureError} `lost` with `refused`; `invalid` if the command, its key, the client or

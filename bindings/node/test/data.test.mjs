@@ -329,3 +329,15 @@ test("a worker that is terminated amid its commits releases its lock", async (t)
   await worker.terminate();
   await until(() => server.isClean(`${stock}:lock`));
 });
+
+test("a program can keep its own value as a guard's data", async (t) => {
+  const { guard } = await openShop(t);
+  guard.data = { order: 7 };
+  assert.deepEqual({ ...guard }.data, { order: 7 });
+});
+
+test("a second list of commands is refused, and not dropped", async (t) => {
+  const { data, stock } = await openShop(t);
+  await assert.rejects(data.commit([["DECR", stock]], [["DECR", stock]]), invalid(/one array/));
+  assert.equal(await data.read("GET", stock), "10");
+});
