@@ -16,7 +16,7 @@ import (
 const MaxDataSize = 32 << 20
 
 // ErrLargeReply is the error of a read beyond [MaxDataSize].
-var ErrLargeReply = Rejection(fmt.Sprintf("the reply exceeds %d MiB; read a range or some fields", MaxDataSize>>20))
+var ErrLargeReply = Rejection(fmt.Sprintf("the reply exceeds %d MiB; read a part of a collection, or store smaller values", MaxDataSize>>20))
 
 // Measure sets the call's size, and refuses one beyond [MaxDataSize]. It marshals the user's own types, so
 // all copies have the same bytes.
