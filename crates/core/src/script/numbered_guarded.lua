@@ -5,13 +5,21 @@
 -- ARGV    those of guarded.lua, then the request number, and the limit of the reply (bytes)
 -- Replies {request, 'ok', the reply of guarded.lua}, {request, 'error', its error}, or
 --         {request, 'large'} if the reply exceeds the limit
+--         'request reply': a short string in one piece. A table would take a fifth more time.
 -- Atomic  as guarded.lua is.
-local size_limit = tonumber(table.remove(ARGV))
-local request = table.remove(ARGV)
+local last = #ARGV
+local request, size_limit = ARGV[last - 1], ARGV[last]
+ARGV[last] = nil
+ARGV[last - 1] = nil
 
 local function guarded()
   require 'guarded'
 end
+
+local SHORT = 4096 -- bytes; below every limit, and cheap to copy
+
+local reply = guarded()
+if type(reply) == 'string' and #reply <= SHORT then return request .. ' ' .. reply end
 
 local FRAMING = 16 -- bytes that each value counts for, beyond its text
 
@@ -24,7 +32,6 @@ local function size_of(value)
   return size
 end
 
-local reply = guarded()
 if type(reply) == 'table' and reply.err then return {request, 'error', reply.err} end
-if size_of(reply) > size_limit then return {request, 'large'} end
+if size_of(reply) > tonumber(size_limit) then return {request, 'large'} end
 return {request, 'ok', reply or false}

@@ -154,7 +154,9 @@ impl<'a> Delivery<'a> {
 
     fn too_large(&self) -> GuardError {
         let limit = MAX_DATA_SIZE >> 20;
-        let reason = format!("the reply exceeds {limit} MiB; read a range or some fields");
+        let reason = format!(
+            "the reply exceeds {limit} MiB; read a part of a collection, or store smaller values"
+        );
         invalid(&self.call.lock, reason)
     }
 

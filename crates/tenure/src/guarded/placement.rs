@@ -36,8 +36,8 @@ pub(super) async fn check_placement(leases: &Leases, data: &[Vec<u8>]) -> Result
             }
             None => {
                 leases.check()?;
-                let reason = "its server has not said whether it shards keys, so nothing was \
-                              sent; retry, or give the lock and the data one hash tag";
+                let reason = "its server does not answer whether it shards keys, so nothing was \
+                              sent; check that it is running, and retry";
                 return Err(unavailable(lock, reason));
             }
         }

@@ -144,7 +144,7 @@ pub(super) fn read_reply(
             let error = server.refusal(&words);
             return Ok(DataReply::Failed { words: server.address.blot_out(&words), error });
         }
-        Incoming::Reply(Answer::Array(fields)) => read_fields(id, fields),
+        Incoming::Reply(answer) => read_answer(id, answer),
         _ => None,
     };
     reply.ok_or_else(|| {
@@ -153,12 +153,25 @@ pub(super) fn read_reply(
     })
 }
 
-fn read_fields(id: u64, fields: Vec<Answer>) -> Option<DataReply> {
+fn read_answer(id: u64, answer: Answer) -> Option<DataReply> {
+    let mut digits = itoa::Buffer::new();
+    let id = digits.format(id).as_bytes();
+    match answer {
+        Answer::Bytes(short) => {
+            let value = short.strip_prefix(id)?.strip_prefix(b" ")?;
+            Some(DataReply::Value(Answer::Bytes(value.to_vec())))
+        }
+        Answer::Array(fields) => read_fields(id, fields),
+        Answer::Int(_) | Answer::Other => None,
+    }
+}
+
+fn read_fields(id: &[u8], fields: Vec<Answer>) -> Option<DataReply> {
     let mut fields = fields.into_iter();
     let (Answer::Bytes(named), Answer::Bytes(kind)) = (fields.next()?, fields.next()?) else {
         return None;
     };
-    if named != itoa::Buffer::new().format(id).as_bytes() || fields.len() > 1 {
+    if named != id || fields.len() > 1 {
         return None;
     }
     match (kind.as_slice(), fields.next()) {
@@ -197,8 +210,8 @@ mod tests {
         for piece in bytes.chunks(piece) {
             input.extend_from_slice(piece);
             let Some(incoming) = decoder.next(&mut input).ok()? else { continue };
-            let Incoming::Reply(Answer::Array(fields)) = incoming else { return None };
-            let DataReply::Value(value) = read_fields(7, fields)? else { return None };
+            let Incoming::Reply(answer) = incoming else { return None };
+            let DataReply::Value(value) = read_answer(7, answer)? else { return None };
             return Some(value);
         }
         None
@@ -220,6 +233,8 @@ mod tests {
             let reply = format!("*3\r\n+{id}\r\n+ok\r\n{value}");
             assert_eq!(value_of(reply.as_bytes(), 3), expected, "{reply:?}");
         }
+        assert_eq!(value_of(b"+7  7\r\n", 3), Some(text(" 7")));
+        assert_eq!(value_of(b"+77 7\r\n", 3), None);
     }
 
     #[test]

@@ -68,7 +68,8 @@ async fn relay(mut near: TcpStream, server: Arc<Server>, trouble: Arc<Mutex<Opti
     let replies = async {
         let mut reply = Vec::new();
         while from_server.read_buf(&mut reply).await? > 0 {
-            let is_of_commit = reply.ends_with(b"ok\r\n$0\r\n\r\n");
+            // Its request number, a space, and no error.
+            let is_of_commit = reply.ends_with(b" \r\n");
             let due = trouble.lock().unwrap().take_if(|_| is_of_commit);
             match due {
                 Some(Trouble::LostReply) => break,
