@@ -34,10 +34,10 @@ func (c *caller) tryStart() time.Duration {
 	defer q.mu.Unlock()
 	at := time.Now()
 	backlog := q.backlog()
-	if start := q.overload.nextStart(at, backlog, c.limit); start.After(at) {
+	if start := q.overload.NextStart(at, backlog, c.limit); start.After(at) {
 		return start.Sub(at)
 	}
-	q.overload.recordStart(at, backlog, c.limit)
+	q.overload.RecordStart(at, backlog, c.limit)
 	return 0
 }
 
@@ -61,7 +61,7 @@ func (c *caller) leaveBackoff(ctx context.Context) error {
 
 // backlog is empty while it cannot matter, which spares a free lock the transport's mutexes.
 func (q *localQueue) backlog() transport.Backlog {
-	if !q.overload.backoff.hasFailed {
+	if !q.overload.MayBackOff() {
 		return transport.Backlog{}
 	}
 	return q.lock.client.transport.Backlog(q.lock.key)
@@ -70,7 +70,7 @@ func (q *localQueue) backlog() transport.Backlog {
 // backsOff reports whether a caller with this limit does so for more than a single stall.
 func (q *localQueue) backsOff(limit time.Duration) bool {
 	at := time.Now()
-	return q.overload.interval(at, q.backlog(), limit) > 0 && q.overload.isServerSlow(at)
+	return q.overload.Interval(at, q.backlog(), limit) > 0 && q.overload.IsServerSlow(at)
 }
 
 var errSlowServer = errors.New("the server is slow, so this call has sent nothing; try again later, or wait longer")

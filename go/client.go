@@ -12,7 +12,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/connect"
+	"example.com/tenure/internal/flow"
 	"example.com/tenure/internal/task"
 	"example.com/tenure/internal/transport"
 )
@@ -33,8 +35,8 @@ type Client struct {
 	close                func() error
 
 	queues  localQueues
-	flow    *flowControl
-	pending pendingReleases
+	flow    *flow.Control
+	pending *flow.PendingReleases
 
 	acquisitions task.Group
 	// releases are those that the server has not answered yet.
@@ -58,8 +60,8 @@ func (c *Client) start(given redis.UniversalOptions) {
 	c.close = sync.OnceValue(c.closeOnce)
 	c.waiters = newWaiters()
 	c.queues.byLock = map[lockID]*localQueue{}
-	c.pending.byKey = map[string][]*pendingRelease{}
-	c.flow = newFlowControl()
+	c.pending = flow.NewPendingReleases()
+	c.flow = flow.NewControl()
 	c.transport = transport.New(transport.Config{
 		Addrs:             given.Addrs,
 		MasterName:        given.MasterName,
@@ -165,7 +167,7 @@ func (c *Client) unreleased() []*Guard {
 // It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
 // still meanwhile.
 func watch(client weak.Pointer[Client], closed context.Context, links *transport.Transport) {
-	began, beganByLease := time.Now(), now()
+	began, beganByLease := time.Now(), clock.Now()
 	var known time.Duration
 	for {
 		select {
@@ -178,7 +180,7 @@ func watch(client weak.Pointer[Client], closed context.Context, links *transport
 			links.Close()
 			return
 		}
-		suspended := time.Duration(now()-beganByLease) - time.Since(began)
+		suspended := time.Duration(clock.Now()-beganByLease) - time.Since(began)
 		if (suspended - known).Abs() < minSuspend {
 			continue
 		}

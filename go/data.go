@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -134,8 +135,8 @@ func (ownConnections) prepare(call *wire.GuardedCall) error { return call.Measur
 
 func (o ownConnections) send(ctx context.Context, call *wire.GuardedCall) (any, error) {
 	// By the lease clock, which also counts a suspend. The other half is for the way to the server.
-	lastResend := now().add(wire.ReceiptTTL / 2)
-	value, err := o.transport.SendData(ctx, call, func() bool { return now() < lastResend })
+	lastResend := clock.Now().Add(wire.ReceiptTTL / 2)
+	value, err := o.transport.SendData(ctx, call, func() bool { return clock.Now() < lastResend })
 	if errors.As(err, new(wire.Rejection)) && strings.Contains(err.Error(), "ACL") {
 		return nil, fmt.Errorf("%w; Data logs in as the lock's user", err)
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"example.com/tenure/internal/overload"
 )
 
 // observation is why the last attempt of a local queue got no lock.
@@ -44,7 +46,7 @@ func (q *localQueue) evidence(ctx context.Context, limit time.Duration) error {
 	}
 	if len(q.admitted) > 0 && at.Sub(q.latest.at) >= recent {
 		// The first caller may be the successor watch.
-		q.admitted[min(len(q.admitted), crowd)-1].hurry()
+		q.admitted[min(len(q.admitted), overload.Crowd)-1].hurry()
 	}
 	if !q.knows(at) && len(q.admitted)+q.leaving > 0 && q.lock.client.closing.Err() == nil {
 		if q.latest.news == nil {
@@ -112,7 +114,7 @@ func (q *localQueue) spreadNews() {
 
 // patience is longer with many callers, whose goroutines keep the process from reading replies.
 func (q *localQueue) patience() time.Duration {
-	if q.isOverloaded() || q.callers()+q.leaving >= crowd {
+	if q.isOverloaded() || q.callers()+q.leaving >= overload.Crowd {
 		return maxLimit / 2
 	}
 	return undoPatience

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -19,7 +20,7 @@ func TestAFixedLeaseIsNeverRenewed(t *testing.T) {
 				guard := w.hold(kind(u.lock))
 				scripts := u.countNamed("evalsha")
 				w.lossAfter(guard)
-				w.check(time.Since(began) == trusted(ttl), "the lease has ended after %v", time.Since(began))
+				w.check(time.Since(began) == clock.Trusted(ttl), "the lease has ended after %v", time.Since(began))
 				w.check(u.countNamed("evalsha") == scripts, "it was renewed")
 				w.mentions(guard.Err(), "outlasted its fixed lease")
 			})
@@ -35,7 +36,7 @@ func TestOnlyExtendProlongsAFixedLease(t *testing.T) {
 		extended := time.Now()
 		w.ok(guard.Extend(w.Context(), ttl))
 		w.lossAfter(guard)
-		w.check(time.Since(extended) == trusted(ttl), "the lease has ended after %v", time.Since(extended))
+		w.check(time.Since(extended) == clock.Trusted(ttl), "the lease has ended after %v", time.Since(extended))
 		w.check(u.count(wire.RenewScript) == 1, "%d renewals were sent", u.count(wire.RenewScript))
 	})
 }

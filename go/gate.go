@@ -11,6 +11,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/overload"
 )
 
 // gate is part of a local queue, and needs its mutex.
@@ -34,11 +36,11 @@ func (q *localQueue) join(call intent) *caller {
 	me.number = q.arrivals
 	others := q.callers()
 	me.hasRivals = others > 0 && !q.lock.isShare()
-	me.takeRank(q.overload.arrive(me.began, others, call.limit), call.rank)
-	q.wasCrowd = others >= crowd || q.wasCrowd && others > 0
+	me.takeRank(q.overload.Arrive(me.began, others, call.limit), call.rank)
+	q.wasCrowd = others >= overload.Crowd || q.wasCrowd && others > 0
 	if others == 0 {
 		q.letIn(me)
-		me.hasStarted = !q.overload.backoff.hasFailed
+		me.hasStarted = !q.overload.MayBackOff()
 		return me
 	}
 	if me.isPatient {
@@ -113,7 +115,7 @@ func (q *localQueue) width() int {
 		return q.room + 1
 	default:
 		// The server's queue shows each of a few callers.
-		return crowd
+		return overload.Crowd
 	}
 }
 
@@ -133,7 +135,7 @@ func (q *localQueue) letIn(who *caller) {
 		return
 	}
 	// While callers draw, the order matters only to patient ones, and to shares that a writer would shut out.
-	areDrawing := q.isOverloaded() && (q.overload.hasDrawn || who.hasHeadStart())
+	areDrawing := q.isOverloaded() && (q.overload.HasDrawn() || who.hasHeadStart())
 	if who.isPatient || q.lock.isShare() || !areDrawing {
 		who.joined = make(chan struct{})
 	}
@@ -153,7 +155,7 @@ func (g *gate) pendingJoins() (joins []chan struct{}) {
 // doubtPatience is for a hidden timeout. The callers like that one may all be about to leave, at two scripts each.
 func (g *gate) doubtPatience() {
 	for _, who := range slices.Clone(g.patientOutside) {
-		if who.limit != surelyUnlimited {
+		if who.limit != overload.SurelyUnlimited {
 			heap.Remove(who.heap, who.index)
 			heap.Push(&g.outside, who)
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -35,11 +36,11 @@ type Guard struct {
 	loss    error
 	cancels []context.CancelCauseFunc
 	// The lease is lost at the earlier of these.
-	trustedUntil, holdEnd instant
+	trustedUntil, holdEnd clock.Instant
 	// renewAt is never while a renewal is under way, and for a fixed lease.
-	renewAt instant
+	renewAt clock.Instant
 	// fenceDue is from when on a renewal also extends the key of the last fencing token.
-	fenceDue instant
+	fenceDue clock.Instant
 	// longestTTL is the longest that the server was asked for.
 	longestTTL time.Duration
 	// failure is why the last renewal has failed, if it has.
@@ -61,10 +62,10 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 		acquired:     lock.meter.now(),
 		values:       context.WithoutCancel(ctx),
 		released:     make(chan struct{}),
-		trustedUntil: sent.add(trusted(options.TTL)),
+		trustedUntil: sent.Add(clock.Trusted(options.TTL)),
 		holdEnd:      never,
 		renewAt:      nextRenewal(sent, options.TTL),
-		fenceDue:     sent.add(fenceInterval),
+		fenceDue:     sent.Add(fenceInterval),
 		longestTTL:   options.TTL,
 	}
 	if options.ManualRenewal {
@@ -79,18 +80,18 @@ func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	lock.client.remember(g)
-	g.timer = time.AfterFunc(until(g.nextEvent()), g.onTimer)
+	g.timer = time.AfterFunc(clock.Until(g.nextEvent()), g.onTimer)
 	return g
 }
 
 // beginHolds lets MinHold and MaxHold count from now.
 func (g *Guard) beginHolds(options Options) {
 	if options.MaxHold > 0 {
-		g.holdEnd = now().add(options.MaxHold)
+		g.holdEnd = clock.Now().Add(options.MaxHold)
 	}
 	if options.MinHold > 0 {
 		g.release.cooling = wire.CoolingToken(options.Label)
-		g.release.keepUntil = now().add(options.MinHold)
+		g.release.keepUntil = clock.Now().Add(options.MinHold)
 	}
 }
 
@@ -222,7 +223,7 @@ func (g *Guard) checkClock() error {
 	if g.loss != nil {
 		return g.loss
 	}
-	switch time := now(); {
+	switch time := clock.Now(); {
 	case time >= g.holdEnd && g.holdEnd <= g.trustedUntil:
 		g.lose(errors.New("it was held for MaxHold"))
 	case time >= g.trustedUntil && g.lock.options.ManualRenewal:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -111,9 +112,9 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 	if client.replicas > 0 && !knowsPrimary {
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}
-	receiptEnd := now().add(wire.ReceiptTTL)
+	receiptEnd := clock.Now().Add(wire.ReceiptTTL)
 	outcome, err := l.send(ctx, route, call)
-	if until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
+	if clock.Until(receiptEnd) <= 0 && transport.OutcomeOf(err) != transport.NotSent {
 		return l.failure(committing, errMaybeApplied, fmt.Errorf(
 			"it took %v or longer, so a retry may have applied it twice", wire.ReceiptTTL))
 	}
@@ -154,8 +155,8 @@ func (l leases) send(ctx context.Context, route dataRoute, call *wire.GuardedCal
 // sendGuarded repeats a call for a while if its slot migrates. A commit's receipt makes that safe.
 func sendGuarded(ctx context.Context, route dataRoute, call *wire.GuardedCall) (any, error) {
 	value, err := route.send(ctx, call)
-	patienceEnd := now().add(maxLimit)
-	for errors.As(err, new(wire.Migrating)) && until(patienceEnd) > 0 {
+	patienceEnd := clock.Now().Add(maxLimit)
+	for errors.As(err, new(wire.Migrating)) && clock.Until(patienceEnd) > 0 {
 		select {
 		case <-time.After(migrationPause):
 		case <-ctx.Done():

@@ -1,6 +1,10 @@
 package tenure
 
-import "time"
+import (
+	"time"
+
+	"example.com/tenure/internal/clock"
+)
 
 // grantProof is what the answer to a waiter's first request proves: a grant with a larger fencing token
 // was made after that request was sent.
@@ -9,7 +13,7 @@ import "time"
 // failover a message of the old primary could meet an answer of the new one. The model in
 // testing/models/src/pooled.rs checks this rule, and refutes the wider ones.
 type grantProof struct {
-	sent instant
+	sent clock.Instant
 	// lastNumber is zero if nothing is proven.
 	lastNumber int64
 }
@@ -19,7 +23,7 @@ func (a *acquisition) provenGrant() *grant {
 	proof := a.proof
 	isProven := a.requests == 1 && proof.lastNumber > 0 && a.announced > proof.lastNumber
 	// A handed-over lease must outlast the same pause as any other.
-	isRenewalDue := now() >= proof.sent.add(trusted(a.lock.options.TTL)/3)
+	isRenewalDue := clock.Now() >= proof.sent.Add(clock.Trusted(a.lock.options.TTL)/3)
 	if !isProven || isRenewalDue || a.lock.mustConfirm() {
 		return nil
 	}

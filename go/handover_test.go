@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -149,7 +150,7 @@ func TestAnOutageJustAfterAHandOverEndsTheLeaseAfterItsTTL(t *testing.T) {
 		w.ok(guard.Release(w.Context()))
 		next := w.granted(waiter, 0)
 		w.lossAfter(next)
-		w.check(time.Since(sent) == trusted(ttl), "the lease has ended after %v", time.Since(sent))
+		w.check(time.Since(sent) == clock.Trusted(ttl), "the lease has ended after %v", time.Since(sent))
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -65,7 +66,7 @@ func TestALeaseCountsFromBeforeItsRequest(t *testing.T) {
 				}))
 				w.lossAfter(w.hold(u.lock))
 				lasted := time.Since(<-sent)
-				w.check(lasted == trusted(ttl), "the lease has lasted %v", lasted)
+				w.check(lasted == clock.Trusted(ttl), "the lease has lasted %v", lasted)
 			})
 		})
 	}
@@ -145,7 +146,7 @@ func TestExtendOutlastsFailedRenewals(t *testing.T) {
 		w.fails(guard.Extend(w.Context(), time.Hour), ErrUnavailable)
 		w.fails(guard.Extend(w.deadline(time.Second), time.Hour), ErrUnavailable, context.DeadlineExceeded)
 		w.lossAfter(guard)
-		w.check(time.Since(began) == trusted(3*ttl), "the lease has lasted %v", time.Since(began))
+		w.check(time.Since(began) == clock.Trusted(3*ttl), "the lease has lasted %v", time.Since(began))
 		w.fails(guard.Extend(w.Context(), time.Hour), ErrLost)
 	})
 }

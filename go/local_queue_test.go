@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/flow"
+	"example.com/tenure/internal/overload"
 	"example.com/tenure/internal/wire"
 )
 
@@ -40,7 +43,7 @@ const overloadWait = time.Second
 // overload lets many callers give up at a held lock. They seem patient until then.
 func (w *world) overload(lock *Lock) {
 	ctx, cancel := context.WithCancel(w.Context())
-	waiters := w.waitAll(ctx, lock, 4*crowdTimeouts)
+	waiters := w.waitAll(ctx, lock, 4*overload.CrowdTimeouts)
 	// An overload lasts for as long as its callers have waited.
 	time.Sleep(overloadWait)
 	cancel()
@@ -90,7 +93,7 @@ func TestASaleKeepsItsRateAndLeavesNothing(t *testing.T) {
 				sent := int64(len(u.commands()))
 				w.check(holds[i].Load() > total/4, "a client got %d of %d holds", holds[i].Load(), total)
 				w.check(sent < refusals.Load()/10, "%d commands for %d refusals", sent, refusals.Load())
-				w.check(u.localQueues()+len(u.pending.byKey) == 0, "the client remembers the sale")
+				w.check(u.localQueues()+u.pending.Keys() == 0, "the client remembers the sale")
 			}
 		})
 	}
@@ -107,7 +110,7 @@ func TestPatientCallersKeepTheirPlacesInAnOverloadedClient(t *testing.T) {
 		}
 		waiters = append(waiters, w.wait(w.Context(), w.user().lock))
 		w.overload(u.lock)
-		w.check(len(w.entries()) == crowd+1, "the queue has %d entries", len(w.entries()))
+		w.check(len(w.entries()) == overload.Crowd+1, "the queue has %d entries", len(w.entries()))
 		for _, waiter := range waiters {
 			w.ok(guard.Release(w.Context()))
 			awaitIdle()
@@ -123,7 +126,7 @@ func TestTheExactOrderReturnsAfterAnOverload(t *testing.T) {
 		w.overload(u.lock)
 		time.Sleep(overloadWait)
 		ctx, cancel := context.WithCancel(w.Context())
-		waiters := w.waitAll(w.Context(), u.lock, crowd)
+		waiters := w.waitAll(w.Context(), u.lock, overload.Crowd)
 		impatient := w.wait(ctx, u.lock)
 		waiters = append(waiters, w.wait(w.Context(), w.user().lock), w.wait(w.Context(), u.lock))
 		cancel()
@@ -141,7 +144,7 @@ func TestACrowdIsToldBusyOnlyWhileTheServerAnswers(t *testing.T) {
 		w.ok(w.hold(holder.lock).Release(w.Context()))
 		u := w.user()
 		w.wait(w.Context(), u.lock)
-		w.markOverloaded(w.key, maxSpread)
+		w.markOverloaded(w.key, overload.MaxSpread)
 		// The reply to this caller tells the client of the overload.
 		w.wait(w.Context(), u.lock)
 		_, err := u.lock.Acquire(w.deadline(0))
@@ -165,7 +168,7 @@ func TestOneFailedAttemptIsNoOutageForACrowd(t *testing.T) {
 	withVirtualServerClock(t, func(w *world) {
 		w.hold(w.user().lock)
 		u := w.user()
-		w.markOverloaded(w.key, maxSpread)
+		w.markOverloaded(w.key, overload.MaxSpread)
 		w.waitAll(w.Context(), u.lock, 1)
 		waiter := w.wait(w.deadline(recent/2), u.lock)
 		u.set(each(wire.AcquireScript, always(loseReply)))
@@ -180,7 +183,7 @@ func TestASuddenCrowdHasBoundedEntriesAndEndsWithClose(t *testing.T) {
 		u := w.user()
 		w.hold(u.lock)
 		waiters := w.waitAll(w.Context(), u.lock, 100)
-		w.check(len(w.entries()) == crowd, "the queue has %d entries", len(w.entries()))
+		w.check(len(w.entries()) == overload.Crowd, "the queue has %d entries", len(w.entries()))
 		w.ok(u.Close())
 		for _, waiter := range waiters {
 			w.fails((<-waiter).err, ErrClosed)
@@ -215,8 +218,8 @@ func TestRenewalsReleasesAndHandOversPassABacklogOfAttempts(t *testing.T) {
 		u := w.user()
 		guard := w.hold(u.lock)
 		waiter := w.wait(w.Context(), u.lock)
-		for range windowSize {
-			u.flow.window <- struct{}{}
+		for range flow.WindowSize {
+			u.flow.Window <- struct{}{}
 		}
 		before := u.count(wire.AcquireScript)
 		_, err := u.lock.TryAcquire(w.deadline(recent / 2))
@@ -247,7 +250,9 @@ func TestNoAcquisitionBeginsWhileTooManyUndosFail(t *testing.T) {
 	onOneServer(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		u.flow.failedUndos.Store(maxFailedUndos - 1)
+		for range flow.MaxFailedUndos - 1 {
+			u.flow.BeginFailedUndo()
+		}
 		waiter := w.wait(w.deadline(time.Second), u.lock)
 		u.setDown(true)
 		<-waiter
@@ -298,12 +303,12 @@ func TestDataWithoutATTLIsNotWaitedFor(t *testing.T) {
 }
 
 func TestRenewalsFallDueTogetherAndNeverLate(t *testing.T) {
-	interval := trusted(defaultTTL) / 3
-	times := map[instant]bool{}
-	for sent := instant(0); sent < instant(interval); sent = sent.add(time.Millisecond) {
+	interval := clock.Trusted(defaultTTL) / 3
+	times := map[clock.Instant]bool{}
+	for sent := clock.Instant(0); sent < clock.Instant(interval); sent = sent.Add(time.Millisecond) {
 		due := nextRenewal(sent, defaultTTL)
 		times[due] = true
-		if due > sent.add(interval) || due < sent.add(interval*96/100) {
+		if due > sent.Add(interval) || due < sent.Add(interval*96/100) {
 			t.Fatalf("a renewal is due after %v", time.Duration(due-sent))
 		}
 	}

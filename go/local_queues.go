@@ -60,13 +60,13 @@ func (all *localQueues) report(r *release) wire.Timeouts {
 	defer q.dropIfUnused()
 	at := time.Now()
 	if !r.hasTimedOut {
-		return q.overload.report(at, q.callers(), 0)
+		return q.overload.Report(at, q.callers(), 0)
 	}
 	// The timeout of a waiter was recorded when it left.
 	if !r.isUndo {
 		q.recordTimeoutAfter(r.wait.span, r.wait.limit)
 	}
-	return q.overload.report(at, q.callers(), r.wait.span)
+	return q.overload.Report(at, q.callers(), r.wait.span)
 }
 
 // close drops the local queues that are kept without users, now and later.
@@ -95,7 +95,7 @@ func (q *localQueue) dropIfUnused() {
 	if q.users > 0 {
 		return
 	}
-	end := q.overload.remembersUntil()
+	end := q.overload.RemembersUntil()
 	// The usual case needs no clock.
 	if end.IsZero() || q.isClosed || !time.Now().Before(end) {
 		q.drop()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/tenure/internal/overload"
 )
 
 func (w *world) patientEntries() int {
@@ -75,8 +77,8 @@ func TestTheFirstPatientCallerOfAnOverloadedCrowdHasAnEntry(t *testing.T) {
 	withVirtualServerClock(t, func(w *world) {
 		guard := w.hold(w.user().lock)
 		u := w.user()
-		w.markOverloaded(w.key, maxSpread)
-		w.waitAll(w.deadline(time.Second), u.lock, 2*crowd)
+		w.markOverloaded(w.key, overload.MaxSpread)
+		w.waitAll(w.deadline(time.Second), u.lock, 2*overload.Crowd)
 		first := w.wait(w.Context(), u.lock)
 		w.wait(w.Context(), u.lock)
 		w.check(w.patientEntries() == 1, "%d patient callers have an entry", w.patientEntries())
@@ -106,7 +108,7 @@ func TestAnInvisibleLimitIsRememberedForAMinute(t *testing.T) {
 			onOneServer(t, func(w *world) {
 				u := w.user()
 				miss(w, u)
-				time.Sleep(longWait - time.Millisecond)
+				time.Sleep(overload.LongWait - time.Millisecond)
 				w.hold(w.user().lock)
 				// Another token begins with the same digits once in 65 536 times.
 				w.waitAll(w.Context(), u.lock, 2)
@@ -121,7 +123,7 @@ func TestAnInvisibleLimitIsRememberedForAMinute(t *testing.T) {
 
 func TestAnEmptyLocalQueueEndsWithItsMemoryOrWithClose(t *testing.T) {
 	ends := map[string]func(user){
-		"memory": func(user) { time.Sleep(longWait) },
+		"memory": func(user) { time.Sleep(overload.LongWait) },
 		"Close":  func(u user) { u.Close() },
 	}
 	for name, end := range ends {
@@ -149,11 +151,11 @@ func TestTimeoutsAtManyKeysLeaveOnlyTheLatestLocalQueues(t *testing.T) {
 
 		for i := range maxIdleQueues + 10 {
 			lock := u.Lock(w.key+":"+strconv.Itoa(i), Options{})
-			u.queues.report(&release{lock: lock, hasTimedOut: true, wait: &endedWait{limit: unlimited}})
+			u.queues.report(&release{lock: lock, hasTimedOut: true, wait: &endedWait{limit: overload.Unlimited}})
 		}
 
 		w.check(u.localQueues() == maxIdleQueues+1, "%d local queues are left", u.localQueues())
-		time.Sleep(longWait)
+		time.Sleep(overload.LongWait)
 		awaitIdle()
 		w.check(u.localQueues() == 1, "%d local queues are left after a minute", u.localQueues())
 	})

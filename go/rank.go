@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"example.com/tenure/internal/overload"
 )
 
 // intent is what a call brings to the local queue of a key.
@@ -23,17 +25,7 @@ func intentOf(ctx context.Context, waits bool) intent {
 	if !waits {
 		return intent{}
 	}
-	return intent{waits: true, limit: limitOf(ctx)}
-}
-
-func limitOf(ctx context.Context) time.Duration {
-	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
-		return min(time.Until(deadline), unlimited)
-	}
-	if ctx.Done() == nil {
-		return surelyUnlimited
-	}
-	return unlimited
+	return intent{waits: true, limit: overload.LimitOf(ctx)}
 }
 
 // carry keeps the rank of a guard that has waited, if that is better.
@@ -45,11 +37,11 @@ func (i *intent) carry(guard *Guard) {
 }
 
 // takeRank needs queue.mu.
-func (c *caller) takeRank(how arrival, carried time.Time) {
-	c.isPatient = how.isPatient
+func (c *caller) takeRank(how overload.Arrival, carried time.Time) {
+	c.isPatient = how.IsPatient
 	c.rank = c.began
-	if how.spread > 0 {
-		c.rank = c.began.Add(-headStart(how.spread, rand.ExpFloat64()))
+	if how.Spread > 0 {
+		c.rank = c.began.Add(-overload.HeadStart(how.Spread, rand.ExpFloat64()))
 		c.isPlaced = true
 	}
 	// With a worse place here, a set would keep an earlier key that it has won by chance, and not use it.
@@ -84,11 +76,6 @@ func (c *caller) mustKeepRank() bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
 	return c.queue.callers() > 1
-}
-
-// headStart takes a multiple with an exponential distribution, so that a caller's chance hardly depends on how long others have waited.
-func headStart(spread time.Duration, multiple float64) time.Duration {
-	return time.Duration(min(multiple, maxMultiple) * float64(spread))
 }
 
 // byRank is a heap of callers, with the best one first.
@@ -126,9 +113,5 @@ func (h *byRank) Pop() any {
 	return who
 }
 
-const (
-	// maxMultiple is as in the scripts.
-	maxMultiple = 11.1
-	// minDelay is about how much the ways of two requests to the server differ anyway.
-	minDelay = time.Millisecond
-)
+// minDelay is about how much the ways of two requests to the server differ anyway.
+const minDelay = time.Millisecond

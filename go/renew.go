@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -17,25 +18,25 @@ func (g *Guard) onTimer() {
 	if g.checkClock() != nil {
 		return
 	}
-	if now() >= g.renewAt {
+	if clock.Now() >= g.renewAt {
 		g.renewAt = never
 		g.lock.client.tasks.Start(g.renew)
 	}
 	g.setTimer()
 }
 
-func (g *Guard) nextEvent() instant { return min(g.renewAt, g.trustedUntil, g.holdEnd) }
+func (g *Guard) nextEvent() clock.Instant { return min(g.renewAt, g.trustedUntil, g.holdEnd) }
 
 // setTimer plans the next event. The caller holds g.mu.
 func (g *Guard) setTimer() {
 	if g.loss == nil {
-		g.timer.Reset(until(g.nextEvent()))
+		g.timer.Reset(clock.Until(g.nextEvent()))
 	}
 }
 
 func (g *Guard) renew() {
 	ttl := g.lock.options.TTL
-	sent := now()
+	sent := clock.Now()
 	g.mu.Lock()
 	// While a slot migrates, a cluster may refuse a script with two keys, and accept one with one.
 	withFence := sent >= g.fenceDue && g.failure == nil
@@ -43,9 +44,9 @@ func (g *Guard) renew() {
 
 	failure := g.raiseTTL(g.values, ttl, withFence)
 
-	var failedAt instant
+	var failedAt clock.Instant
 	if failure != nil {
-		failedAt = now()
+		failedAt = clock.Now()
 		g.reportFailedRenewal(failure)
 		// A second copy would wait behind the first, whose answer is as good.
 		if late, isAnswered := transport.AwaitLate(failure); isAnswered {
@@ -58,9 +59,9 @@ func (g *Guard) renew() {
 	g.failure = failure
 	g.renewAt = nextRenewal(sent, ttl)
 	if failure != nil {
-		g.renewAt = failedAt.add(jittered(min(ttl/10, maxRenewalPause)))
+		g.renewAt = failedAt.Add(jittered(min(ttl/10, maxRenewalPause)))
 	} else if withFence {
-		g.fenceDue = sent.add(fenceInterval)
+		g.fenceDue = sent.Add(fenceInterval)
 	}
 	g.setTimer()
 }
@@ -84,7 +85,7 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	g.mu.Lock()
 	g.longestTTL = max(g.longestTTL, ttl)
 	g.mu.Unlock()
-	sent := now()
+	sent := clock.Now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
 	result, err := g.lock.client.transport.Do(ctx, request, requestLimit(g.lock.options.TTL))
 	if err != nil {
@@ -93,7 +94,7 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	return g.applyRenewal(result, sent, ttl)
 }
 
-func (g *Guard) applyRenewal(result transport.Result, sent instant, ttl time.Duration) error {
+func (g *Guard) applyRenewal(result transport.Result, sent clock.Instant, ttl time.Duration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	// An answer that comes too late revives no lease.
@@ -102,7 +103,7 @@ func (g *Guard) applyRenewal(result transport.Result, sent instant, ttl time.Dur
 	}
 	switch result.Kind {
 	case wire.Renewed:
-		g.trustedUntil = max(g.trustedUntil, sent.add(trusted(ttl)))
+		g.trustedUntil = max(g.trustedUntil, sent.Add(clock.Trusted(ttl)))
 	case wire.Gone, wire.Held, wire.WrongType:
 		g.lose(lossOf(result.Answer))
 	default:
@@ -118,14 +119,14 @@ func requestLimit(ttl time.Duration) time.Duration {
 
 // nextRenewal leaves two thirds of a lease for further tries. It is up to 3 % early, on a grid, so that
 // the renewals of many leases fall due together and share scripts.
-func nextRenewal(sent instant, ttl time.Duration) instant {
-	interval := trusted(ttl) / 3
-	due := sent.add(interval)
-	return due - due%instant(interval/32)
+func nextRenewal(sent clock.Instant, ttl time.Duration) clock.Instant {
+	interval := clock.Trusted(ttl) / 3
+	due := sent.Add(interval)
+	return due - due%clock.Instant(interval/32)
 }
 
 const (
-	never = instant(math.MaxInt64)
+	never = clock.Instant(math.MaxInt64)
 	// fenceInterval lets the last fencing token outlive the lock by nine tenths of its retention.
 	fenceInterval = wire.FenceRetention / 10
 	// maxRenewalPause is how soon a holder notices the end of an outage.

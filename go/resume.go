@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/transport"
 	"example.com/tenure/internal/wire"
 )
@@ -51,7 +52,7 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 	}
 	defer l.client.acquisitions.Leave()
 	for ctx.Err() == nil && l.client.closing.Err() == nil {
-		sent := now()
+		sent := clock.Now()
 		request := wire.Resume{Keys: l.keys(), Token: token, TTL: l.options.TTL}
 		result, err := l.client.transport.Do(ctx, request, maxLimit)
 		if err == nil && result.Kind != wire.More {
@@ -87,7 +88,7 @@ func (l *Lock) forToken(token string) (*Lock, error) {
 	return l, l.check()
 }
 
-func (l *Lock) afterResume(token string, answer wire.Answer, sent instant) (*grant, error) {
+func (l *Lock) afterResume(token string, answer wire.Answer, sent clock.Instant) (*grant, error) {
 	var cause error
 	switch kind := answer.Kind; {
 	case kind == wire.Free || kind == wire.Held || kind == wire.WrongType:
@@ -96,7 +97,7 @@ func (l *Lock) afterResume(token string, answer wire.Answer, sent instant) (*gra
 		cause = unusableValue(l.fence)
 	case kind != wire.Granted || answer.FencingToken <= 0:
 		cause = answer.Unexpected()
-	case until(sent.add(trusted(l.options.TTL))) <= 0:
+	case clock.Until(sent.Add(clock.Trusted(l.options.TTL))) <= 0:
 		cause = errors.New("the lease had expired when the answer arrived; use a longer TTL")
 	}
 	if cause != nil {

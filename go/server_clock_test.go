@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/tenure/internal/overload"
 	"example.com/tenure/internal/wire"
 )
 
@@ -38,13 +39,13 @@ const tombstones = 8e15
 // isMarkedOverloaded needs the virtual server clock.
 func (w *world) isMarkedOverloaded() bool {
 	mark := int64(w.admin.ZScore(w.Context(), wire.QueueKey(w.key), "!overload").Val()) - tombstones
-	return mark%10 == crowdTimeouts && mark > time.Now().UnixMilli()
+	return mark%10 == overload.CrowdTimeouts && mark > time.Now().UnixMilli()
 }
 
 // markOverloaded needs the virtual server clock.
 func (w *world) markOverloaded(key string, span time.Duration) {
 	end := time.Now().Add(span).UnixMilli()
-	mark := redis.Z{Member: "!overload", Score: float64(tombstones + end - end%10 + crowdTimeouts)}
+	mark := redis.Z{Member: "!overload", Score: float64(tombstones + end - end%10 + overload.CrowdTimeouts)}
 	w.ok(w.admin.ZAdd(w.Context(), wire.QueueKey(key), mark).Err())
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/task"
 )
 
@@ -52,7 +53,7 @@ func (s *SetGuard) Context() context.Context { return s.ctx }
 
 // Err is [Guard.Err] for the first lease that has ended.
 func (s *SetGuard) Err() error {
-	if now() >= instant(s.checkAt.Load()) {
+	if clock.Now() >= clock.Instant(s.checkAt.Load()) {
 		earliest := never
 		for _, guard := range s.guards {
 			guard.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/tenure/internal/overload"
 	"example.com/tenure/internal/wire"
 )
 
@@ -145,7 +146,7 @@ func TestJitterPausesNoCaller(t *testing.T) {
 			for range 2 {
 				waiter := w.wait(w.deadline(time.Second), u.lock)
 				q.mu.Lock()
-				hasStarted := q.overload.backoff.lastStart.Equal(time.Now()) || !q.overload.backoff.hasFailed
+				hasStarted := q.overload.LastStart().Equal(time.Now()) || !q.overload.MayBackOff()
 				q.mu.Unlock()
 				w.check(hasStarted, "a caller is paused")
 				w.ok(w.granted(waiter, time.Second).Release(w.Context()))
@@ -217,8 +218,10 @@ func (w *world) slowedUser() user {
 	defer u.queues.mu.Unlock()
 	q := u.queues.byLock[u.lock.id()]
 	w.check(q != nil, "the client has forgotten the slow server")
-	q.overload.backoff.interval = maxInterval
-	q.overload.backoff.lastStart = time.Now()
+	// Each start doubles the interval, up to its limit.
+	for range 8 {
+		q.overload.RecordStart(time.Now(), q.backlog(), time.Millisecond)
+	}
 	return u
 }
 
@@ -232,7 +235,7 @@ func TestAPausedCallerIsToldBusyOnlyWithEvidence(t *testing.T) {
 		w.fails((<-paused).err, ErrBusy, context.DeadlineExceeded)
 
 		before := u.count(wire.AcquireScript) + u.count(wire.ReleaseScript)
-		for _, waiter := range w.waitAll(w.deadline(100*time.Millisecond), u.lock, maxEntries+crowd) {
+		for _, waiter := range w.waitAll(w.deadline(100*time.Millisecond), u.lock, maxEntries+overload.Crowd) {
 			err := (<-waiter).err
 			w.fails(err, ErrUnavailable, context.DeadlineExceeded)
 			w.mentions(err, "the server is slow, so this call has sent nothing")

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -34,7 +35,7 @@ type waiter struct {
 // free then, that client is stopped, and the server skips its waiters.
 type successorWatch struct {
 	suspect string
-	due     instant
+	due     clock.Instant
 }
 
 func newWaiters() *waiters {
@@ -57,16 +58,16 @@ func (w *waiters) add(key, token string) (*waiter, successorWatch) {
 }
 
 // remove reports whether the waiter has abandoned a watch, and when that is due.
-func (w *waiters) remove(key, token string, wasServed bool) (due instant, isAbandoned bool) {
+func (w *waiters) remove(key, token string, wasServed bool) (due clock.Instant, isAbandoned bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	watch := w.byToken[token].suspicion
 	delete(w.byToken, token)
-	if wasServed || watch.suspect == "" || until(watch.due) <= 0 || watch.due < w.abandoned[key].due {
+	if wasServed || watch.suspect == "" || clock.Until(watch.due) <= 0 || watch.due < w.abandoned[key].due {
 		return 0, false
 	}
 	w.abandoned[key] = watch
-	time.AfterFunc(until(watch.due)+provisionalTTL, func() {
+	time.AfterFunc(clock.Until(watch.due)+provisionalTTL, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.abandoned[key] == watch {
@@ -88,7 +89,7 @@ func (w *waiters) takeDue(key string) (watch successorWatch, isDue bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	watch, isThere := w.abandoned[key]
-	if !isThere || until(watch.due) > 0 {
+	if !isThere || clock.Until(watch.due) > 0 {
 		return successorWatch{}, false
 	}
 	delete(w.abandoned, key)
@@ -126,7 +127,7 @@ func (w *waiters) Deliver(message wire.Message) {
 		offer(waiter.wakeup, message.FencingToken)
 	case wire.Watch:
 		ttl := time.Duration(min(message.TTLMillis, maxSpan.Milliseconds())) * time.Millisecond
-		watch := successorWatch{suspect: message.Suspect, due: now().add(ttl + afterExpiry)}
+		watch := successorWatch{suspect: message.Suspect, due: clock.Now().Add(ttl + afterExpiry)}
 		if message.NamesClient() {
 			waiter.suspicion = watch
 		}

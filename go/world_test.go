@@ -20,6 +20,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
+	"example.com/tenure/internal/clock"
 	"example.com/tenure/internal/wire"
 )
 
@@ -89,11 +90,11 @@ func everywhere(t *testing.T, test func(*world)) {
 func runWorld(t *testing.T, options redis.UniversalOptions, test func(*world)) {
 	emptyPools()
 	defer emptyPools()
-	defer func() { now = systemClock }()
+	defer func() { clock.Now = clock.System }()
 	inBubble(t, func(t *testing.T) {
 		w := &world{T: t, options: options, key: "order:" + randomHex(12)}
 		began := time.Now()
-		now = func() instant { return instant(time.Since(began)) + instant(w.suspended.Load()) }
+		clock.Now = func() clock.Instant { return clock.Instant(time.Since(began)) + clock.Instant(w.suspended.Load()) }
 		w.admin = w.connect(options)
 		t.Cleanup(func() {
 			w.admin.Close()

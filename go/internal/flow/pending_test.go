@@ -1,17 +1,17 @@
-package tenure
+package flow
 
 import "testing"
 
 func TestATryAwaitsTheOldestReleaseThatHasNotEnded(t *testing.T) {
-	pending := pendingReleases{byKey: map[string][]*pendingRelease{}}
-	first, second, third := pending.begin("k"), pending.begin("k"), pending.begin("k")
-	pending.end(second)
-	for _, wanted := range []*pendingRelease{first, third} {
+	pending := PendingReleases{byKey: map[string][]*PendingRelease{}}
+	first, second, third := pending.Begin("k"), pending.Begin("k"), pending.Begin("k")
+	pending.End(second)
+	for _, wanted := range []*PendingRelease{first, third} {
 		oldest, _ := pending.oldest("k")
 		if oldest != wanted {
 			t.Fatalf("it awaits release %d, and not %d", oldest.number, wanted.number)
 		}
-		pending.end(oldest)
+		pending.End(oldest)
 		<-oldest.done
 	}
 	if len(pending.byKey) > 0 {

@@ -1,4 +1,4 @@
-package tenure
+package overload
 
 // A caller that times out costs the server an attempt and an undo. If it is slow, those fill its time, and no grant
 // arrives before its caller has left. So a local queue then spaces out its first attempts. A longer route delays
@@ -11,7 +11,7 @@ import (
 	"example.com/tenure/internal/transport"
 )
 
-// backoff is the part of [overload] that concerns the server's speed.
+// backoff is the part of [Rule] that concerns the server's speed.
 type backoff struct {
 	// hasFailed says that a caller has asked the server in vain, and none has got the lock since.
 	hasFailed bool
@@ -25,11 +25,17 @@ type backoff struct {
 	jitter int
 }
 
-// isServerSlow reports whether the delay has lasted, so that it is no single stall.
-func (o *overload) isServerSlow(now time.Time) bool { return now.Before(o.backoff.slowUntil) }
+// IsServerSlow reports whether the delay has lasted, so that it is no single stall.
+func (o *Rule) IsServerSlow(now time.Time) bool { return now.Before(o.backoff.slowUntil) }
 
-// recordFailure is for a caller that has asked the server, and has left without the lock.
-func (o *overload) recordFailure(began time.Time, random int) {
+// MayBackOff is false until a caller has asked the server in vain.
+func (o *Rule) MayBackOff() bool { return o.backoff.hasFailed }
+
+// LastStart is when the latest caller made its first attempt.
+func (o *Rule) LastStart() time.Time { return o.backoff.lastStart }
+
+// RecordFailure is for a caller that has asked the server, and has left without the lock.
+func (o *Rule) RecordFailure(began time.Time, random int) {
 	o.backoff.hasFailed = true
 	if began.After(o.backoff.lastStart) {
 		o.backoff.lastStart = began
@@ -37,30 +43,30 @@ func (o *overload) recordFailure(began time.Time, random int) {
 	o.backoff.jitter = 50 + random%100
 }
 
-// recordStart is for the first attempt of a caller with this limit.
-func (o *overload) recordStart(now time.Time, backlog transport.Backlog, limit time.Duration) {
-	if interval := o.interval(now, backlog, limit); interval > 0 {
+// RecordStart is for the first attempt of a caller with this limit.
+func (o *Rule) RecordStart(now time.Time, backlog transport.Backlog, limit time.Duration) {
+	if interval := o.Interval(now, backlog, limit); interval > 0 {
 		o.backoff.interval = 2 * interval
 	}
 	o.backoff.lastStart = now
 }
 
-// nextStart is when a caller with this limit may make its first attempt. It is zero if that need not back off.
-func (o *overload) nextStart(now time.Time, backlog transport.Backlog, limit time.Duration) time.Time {
-	interval := o.interval(now, backlog, limit)
+// NextStart is when a caller with this limit may make its first attempt. It is zero if that need not back off.
+func (o *Rule) NextStart(now time.Time, backlog transport.Backlog, limit time.Duration) time.Time {
+	interval := o.Interval(now, backlog, limit)
 	if interval == 0 {
 		return time.Time{}
 	}
 	return o.backoff.lastStart.Add(interval * time.Duration(o.backoff.jitter) / 100)
 }
 
-// interval learns from the backlog, and returns the mean time between two starts, or zero.
-func (o *overload) interval(now time.Time, backlog transport.Backlog, timeout time.Duration) time.Duration {
+// Interval learns from the backlog, and returns the mean time between two starts, or zero.
+func (o *Rule) Interval(now time.Time, backlog transport.Backlog, timeout time.Duration) time.Duration {
 	b := &o.backoff
 	if !b.hasFailed {
 		return 0
 	}
-	if isLong(timeout) {
+	if IsLong(timeout) {
 		timeout = o.timeoutWait
 	}
 	// The round trips of a hand-over would take most of the wait.
@@ -69,7 +75,7 @@ func (o *overload) interval(now time.Time, backlog transport.Backlog, timeout ti
 	if backlog.IsSteady {
 		b.slowUntil = time.Time{}
 	}
-	isSlow := o.isServerSlow(now)
+	isSlow := o.IsServerSlow(now)
 	if !isSlow && (backlog.IsSteady || delay <= transport.LongDelay) {
 		b.interval = 0
 		return 0

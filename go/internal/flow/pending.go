@@ -1,21 +1,21 @@
-package tenure
+package flow
 
 import (
 	"context"
 	"sync"
 )
 
-// pendingReleases are the releases and undos whose first request has not ended. They use other
+// PendingReleases are the releases and undos whose first request has not ended. They use other
 // connections than attempts, so a try could overtake them, and find its own client at the lock.
-type pendingReleases struct {
+type PendingReleases struct {
 	// No other mutex is locked under mu.
 	mu    sync.Mutex
 	begun uint64
 	// byKey has the oldest first, which has not ended, and no empty list.
-	byKey map[string][]*pendingRelease
+	byKey map[string][]*PendingRelease
 }
 
-type pendingRelease struct {
+type PendingRelease struct {
 	key      string
 	number   uint64
 	hasEnded bool
@@ -23,16 +23,27 @@ type pendingRelease struct {
 	done chan struct{}
 }
 
-func (p *pendingReleases) begin(key string) *pendingRelease {
+func NewPendingReleases() *PendingReleases {
+	return &PendingReleases{byKey: map[string][]*PendingRelease{}}
+}
+
+// Keys counts the locks with a pending release.
+func (p *PendingReleases) Keys() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.byKey)
+}
+
+func (p *PendingReleases) Begin(key string) *PendingRelease {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.begun++
-	r := &pendingRelease{key: key, number: p.begun}
+	r := &PendingRelease{key: key, number: p.begun}
 	p.byKey[key] = append(p.byKey[key], r)
 	return r
 }
 
-func (p *pendingReleases) end(r *pendingRelease) {
+func (p *PendingReleases) End(r *PendingRelease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r.hasEnded = true
@@ -50,22 +61,22 @@ func (p *pendingReleases) end(r *pendingRelease) {
 	}
 }
 
-// await returns when the earlier releases of this key have ended, or the call has.
-func (p *pendingReleases) await(ctx context.Context, l *Lock) {
-	oldest, arrival := p.oldest(l.key)
+// Await returns when the earlier releases of this key have ended, or the call has.
+func (p *PendingReleases) Await(ctx, closing context.Context, key string) {
+	oldest, arrival := p.oldest(key)
 	for oldest != nil && oldest.number <= arrival {
 		select {
 		case <-oldest.done:
 		case <-ctx.Done():
 			return
-		case <-l.client.closing.Done():
+		case <-closing.Done():
 			return
 		}
-		oldest, _ = p.oldest(l.key)
+		oldest, _ = p.oldest(key)
 	}
 }
 
-func (p *pendingReleases) oldest(key string) (r *pendingRelease, begun uint64) {
+func (p *PendingReleases) oldest(key string) (r *PendingRelease, begun uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.byKey[key] == nil {

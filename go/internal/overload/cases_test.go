@@ -1,4 +1,4 @@
-package tenure
+package overload
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ type caseStep struct {
 }
 
 func TestOverloadCases(t *testing.T) {
-	const checkout = ".."
+	const checkout = "../../.."
 	if _, err := os.Stat(filepath.Join(checkout, "Cargo.toml")); err != nil {
 		t.Skip("the cases are in the repository, and not in the Go module")
 	}
@@ -65,7 +65,7 @@ func readOverloadCases(t *testing.T, path string) map[string][]caseStep {
 type overloadBench struct {
 	*testing.T
 	step    caseStep
-	rule    overload
+	rule    Rule
 	now     time.Time
 	callers int
 	backlog transport.Backlog
@@ -86,23 +86,23 @@ func (b *overloadBench) run(text string) {
 		b.backlog.FreeAt = b.now
 	case text == "fail":
 		const noJitter = 50
-		b.rule.recordFailure(caseStart, noJitter)
+		b.rule.RecordFailure(caseStart, noJitter)
 	case verb == "start":
-		b.rule.recordStart(b.now, b.backlog, b.limit(rest))
+		b.rule.RecordStart(b.now, b.backlog, b.limit(rest))
 	case verb == "delay":
 		b.backlog.Delay = b.span(strings.Fields(rest)[0])
 		b.backlog.IsLasting = strings.Contains(rest, "lasting")
 		b.backlog.IsSteady = strings.Contains(rest, "steady")
 	case text == "grant":
-		b.rule.recordGrant()
+		b.rule.RecordGrant()
 	case verb == "callers":
 		b.callers = b.number(rest)
 	case verb == "pass":
 		b.now = b.now.Add(b.span(rest))
 	case verb == "told":
-		b.rule.recordSpread(b.now, b.span(rest))
+		b.rule.RecordSpread(b.now, b.span(rest))
 	case verb == "timeout" || verb == "hidden-timeout":
-		b.rule.recordTimeout(b.now, b.callers, b.span(rest), verb == "hidden-timeout")
+		b.rule.RecordTimeout(b.now, b.callers, b.span(rest), verb == "hidden-timeout")
 	case verb == "arrive":
 		b.arrive(b.limit(rest))
 	case verb == "expect":
@@ -113,13 +113,13 @@ func (b *overloadBench) run(text string) {
 }
 
 func (b *overloadBench) arrive(limit time.Duration) {
-	switch how := b.rule.arrive(b.now, b.callers, limit); how {
-	case arrival{}:
+	switch how := b.rule.Arrive(b.now, b.callers, limit); how {
+	case Arrival{}:
 		b.arrival = "in order"
-	case arrival{isPatient: true}:
+	case Arrival{IsPatient: true}:
 		b.arrival = "patient"
-	case arrival{spread: how.spread}:
-		b.arrival = fmt.Sprint("draws ", how.spread.Milliseconds())
+	case Arrival{Spread: how.Spread}:
+		b.arrival = fmt.Sprint("draws ", how.Spread.Milliseconds())
 	default:
 		b.fail("a patient caller draws")
 	}
@@ -132,11 +132,11 @@ func (b *overloadBench) expect(text string) {
 	case "arrival":
 		got = b.arrival
 	case "overloaded":
-		got = map[bool]string{false: "no", true: "yes"}[b.rule.spread(b.now) > 0]
+		got = map[bool]string{false: "no", true: "yes"}[b.rule.Spread(b.now) > 0]
 	case "backoff":
 		var limit string
 		limit, wanted, _ = strings.Cut(wanted, " ")
-		got = fmt.Sprint(max(0, b.rule.nextStart(b.now, b.backlog, b.limit(limit)).Sub(b.now)).Milliseconds())
+		got = fmt.Sprint(max(0, b.rule.NextStart(b.now, b.backlog, b.limit(limit)).Sub(b.now)).Milliseconds())
 	case "report":
 		got = b.report(0)
 	case "report-after":
@@ -144,7 +144,7 @@ func (b *overloadBench) expect(text string) {
 		waited, wanted, _ = strings.Cut(wanted, " ")
 		got = b.report(b.span(waited))
 	case "memory":
-		got = fmt.Sprint(max(0, b.rule.remembersUntil().Sub(b.now)).Milliseconds())
+		got = fmt.Sprint(max(0, b.rule.RemembersUntil().Sub(b.now)).Milliseconds())
 	default:
 		b.fail("the expectation is unknown")
 	}
@@ -154,7 +154,7 @@ func (b *overloadBench) expect(text string) {
 }
 
 func (b *overloadBench) report(timedOutAfter time.Duration) string {
-	report := b.rule.report(b.now, b.callers, timedOutAfter)
+	report := b.rule.Report(b.now, b.callers, timedOutAfter)
 	if report.Count == 0 {
 		return "nothing"
 	}
@@ -164,9 +164,9 @@ func (b *overloadBench) report(timedOutAfter time.Duration) string {
 func (b *overloadBench) limit(word string) time.Duration {
 	switch word {
 	case "unlimited":
-		return unlimited
+		return Unlimited
 	case "sure":
-		return surelyUnlimited
+		return SurelyUnlimited
 	default:
 		return b.span(word)
 	}
