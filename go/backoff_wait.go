@@ -16,7 +16,7 @@ func (c *caller) awaitStart(ctx context.Context) bool {
 	for pause := c.tryStart(); pause > 0; pause = c.tryStart() {
 		select {
 		case <-time.After(min(pause, backoffCheck)):
-		case <-client.transport.MeasureBacklog(c.queue.lock.key):
+		case <-client.servers.MeasureBacklog(c.queue.lock.key):
 		case <-client.closing.Done():
 		case <-ctx.Done():
 		}
@@ -64,7 +64,7 @@ func (q *localQueue) backlog() transport.Backlog {
 	if !q.overload.MayBackOff() {
 		return transport.Backlog{}
 	}
-	return q.lock.client.transport.Backlog(q.lock.key)
+	return q.lock.client.servers.Backlog(q.lock.key)
 }
 
 // backsOff reports whether a caller with this limit does so for more than a single stall.

@@ -23,8 +23,10 @@ import (
 // no renewal. Open one and share it. A client that holds nothing disconnects once it is garbage collected.
 type Client struct {
 	settings
-	transport *transport.Transport
-	waiters   *waiters
+	servers servers
+	// primary also has a queue and data.
+	primary *transport.Transport
+	waiters *waiters
 
 	// isOneServer says that the server has shown that it is no proxy.
 	isOneServer atomic.Bool
@@ -50,6 +52,17 @@ type Client struct {
 	guards map[*Guard]struct{}
 }
 
+// servers grant, renew and release the leases of a client. [transport.Transport] describes the methods.
+type servers interface {
+	NewSession(maxTTL time.Duration) transport.Session
+	Answers() uint64
+	WasReached() bool
+	Backlog(key string) transport.Backlog
+	MeasureBacklog(key string) <-chan struct{}
+	EndAttempts()
+	Close()
+}
+
 // start finishes a client whose settings are valid.
 func (c *Client) start(given redis.UniversalOptions) {
 	c.guards = map[*Guard]struct{}{}
@@ -62,7 +75,7 @@ func (c *Client) start(given redis.UniversalOptions) {
 	c.queues.byLock = map[lockID]*localQueue{}
 	c.pending = flow.NewPendingReleases()
 	c.flow = flow.NewControl()
-	c.transport = transport.New(transport.Config{
+	c.primary = transport.New(transport.Config{
 		Addrs:             given.Addrs,
 		MasterName:        given.MasterName,
 		IsCluster:         c.isCluster,
@@ -77,7 +90,8 @@ func (c *Client) start(given redis.UniversalOptions) {
 		OnNewPrimary:      c.waiters.wakeAll,
 		IsInUse:           func() bool { return self.Value().isInUse() },
 	})
-	closed, links := c.closed, c.transport
+	c.servers = c.primary
+	closed, links := c.closed, c.servers
 	c.tasks.Start(func() { watch(self, closed, links) })
 }
 
@@ -89,7 +103,7 @@ func (c *Client) Close() error { return c.close() }
 
 func (c *Client) closeOnce() error {
 	c.beginClose()
-	c.transport.EndAttempts()
+	c.servers.EndAttempts()
 	// First, or a release would hand its lock to a waiter of this very client.
 	c.acquisitions.ShutAndWait()
 	c.queues.close()
@@ -99,7 +113,7 @@ func (c *Client) closeOnce() error {
 
 	err := c.awaitReleases()
 	c.endClose()
-	c.transport.Close()
+	c.servers.Close()
 	c.tasks.ShutAndWait()
 	return err
 }
@@ -112,11 +126,11 @@ func (c *Client) awaitReleases() error {
 		close(done)
 	})
 	for {
-		before := c.transport.Answers()
+		before := c.servers.Answers()
 		if _, isDone := receiveWithin(done, maxLimit); isDone {
 			return nil
 		}
-		if c.transport.Answers() == before {
+		if c.servers.Answers() == before {
 			return fmt.Errorf("tenure: closing: %w: some releases were not answered, so their keys "+
 				"stay until their TTL ends", ErrUnavailable)
 		}
@@ -166,7 +180,7 @@ func (c *Client) unreleased() []*Guard {
 //
 // It also sets the timers of all leases anew after the machine was suspended, since Go's timers have stood
 // still meanwhile.
-func watch(client weak.Pointer[Client], closed context.Context, links *transport.Transport) {
+func watch(client weak.Pointer[Client], closed context.Context, links servers) {
 	began, beganByLease := time.Now(), clock.Now()
 	var known time.Duration
 	for {

@@ -94,7 +94,7 @@ func (d Data) check(operation string) error {
 	return nil
 }
 
-func (d Data) route() dataRoute { return ownConnections{d.leases[0].lock.client.transport} }
+func (d Data) route() dataRoute { return ownConnections{d.leases[0].lock.client.primary} }
 
 // commitOrder keeps a late commit of one grant from overwriting a later one.
 type commitOrder struct {

@@ -81,13 +81,13 @@ func TestSentinelsCountByEpochAndThenByMajority(t *testing.T) {
 				time.Sleep(time.Second)
 				w.pretendSentinels(stage...)
 				u.cut()
-				u.transport.Refresh()
+				u.primary.Refresh()
 				time.Sleep(5 * time.Second)
 			}
 			_, err := u.lock.TryAcquire(w.Context())
 			w.mentions(fmt.Sprint(name, ": ", err), ErrBusy.Error())
 			w.ok(u.Close())
-			w.check(u.transport.PrimariesInUse() == 1, "%s: a former primary is kept", name)
+			w.check(u.primary.PrimariesInUse() == 1, "%s: a former primary is kept", name)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestANodeOfAnotherClusterGrantsNothing(t *testing.T) {
 	runWorld(t, cluster(), func(w *world) {
 		u := w.user()
 		w.ok(w.hold(u.lock).Release(w.Context()))
-		reused := u.transport.PrimaryOf(w.key)
+		reused := u.primary.PrimaryOf(w.key)
 		w.pretend(func(address string, c command) any {
 			if address == reused && c[0] == "cluster" {
 				return []any{[]any{"0", "16383", append(hostAndPort(reused), "stranger")}}
@@ -164,7 +164,7 @@ func TestARenewalInAMigrationDoesWithoutTheFenceKey(t *testing.T) {
 			return nil
 		})
 		renewal := wire.Renew{Keys: u.lock.keys(), Token: guard.release.token, TTL: ttl, WithFence: true}
-		result, err := u.transport.Do(w.Context(), renewal, time.Second)
+		result, err := u.primary.Do(w.Context(), renewal, time.Second)
 		w.pretend(nil)
 		w.ok(err)
 		w.check(result.Kind == wire.Renewed && result.Copies == 2, "the result is %+v", result)

@@ -69,7 +69,7 @@ func (q *localQueue) evidence(ctx context.Context, limit time.Duration) error {
 // withoutAnswer is for a call that can get no answer. The lock is busy only if the local queue has seen it held
 // not long ago, and the server has not fallen silent since.
 func (q *localQueue) withoutAnswer(otherwise error) error {
-	if q.lock.client.transport.Backlog(q.lock.key).IsSilent {
+	if q.lock.client.servers.Backlog(q.lock.key).IsSilent {
 		return q.lock.unknown(errUnanswered)
 	}
 	latest := q.latest

@@ -108,7 +108,7 @@ func (l leases) sendCommit(ctx context.Context, route dataRoute, call *wire.Guar
 		return err
 	}
 	client := l[0].lock.client
-	confirmer, knowsPrimary := client.transport.ConfirmerOf(call.Receipt)
+	confirmer, knowsPrimary := client.primary.ConfirmerOf(call.Receipt)
 	if client.replicas > 0 && !knowsPrimary {
 		return l.unapplied(committing, errors.New("the lock's primary is not known, so nothing was sent; retry"))
 	}

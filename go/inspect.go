@@ -67,7 +67,7 @@ func (l *Lock) Inspect(ctx context.Context) (Inspection, error) {
 	if err := l.check(); err != nil {
 		return Inspection{}, l.failure(inspecting, ErrInvalid, err)
 	}
-	result, err := l.client.transport.Do(ctx, wire.Inspect{Keys: l.keys()}, transport.MaxLimit)
+	result, err := l.client.primary.Do(ctx, wire.Inspect{Keys: l.keys()}, transport.MaxLimit)
 	switch {
 	case err == nil:
 		return l.inspection(result.Inspection), nil

@@ -25,10 +25,10 @@ func (c *Client) Ping(ctx context.Context) error {
 		return err
 	}
 	// Slots without a primary count as one more shard, whose attempt fails.
-	seen := map[string]bool{c.transport.PrimaryOf(pingKey): true}
+	seen := map[string]bool{c.primary.PrimaryOf(pingKey): true}
 	var keys []string
 	for _, key := range pingKeysBySlot() {
-		if primary := c.transport.PrimaryOf(key); !seen[primary] {
+		if primary := c.primary.PrimaryOf(key); !seen[primary] {
 			seen[primary] = true
 			keys = append(keys, key)
 		}
@@ -52,7 +52,7 @@ func (c *Client) pingAt(ctx context.Context, key string) error {
 		// The caller has held no lock that it could lose.
 		err = fmt.Errorf("%v, so %w", err, ErrUnavailable)
 	}
-	if primary := c.transport.PrimaryOf(key); err != nil && primary != "" {
+	if primary := c.primary.PrimaryOf(key); err != nil && primary != "" {
 		return fmt.Errorf("%w (in a ping of %s)", err, primary)
 	}
 	return err

@@ -43,7 +43,7 @@ func (c *Client) checkPlacement(ctx context.Context, rdb redis.UniversalClient, 
 	}
 	// Such a client may also divide the slots among independent servers. With sentinels, it has one primary.
 	_, routesBySlot := rdb.(interface{ Options() *redis.ClusterOptions })
-	if c.isCluster || routesBySlot && c.transport.MasterName == "" {
+	if c.isCluster || routesBySlot && c.primary.MasterName == "" {
 		if i := slices.IndexFunc(keys, func(key string) bool { return wire.KeySlot(key) != wire.KeySlot(first) }); i >= 0 {
 			return misplaced{first: first, other: keys[i], why: "are in different slots of the cluster"}
 		}
@@ -68,12 +68,12 @@ func (c *Client) suspectProxy(ctx context.Context, key string) (doubt string, _ 
 	if c.isOneServer.Load() {
 		return "", nil
 	}
-	hello, err := c.transport.Do(ctx, wire.Hello(key), maxLimit)
+	hello, err := c.primary.Do(ctx, wire.Hello(key), maxLimit)
 	if err == nil && hello.Kind != wire.Standalone {
 		return "its HELLO does not say standalone", nil
 	}
 	if err == nil {
-		_, err = c.transport.Do(ctx, wire.TrackingOff(key), maxLimit)
+		_, err = c.primary.Do(ctx, wire.TrackingOff(key), maxLimit)
 	}
 	switch {
 	case err == nil:

@@ -87,7 +87,7 @@ func (g *Guard) raiseTTL(ctx context.Context, ttl time.Duration, withFence bool)
 	g.mu.Unlock()
 	sent := clock.Now()
 	request := wire.Renew{Keys: g.lock.keys(), Token: g.release.token, TTL: ttl, WithFence: withFence}
-	result, err := g.lock.client.transport.Do(ctx, request, requestLimit(g.lock.options.TTL))
+	result, err := g.release.session.Do(ctx, request, requestLimit(g.lock.options.TTL))
 	if err != nil {
 		return err
 	}

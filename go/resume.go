@@ -54,7 +54,7 @@ func (l *Lock) Resume(ctx context.Context, token string) (*Guard, error) {
 	for ctx.Err() == nil && l.client.closing.Err() == nil {
 		sent := clock.Now()
 		request := wire.Resume{Keys: l.keys(), Token: token, TTL: l.options.TTL}
-		result, err := l.client.transport.Do(ctx, request, maxLimit)
+		result, err := l.client.primary.Do(ctx, request, maxLimit)
 		if err == nil && result.Kind != wire.More {
 			granted, err := l.afterResume(token, result.Answer, sent)
 			if err != nil {
@@ -105,7 +105,7 @@ func (l *Lock) afterResume(token string, answer wire.Answer, sent clock.Instant)
 	}
 	return &grant{
 		// An attempt of the earlier holder may still arrive.
-		release:      &release{lock: l, token: token, leavesTombstone: true},
+		release:      &release{lock: l, session: l.client.primary, token: token, leavesTombstone: true},
 		fencingToken: answer.FencingToken,
 		slots:        answer.Slots,
 		sent:         sent,

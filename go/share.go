@@ -75,7 +75,7 @@ func (r *release) serveShares(ctx context.Context, answer wire.Answer) {
 		return
 	}
 	reader := r.lock.Reader()
-	unused := &release{lock: reader, token: reader.newToken()}
+	unused := &release{lock: reader, session: r.session, token: reader.newToken()}
 	// After an error, the next renewal or poll of a share admits them.
 	_, _ = unused.send(ctx)
 }

@@ -57,7 +57,7 @@ func TestAStoppedProcessReadsItsReplyBeforeItTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if delay := client.transport.Backlog("order").Delay; delay > minAttemptLimit {
+	if delay := client.servers.Backlog("order").Delay; delay > minAttemptLimit {
 		t.Errorf("the stop counts as a delay of the server, of %v", delay)
 	}
 }

@@ -181,8 +181,8 @@ func (w *world) userWith(server redis.UniversalOptions, options Options) user {
 // apply changes a setting of a client that has sent nothing yet.
 func (u user) apply(option ClientOption) {
 	option(u.Client)
-	u.transport.AvoidsBatches = u.avoidsBatches
-	u.transport.Replicas = u.replicas
+	u.primary.AvoidsBatches = u.avoidsBatches
+	u.primary.Replicas = u.replicas
 }
 
 func (w *world) Write(line []byte) (int, error) {

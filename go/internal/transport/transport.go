@@ -9,6 +9,7 @@ import (
 
 	"example.com/tenure/internal/connect"
 	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/wire"
 )
 
 // Config does not change after [New].
@@ -56,6 +57,15 @@ func New(config Config) *Transport {
 	t.directory = newDirectory(t)
 	return t
 }
+
+// Session takes the requests of one lock token, from its first attempt to its release.
+type Session interface {
+	Do(ctx context.Context, body wire.Request, limit time.Duration) (Result, error)
+	Release(ctx context.Context, body wire.Release, done func(Result, error))
+}
+
+// NewSession takes the lock's longest TTL. A primary needs neither that nor a state for each token.
+func (t *Transport) NewSession(time.Duration) Session { return t }
 
 // Answers counts the requests that were answered, so it shows whether the servers make progress.
 func (t *Transport) Answers() uint64 { return t.answers.Load() }
