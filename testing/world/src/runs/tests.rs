@@ -82,6 +82,11 @@ fn clients_recover_once_the_key_of_a_half_released_group_has_ended() {
 }
 
 #[test]
+fn a_first_share_while_pexpire_is_denied_leaves_no_set() {
+    sound(&sharing::shares_under_faults(204_098_797, &mut Draw::new(204_098_797)));
+}
+
+#[test]
 fn a_grant_while_zpopmin_is_denied_leaves_no_entry() {
     sound(&Plan::with_maintenance(162_173_781));
 }

@@ -11,12 +11,12 @@ local function begin_group(caller, value, ttl)
   local ms = digits(math.min(ttl, MAX_SHARE_MS))
   local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
   if not is_taken then return false end
+  -- A user that cannot give the set a TTL must fail before there is a set.
+  redis.call('PEXPIRE', KEYS[SHARES], ms)
   -- The shares of an earlier group, which was released by force, must not come back.
   remove_all()
-  enter(caller.token, ttl)
+  enter(caller.token, ttl, ms)
   redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
-  -- At once, or a script that is denied a later command would leave the set forever.
-  redis.call('PEXPIRE', KEYS[SHARES], ms)
   return true
 end
 
