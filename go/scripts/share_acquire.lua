@@ -157,11 +157,12 @@ end
 local function slot_member(i, token)
 return '#' .. i .. ' ' .. token
 end
-local function enter(token, ttl)
+local function enter(token, ttl, set_ttl)
 local _, permits, limit = terms(token)
 read_counts()
 local ends = digits(end_score(ttl))
 redis.call('ZADD', KEYS[SHARES], ends, token, digits(LIMITS + limit), '<' .. token)
+if set_ttl then redis.call('PEXPIRE', KEYS[SHARES], set_ttl) end
 least_limit = math.min(least_limit, limit)
 for i = 1, permits do
 redis.call('ZADD', KEYS[SHARES], free_slot(), slot_member(i, token))
@@ -474,10 +475,10 @@ local function begin_group(caller, value, ttl)
 local ms = digits(math.min(ttl, MAX_SHARE_MS))
 local is_taken = redis.call('SET', KEYS[LOCK], value or caller.token, value and 'XX' or 'NX', 'PX', ms)
 if not is_taken then return false end
-remove_all()
-enter(caller.token, ttl)
-redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
 redis.call('PEXPIRE', KEYS[SHARES], ms)
+remove_all()
+enter(caller.token, ttl, ms)
+redis.call('SET', KEYS[LOCK], SHARED, 'PX', ms)
 return true
 end
 local function hold_share(caller, value)
