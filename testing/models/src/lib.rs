@@ -5,8 +5,9 @@
 //! readers and permits, [`search_pooled`] the TTL of a hand-over, and a client with several connections,
 //! [`search_order`] head starts and waiters that leave,
 //! [`search_guarded`] guarded reads and commits, [`search_confirmation`] their replication, and
-//! `repair.rs` the keys that a holder restores on a quorum. Migrations and failovers of locks are in
-//! `testing/world`, with the real client.
+//! `repair.rs` the keys that a holder restores on a quorum. `late_key.rs` and `abandoned.rs` cover
+//! how those keys end in the Go client. Migrations and failovers of locks are in `testing/world`,
+//! with the real client.
 //!
 //! The model uses the real code where possible. The server is [`Row`], the reference for the
 //! scripts. A waiter's timers are those of [`Waiting`], and validity is that of [`Ttl`]. Only the
@@ -76,6 +77,8 @@
     reason = "every index is made from the sizes of the model; a panic is a fault of the model"
 )]
 
+#[cfg(test)]
+mod abandoned;
 mod attempt;
 mod check;
 mod client;
@@ -87,6 +90,8 @@ mod grant;
 mod guarded;
 mod heads;
 mod ids;
+#[cfg(test)]
+mod late_key;
 mod message;
 mod model;
 mod names;

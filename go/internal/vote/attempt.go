@@ -1,0 +1,198 @@
+// Package vote has the rules of a quorum, without I/O or a clock. They are those of the Rust engine, and both run the
+// cases in testing/quorum. Servers are numbered from 0.
+package vote
+
+import "slices"
+
+// Needed is the majority of all servers. Two disjoint majorities of the reachable ones could exist.
+func Needed(servers int) int { return servers/2 + 1 }
+
+// State is what a server, or a majority, says about a lock's key.
+type State int
+
+const (
+	// Pending says that an answer is still to come.
+	Pending State = iota
+	// Ours says that the key has our token.
+	Ours
+	// Gone says that there is no key.
+	Gone
+	// Taken says that the key has another value.
+	Taken
+	// Unknown stands for an error, and for our key at a server that has no vote.
+	Unknown
+)
+
+// Attempt counts one round of votes. It succeeds once a majority has had exactly the same fencing token while the
+// attempt held the key there. crates/core/src/attempt/mod.rs explains why that orders the holders.
+type Attempt struct {
+	// Outcome is [Pending] until no further answer can change it. With [Ours], FencingToken is the lease's.
+	Outcome      State
+	FencingToken int64
+
+	voters        []voter
+	isGraceOver   bool
+	confirmations int
+}
+
+type voter struct {
+	hasVoted bool
+	// token is zero unless the server has our key.
+	token             int64
+	isLost, isTaken   bool
+	mustConfirm       bool
+	openConfirmations int
+}
+
+func (v voter) holds() bool  { return v.token > 0 }
+func (v voter) isOpen() bool { return !v.hasVoted && !v.isLost && !v.holds() }
+func (v voter) mayConfirm() bool {
+	return !v.isLost && (v.mustConfirm || v.openConfirmations > 0)
+}
+
+// NewAttempt expects a vote of each server.
+func NewAttempt(servers int) *Attempt { return &Attempt{voters: make([]voter, servers)} }
+
+// Vote records a server's answer to the request for the key.
+func (a *Attempt) Vote(server int, state State, token int64) {
+	a.voters[server].hasVoted = true
+	a.record(&a.voters[server], state, token)
+}
+
+// Confirmed records a server's answer to a confirmation.
+func (a *Attempt) Confirmed(server int, state State, token int64) {
+	a.voters[server].openConfirmations--
+	a.record(&a.voters[server], state, token)
+}
+
+// NextToConfirm returns a server that must be asked to raise its counter to FencingToken, or -1.
+func (a *Attempt) NextToConfirm() int {
+	server := slices.IndexFunc(a.voters, func(v voter) bool { return v.mustConfirm })
+	if server < 0 || a.Outcome != Pending {
+		return -1
+	}
+	a.voters[server].mustConfirm = false
+	a.voters[server].openConfirmations++
+	return server
+}
+
+// IsInGrace reports whether a majority has granted different tokens, while a further vote could save the confirmation.
+func (a *Attempt) IsInGrace() bool {
+	return a.Outcome == Pending && a.confirmations == 0 && a.Grants() >= Needed(len(a.voters))
+}
+
+// EndGrace stops waiting for that vote.
+func (a *Attempt) EndGrace() {
+	a.isGraceOver = true
+	a.settle()
+}
+
+// Grants counts the servers that have voted for the attempt, and still have its key.
+func (a *Attempt) Grants() int { return a.count(voter.holds) }
+
+func (a *Attempt) record(v *voter, state State, token int64) {
+	switch {
+	case state == Ours && !v.isLost:
+		v.token = max(v.token, token)
+	// A key counts as lost only if it was seen: the request that sets it may still arrive.
+	case state == Taken || state == Gone && v.holds():
+		v.token = 0
+		v.isLost = true
+		v.isTaken = v.isTaken || state == Taken
+	}
+	a.settle()
+}
+
+func (a *Attempt) settle() {
+	if a.Outcome != Pending {
+		return
+	}
+	needed := Needed(len(a.voters))
+	if token := a.commonest(); a.having(token) >= needed {
+		a.Outcome = Ours
+		a.FencingToken = token
+		return
+	}
+	if a.Grants() >= needed {
+		a.agree(needed)
+		return
+	}
+	// It fails only once no vote can change the kind of failure.
+	open := a.count(func(v voter) bool { return !v.holds() && (v.isOpen() || v.mayConfirm()) })
+	refusals := a.count(func(v voter) bool { return v.isTaken })
+	spare := len(a.voters) - needed
+	if refusals > spare {
+		a.Outcome = Taken
+	} else if a.Grants()+open < needed && refusals+open <= spare {
+		a.Outcome = Unknown
+	}
+}
+
+// agree handles a majority of grants with different tokens.
+func (a *Attempt) agree(needed int) {
+	for !a.mayAgree(needed) {
+		if a.confirmations == maxConfirmations {
+			a.Outcome = Unknown
+			return
+		}
+		a.confirmations++
+		a.FencingToken = a.agreeable(needed)
+		for i, v := range a.voters {
+			a.voters[i].mustConfirm = !v.isLost && v.token != a.FencingToken
+		}
+	}
+}
+
+// mayAgree reports whether the answers that are awaited can still give a majority one token.
+func (a *Attempt) mayAgree(needed int) bool {
+	if a.confirmations == 0 {
+		return !a.isGraceOver && a.having(a.commonest())+a.count(voter.isOpen) >= needed
+	}
+	rising := a.count(func(v voter) bool { return v.token < a.FencingToken && v.mayConfirm() })
+	return a.having(a.FencingToken)+rising >= needed
+}
+
+// agreeable is the largest token that is not far ahead of what a majority can have.
+func (a *Attempt) agreeable(needed int) int64 {
+	var tokens []int64
+	for _, v := range a.voters {
+		if v.holds() {
+			tokens = append(tokens, v.token)
+		}
+	}
+	slices.Sort(tokens)
+	limit := tokens[needed-1] + maxLead
+	return slices.Max(slices.DeleteFunc(tokens, func(token int64) bool { return token > limit }))
+}
+
+func (a *Attempt) commonest() int64 {
+	return slices.MaxFunc(a.voters, func(one, other voter) int { return a.having(one.token) - a.having(other.token) }).token
+}
+
+func (a *Attempt) having(token int64) int {
+	return a.count(func(v voter) bool { return v.holds() && v.token == token })
+}
+
+func (a *Attempt) count(matches func(voter) bool) (found int) {
+	for _, v := range a.voters {
+		if matches(v) {
+			found++
+		}
+	}
+	return found
+}
+
+// Proposal is the fencing token that all servers are likely to grant, given the largest that was seen and their clock.
+func Proposal(seen, clockMicros int64) int64 {
+	if seen > clockMicros+maxLead {
+		return clockMicros
+	}
+	return max(seen+1, clockMicros)
+}
+
+const (
+	// maxConfirmations rounds cover a lost reply, and a lost grant with the largest token.
+	maxConfirmations = 2
+	// maxLead is an hour in microseconds. A damaged counter must not spread to the other servers.
+	maxLead = 3600 * 1000 * 1000
+)

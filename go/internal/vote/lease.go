@@ -1,0 +1,84 @@
+package vote
+
+// Majority merges the answers to one renewal or release.
+type Majority struct {
+	Servers int
+	counts  [Unknown + 1]int
+}
+
+// Add records the answer of one more server.
+func (m *Majority) Add(state State) { m.counts[state]++ }
+
+// Verdict is [Pending] while further answers can decide whether the lease is held.
+func (m *Majority) Verdict() State {
+	needed := Needed(m.Servers)
+	spare := m.Servers - needed
+	ours := m.counts[Ours]
+	against := m.counts[Gone] + m.counts[Taken]
+	open := m.Servers - ours - against - m.counts[Unknown]
+	switch {
+	case ours >= needed:
+		return Ours
+	case against > spare && m.counts[Taken] >= m.counts[Gone]:
+		return Taken
+	case against > spare:
+		return Gone
+	case ours+open >= needed || against+open > spare:
+		return Pending
+	default:
+		return Unknown
+	}
+}
+
+// Placement knows which servers have had the key of a lease without a gap.
+//
+// At every moment a majority must have had the key, or another client may have held the lock in between. So a key that
+// was set later counts only once a majority has confirmed a renewal that was sent after that.
+type Placement struct {
+	// since is when each server first reported the key. It is zero for a server without it.
+	since []Moment
+	// provedAt is when a majority is last known to have had the key.
+	provedAt, latest Moment
+}
+
+// Moment orders the events of a [Placement].
+type Moment uint64
+
+// NewPlacement has no key yet.
+func NewPlacement(servers int) Placement {
+	return Placement{since: make([]Moment, servers), provedAt: 1, latest: 1}
+}
+
+// Now is later than all earlier events. Call it before a renewal is sent.
+func (p *Placement) Now() Moment {
+	p.latest++
+	return p.latest
+}
+
+// Voted records a grant within the time limit of the acquisition, which counts at once.
+func (p *Placement) Voted(server int) { p.since[server] = p.provedAt }
+
+// Report records any other answer, and returns what that counts as.
+func (p *Placement) Report(server int, state State) State {
+	switch state {
+	case Ours:
+		if !p.HasKey(server) {
+			p.since[server] = p.Now()
+		}
+		if !p.Counts(server) {
+			return Gone
+		}
+	case Gone, Taken:
+		p.since[server] = 0
+	}
+	return state
+}
+
+// Prove records that a majority has confirmed the renewal that was sent at this moment.
+func (p *Placement) Prove(sent Moment) { p.provedAt = max(p.provedAt, sent) }
+
+// HasKey reports whether the server had the key at its last answer.
+func (p *Placement) HasKey(server int) bool { return p.since[server] > 0 }
+
+// Counts reports whether that key is proved.
+func (p *Placement) Counts(server int) bool { return p.HasKey(server) && p.since[server] <= p.provedAt }
