@@ -24,7 +24,7 @@ import (
 type Client struct {
 	settings
 	servers servers
-	// primary also has a queue and data.
+	// primary is the same as servers, with its queue and its data. It is nil for a quorum.
 	primary *transport.Transport
 	waiters *waiters
 
@@ -52,7 +52,8 @@ type Client struct {
 	guards map[*Guard]struct{}
 }
 
-// servers grant, renew and release the leases of a client. [transport.Transport] describes the methods.
+// servers grant, renew and release the leases of a client: one primary, or a quorum.
+// [transport.Transport] describes the methods.
 type servers interface {
 	NewSession(maxTTL time.Duration) transport.Session
 	Answers() uint64
@@ -63,18 +64,11 @@ type servers interface {
 	Close()
 }
 
-// start finishes a client whose settings are valid.
-func (c *Client) start(given redis.UniversalOptions) {
-	c.guards = map[*Guard]struct{}{}
-	c.tasks = &task.Group{}
+func (c *Client) isQuorum() bool { return c.primary == nil }
+
+// startAtPrimary finishes a client whose settings are valid.
+func (c *Client) startAtPrimary(given redis.UniversalOptions) {
 	self := weak.Make(c)
-	c.closing, c.beginClose = context.WithCancel(context.Background())
-	c.closed, c.endClose = context.WithCancel(context.Background())
-	c.close = sync.OnceValue(c.closeOnce)
-	c.waiters = newWaiters()
-	c.queues.byLock = map[lockID]*localQueue{}
-	c.pending = flow.NewPendingReleases()
-	c.flow = flow.NewControl()
 	c.primary = transport.New(transport.Config{
 		Addrs:             given.Addrs,
 		MasterName:        given.MasterName,
@@ -90,8 +84,21 @@ func (c *Client) start(given redis.UniversalOptions) {
 		OnNewPrimary:      c.waiters.wakeAll,
 		IsInUse:           func() bool { return self.Value().isInUse() },
 	})
-	c.servers = c.primary
-	closed, links := c.closed, c.servers
+	c.start(c.primary)
+}
+
+func (c *Client) start(links servers) {
+	c.servers = links
+	c.guards = map[*Guard]struct{}{}
+	c.tasks = &task.Group{}
+	self := weak.Make(c)
+	c.closing, c.beginClose = context.WithCancel(context.Background())
+	c.closed, c.endClose = context.WithCancel(context.Background())
+	c.close = sync.OnceValue(c.closeOnce)
+	c.queues.byLock = map[lockID]*localQueue{}
+	c.pending = flow.NewPendingReleases()
+	c.flow = flow.NewControl()
+	closed := c.closed
 	c.tasks.Start(func() { watch(self, closed, links) })
 }
 

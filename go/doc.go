@@ -12,5 +12,5 @@
 // A paused holder can write after its lease has ended. [Guard.Data] prevents that for
 // data in Redis, and [Guard.Fence] for SQL transactions.
 //
-// It works on one primary, a cluster, or the primary that sentinels name. It has no quorum.
+// It works on one primary, a cluster, the primary that sentinels name, or a quorum (Redlock).
 package tenure

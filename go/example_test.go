@@ -34,6 +34,34 @@ func ExampleOpen() {
 	// Output: held: true
 }
 
+func ExampleOpenQuorum() {
+	// These may be the clients of your redsync pools. Without any, call OpenURL("redis://a,redis://b,redis://c").
+	var models []*redis.Client
+	for _, address := range []string{"a:6379", "b:6379", "c:6379"} {
+		model := redis.NewClient(&redis.Options{Addr: address})
+		defer model.Close()
+		models = append(models, model)
+	}
+	client, err := tenure.OpenQuorum(models)
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer client.Close()
+
+	// New servers grant nothing for 30 s, unless you have run `tenure init`.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	guard, err := client.Lock("order:7", tenure.Options{}).Acquire(ctx)
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer guard.Release(ctx)
+
+	fmt.Println("fencing token:", guard.FencingToken())
+}
+
 func ExampleLock_Run() {
 	client, err := tenure.Open(redis.UniversalOptions{Addrs: []string{os.Getenv("REDIS_ADDR")}})
 	if err != nil {

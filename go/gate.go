@@ -108,6 +108,9 @@ func (q *localQueue) nextToAdmit() *caller {
 // width is how many of the best callers are admitted.
 func (q *localQueue) width() int {
 	switch {
+	case q.lock.client.isQuorum():
+		// More would split each other's votes.
+		return q.room
 	case q.isOverloaded():
 		// Most callers with an entry would leave unserved, so with one more a slow server falls behind.
 		return q.room
@@ -136,7 +139,7 @@ func (q *localQueue) letIn(who *caller) {
 	}
 	// While callers draw, the order matters only to patient ones, and to shares that a writer would shut out.
 	areDrawing := q.isOverloaded() && (q.overload.HasDrawn() || who.hasHeadStart())
-	if who.isPatient || q.lock.isShare() || !areDrawing {
+	if !q.lock.client.isQuorum() && (who.isPatient || q.lock.isShare() || !areDrawing) {
 		who.joined = make(chan struct{})
 	}
 	close(who.admission)

@@ -52,6 +52,7 @@ type Guard struct {
 func newGuard(ctx context.Context, granted *grant, began time.Duration) *Guard {
 	release := granted.release
 	sent := granted.sent
+	release.requested = sent
 	lock := release.lock
 	options := lock.options
 	g := &Guard{
@@ -117,9 +118,14 @@ func (g *Guard) Err() error {
 
 // Extend lets the lease last for at least ttl from now, even if renewals fail. It never shortens the
 // lease, and MaxHold still ends it. After [ErrUnavailable], the lease lasts as long as before.
+// On a quorum, a ttl above [Options].MaxTTL gets [ErrInvalid].
 func (g *Guard) Extend(ctx context.Context, ttl time.Duration) error {
 	if err := checkTTL(ttl); err != nil {
 		return g.lock.failure("extending", ErrInvalid, err)
+	}
+	if longest := g.lock.options.MaxTTL; ttl > longest && g.lock.client.isQuorum() {
+		return g.lock.failure("extending", ErrInvalid, fmt.Errorf(
+			"the TTL is %v; on a quorum it must be at most MaxTTL, which is %v, so raise that in all clients", ttl, longest))
 	}
 	if err := g.Err(); err != nil {
 		return err

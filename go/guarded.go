@@ -188,6 +188,10 @@ func awaitReplicas(ctx context.Context, confirmer transport.Confirmer) error {
 
 // admit returns why a call must not be sent.
 func (l leases) admit(ctx context.Context, operation string, route dataRoute, call *wire.GuardedCall) error {
+	if l[0].lock.client.isQuorum() {
+		return l.failure(operation, ErrInvalid, errors.New(
+			"the lock and its Redis data must be on one primary, which a quorum is not; use Fence for SQL, or the fencing token"))
+	}
 	if err := route.prepare(call); err != nil {
 		return l.failure(operation, ErrInvalid, err)
 	}

@@ -67,6 +67,9 @@ func (l *Lock) Inspect(ctx context.Context) (Inspection, error) {
 	if err := l.check(); err != nil {
 		return Inspection{}, l.failure(inspecting, ErrInvalid, err)
 	}
+	if l.client.isQuorum() {
+		return Inspection{}, l.failure(inspecting, ErrInvalid, errors.New("this client cannot inspect a quorum; run `tenure status KEY`"))
+	}
 	result, err := l.client.primary.Do(ctx, wire.Inspect{Keys: l.keys()}, transport.MaxLimit)
 	switch {
 	case err == nil:

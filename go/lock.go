@@ -19,7 +19,8 @@ type Options struct {
 	// years. It does not limit the hold, unless ManualRenewal is set.
 	TTL time.Duration
 	// MinHold keeps the lock for this long after it was acquired, even if it is released earlier.
-	// So a host whose clock is late by less than this does not run a short job again.
+	// So a host whose clock is late by less than this does not run a short job again. On a quorum, it must
+	// be at most MaxTTL.
 	MinHold time.Duration
 	// MaxHold ends the lease after this time, for work that may hang. Without a release, the key
 	// then stays for up to the TTL, so that the work has time to stop.
@@ -32,6 +33,7 @@ type Options struct {
 	// OtherLibraries says that clients of another library, such as redsync, poll for this lock. A busy
 	// queue then leaves the lock free for them after 100 ms, and at least every 2 s, which costs
 	// throughput. Otherwise they may wait 20 s for a turn. Give all clients of a lock the same value.
+	// A quorum has no queue, and ignores this and ConfirmHandOver.
 	OtherLibraries bool
 	// Class is the label under which [Metrics] count this lock, "default" by default. Name a kind of lock,
 	// such as "stock", and never its key: each class stays in memory and adds time series.
@@ -39,6 +41,9 @@ type Options struct {
 	// ManualRenewal makes a fixed lease, as of a plain SET NX PX: it ends after the TTL, unless
 	// [Guard.Extend] prolongs it.
 	ManualRenewal bool
+	// MaxTTL matters only on a quorum. It is the longest TTL, extension or MinHold with which any client takes this lock:
+	// 30 s by default, or the TTL if that is longer. A server that may have lost its data has no vote for so long.
+	MaxTTL time.Duration
 }
 
 // Lock is a key with its settings. It holds nothing, so goroutines may share it; each acquisition
@@ -67,6 +72,9 @@ func (c *Client) uncountedLock(key string, options Options) *Lock {
 	if options.TTL == 0 {
 		options.TTL = defaultTTL
 	}
+	if options.MaxTTL == 0 {
+		options.MaxTTL = max(defaultMaxTTL, options.TTL)
+	}
 	if options.Label == "" {
 		options.Label = defaultLabel()
 	}
@@ -81,7 +89,7 @@ func (c *Client) uncountedLock(key string, options Options) *Lock {
 
 // Acquire waits for the lock, in the order of arrival. If that order wastes the lock on callers that are
 // about to run out of time, each new one with a deadline within a minute gets a random head start. The
-// context limits the wait, and not the lease.
+// context limits the wait, and not the lease. On a quorum, the waiters of different clients have no order.
 //
 // If the context ends first, the error matches the context's error, and [ErrBusy] or
 // [ErrUnavailable]. The wait outlasts an outage of the server, unless it has no deadline and this
@@ -132,6 +140,13 @@ func (l *Lock) check() error {
 		return fmt.Errorf("MaxHold is %v; it must be from zero to ten years", options.MaxHold)
 	case options.MaxHold > 0 && options.MinHold > options.MaxHold:
 		return fmt.Errorf("MinHold is %v; it must be at most MaxHold", options.MinHold)
+	case options.MaxTTL < options.TTL || options.MaxTTL > max(maxSpan, options.TTL):
+		return fmt.Errorf("MaxTTL is %v; it must be from the TTL to ten years", options.MaxTTL)
+	case options.MinHold > options.MaxTTL && l.client.isQuorum():
+		return fmt.Errorf("MinHold is %v; on a quorum it must be at most MaxTTL, which is %v, so raise that in all clients",
+			options.MinHold, options.MaxTTL)
+	case l.isShare() && l.client.isQuorum():
+		return errors.New("a quorum has no readers and no permits; use the exclusive lock, or one primary")
 	case len(options.Label) > wire.MaxLabelBytes:
 		return fmt.Errorf("the label has %d bytes; the maximum is %d", len(options.Label), wire.MaxLabelBytes)
 	}
@@ -186,7 +201,8 @@ var defaultLabel = sync.OnceValue(func() string {
 })
 
 const (
-	defaultTTL = 10 * time.Second
+	defaultTTL    = 10 * time.Second
+	defaultMaxTTL = 30 * time.Second
 	// minTTL has room for three renewals.
 	minTTL = 100 * time.Millisecond
 	// maxSpan keeps every sum of times far from the end of a Duration.

@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -18,7 +16,7 @@ import (
 // Open creates a client, and sends nothing. Give one address for one primary, MasterName for
 // Sentinel, or IsClusterMode for a cluster.
 //
-// It returns [ErrInvalid] for several addresses without either, since those would be a quorum.
+// It returns [ErrInvalid] for several addresses without either. For a quorum, call [OpenURL] or [OpenQuorum].
 //
 // # Options
 //
@@ -61,14 +59,23 @@ import (
 // last login that worked, and waits for the provider only if the server refuses that login. A
 // StreamingCredentialsProvider is always awaited. A slow first token ends no wait.
 func Open(options redis.UniversalOptions, more ...ClientOption) (*Client, error) {
-	c := &Client{settings: newSettings(options)}
+	c, err := configure(options, more)
+	if err != nil {
+		return nil, err
+	}
+	c.startAtPrimary(options)
+	return c, nil
+}
+
+// configure returns a client that has not started yet.
+func configure(options redis.UniversalOptions, more []ClientOption) (*Client, error) {
+	c := &Client{settings: newSettings(options), waiters: newWaiters()}
 	for _, option := range more {
 		option(c)
 	}
 	if err := c.checkSettings(options); err != nil {
 		return nil, fmt.Errorf("tenure: %w: %w", ErrInvalid, err)
 	}
-	c.start(options)
 	return c, nil
 }
 
@@ -86,8 +93,8 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 	case c.isCluster && options.DB != 0:
 		return errors.New("a cluster has only database 0")
 	case len(options.Addrs) > 1 && !c.isCluster && options.MasterName == "":
-		return errors.New("the Go client has no quorum (Redlock) of independent servers; set " +
-			"IsClusterMode if Addrs are nodes of a cluster, or MasterName if they are sentinels")
+		return errors.New("set IsClusterMode if Addrs are nodes of a cluster, or MasterName if they are sentinels; " +
+			"for a quorum (Redlock) of independent servers, call OpenURL or OpenQuorum")
 	}
 	for _, address := range options.Addrs {
 		_, _, err := net.SplitHostPort(address)
@@ -101,56 +108,6 @@ func (c *Client) checkSettings(options redis.UniversalOptions) error {
 	return nil
 }
 
-// OpenURL is [Open] for one primary at redis://USER:PASSWORD@HOST:PORT/DATABASE, at rediss:// for TLS,
-// or at unix:///PATH. Only the host is required. The parameters replicas=N and batch=no stand for
-// [WithReplicas] and [WithoutBatches]. Those of [redis.ParseURL] count as options do in [OpenLike].
-//
-// It returns [ErrInvalid] for any other scheme or parameter. No error quotes the URL.
-func OpenURL(address string, more ...ClientOption) (*Client, error) {
-	malformed := fmt.Errorf("tenure: %w: the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// or "+
-		"unix:///PATH, with the password percent-encoded; for a cluster or sentinels, call Open", ErrInvalid)
-	parsed, err := url.Parse(address)
-	if err != nil || strings.Contains(parsed.Host, ",") || parsed.Fragment != "" {
-		return nil, malformed
-	}
-	// go-redis would connect to localhost for a missing host, and drop the host before a socket's path.
-	if isSocket := parsed.Scheme == "unix"; isSocket != (parsed.Hostname() == "") {
-		return nil, malformed
-	}
-	parameters, err := url.ParseQuery(parsed.RawQuery)
-	if err != nil {
-		return nil, malformed
-	}
-	parsed.RawQuery = ""
-	if _, err := redis.ParseURL(parsed.String()); err != nil {
-		return nil, malformed
-	}
-
-	options := takeOwnParameters(parameters)
-	parsed.RawQuery = parameters.Encode()
-	given, err := redis.ParseURL(parsed.String())
-	if err != nil {
-		// Ignoring one, such as a prefix of the keys, could give a lock two holders. The error of go-redis
-		// may quote a part of the password.
-		return nil, fmt.Errorf("tenure: %w: the URL has an unknown parameter or a bad value; it may have replicas=N, "+
-			"batch=no, and what redis.ParseURL of go-redis %s accepts", ErrInvalid, redis.Version())
-	}
-	return openServer(given, append(options, more...))
-}
-
-// takeOwnParameters removes those that go-redis does not know, if their values are valid.
-func takeOwnParameters(parameters url.Values) (options []ClientOption) {
-	if count, err := strconv.Atoi(strings.Join(parameters["replicas"], ",")); err == nil {
-		options = append(options, WithReplicas(count))
-		parameters.Del("replicas")
-	}
-	if slices.Equal(parameters["batch"], []string{"no"}) {
-		options = append(options, WithoutBatches())
-		parameters.Del("batch")
-	}
-	return options
-}
-
 // OpenLike is [Open] with the options of a go-redis client for one server or a cluster. It also obeys
 // Network, and takes the options of each node from the client that a cluster's NewClient returns. It uses
 // neither the model's connections nor its hooks, so the size of that pool and its Limiter have no effect.
@@ -159,13 +116,11 @@ func takeOwnParameters(parameters url.Values) (options []ClientOption) {
 func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error) {
 	switch model := model.(type) {
 	case *redis.Client:
-		given := model.Options()
-		// go-redis gives such a client this name in place of an address.
-		if given.Addr == "FailoverClient" {
+		if isFailoverClient(model) {
 			return nil, fmt.Errorf("tenure: %w: a failover client hides its sentinels; call Open "+
 				"with their Addrs and MasterName", ErrInvalid)
 		}
-		return openServer(given, more)
+		return endpointOf(model.Options()).open(more)
 	case *redis.ClusterClient:
 		given := model.Options()
 		if given.ClusterSlots != nil {
@@ -181,11 +136,26 @@ func OpenLike(model redis.UniversalClient, more ...ClientOption) (*Client, error
 	}
 }
 
-func openServer(given *redis.Options, more []ClientOption) (*Client, error) {
+// isFailoverClient relies on the name that go-redis gives such a client in place of an address.
+func isFailoverClient(model *redis.Client) bool { return model.Options().Addr == "FailoverClient" }
+
+// endpoint is one server, from a URL or a go-redis client.
+type endpoint struct {
+	options redis.UniversalOptions
+	// own has the settings for which options has no field.
+	own       []ClientOption
+	isDurable bool
+}
+
+func endpointOf(given *redis.Options) endpoint {
 	options := connect.Convert[redis.UniversalOptions](given)
 	options.Addrs = []string{given.Addr}
 	withNetwork := func(c *Client) { c.options.Network = given.Network }
-	return Open(options, append([]ClientOption{withNetwork}, more...)...)
+	return endpoint{options: options, own: []ClientOption{withNetwork}}
+}
+
+func (e endpoint) open(more []ClientOption) (*Client, error) {
+	return Open(e.options, slices.Concat(e.own, more)...)
 }
 
 func openNodes(given *redis.ClusterOptions, more []ClientOption) (*Client, error) {

@@ -15,10 +15,10 @@ import (
 // Ping returns nil if locks can be acquired now. Call it at start-up, since opening a client connects to
 // nothing, or in a health check.
 //
-// It acquires and releases a lock such as tenure:{ping} at the primary, and at every shard of a cluster.
-// So it proves the login, the permissions for commands, and the replicas of [WithReplicas], but not that
-// the user may access the program's own keys. It makes one attempt, with the errors of [Lock.TryAcquire].
-// Other clients that ping do not make it fail.
+// It acquires and releases a lock such as tenure:{ping} at the primary, at every shard of a cluster, or at a
+// majority of a quorum. So it proves the login, the permissions for commands, and the replicas of [WithReplicas],
+// but not that the user may access the program's own keys. It makes one attempt, with the errors of
+// [Lock.TryAcquire]. Other clients that ping do not make it fail.
 func (c *Client) Ping(ctx context.Context) error {
 	// This also makes the client find its primaries.
 	if err := c.pingAt(ctx, pingKey); err != nil || !c.isCluster {
@@ -52,7 +52,10 @@ func (c *Client) pingAt(ctx context.Context, key string) error {
 		// The caller has held no lock that it could lose.
 		err = fmt.Errorf("%v, so %w", err, ErrUnavailable)
 	}
-	if primary := c.primary.PrimaryOf(key); err != nil && primary != "" {
+	if err == nil || c.isQuorum() {
+		return err
+	}
+	if primary := c.primary.PrimaryOf(key); primary != "" {
 		return fmt.Errorf("%w (in a ping of %s)", err, primary)
 	}
 	return err

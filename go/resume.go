@@ -14,8 +14,11 @@ import (
 //
 // The key then lasts for its TTL, whatever MinHold, MaxHold and [Client.Close] would have done; for
 // longer, call [Guard.Extend] first. The guard's context ends, and its Release does nothing and returns
-// nil. After [ErrUnavailable], the guard still holds the lock.
+// nil. After [ErrUnavailable], the guard still holds the lock. A quorum returns [ErrInvalid].
 func (g *Guard) Detach(ctx context.Context) (string, error) {
+	if g.lock.client.isQuorum() {
+		return "", g.lock.failure("detaching", ErrInvalid, errNoHandOff)
+	}
 	if err := g.Extend(ctx, g.lock.options.TTL); err != nil {
 		return "", err
 	}
@@ -79,6 +82,9 @@ func (l *Lock) forToken(token string) (*Lock, error) {
 	if err := l.check(); err != nil {
 		return l, err
 	}
+	if l.client.isQuorum() {
+		return l, errNoHandOff
+	}
 	terms, isValid := wire.ParseToken(token)
 	if !isValid {
 		// The text may be a secret.
@@ -111,3 +117,5 @@ func (l *Lock) afterResume(token string, answer wire.Answer, sent clock.Instant)
 		sent:         sent,
 	}, nil
 }
+
+var errNoHandOff = errors.New("on a quorum, Go cannot pass a lease on; keep the guard, or use MinHold or one primary")

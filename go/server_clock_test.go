@@ -19,14 +19,17 @@ type serverClock struct {
 }
 
 // useVirtualServerClock must come before the first user.
-func (w *world) useVirtualServerClock() {
+func (w *world) useVirtualServerClock() { w.useVirtualClockAt(w.admin) }
+
+func (w *world) useVirtualClockAt(server redis.UniversalClient) {
 	const prelude = "local virtual_micros = table.remove(ARGV)\nlocal virtual_time = {table.remove(ARGV), virtual_micros}\n"
 	clock := &serverClock{copies: map[string]string{}}
 	for _, s := range []*wire.Script{wire.AcquireScript, wire.AcquireBatchScript, wire.RenewScript, wire.ReleaseScript,
-		wire.ReleaseBatchScript, wire.ShareAcquireScript, wire.ShareRenewScript, wire.ShareReleaseScript} {
+		wire.ReleaseBatchScript, wire.ShareAcquireScript, wire.ShareRenewScript, wire.ShareReleaseScript,
+		wire.CheckedAcquire, wire.CheckedConfirm, wire.CheckedRenew} {
 		text := strings.ReplaceAll(s.Text, "redis.call('TIME')", "(virtual_time)")
 		w.check(!strings.Contains(text, "'TIME')"), "a script reads the clock in another way")
-		hash, err := w.admin.ScriptLoad(w.Context(), prelude+text).Result()
+		hash, err := server.ScriptLoad(w.Context(), prelude+text).Result()
 		w.ok(err)
 		clock.copies[s.Hash] = hash
 	}

@@ -196,3 +196,34 @@ func TestARunIsLoggedIfAnErrorSkipsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAQuorumLocksJobsAndElectsALeader(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	address := os.Getenv("TENURE_TEST_QUORUM_URL")
+	client, err := tenure.OpenURL(address, tenure.WithLogger(slog.New(slog.DiscardHandler)))
+	ok(t, err)
+	defer client.Close()
+	// The servers are new, so the first lock takes this long.
+	options := tenure.Options{TTL: 5 * time.Second, MaxTTL: 5 * time.Second}
+	_, err = client.Lock(rand.Text(), options).Acquire(ctx)
+	ok(t, err)
+
+	locker := NewLocker(client, rand.Text(), options)
+	job, err := locker.Lock(ctx, "report")
+	ok(t, err)
+	if _, err := locker.Lock(ctx, "report"); !errors.Is(err, tenure.ErrBusy) {
+		t.Fatalf("the second run got %v", err)
+	}
+	ok(t, job.Unlock(ctx))
+
+	lock := client.Lock(rand.Text(), options)
+	leader := NewElector(lock)
+	follower := NewElector(lock)
+	ok(t, leader.IsLeader(ctx))
+	if err := follower.IsLeader(ctx); !errors.Is(err, tenure.ErrBusy) {
+		t.Fatalf("the follower got %v", err)
+	}
+	ok(t, leader.Resign(ctx))
+	ok(t, follower.IsLeader(ctx))
+}

@@ -6,10 +6,12 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"example.com/tenure"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -77,6 +79,27 @@ func TestAStaleHoldersTransactionIsRefused(t *testing.T) {
 		d.rejects(stale, d.begin(), "later holder", tenure.ErrLost, tenure.ErrRefused)
 		fails(d.T, context.Cause(stale.Context()), "later holder", tenure.ErrLost)
 		d.has(7)
+	})
+}
+
+func TestAQuorumFencesTransactions(t *testing.T) {
+	everyLibrary(t, func(d *database) {
+		address := setting(d.T, "TENURE_TEST_QUORUM_URL")
+		client, err := tenure.OpenURL(address, tenure.WithLogger(slog.New(slog.DiscardHandler)))
+		d.ok(err)
+		defer client.Close()
+		// The servers are new, so the first lock takes this long.
+		lock := client.Lock(d.name, tenure.Options{TTL: 5 * time.Second, MaxTTL: 5 * time.Second})
+		earlier, err := lock.Acquire(d.Context())
+		d.ok(err)
+		d.sell(earlier)
+		d.ok(earlier.Release(d.Context()))
+		later, err := lock.Acquire(d.Context())
+		d.ok(err)
+		d.sell(later)
+		d.exec("UPDATE tenure_fences SET fence = fence + 1")
+		d.rejects(later, d.begin(), "later holder", tenure.ErrLost, tenure.ErrRefused)
+		d.has(8)
 	})
 }
 

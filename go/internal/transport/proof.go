@@ -12,6 +12,9 @@ import (
 
 // recognize checks that a primary's address has not gone to a stranger, which would grant held locks.
 func (d *directory) recognize(ctx context.Context, c *connection) error {
+	if d.transport.Admit != nil {
+		return d.recognizeVoter(ctx, c)
+	}
 	if d.only != nil {
 		return nil
 	}
@@ -38,4 +41,18 @@ func (d *directory) recognize(ctx context.Context, c *connection) error {
 		return fmt.Errorf("%s is not the server that the sentinels know at this address", address)
 	}
 	return err
+}
+
+func (d *directory) recognizeVoter(ctx context.Context, c *connection) error {
+	if c.greeting.HasMode && !c.greeting.IsStandalone {
+		return wire.Misconfigured("a quorum needs independent servers; for a cluster or sentinels, call Open")
+	}
+	info := redis.NewCmd(ctx, "info", "server")
+	if err := c.roundTrip(ctx, info); err != nil {
+		return err
+	}
+	if err := info.Err(); err != nil {
+		return fmt.Errorf("a quorum needs the command INFO: %w", err)
+	}
+	return d.transport.Admit(wire.ReadRunID(info.Val()))
 }

@@ -59,6 +59,8 @@ type Result struct {
 	Copies int
 	// WasResent says that an earlier copy got no answer. That copy may have run, or may still arrive.
 	WasResent bool
+	// Delay is how long a quorum has spent on split votes before it asked for this grant.
+	Delay time.Duration
 }
 
 // Do returns the answer to a request, or a [Failure]. The limit applies to the wait for a connection, and anew
@@ -83,14 +85,23 @@ func (t *Transport) do(ctx context.Context, r *request) (Result, error) {
 	return r.result()
 }
 
-// Release is [Transport.Do] without a wait. It calls done once, from another goroutine. done must not block.
+// Send is [Transport.Do] without a wait. It calls done once, from another goroutine. done must not block.
+func (t *Transport) Send(ctx context.Context, body wire.Request, limit time.Duration, done func(Result, error)) {
+	t.submit(ctx, newRequest(body, limit), done)
+}
+
+// Release is [Transport.Send] with the longest limit.
 func (t *Transport) Release(ctx context.Context, body wire.Release, done func(Result, error)) {
-	t.submit(ctx, newRequest(body, MaxLimit), done)
+	t.Send(ctx, body, MaxLimit, done)
 }
 
 func newRequest(body wire.Request, limit time.Duration) *request {
 	r := &request{body: body, lane: attempts, limit: limit}
-	switch body.(type) {
+	switch body := body.(type) {
+	case wire.Checked:
+		if body.Step == wire.CheckedRenew {
+			r.lane = renewals
+		}
 	case wire.Release:
 		r.lane = releases
 	case wire.Renew:

@@ -44,10 +44,18 @@ type voter struct {
 	openConfirmations int
 }
 
-func (v voter) holds() bool  { return v.token > 0 }
-func (v voter) isOpen() bool { return !v.hasVoted && !v.isLost && !v.holds() }
+func (v voter) holds() bool      { return v.token > 0 }
+func (v voter) isOpen() bool     { return !v.hasVoted && !v.isLost && !v.holds() }
+func (v voter) canBeAsked() bool { return !v.isLost && !v.isTaken }
 func (v voter) mayConfirm() bool {
-	return !v.isLost && (v.mustConfirm || v.openConfirmations > 0)
+	return v.canBeAsked() && (v.mustConfirm || v.openConfirmations > 0)
+}
+
+func (v *voter) record(state State, token int64) {
+	if state == Ours && !v.isLost {
+		v.token = max(v.token, token)
+	}
+	v.isTaken = v.isTaken || state == Taken
 }
 
 // NewAttempt expects a vote of each server.
@@ -55,14 +63,23 @@ func NewAttempt(servers int) *Attempt { return &Attempt{voters: make([]voter, se
 
 // Vote records a server's answer to the request for the key.
 func (a *Attempt) Vote(server int, state State, token int64) {
-	a.voters[server].hasVoted = true
-	a.record(&a.voters[server], state, token)
+	v := &a.voters[server]
+	v.hasVoted = true
+	v.record(state, token)
+	a.settle()
 }
 
 // Confirmed records a server's answer to a confirmation.
 func (a *Attempt) Confirmed(server int, state State, token int64) {
-	a.voters[server].openConfirmations--
-	a.record(&a.voters[server], state, token)
+	v := &a.voters[server]
+	v.openConfirmations--
+	v.record(state, token)
+	// A missing key counts as lost only if it was seen: the request that sets it may still arrive.
+	if state == Taken || state == Gone && v.holds() {
+		v.token = 0
+		v.isLost = true
+	}
+	a.settle()
 }
 
 // NextToConfirm returns a server that must be asked to raise its counter to FencingToken, or -1.
@@ -90,19 +107,6 @@ func (a *Attempt) EndGrace() {
 // Grants counts the servers that have voted for the attempt, and still have its key.
 func (a *Attempt) Grants() int { return a.count(voter.holds) }
 
-func (a *Attempt) record(v *voter, state State, token int64) {
-	switch {
-	case state == Ours && !v.isLost:
-		v.token = max(v.token, token)
-	// A key counts as lost only if it was seen: the request that sets it may still arrive.
-	case state == Taken || state == Gone && v.holds():
-		v.token = 0
-		v.isLost = true
-		v.isTaken = v.isTaken || state == Taken
-	}
-	a.settle()
-}
-
 func (a *Attempt) settle() {
 	if a.Outcome != Pending {
 		return
@@ -119,26 +123,31 @@ func (a *Attempt) settle() {
 	}
 	// It fails only once no vote can change the kind of failure.
 	open := a.count(func(v voter) bool { return !v.holds() && (v.isOpen() || v.mayConfirm()) })
-	refusals := a.count(func(v voter) bool { return v.isTaken })
-	spare := len(a.voters) - needed
-	if refusals > spare {
-		a.Outcome = Taken
-	} else if a.Grants()+open < needed && refusals+open <= spare {
-		a.Outcome = Unknown
+	if a.Grants()+open < needed && a.failure(0) == a.failure(open) {
+		a.Outcome = a.failure(0)
 	}
+}
+
+// failure is the outcome of a failed attempt, if so many more servers refuse.
+func (a *Attempt) failure(moreRefusals int) State {
+	refusals := a.count(func(v voter) bool { return v.isTaken }) + moreRefusals
+	if len(a.voters)-refusals < Needed(len(a.voters)) {
+		return Taken
+	}
+	return Unknown
 }
 
 // agree handles a majority of grants with different tokens.
 func (a *Attempt) agree(needed int) {
 	for !a.mayAgree(needed) {
 		if a.confirmations == maxConfirmations {
-			a.Outcome = Unknown
+			a.Outcome = a.failure(0)
 			return
 		}
 		a.confirmations++
 		a.FencingToken = a.agreeable(needed)
 		for i, v := range a.voters {
-			a.voters[i].mustConfirm = !v.isLost && v.token != a.FencingToken
+			a.voters[i].mustConfirm = v.canBeAsked() && v.token != a.FencingToken
 		}
 	}
 }
@@ -187,7 +196,7 @@ func Proposal(seen, clockMicros int64) int64 {
 	if seen > clockMicros+maxLead {
 		return clockMicros
 	}
-	return max(seen+1, clockMicros)
+	return min(max(seen+1, clockMicros), maxToken)
 }
 
 const (
@@ -195,4 +204,6 @@ const (
 	maxConfirmations = 2
 	// maxLead is an hour in microseconds. A damaged counter must not spread to the other servers.
 	maxLead = 3600 * 1000 * 1000
+	// maxToken is the largest fencing token, since the numbers of Lua have 53 bits.
+	maxToken = 1<<53 - 1
 )

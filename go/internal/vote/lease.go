@@ -56,7 +56,11 @@ func (p *Placement) Now() Moment {
 }
 
 // Voted records a grant within the time limit of the acquisition, which counts at once.
-func (p *Placement) Voted(server int) { p.since[server] = p.provedAt }
+func (p *Placement) Voted(server int) {
+	if !p.HasKey(server) {
+		p.since[server] = p.provedAt
+	}
+}
 
 // Report records any other answer, and returns what that counts as.
 func (p *Placement) Report(server int, state State) State {

@@ -71,6 +71,8 @@ type Answer struct {
 
 	// Inspection is set only for an [Inspect].
 	Inspection *Inspection
+	// Ballot is set only for a [Checked].
+	Ballot *Ballot
 
 	// refusal has the server's words for one lock of a script that has gone on with the others.
 	refusal string
@@ -86,6 +88,9 @@ func Decode(request Request, number string, reply any) (Answer, error) {
 	}
 	if _, isInspect := request.(Inspect); isInspect {
 		return decodeInspection(number, reply)
+	}
+	if checked, isChecked := request.(Checked); isChecked {
+		return checked.decode(number, flatten(reply))
 	}
 	var fields replyFields
 	if short, isShort := reply.(string); isShort {

@@ -29,7 +29,7 @@ func BatchKindOf(request Request) (kind BatchKind, canBatch bool) {
 	case Release:
 		kind = BatchKind{script: ReleaseBatchScript, entryEnd: strings.TrimPrefix(r.Entry, r.Token)}
 		kind.otherLibraries = r.OtherLibraries
-		return kind, !r.IsShare && !r.Tombstone && !r.HasLongTTL && r.CoolDown == nil && r.Timeouts.Count == 0
+		return kind, !r.IsShare && !r.Tombstone && !r.HasLongTTL && r.CoolDown == nil && r.Timeouts.Count == 0 && !r.IsOfQuorum
 	default:
 		return kind, false
 	}

@@ -70,7 +70,7 @@ func IsReserved(key string) bool {
 			}
 		}
 	}
-	return key == "tenure:marker" || key == "tenure:{tenure:marker}:receipt"
+	return key == MarkerKey || key == markerReceiptKey
 }
 
 // KeySlot is the CRC16 of the cluster specification, which go-redis does not export.

@@ -104,6 +104,9 @@ type Release struct {
 	// OtherLibraries is as in [Acquire].
 	OtherLibraries bool
 	Timeouts       Timeouts
+	// IsOfQuorum keeps the fence key for longer. FencingToken is then that of the lease, or zero for an undo.
+	IsOfQuorum   bool
+	FencingToken int64
 }
 
 // Timeouts reports callers whose time has run out. The zero value reports nothing.
@@ -129,6 +132,10 @@ func (r Release) Encode(bool) Call {
 	}
 	flags := wordIf(r.Tombstone, "1") + wordIf(r.HasLongTTL, "L")
 	args := []string{r.Token, "", "", others(r.OtherLibraries), flags, cooling, coolingMillis, r.Entry}
+	if r.IsOfQuorum {
+		args[1] = wordIf(r.FencingToken > 0, digits(r.FencingToken))
+		args[2] = millis(voteRetention)
+	}
 	if r.Timeouts.Count > 0 {
 		report := "!" + strconv.Itoa(r.Timeouts.Count) + " " + millis(r.Timeouts.Spread)
 		args = slices.Insert(args, len(args)-1, report)

@@ -35,12 +35,15 @@ fn named(name: &str) -> Result<&'static Script, Trouble> {
 }
 
 fn path_of(name: &str) -> PathBuf {
-    workspace_dir().join(format!("go/scripts/{name}.lua"))
+    workspace_dir().join(format!("go/scripts/{}.lua", name.replace(' ', "_")))
 }
 
-const NAMES: [&str; 13] = [
+const NAMES: [&str; 16] = [
     "acquire",
     "acquire_batch",
+    "checked acquire",
+    "checked confirm",
+    "checked renew",
     "guarded",
     "inspect",
     "release",

@@ -1,0 +1,167 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// claim is what one token has at the servers: the votes of a round, which become a lease or are undone.
+//
+// Requests take different connections, and could overtake each other. So a claim has one request at a time at each
+// server, and its release leaves a tombstone if an earlier request for the key went unanswered.
+type claim struct {
+	*Quorum
+	// values has those of the acquisition's context, and never ends.
+	values context.Context
+
+	mu sync.Mutex
+	// terms has the fields that all requests share.
+	terms     wire.Checked
+	places    []place
+	placement vote.Placement
+	// expiry is until when a majority has the key, by the lease clock.
+	expiry time.Duration
+	// longestTTL is the longest that a server was asked for.
+	longestTTL time.Duration
+	isHeld     bool
+	// check is nil unless one is planned or under way.
+	check      *time.Timer
+	checkPause time.Duration
+	// ending is nil before the release or the undo.
+	ending *ending
+}
+
+// place is the state of a claim at one server.
+type place struct {
+	isBusy bool
+	// waiting sends the requests that follow the one under way.
+	waiting []func()
+	// isAsked says that a request for the key is waiting or under way.
+	isAsked bool
+	// mayExist says that the server may have the key, and mayArrive that a request for it may still get there.
+	mayExist, mayArrive bool
+}
+
+func (q *Quorum) newClaim(ctx context.Context, terms wire.Checked) *claim {
+	return &claim{
+		Quorum:     q,
+		values:     context.WithoutCancel(ctx),
+		terms:      terms,
+		places:     make([]place, len(q.servers)),
+		placement:  vote.NewPlacement(len(q.servers)),
+		expiry:     now() + terms.TTL,
+		longestTTL: terms.TTL,
+	}
+}
+
+// askForVotes sends one reply for each server.
+func (c *claim) askForVotes(limit time.Duration, replies chan<- *reply) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// A grant until then counts like those of the majority, which are taken to keep their keys for so short a time.
+	inTime := now() + min(max(c.terms.TTL/20, 50*time.Millisecond), time.Second)
+	record := func(r reply) {
+		if r.key == vote.Ours && (!c.isHeld || now() <= inTime) {
+			c.placement.Voted(r.server)
+		} else {
+			c.placement.Report(r.server, r.key)
+		}
+		replies <- &r
+	}
+	for i, s := range c.servers {
+		if err := c.whySkipped(s); err != nil {
+			record(reply{server: i, key: vote.Unknown, err: err})
+		} else {
+			c.askForKey(i, c.terms.TTL, limit, record)
+		}
+	}
+}
+
+// confirm raises a server's counter, if the server has the key.
+func (c *claim) confirm(server int, fencingToken int64, limit time.Duration, replies chan<- *reply) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	request := c.terms
+	request.Step = wire.CheckedConfirm
+	request.FencingToken = fencingToken
+	c.ask(server, request, limit, func(r reply) {
+		c.placement.Report(server, r.key)
+		replies <- &r
+	})
+}
+
+// hold makes the claim a lease.
+func (c *claim) hold(fencingToken int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isHeld = true
+	c.terms.FencingToken = fencingToken
+	c.planCheck()
+}
+
+// The methods below need c.mu, and hold it when they call back.
+
+func (c *claim) askForKey(server int, ttl, limit time.Duration, done func(reply)) {
+	request := c.terms
+	request.Step = wire.CheckedAcquire
+	request.TTL = ttl
+	c.places[server].isAsked = true
+	c.ask(server, request, limit, func(r reply) {
+		c.places[server].isAsked = false
+		done(r)
+	})
+}
+
+func (c *claim) ask(server int, request wire.Checked, limit time.Duration, done func(reply)) {
+	s := c.servers[server]
+	p := &c.places[server]
+	queued := time.Now()
+	request.Database = s.database
+	request.IsDurable = s.isDurable
+	request.SentAt = queued
+	p.inTurn(func() {
+		if c.ending != nil || time.Since(queued) >= limit {
+			done(reply{server: server, key: vote.Unknown, err: errBehind})
+			return
+		}
+		p.isBusy = true
+		s.Send(c.values, request, limit, func(result transport.Result, err error) {
+			r := c.read(server, result, err)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if outcome := transport.OutcomeOf(err); request.Step == wire.CheckedAcquire && outcome != transport.NotSent {
+				p.mayArrive = p.mayArrive || outcome == transport.Unknown || result.WasResent
+				// A script that was refused may have run in part.
+				p.mayExist = p.mayExist || p.mayArrive || r.key != vote.Taken
+			}
+			done(r)
+			p.endTurn()
+			c.planCheck()
+		})
+	})
+}
+
+func (p *place) inTurn(send func()) {
+	if p.isBusy {
+		p.waiting = append(p.waiting, send)
+		return
+	}
+	send()
+}
+
+func (p *place) endTurn() {
+	p.isBusy = false
+	for len(p.waiting) > 0 && !p.isBusy {
+		send := p.waiting[0]
+		p.waiting = p.waiting[1:]
+		send()
+	}
+}
+
+var errBehind = errors.New("it has not answered an earlier request in time")

@@ -1,0 +1,139 @@
+// Package quorum makes independent servers answer like one primary that has no queue. Package vote has its rules.
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/tenure/internal/clock"
+	"example.com/tenure/internal/task"
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// ServerConfig describes one server, which has one address.
+type ServerConfig struct {
+	transport.Config
+	Database int
+	// IsDurable says that the server keeps its keys over a restart.
+	IsDurable bool
+}
+
+// Quorum has a transport for each server.
+type Quorum struct {
+	servers []*server
+	needed  int
+	// byRunID has the first *server that has reached each server process.
+	byRunID sync.Map
+	answers atomic.Uint64
+
+	// releases are the first requests of releases and undos at servers that work.
+	releases   task.Group
+	closing    context.Context
+	beginClose context.CancelFunc
+	isClosed   atomic.Bool
+}
+
+// New connects to nothing before the first request.
+func New(configs []ServerConfig) *Quorum {
+	q := &Quorum{needed: vote.Needed(len(configs))}
+	q.closing, q.beginClose = context.WithCancel(context.Background())
+	for _, config := range configs {
+		s := &server{address: config.Addrs[0], database: config.Database, isDurable: config.IsDurable}
+		config.Admit = func(runID string) error { return q.admit(s, runID) }
+		s.Transport = transport.New(config.Config)
+		q.servers = append(q.servers, s)
+	}
+	return q
+}
+
+// admit keeps a server with two addresses from voting twice.
+func (q *Quorum) admit(s *server, runID string) error {
+	if runID == "" {
+		return wire.Misconfigured("it hides its run ID, so it could vote twice; connect to the server without a proxy")
+	}
+	if first, _ := q.byRunID.LoadOrStore(runID, s); first != s {
+		return wire.Misconfigured("it is the same server as " + first.(*server).address + "; list each server once")
+	}
+	return nil
+}
+
+// NewSession is for a lock that no client takes with a longer TTL than maxTTL.
+func (q *Quorum) NewSession(maxTTL time.Duration) transport.Session {
+	return &session{Quorum: q, maxTTL: maxTTL}
+}
+
+// Answers counts the requests that a majority has answered.
+func (q *Quorum) Answers() uint64 { return q.answers.Load() }
+
+// WasReached reports whether any server has ever answered.
+func (q *Quorum) WasReached() bool { return slices.ContainsFunc(q.servers, (*server).WasReached) }
+
+// Backlog is that of the slowest server in the fastest majority.
+func (q *Quorum) Backlog(key string) transport.Backlog {
+	var backlogs []transport.Backlog
+	for _, s := range q.servers {
+		if backlog := s.Backlog(key); !backlog.IsSilent {
+			backlogs = append(backlogs, backlog)
+		}
+	}
+	if len(backlogs) < q.needed {
+		return transport.Backlog{IsSilent: true}
+	}
+	slices.SortFunc(backlogs, func(one, other transport.Backlog) int { return cmp.Compare(one.Delay, other.Delay) })
+	return backlogs[q.needed-1]
+}
+
+// MeasureBacklog probes all servers, and returns the end of one of the probes.
+func (q *Quorum) MeasureBacklog(key string) (ended <-chan struct{}) {
+	for _, s := range q.servers {
+		ended = cmp.Or(s.MeasureBacklog(key), ended)
+	}
+	return ended
+}
+
+// EndAttempts fails all attempts from now on with [transport.ErrLeft]. Renewals and releases go on.
+func (q *Quorum) EndAttempts() { q.beginClose() }
+
+// Close gives the releases at a minority a moment, and disconnects.
+func (q *Quorum) Close() {
+	released := make(chan struct{})
+	go func() {
+		q.releases.ShutAndWait()
+		close(released)
+	}()
+	select {
+	case <-released:
+	case <-time.After(longestTrip):
+	}
+	q.isClosed.Store(true)
+	for _, s := range q.servers {
+		s.Close()
+	}
+}
+
+// clockMicros is the median of the servers' clocks, or this host's clock until they have reported theirs.
+func (q *Quorum) clockMicros() int64 {
+	leads := make([]int64, 0, 8)
+	for _, s := range q.servers {
+		if lead := s.clockLead.Load(); lead != 0 {
+			leads = append(leads, lead)
+		}
+	}
+	if len(leads) == 0 {
+		return time.Now().UnixMicro()
+	}
+	slices.Sort(leads)
+	return now().Microseconds() + leads[(len(leads)-1)/2]
+}
+
+// now reads the lease clock.
+func now() time.Duration { return time.Duration(clock.Now()) }
+
+// longestTrip is a round trip to another continent.
+const longestTrip = 250 * time.Millisecond

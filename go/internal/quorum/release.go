@@ -1,0 +1,150 @@
+package quorum
+
+import (
+	"errors"
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// ending is the release or the undo of a claim. It goes on at each server until that has answered, or the key must
+// have expired.
+type ending struct {
+	request wire.Release
+	began   time.Duration
+	// firstReplies gives the caller its result.
+	firstReplies tally
+	// freed is closed once the number of cleared servers is a majority.
+	cleared int
+	freed   chan struct{}
+}
+
+// release calls done once. If the claim has ended before, it only waits until a majority is free of the key.
+func (c *claim) release(request wire.Release, done callback) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ending == nil {
+		// The fencing token makes the servers' counters equal, and notifies the waiters of other languages.
+		c.end(wire.Release{FencingToken: c.terms.FencingToken, CoolDown: request.CoolDown}, done)
+		return
+	}
+	freed := c.ending.freed
+	go func() {
+		select {
+		case <-freed:
+			done(transport.Result{Answer: wire.Answer{Kind: wire.Free}}, nil)
+		case <-time.After(longestTrip):
+			done(transport.Result{}, errors.New("a majority of the servers has yet to answer the release"))
+		}
+	}()
+}
+
+func (c *claim) undo() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ending == nil {
+		c.end(wire.Release{}, nil)
+	}
+}
+
+// The methods below need c.mu.
+
+func (c *claim) end(request wire.Release, done callback) {
+	c.isHeld = false
+	if c.check != nil {
+		c.check.Stop()
+	}
+	request.Keys = c.terms.Keys
+	request.Token = c.terms.Token
+	request.IsOfQuorum = true
+	request.HasLongTTL = c.longestTTL > wire.LongTTL
+	c.ending = &ending{
+		request:      request,
+		began:        now(),
+		firstReplies: c.newTally(wire.Released, wire.Free, done),
+		freed:        make(chan struct{}),
+	}
+	for i, s := range c.servers {
+		delaysClose := s.works() && c.releases.Enter()
+		c.places[i].inTurn(func() {
+			c.clear(i, 0, func(r reply) {
+				c.ending.firstReplies.add(r)
+				if delaysClose {
+					c.releases.Leave()
+				}
+			})
+		})
+	}
+}
+
+// clear removes the key from one server, and passes on the first reply.
+func (c *claim) clear(server int, pause time.Duration, done func(reply)) {
+	if !c.places[server].mayExist {
+		c.recordCleared()
+		done(reply{server: server, key: vote.Gone})
+		return
+	}
+	c.servers[server].Release(c.values, c.releaseAt(server), func(result transport.Result, err error) {
+		r := c.read(server, result, err)
+		if result.WasResent {
+			// The first copy may have released the key, so this answer shows no loss.
+			r.key = vote.Ours
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		done(r)
+		if err == nil || !c.mayRemain(server, err) {
+			c.recordCleared()
+		} else if !c.isClosed.Load() {
+			c.clearLater(server, min(max(2*pause, minReleasePause), maxReleasePause))
+		}
+	})
+}
+
+func (c *claim) clearLater(server int, pause time.Duration) {
+	failed := &c.servers[server].failedReleases
+	failed.Add(1)
+	time.AfterFunc(pause, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.clear(server, pause, func(reply) { failed.Add(-1) })
+	})
+}
+
+func (c *claim) releaseAt(server int) wire.Release {
+	request := c.ending.request
+	request.Tombstone = c.places[server].mayArrive
+	if cooling := request.CoolDown; cooling != nil {
+		request.CoolDown = nil
+		if left := cooling.Span - (now() - c.ending.began); left > 0 {
+			request.CoolDown = &wire.CoolDown{Token: cooling.Token, Span: left + time.Millisecond}
+		}
+	}
+	return request
+}
+
+// mayRemain reports whether a release that has failed is worth repeating.
+func (c *claim) mayRemain(server int, err error) bool {
+	age := now() - c.ending.began
+	if c.places[server].mayArrive {
+		return age < c.longestTTL+latestArrival
+	}
+	// A server that has refused the request for the key would refuse every repeat too.
+	return age < c.longestTTL && (c.placement.HasKey(server) || !wire.IsRefusal(err))
+}
+
+func (c *claim) recordCleared() {
+	c.ending.cleared++
+	if c.ending.cleared == c.needed {
+		close(c.ending.freed)
+	}
+}
+
+const (
+	minReleasePause = 20 * time.Millisecond
+	maxReleasePause = time.Second
+	// latestArrival is the longest that a command may sit in a dead connection or a stopped server.
+	latestArrival = time.Minute
+)

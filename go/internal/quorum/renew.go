@@ -1,0 +1,94 @@
+package quorum
+
+// A lease with a bare majority ends with the next crash, so its repair does not wait for renewals. While a working server
+// does not count, the lease gets checks: renewals that extend nothing. If a majority confirms one, the servers without
+// the key are asked to set it, and the next check proves those keys.
+
+import (
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// renew calls done, with c.mu, as soon as no further answer can change the result.
+func (c *claim) renew(ttl, limit time.Duration, done callback) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.longestTTL = max(c.longestTTL, ttl)
+	expiry := now() + ttl
+	sent := c.placement.Now()
+	count := c.newTally(wire.Renewed, wire.Gone, done)
+	var missing []int
+	record := func(r reply) {
+		if r.key == vote.Gone || r.key == vote.Taken {
+			missing = append(missing, r.server)
+		}
+		r.key = c.placement.Report(r.server, r.key)
+		if count.add(r) != vote.Ours {
+			return
+		}
+		c.placement.Prove(sent)
+		if ttl != checkTTL {
+			c.expiry = max(c.expiry, expiry)
+		}
+		for _, server := range missing {
+			c.repair(server, limit)
+		}
+		missing = nil
+	}
+	request := c.terms
+	request.Step = wire.CheckedRenew
+	request.TTL = ttl
+	for server := range c.servers {
+		c.ask(server, request, limit, record)
+	}
+}
+
+// The methods below need c.mu.
+
+// repair sets a key that ends with the others. With a whole TTL, repairs could prolong an abandoned lease by that much.
+func (c *claim) repair(server int, limit time.Duration) {
+	left := c.expiry - now()
+	if left <= 0 || c.placement.HasKey(server) || c.places[server].isAsked {
+		return
+	}
+	c.askForKey(server, left+time.Millisecond, limit, func(r reply) {
+		c.placement.Report(server, r.key)
+		if r.key == vote.Ours && c.checkPause > firstCheckPause {
+			c.checkPause = 0
+			if c.check != nil && c.check.Stop() {
+				c.check = nil
+			}
+		}
+	})
+}
+
+func (c *claim) planCheck() {
+	if !c.isHeld || c.check != nil || !c.needsCheck() {
+		return
+	}
+	c.checkPause = max(min(2*c.checkPause, c.terms.TTL/12), firstCheckPause)
+	// A renewal may have to wait for the check, at each server.
+	limit := min(max(c.terms.TTL/4, 50*time.Millisecond), transport.MaxLimit)
+	c.check = time.AfterFunc(c.checkPause, func() {
+		// The holder learns of a loss by its own renewal.
+		c.renew(checkTTL, limit, func(transport.Result, error) { c.check = nil })
+	})
+}
+
+func (c *claim) needsCheck() bool {
+	for i, s := range c.servers {
+		if !c.placement.Counts(i) && !c.places[i].isAsked && s.works() {
+			return now() < c.expiry && !c.isClosed.Load()
+		}
+	}
+	return false
+}
+
+const (
+	checkTTL = time.Millisecond
+	// firstCheckPause lets a rival undo its vote. Most locks are released by then, and need no repair.
+	firstCheckPause = 25 * time.Millisecond
+)

@@ -1,0 +1,174 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// round asks all servers for the key at once. It has a token of its own, or its undo could delete a key of the next round.
+type round struct {
+	*session
+	attempt *vote.Attempt
+	sent    time.Duration
+	limit   time.Duration
+	// replies has room for each server's vote and two confirmations, which arrive in that order.
+	replies            chan *reply
+	votes              []*reply
+	refusals, failures []reply
+}
+
+func (s *session) beginRound(ctx context.Context, request wire.Acquire, limit time.Duration) *round {
+	count := len(s.servers)
+	r := &round{
+		session: s,
+		attempt: vote.NewAttempt(count),
+		sent:    now(),
+		limit:   limit,
+		replies: make(chan *reply, 3*count),
+		votes:   make([]*reply, count),
+	}
+	s.claim = s.newClaim(ctx, wire.Checked{
+		Keys:         request.Keys,
+		Token:        wire.WithNewSecret(request.Token),
+		TTL:          request.TTL,
+		FencingToken: vote.Proposal(s.largestSeen, s.clockMicros()),
+		MaxTTL:       s.maxTTL,
+	})
+	s.claim.askForVotes(limit, r.replies)
+	return r
+}
+
+// settle waits for the outcome, or until only slow servers could decide between rivals. It reports false if the caller
+// leaves first.
+func (r *round) settle(ctx context.Context) bool {
+	var graceEnd, splitEnd <-chan time.Time
+	// Half of an even number of servers rule the attempt out, but do not show whether the lock has a holder.
+	for r.attempt.Outcome == vote.Pending || r.isSplit() && r.isEarly() {
+		if server := r.attempt.NextToConfirm(); server >= 0 {
+			r.confirm(server)
+			continue
+		}
+		// A confirmation, or another round, would take about as long as this round has.
+		if graceEnd == nil && r.attempt.IsInGrace() {
+			graceEnd = time.After(now() - r.sent)
+		}
+		if !r.isSplit() {
+			splitEnd = nil
+		} else if age := r.rivalsAge(); splitEnd == nil && age < longestTrip/4 {
+			splitEnd = time.After(max(now()-r.sent, minGrace, age/2))
+		}
+		select {
+		case answer := <-r.replies:
+			r.record(answer)
+		case <-graceEnd:
+			r.attempt.EndGrace()
+		case <-splitEnd:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-r.closing.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// isEarly reports whether fewer than a majority have voted.
+func (r *round) isEarly() bool {
+	return r.attempt.Grants()+len(r.refusals) < r.needed && slices.Contains(r.votes, nil)
+}
+
+func (r *round) confirm(server int) {
+	if first := r.votes[server]; first != nil && first.err != nil {
+		// The other servers' keys would block the lock for a second time limit.
+		r.attempt.Confirmed(server, vote.Unknown, 0)
+		return
+	}
+	r.claim.confirm(server, r.attempt.FencingToken, r.limit, r.replies)
+}
+
+func (r *round) record(answer *reply) {
+	r.largestSeen = max(r.largestSeen, answer.FencingToken, answer.LastFencingToken)
+	isOfServer := func(other reply) bool { return other.server == answer.server }
+	switch {
+	case r.votes[answer.server] == nil:
+		r.votes[answer.server] = answer
+		r.attempt.Vote(answer.server, answer.state(), answer.FencingToken)
+	case slices.ContainsFunc(r.failures, isOfServer) || slices.ContainsFunc(r.refusals, isOfServer):
+		// A server that has opened meanwhile would confirm a key that it granted while it was closed.
+		r.attempt.Confirmed(answer.server, vote.Unknown, 0)
+		return
+	default:
+		r.attempt.Confirmed(answer.server, answer.state(), answer.FencingToken)
+	}
+	switch answer.state() {
+	case vote.Taken:
+		r.refusals = append(r.refusals, *answer)
+		r.recordRival(answer)
+	case vote.Unknown:
+		r.failures = append(r.failures, *answer)
+	}
+}
+
+func (r *round) recordRival(refusal *reply) {
+	if r.rivals == nil {
+		r.rivals = map[int]rival{}
+	}
+	if known, isKnown := r.rivals[refusal.server]; !isKnown || known.value != refusal.Holder {
+		r.rivals[refusal.server] = rival{value: refusal.Holder, since: r.sent}
+	}
+}
+
+// isSplit reports whether enough servers have answered, but nobody has a majority. The lock may then have no holder.
+func (r *round) isSplit() bool {
+	grants := r.attempt.Grants()
+	if grants >= r.needed || grants+len(r.refusals) < r.needed && r.attempt.Outcome != vote.Taken {
+		return false
+	}
+	keys := map[string]int{}
+	for _, refusal := range r.refusals {
+		keys[refusal.Holder]++
+		if keys[refusal.Holder] >= r.needed {
+			return false
+		}
+	}
+	return true
+}
+
+// rivalsAge is for how long all values that refuse this round have been seen.
+func (r *round) rivalsAge() time.Duration {
+	age := time.Duration(math.MaxInt64)
+	for _, refusal := range r.refusals {
+		age = min(age, r.sent-r.rivals[refusal.server].since)
+	}
+	return age
+}
+
+// failure is what the caller gets. Behind keys that stay at a minority, the failed servers are the reason, since they
+// could outvote those.
+func (r *round) failure(isLasting bool) (transport.Result, error) {
+	if r.attempt.Outcome != vote.Taken && (isLasting || !r.isSplit()) {
+		return transport.Result{}, r.noMajority(r.failures)
+	}
+	r.answers.Add(1)
+	// The key that ends first, so that data at a minority does not make the lock's key bad input.
+	first := slices.MinFunc(r.refusals, func(one, other reply) int { return cmp.Compare(millisLeft(one), millisLeft(other)) })
+	return transport.Result{Answer: first.Answer}, nil
+}
+
+func millisLeft(refusal reply) int64 {
+	if refusal.Kind == wire.WrongType || refusal.MillisLeft < 0 {
+		return math.MaxInt64
+	}
+	return refusal.MillisLeft
+}
+
+// minGrace is within which the votes of healthy servers in one data centre arrive.
+const minGrace = 2 * time.Millisecond

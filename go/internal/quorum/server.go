@@ -1,0 +1,178 @@
+package quorum
+
+// What the client knows about one server, and why a server gives no vote.
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+type server struct {
+	*transport.Transport
+	address   string
+	database  int
+	isDurable bool
+
+	// clockLead is by how many microseconds its clock leads the lease clock. It is zero before the first vote.
+	clockLead atomic.Int64
+	// outage is why the last request got no answer, and nil after an answer.
+	outage atomic.Pointer[error]
+	// These are times of the lease clock.
+	lastFailure, nextProbe, nextWarning atomic.Int64
+	// failedReleases counts the releases and undos that are being repeated.
+	failedReleases atomic.Int64
+}
+
+// reply is a server's answer, or its failure.
+type reply struct {
+	wire.Answer
+	server int
+	// key is what the answer says about our key, even if the server has no vote.
+	key vote.State
+	// err is why the reply is no vote.
+	err error
+}
+
+// state is what the reply counts as.
+func (r reply) state() vote.State {
+	if r.err != nil {
+		return vote.Unknown
+	}
+	return r.key
+}
+
+// read judges the result of a request, and records what that shows about the server.
+func (q *Quorum) read(index int, result transport.Result, err error) reply {
+	s := q.servers[index]
+	r := reply{Answer: result.Answer, server: index, key: vote.Unknown, err: err}
+	if outcome := transport.OutcomeOf(err); outcome == transport.NotSent || outcome == transport.Unknown {
+		outage := err
+		s.outage.Store(&outage)
+		s.lastFailure.Store(int64(now()))
+	} else {
+		s.outage.Store(nil)
+	}
+	if r.Ballot != nil && r.Ballot.Clock > 0 {
+		s.clockLead.Store(r.Ballot.Clock - now().Microseconds())
+	}
+	if err == nil {
+		r.key, r.err = judge(result.Answer)
+	}
+	if r.err != nil && !q.isClosed.Load() && isDue(&s.nextWarning, warningInterval) {
+		// A handler may block, and this goroutine delivers other answers too.
+		go s.Logger.Warn("tenure: a server of the quorum gives no vote", "server", s.address, "error", r.err)
+	}
+	return r
+}
+
+func judge(answer wire.Answer) (vote.State, error) {
+	switch answer.Kind {
+	case wire.Granted, wire.Renewed:
+		return vote.Ours, closure(answer.Ballot)
+	case wire.Released, wire.AlreadyReleased:
+		return vote.Ours, nil
+	case wire.Gone, wire.Free:
+		return vote.Gone, nil
+	case wire.Held, wire.WrongType:
+		return vote.Taken, nil
+	case wire.More:
+		return vote.Unknown, errors.New("it is still removing dead waiters; try again")
+	case wire.BadFence, wire.BadQueue:
+		return vote.Unknown, permanent{"a key beside the lock holds a value that tenure cannot use; `tenure status` names it"}
+	default:
+		return vote.Unknown, answer.Unexpected()
+	}
+}
+
+// closure says why a server's marker forbids its vote.
+func closure(ballot *wire.Ballot) error {
+	const closed = "%s; it will grant locks in %.1f s, or at once after `%s`, if nobody holds a lock that it may have forgotten"
+	switch ballot.Marker {
+	case wire.MarkerEligible:
+		return nil
+	case wire.MarkerNew:
+		return fmt.Errorf(closed, "it is new, or its data was deleted", ballot.ClosedFor.Seconds(), "tenure init")
+	case wire.MarkerChanged:
+		return fmt.Errorf(closed, "its data may have been reloaded or replaced", ballot.ClosedFor.Seconds(), "tenure init --reopen")
+	case wire.MarkerHidden:
+		return permanent{"scripts need the command INFO, which shows whether the server has restarted"}
+	default:
+		return permanent{wire.MarkerKey + " holds another type than a string; move that value"}
+	}
+}
+
+// whySkipped says why an attempt does not ask this server. So a dead minority costs neither a dial nor an undo for each call.
+func (q *Quorum) whySkipped(s *server) error {
+	if s.failedReleases.Load() >= maxFailedReleases {
+		return fmt.Errorf("it has yet to answer %d releases", maxFailedReleases)
+	}
+	outage := s.outage.Load()
+	// While the client was idle, this server may have come back and another one failed.
+	if outage == nil || now()-time.Duration(s.lastFailure.Load()) > transport.MaxLimit {
+		return nil
+	}
+	working := 0
+	for _, other := range q.servers {
+		if other.works() {
+			working++
+		}
+	}
+	if working < q.needed || isDue(&s.nextProbe, probeInterval) {
+		return nil
+	}
+	return *outage
+}
+
+func (s *server) works() bool { return s.outage.Load() == nil }
+
+// isDue reports true to one caller in each interval.
+func isDue(next *atomic.Int64, interval time.Duration) bool {
+	at := now()
+	due := next.Load()
+	return int64(at) >= due && next.CompareAndSwap(due, int64(at+interval))
+}
+
+// noMajority names each server that has failed. The error is permanent if no majority can form without an operator.
+func (q *Quorum) noMajority(failures []reply) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "fewer than %d of the %d servers agree", q.needed, len(q.servers))
+	var lasting, misconfigured int
+	for _, r := range failures {
+		fmt.Fprintf(&text, "; %s: %v", q.servers[r.server].address, r.err)
+		if wire.IsPermanent(r.err) || wire.IsReadOnly(r.err) {
+			lasting++
+		}
+		if wire.IsMisconfigured(r.err) || wire.IsReadOnly(r.err) {
+			misconfigured++
+		}
+	}
+	switch spare := len(q.servers) - q.needed; {
+	case misconfigured > spare:
+		return wire.Misconfigured(text.String())
+	case lasting > spare:
+		return permanent{text.String()}
+	default:
+		return errors.New(text.String())
+	}
+}
+
+// permanent ends a wait; see [wire.IsPermanent].
+type permanent struct{ text string }
+
+func (p permanent) Error() string   { return p.text }
+func (permanent) IsPermanent() bool { return true }
+
+const (
+	// probeInterval is how soon a busy client notices that a server is back.
+	probeInterval   = 100 * time.Millisecond
+	warningInterval = time.Minute
+	// maxFailedReleases bounds the memory that a silent server takes.
+	maxFailedReleases = 4096
+)

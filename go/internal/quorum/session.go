@@ -1,0 +1,98 @@
+package quorum
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"example.com/tenure/internal/transport"
+	"example.com/tenure/internal/vote"
+	"example.com/tenure/internal/wire"
+)
+
+// session has the attempts of one caller, one after the other, and then its lease.
+type session struct {
+	*Quorum
+	maxTTL time.Duration
+	// claim is that of the latest round.
+	claim *claim
+	// largestSeen is the largest fencing token that a server has reported.
+	largestSeen int64
+	// rivals has the value for which each server has last refused.
+	rivals map[int]rival
+}
+
+type rival struct {
+	value string
+	since time.Duration
+}
+
+// Do returns the answer of the majority.
+func (s *session) Do(ctx context.Context, request wire.Request, limit time.Duration) (transport.Result, error) {
+	switch request := request.(type) {
+	case wire.Acquire:
+		return s.acquire(ctx, request, limit)
+	case wire.Renew:
+		return await(func(done callback) { s.claim.renew(request.TTL, limit, done) })
+	case wire.Release:
+		return await(func(done callback) { s.claim.release(request, done) })
+	default:
+		return transport.Result{}, wire.Misconfigured("a quorum has no such request")
+	}
+}
+
+// Release follows an attempt.
+func (s *session) Release(_ context.Context, request wire.Release, done callback) {
+	s.claim.release(request, done)
+}
+
+// acquire repeats a split vote, or simultaneous tries at a free lock could all hear that it is busy.
+func (s *session) acquire(ctx context.Context, request wire.Acquire, limit time.Duration) (transport.Result, error) {
+	if s.claim != nil {
+		// The caller has rejected a grant that came too late.
+		s.claim.undo()
+	}
+	began := now()
+	for window := time.Duration(0); ; {
+		r := s.beginRound(ctx, request, limit)
+		isSettled := r.settle(ctx)
+		if r.attempt.Outcome == vote.Ours {
+			s.answers.Add(1)
+			s.claim.hold(r.attempt.FencingToken)
+			grant := wire.Answer{Kind: wire.Granted, FencingToken: r.attempt.FencingToken}
+			return transport.Result{Answer: grant, Delay: r.sent - began}, nil
+		}
+		s.claim.undo()
+		if !isSettled {
+			return transport.Result{}, transport.ErrLeft
+		}
+		// An older key belongs to a holder or a dead client, since a rival would have undone its vote.
+		isLasting := r.rivalsAge() > longestTrip
+		if !r.isSplit() || isLasting || now()-began >= limit {
+			return r.failure(isLasting)
+		}
+		s.answers.Add(1)
+		window = min(2*max(window, now()-r.sent, minGrace), limit/2)
+		select {
+		case <-time.After(rand.N(window)):
+		case <-ctx.Done():
+			return r.failure(false)
+		case <-s.closing.Done():
+			return transport.Result{}, transport.ErrLeft
+		}
+	}
+}
+
+// callback must not block.
+type callback = func(transport.Result, error)
+
+func await(start func(callback)) (result transport.Result, err error) {
+	done := make(chan struct{})
+	start(func(answer transport.Result, failure error) {
+		result = answer
+		err = failure
+		close(done)
+	})
+	<-done
+	return result, err
+}

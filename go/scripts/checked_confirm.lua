@@ -1,0 +1,225 @@
+local OPEN_FOR_ALL = 9007199254740991
+local function whole(digits)
+local number = #digits <= 16 and tonumber(digits)
+return number and number < 9007199254740992 and number
+end
+local function is_open(text, info, check)
+local db, id, open = string.match(text, '^(%d+) (%x+) (%d+) ')
+return id and string.find(info, 'master_replid:' .. id .. '\r', 1, true)
+and whole(db) == check.database and check.span <= (whole(open) or -1)
+end
+local function parse_marker(text)
+local db, replid, open, longest, floor, cause, run, since, client_since = string.match(
+text, '^(%d+) (%x+) (%d+) (%d+) (%d+) (%l+) (%x+) (%d+) (%d+)$')
+if cause ~= 'new' and cause ~= 'changed' then return end
+local m = {
+db = whole(db),
+replid = replid,
+open = whole(open),
+longest = whole(longest),
+floor = whole(floor),
+cause = cause,
+run = run,
+since = whole(since),
+client_since = whole(client_since),
+}
+if m.db and m.open and m.longest and m.floor and m.since and m.client_since then return m end
+end
+local function has_kept_data(m, server, receipt, check)
+if not m or m.db ~= check.database then return false end
+local has_second = server.second ~= string.rep('0', 40)
+if m.run ~= server.run then
+return check.is_durable and not has_second and not server.has_received
+end
+if has_second and server.second ~= m.replid then return false end
+return server.received == '0' or server.has_received
+and redis.pcall('GET', KEYS[receipt]) == m.replid .. ' ' .. server.received
+end
+local function marker_for(id, info, m, had_text, receipt, check, now)
+local received = string.match(redis.call('INFO', 'stats'), 'total_net_repl_input_bytes:(%d+)')
+local server = {
+run = string.match(redis.call('INFO', 'server'), 'run_id:(%x+)') or '0',
+second = string.match(info, 'master_replid2:(%x+)'),
+received = received,
+has_received = received and received ~= '0',
+}
+if not has_kept_data(m, server, receipt, check) then
+local longest = m and m.longest or 0
+m = {open = 0, longest = longest, floor = longest, since = now, client_since = check.client_ms}
+m.cause = had_text and 'changed' or 'new'
+end
+m.db, m.replid, m.run = check.database, id, server.run
+return m, server.has_received and id .. ' ' .. received
+end
+local function declare(m, span)
+if span == 0 then
+m.longest = 0
+return m.open < OPEN_FOR_ALL
+end
+m.longest = math.max(m.longest, span)
+return m.cause == 'new' and m.open < span
+end
+local function judge(m, check, now)
+if check.mode == 'open' and declare(m, check.span) then
+m.open = OPEN_FOR_ALL
+return 'opened', ''
+end
+if check.span <= m.open then return 'eligible', '' end
+local needed = math.max(check.span, m.floor)
+m.since = math.min(m.since, now)
+m.client_since = math.min(m.client_since, check.client_ms)
+local passed = math.min(now - m.since, check.client_ms - m.client_since)
+if passed < needed then return m.cause, string.format('%.0f', needed - passed) end
+m.open = needed
+return 'eligible', ''
+end
+local function eligibility(marker, receipt, check)
+local text = redis.pcall('GET', KEYS[marker])
+if type(text) == 'table' then return 'unusable', '' end
+local info = redis.pcall('INFO', 'replication')
+if type(info) ~= 'string' then return 'hidden', '' end
+if text and check.mode ~= 'open' and is_open(text, info, check) then return 'eligible', '' end
+local id = string.match(info, 'master_replid:(%x+)')
+if not id then return 'hidden', '' end
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local m = text and parse_marker(text)
+local new_receipt
+if not m or m.db ~= check.database or m.replid ~= id then
+m, new_receipt = marker_for(id, info, m, text, receipt, check, now)
+end
+local word, left = judge(m, check, now)
+local written = string.format('%.0f %s %.0f %.0f %.0f %s %s %.0f %.0f', m.db, m.replid, m.open,
+m.longest, m.floor, m.cause, m.run, m.since, m.client_since)
+if check.mode ~= 'peek' and written ~= text then
+if check.mode == 'open' then
+redis.call('SET', KEYS[marker], written)
+else
+redis.pcall('SET', KEYS[marker], written)
+end
+if new_receipt then redis.pcall('SET', KEYS[receipt], new_receipt) end
+end
+return word, left
+end
+local own = #ARGV - 5
+local word, left = eligibility(#KEYS, #KEYS - 1, {
+span = tonumber(ARGV[own + 1]),
+client_ms = tonumber(ARGV[own + 2]),
+database = tonumber(ARGV[own + 3]),
+is_durable = ARGV[own + 4] == '1',
+mode = ARGV[own + 5],
+})
+local function script(ARGV)
+local function refusal_of(reply)
+return type(reply) == 'table' and string.find(reply.err, '^[@_%l%d: ]*%-?READONLY') and reply
+end
+local function not_primary(key)
+return refusal_of(redis.pcall('ZREMRANGEBYRANK', KEYS[key], '1', '0'))
+end
+local LOCK, FENCE, QUEUE = 1, 2, 3
+local function beginning(key)
+local value = redis.pcall('GETRANGE', KEYS[key], '0', '255')
+if value ~= '' then return value end
+local there = redis.pcall('EXISTS', KEYS[key])
+return there == 1 and value or there ~= 0 and there
+end
+local function read(key)
+local value = beginning(key)
+if type(value) ~= 'table' then return value end
+if string.sub(value.err, 1, 9) == 'WRONGTYPE' then
+return nil, redis.call('TYPE', KEYS[key]).ok
+end
+redis.call('GETRANGE', KEYS[key], 0, 255)
+return redis.call('EXISTS', KEYS[key]) == 1 and ''
+end
+local function clock_digits()
+local time = redis.call('TIME')
+local micros = time[2] .. ''
+if #micros < 6 then return time[1] .. string.sub('00000', #micros) .. micros end
+return time[1] .. micros
+end
+local time_s, time_us
+local function seconds_and_micros()
+if not time_s then
+local time = redis.call('TIME')
+time_s, time_us = tonumber(time[1]), tonumber(time[2])
+end
+return time_s, time_us
+end
+local function is_ttl(ttl)
+return string.match(ttl, '^[1-9]%d*$') ~= nil
+end
+local function wall_us(ahead)
+local seconds, micros = seconds_and_micros()
+return (seconds + (ahead or 0)) * 1000000 + micros
+end
+local function wall_ms()
+local seconds, micros = seconds_and_micros()
+return seconds * 1000 + math.floor(micros / 1000)
+end
+local function digits(number)
+return string.format('%.0f', number)
+end
+local MAX_NUMBER = 9007199254740991
+local HOUR_S = 3600
+local function last_number()
+local value, other_type = read(FENCE)
+if other_type then return nil, 'type' end
+if not value then return false end
+local number = string.match(value, '^[1-9]%d*$') and tonumber(value)
+if not number or number > MAX_NUMBER then return nil, 'value' end
+return number
+end
+local function last_number_digits()
+local last = last_number()
+return last and digits(last) or ''
+end
+local function next_number(proposal)
+local last, fault = last_number()
+if fault then return nil, fault end
+local least = wall_us()
+if proposal then
+least = math.max(wall_us(-HOUR_S), math.min(tonumber(proposal), wall_us(HOUR_S)))
+end
+local number = math.max((last or 0) + 1, least)
+if number > MAX_NUMBER then return nil, 'exhausted' end
+return digits(number)
+end
+local function number_ttl(number, ttl, retention)
+local ahead_ms = math.ceil((number - wall_us()) / 1000)
+return math.max(tonumber(ttl), ahead_ms) + retention
+end
+local function grant(token, ttl, retention, number, was_free)
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(number_ttl(number, ttl, retention)))
+if was_free then return redis.call('SET', KEYS[LOCK], token, 'NX', 'PX', ttl) end
+return redis.call('SET', KEYS[LOCK], token, 'PX', ttl)
+end
+local function is_far_ahead(number, last)
+return tonumber(number) > math.max(last or 0, wall_us()) + HOUR_S * 1000000
+end
+local request, token, number, ttl, retention = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
+local clock = clock_digits()
+local value, other_type = read(LOCK)
+if value ~= token then
+local refusal = not_primary(QUEUE)
+if refusal then return refusal end
+if other_type then return {request, clock, 'type', other_type, redis.call('PTTL', KEYS[LOCK])} end
+if value then return {request, clock, 'held', value, redis.call('PTTL', KEYS[LOCK])} end
+return {request, clock, 'gone'}
+end
+local last, fault = last_number()
+if not fault and is_far_ahead(number, last) then fault = 'ahead' end
+if fault then return not_primary(QUEUE) or {request, clock, 'fault', fault} end
+if last and last > tonumber(number) then number = digits(last) end
+local fence_ttl = math.max(redis.call('PTTL', KEYS[FENCE]), number_ttl(number, ttl, retention))
+redis.call('SET', KEYS[FENCE], number, 'PX', digits(fence_ttl))
+return {request, clock, 'ours', number}
+end
+local arguments = {}
+for i = 1, own do arguments[i] = ARGV[i] end
+local reply = script(arguments)
+if type(reply) == 'string' then reply = {ARGV[1], 'granted', string.match(reply, ' (.*)')} end
+if reply.err then return reply end
+reply[#reply + 1] = word
+reply[#reply + 1] = left
+return reply
