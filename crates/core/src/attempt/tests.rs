@@ -1,4 +1,4 @@
-//! Rounds of votes, case by case.
+//! Rounds of votes, case by case. `testing/quorum` has further cases, which Go runs too.
 
 use super::*;
 use crate::{Held, Holder, TtlLeft};
@@ -62,26 +62,6 @@ fn unknown(granted: usize, needed: usize) -> Option<Outcome> {
 }
 
 #[test]
-fn one_node_decides_alone() {
-    assert_eq!(round(1, &[granted(7)]).outcome(), acquired(7));
-    assert_eq!(round(1, &[refused()]).outcome(), Some(Outcome::Held(held(500))));
-    assert_eq!(round(1, &[Vote::Unknown]).outcome(), unknown(0, 1));
-    assert_eq!(confirms(&mut round(1, &[granted(7)])), []);
-}
-
-#[test]
-fn equal_numbers_of_a_majority_need_no_confirmation() {
-    for nodes in 1..=6 {
-        let needed = Quorum::new(nodes).unwrap().needed();
-        let votes = vec![granted(7); needed];
-        assert_eq!(round(nodes, &votes).outcome(), acquired(7), "{nodes}");
-        assert_eq!(round(nodes, &votes[1..]).outcome(), None, "{nodes}");
-    }
-    // A larger number on a third node does not matter.
-    assert_eq!(round(3, &[granted(9), granted(7), granted(7)]).outcome(), acquired(7));
-}
-
-#[test]
 fn unequal_numbers_wait_for_an_equal_one_for_one_round() {
     let mut attempt = round(3, &[granted(6), granted(7)]);
     assert_eq!(attempt.poll_timer(), Some(at(4)), "the second came at 2 ms");
@@ -93,16 +73,6 @@ fn unequal_numbers_wait_for_an_equal_one_for_one_round() {
     assert_eq!(confirms(&mut late), [(0, 7), (2, 7)]);
     late.handle_confirmed(at(5), NodeId(0), ours(7));
     assert_eq!(late.outcome(), acquired(7));
-}
-
-#[test]
-fn confirmations_start_at_once_when_no_equal_number_can_come() {
-    let mut attempt = round(3, &[granted(5), granted(6), granted(7)]);
-    assert_eq!(confirms(&mut attempt), [(0, 7), (1, 7)]);
-    attempt.handle_confirmed(at(5), NodeId(1), ours(7));
-    assert_eq!(attempt.outcome(), acquired(7));
-    let mut attempt = round(3, &[granted(5), refused(), granted(7)]);
-    assert_eq!(confirms(&mut attempt), [(0, 7)]);
 }
 
 /// A confirmation counts only while the key is ours: another client may have had the number.
@@ -135,19 +105,6 @@ fn a_number_whose_reply_was_lost_may_be_larger() {
 }
 
 #[test]
-fn the_number_of_a_late_grant_may_be_larger() {
-    let mut attempt = round(3, &[granted(5), granted(7)]);
-    attempt.handle_time(at(4));
-    assert_eq!(confirms(&mut attempt), [(0, 7), (2, 7)]);
-    attempt.handle_vote(at(5), NodeId(2), granted(9));
-    attempt.handle_confirmed(at(6), NodeId(0), Some(Confirmation::Gone));
-    assert_eq!(confirms(&mut attempt), [(1, 9)]);
-    attempt.handle_confirmed(at(7), NodeId(2), ours(9));
-    attempt.handle_confirmed(at(8), NodeId(1), ours(9));
-    assert_eq!(attempt.outcome(), acquired(9));
-}
-
-#[test]
 fn there_are_two_rounds_of_confirmations_and_no_third() {
     let mut attempt = round(3, &[granted(5), granted(7), Vote::Unknown]);
     for _ in 0..2 {
@@ -157,43 +114,6 @@ fn there_are_two_rounds_of_confirmations_and_no_third() {
     }
     assert_eq!(confirms(&mut attempt), []);
     assert_eq!(attempt.outcome(), unknown(2, 2));
-}
-
-#[test]
-fn an_unknown_vote_is_neither_a_grant_nor_a_refusal() {
-    assert_eq!(round(3, &[granted(1), refused(), Vote::Unknown]).outcome(), unknown(1, 2));
-    let held = Some(Outcome::Held(held(500)));
-    assert_eq!(round(3, &[refused(), refused(), Vote::Unknown]).outcome(), held);
-    assert_eq!(round(3, &[granted(3), granted(3), Vote::Unknown]).outcome(), acquired(3));
-}
-
-/// All votes together distinguish contention from an outage, even if the failure is certain early.
-#[test]
-fn an_attempt_is_decided_as_soon_as_certain() {
-    let held = Some(Outcome::Held(held(500)));
-    assert_eq!(round(5, &[refused(), refused()]).outcome(), None);
-    assert_eq!(round(5, &[refused(), refused(), refused()]).outcome(), held);
-    // Three votes are unknown, so neither a majority nor three refusals are possible.
-    let unknowns = vec![Vote::Unknown; 3];
-    assert_eq!(round(5, &unknowns).outcome(), unknown(0, 3));
-    // A majority is impossible, but the last two nodes may still report another holder.
-    let mixed = [refused(), Vote::Unknown, Vote::Unknown];
-    let mut attempt = round(5, &mixed);
-    assert_eq!(attempt.outcome(), None);
-    attempt.handle_vote(at(9), NodeId(3), refused());
-    assert_eq!(attempt.outcome(), None);
-    attempt.handle_vote(at(9), NodeId(4), refused());
-    assert_eq!(attempt.outcome(), held);
-}
-
-#[test]
-fn an_even_split_is_contention() {
-    let half = [granted(1), granted(1), refused(), refused()];
-    assert_eq!(round(4, &half).outcome(), Some(Outcome::Held(held(500))));
-    assert_eq!(round(4, &half[..3]).outcome(), None);
-    assert_eq!(round(2, &[granted(1), refused()]).outcome(), Some(Outcome::Held(held(500))));
-    let third = [granted(1), refused(), refused()];
-    assert_eq!(round(3, &third).outcome(), Some(Outcome::Held(held(500))));
 }
 
 #[test]

@@ -103,7 +103,6 @@ pub(super) fn most_frequent(holders: Vec<Holder>) -> (Option<Holder>, usize) {
 mod tests {
     use super::*;
     use crate::error::NodeErrorKind;
-    use tenure_core::wire;
 
     fn result(nodes: usize, votes: &str) -> &'static str {
         let mut majority = MajorityCount::new(Quorum::new(nodes).unwrap());
@@ -111,7 +110,6 @@ mod tests {
             majority.add(match one {
                 'y' => KeyState::Ours,
                 'g' => KeyState::Gone,
-                'o' => KeyState::Other(wire::holder(b"x")),
                 'u' => KeyState::AlreadyReleased,
                 _ => KeyState::Indeterminate(NodeError::new(&"n".into(), NodeErrorKind::TimedOut)),
             });
@@ -126,28 +124,10 @@ mod tests {
         }
     }
 
+    /// `testing/quorum` has the cases without an earlier release.
     #[test]
-    fn a_majority_of_all_decides_as_soon_as_it_is_certain() {
+    fn a_key_that_was_released_before_is_no_loss() {
         for (nodes, votes, means) in [
-            (1, "y", "ours"),
-            (1, "g", "gone"),
-            (1, "o", "other"),
-            (1, "e", "unknown"),
-            (3, "y", "open"),
-            (3, "yy", "ours"),
-            (3, "gg", "gone"),
-            (3, "go", "other"),
-            (3, "ye", "open"),
-            (3, "yeg", "unknown"),
-            (3, "ee", "unknown"),
-            (4, "yy", "open"),
-            (4, "gg", "gone"),
-            (4, "yyg", "open"),
-            (4, "yyge", "unknown"),
-            (4, "yyy", "ours"),
-            (5, "yyegg", "unknown"),
-            (5, "eyygg", "unknown"),
-            (5, "ggg", "gone"),
             (1, "u", "given up"),
             (3, "uu", "given up"),
             (3, "uy", "open"),

@@ -23,6 +23,8 @@ mod repair;
 mod report;
 mod resume;
 mod round;
+#[cfg(test)]
+mod tests;
 mod voters;
 
 use std::{rc::Rc, sync::Arc};

@@ -174,8 +174,6 @@ impl Placement {
 
 #[cfg(test)]
 mod tests {
-    use tenure_core::wire;
-
     use super::*;
 
     fn at(ms: u64) -> Timestamp {
@@ -189,33 +187,6 @@ mod tests {
 
     fn renew(placement: &mut Placement, now: u64, node: usize) -> bool {
         is_ours(placement, now, node, false)
-    }
-
-    /// The second node has its key since after the first renewal was sent.
-    #[test]
-    fn a_key_with_a_gap_does_not_count() {
-        let granted = NodeHold::granted(Residue::default(), at(1));
-        let mut placement = Placement::new(vec![granted, NodeHold::asked()], at(1));
-        assert!(renew(&mut placement, 10, 0));
-        assert!(!renew(&mut placement, 11, 1), "seen for the first time");
-        assert!(!renew(&mut placement, 12, 1), "no renewal was proved since");
-        placement.prove(at(10));
-        assert!(!renew(&mut placement, 13, 1), "it was sent before");
-        placement.prove(at(11));
-        assert!(renew(&mut placement, 14, 1));
-        placement.prove(at(5));
-        assert!(renew(&mut placement, 15, 1), "an answer that comes late proves no less");
-        // What was lost and granted again is new.
-        let other = KeyState::Other(wire::holder(b"x"));
-        for (lost, now) in [(KeyState::Gone, 20), (other, 30)] {
-            let state = placement.renewed(at(now), NodeId(1), lost, false);
-            assert!(matches!(state, KeyState::Gone | KeyState::Other(_)));
-            placement.reported(at(now + 1), NodeId(1), true);
-            assert!(!renew(&mut placement, now + 2, 1));
-            assert!(renew(&mut placement, now + 2, 0));
-            placement.prove(at(now + 2));
-            assert!(renew(&mut placement, now + 3, 1));
-        }
     }
 
     /// The node may still set the key, over a connection that has broken since.
